@@ -87,6 +87,19 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     assert.deepEqual(await eventsNamed(run, 'worker-left'), []);
   });
 
+  test('returns its replica when all of its processes get SIGTERM, as under Slurm', async (t) => {
+    const run = await startRun(t, {
+      args: [...short, ...endless, '--grid-every', '0', '--workers', '1', '--topology', 'mesh'],
+    });
+    const worker = await team(t, run, 2);
+    await stepsDone(run, 5);
+    for (const pid of [...(await childrenOf(worker.child.pid!)), worker.child.pid!, run.child.pid!])
+      process.kill(pid, 'SIGTERM');
+    await Promise.all([run.exited, worker.exited]);
+    assert.deepEqual(await eventsNamed(run, 'loan-lost'), []);
+    assert.ok(Number(/Stopped after step (\d+)/.exec(run.output())?.[1]) >= 5, run.output());
+  });
+
   test('leaves no process behind, even one that is stopped, when it is killed', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '2'] });
     await startWorker(t, run);

@@ -6,6 +6,9 @@ import type { TeamRequest, Reply } from './messages.ts';
 const answer = createAnswering();
 const say = (reply: Reply): void => void process.send!(reply);
 
+// A scheduler signals every process of a job. This one holds a replica, which its worker still has
+// to return.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2'] as const) process.on(signal, () => {});
 // The kernel closes the channel however the worker ends.
 process.once('disconnect', () => process.exit());
 process.on('message', (question: TeamRequest) => {
