@@ -60,7 +60,7 @@ test('the notes name each classifier and each machine once', () => {
     [
       "The classifier tells 99.34 % of the test split's digits; the SHA-256 of its weights is be44.",
       "The classifier tells 99.00 % of the test split's digits; the SHA-256 of its weights is af01.",
-      'Trained with two workers, from 2026-12-17 to 2026-12-18: wasm on a machine.',
+      'Trained from 2026-12-17 to 2026-12-18: wasm on a machine.',
     ].join('\n'),
   );
 });

@@ -96,7 +96,7 @@ export function notesOf(runs: readonly Scored[]): string {
       ({ accuracy, weightsSha256 }) =>
         `The classifier tells ${(100 * accuracy).toFixed(2)} % of the test split's digits; the SHA-256 of its weights is ${weightsSha256}.`,
     ),
-    `Trained with two workers, ${when}: ${[...places].join('; ')}.`,
+    `Trained ${when}: ${[...places].join('; ')}.`,
   ].join('\n');
 }
 
