@@ -200,6 +200,8 @@ export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs
       'batch-size': sizes.batchSize,
       steps: sizes.steps,
     });
+    // The last grid of `pictures` would take a software driver minutes.
+    if (recipe === 'pictures') flags.push('--set', 'drawingSteps=1');
     const subject = `training ${recipe}`;
     const trained = train(
       ['--spawn', '--backend', backend, ...flags, ...argsFor(recipe)],

@@ -35,7 +35,7 @@ const checks: readonly { readonly name: string; readonly check: Check; readonly 
   [
     { name: 'gradients', check: checkGradients, share: 0.3 },
     { name: 'workers', check: checkWorkers, share: 0.15 },
-    { name: 'recipes', check: checkRecipes, share: 0.2 },
+    { name: 'recipes', check: checkRecipes, share: 0.35 },
     { name: 'speed', check: measureSpeed, share: 0.5 },
   ];
 const allSizes = {
