@@ -1,7 +1,6 @@
 /**
- * Predicts how many miles a car goes on a gallon, from a table: a column is a field of its own.
- * cars.csv beside this file was drawn from a formula, with some chance; no such cars were ever
- * built.
+ * Predicts how many miles a car goes on a gallon, from a table: a column is a field of its own. cars.csv beside this file was drawn from a
+ * formula, with some chance; no such cars were ever built.
  *
  *     coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn
  */
@@ -23,8 +22,7 @@ export default defineRecipe(({ data }) => {
       ],
       1,
     );
-  const estimate = ({ tf, networks, ...columns }) =>
-    networks.estimator(featuresOf(tf, columns)).squeeze([1]);
+  const estimate = ({ tf, networks, ...columns }) => networks.estimator(featuresOf(tf, columns)).squeeze([1]);
 
   return {
     name: 'cars',
@@ -33,23 +31,15 @@ export default defineRecipe(({ data }) => {
     data: {
       mpg: data.mpg,
       origin: data.origin,
-      // A network learns faster from numbers around 0. Where the table has no number, the mean
-      // stands for it.
-      ...Object.fromEntries(
-        measured.map((name) => [name, { ...data[name], standardize: true, missing: 'mean' }]),
-      ),
+      // A network learns faster from numbers around 0. Where the table has no number, the mean stands for it.
+      ...Object.fromEntries(measured.map((name) => [name, { ...data[name], standardize: true, missing: 'mean' }])),
     },
     inputs: {},
     networks: {
       estimator: (tf) =>
         tf.sequential({
           layers: [
-            tf.layers.dense({
-              name: 'hidden',
-              units: 32,
-              activation: 'relu',
-              inputShape: [measured.length + data.origin.classes],
-            }),
+            tf.layers.dense({ name: 'hidden', units: 32, activation: 'relu', inputShape: [measured.length + data.origin.classes] }),
             tf.layers.dense({ name: 'mpg', units: 1 }),
           ],
         }),
@@ -59,20 +49,12 @@ export default defineRecipe(({ data }) => {
         name: 'fit',
         updates: 'estimator',
         inputs,
-        loss: (context) => ({
-          loss: context.tf.losses.meanSquaredError(context.mpg, estimate(context)),
-        }),
+        loss: (context) => ({ loss: context.tf.losses.meanSquaredError(context.mpg, estimate(context)) }),
       },
     ],
     // Miles that an estimate is off, on average.
     evaluations: [
-      {
-        name: 'test',
-        inputs,
-        metrics: (context) => ({
-          error: context.tf.losses.absoluteDifference(context.mpg, estimate(context)),
-        }),
-      },
+      { name: 'test', inputs, metrics: (context) => ({ error: context.tf.losses.absoluteDifference(context.mpg, estimate(context)) }) },
     ],
     optimizers: { estimator: { kind: 'adam', learningRate: 0.01 } },
   };

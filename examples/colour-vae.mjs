@@ -1,7 +1,6 @@
 /**
- * A convolutional variational autoencoder of small colour pictures (Kingma & Welling 2013; its loss
- * is explained in the built-in `vae`). Give it shapes-data.mjs as --data, which draws such
- * pictures, or a folder of your own with --picture-size 16x16.
+ * A convolutional variational autoencoder of small colour pictures (Kingma & Welling 2013; its loss is explained in the built-in `vae`). Give it
+ * shapes-data.mjs as --data, which draws such pictures, or a folder of your own with --picture-size 16x16.
  *
  * @type {import('lockstep').Recipe}
  */
@@ -18,46 +17,19 @@ export default {
     encoder(tf) {
       const image = tf.input({ shape: [16, 16, 3] });
       const [edges, shapes] = [16, 32].map((filters, index) =>
-        tf.layers.conv2d({
-          name: ['edges', 'shapes'][index],
-          filters,
-          kernelSize: 3,
-          strides: 2,
-          padding: 'same',
-          activation: 'relu',
-        }),
+        tf.layers.conv2d({ name: ['edges', 'shapes'][index], filters, kernelSize: 3, strides: 2, padding: 'same', activation: 'relu' }),
       );
       const features = tf.layers.flatten().apply(shapes.apply(edges.apply(image)));
-      const outputs = ['mean', 'log-variance'].map((name) =>
-        tf.layers.dense({ name, units: codeLength }).apply(features),
-      );
+      const outputs = ['mean', 'log-variance'].map((name) => tf.layers.dense({ name, units: codeLength }).apply(features));
       return tf.model({ inputs: image, outputs });
     },
     decoder: (tf) =>
       tf.sequential({
         layers: [
-          tf.layers.dense({
-            name: 'features',
-            inputShape: [codeLength],
-            units: 4 * 4 * 32,
-            activation: 'relu',
-          }),
+          tf.layers.dense({ name: 'features', inputShape: [codeLength], units: 4 * 4 * 32, activation: 'relu' }),
           tf.layers.reshape({ targetShape: [4, 4, 32] }),
-          tf.layers.conv2dTranspose({
-            name: 'shapes',
-            filters: 16,
-            kernelSize: 4,
-            strides: 2,
-            padding: 'same',
-            activation: 'relu',
-          }),
-          tf.layers.conv2dTranspose({
-            name: 'logits',
-            filters: 3,
-            kernelSize: 4,
-            strides: 2,
-            padding: 'same',
-          }),
+          tf.layers.conv2dTranspose({ name: 'shapes', filters: 16, kernelSize: 4, strides: 2, padding: 'same', activation: 'relu' }),
+          tf.layers.conv2dTranspose({ name: 'logits', filters: 3, kernelSize: 4, strides: 2, padding: 'same' }),
         ],
       }),
   },
@@ -82,9 +54,6 @@ export default {
     },
   ],
 
-  optimizers: {
-    encoder: { kind: 'adam', learningRate: 4e-3 },
-    decoder: { kind: 'adam', learningRate: 4e-3 },
-  },
+  optimizers: { encoder: { kind: 'adam', learningRate: 4e-3 }, decoder: { kind: 'adam', learningRate: 4e-3 } },
   generate: ({ tf, networks, noise }) => tf.sigmoid(networks.decoder(noise)),
 };

@@ -1,7 +1,6 @@
 /**
- * The built-in classifier's network with a new last layer: what it has learned about strokes and
- * shapes is kept, and only the new layer is trained. docs/guides/pretrained-models.md shows how it
- * is used, and what each part of the command does.
+ * The built-in classifier's network with a new last layer: what it has learned about strokes and shapes is kept, and only the new layer is
+ * trained. docs/guides/pretrained-models.md shows how it is used, and what each part of the command does.
  *
  * @type {import('lockstep').Recipe}
  */
@@ -18,28 +17,14 @@ export default {
   inputs: {},
 
   networks: {
-    // Network and layers are called as in packages/models/src/families/classifier/classifier.ts: --init-from
-    // goes by their names.
+    // Network and layers are called as in packages/models/src/families/classifier/classifier.ts: --init-from goes by their names.
     classifier: (tf) => {
       const frozen = { trainable: false };
       return tf.sequential({
         layers: [
-          tf.layers.conv2d({
-            name: 'strokes',
-            inputShape: [28, 28, 1],
-            filters: 32,
-            kernelSize: 3,
-            activation: 'relu',
-            ...frozen,
-          }),
+          tf.layers.conv2d({ name: 'strokes', inputShape: [28, 28, 1], filters: 32, kernelSize: 3, activation: 'relu', ...frozen }),
           tf.layers.maxPooling2d({ name: 'pool1', poolSize: 2 }),
-          tf.layers.conv2d({
-            name: 'shapes',
-            filters: 64,
-            kernelSize: 3,
-            activation: 'relu',
-            ...frozen,
-          }),
+          tf.layers.conv2d({ name: 'shapes', filters: 64, kernelSize: 3, activation: 'relu', ...frozen }),
           tf.layers.maxPooling2d({ name: 'pool2', poolSize: 2 }),
           tf.layers.flatten({ name: 'flat' }),
           tf.layers.dense({ name: 'features', units: 128, activation: 'relu', ...frozen }),

@@ -1,16 +1,12 @@
 /**
- * Colour pictures that nobody has to download: a data module (docs/reference/data.md) that draws
- * discs and squares of any colour, place and size on a background of any colour, 16 x 16 pixels. A
- * picture depends on its number alone. The recipe colour-vae.mjs learns from them.
+ * Colour pictures that nobody has to download: a data module (docs/reference/data.md) that draws discs and squares of any colour, place and size on a
+ * background of any colour, 16 x 16 pixels. A picture depends on its number alone. The recipe colour-vae.mjs learns from them.
  */
 const size = 16;
 const splits = { train: { first: 0, length: 8192 }, test: { first: 8192, length: 1024 } };
 
 export default {
-  fields: {
-    image: { shape: [size, size, 3], dtype: 'uint8' },
-    label: { shape: [], dtype: 'uint8' },
-  },
+  fields: { image: { shape: [size, size, 3], dtype: 'uint8' }, label: { shape: [], dtype: 'uint8' } },
   splits: Object.fromEntries(
     Object.entries(splits).map(([name, { first, length }]) => [
       name,
@@ -18,9 +14,7 @@ export default {
         length,
         read(ids) {
           const image = new Uint8Array(ids.length * size * size * 3);
-          const label = Uint8Array.from(ids, (id, row) =>
-            draw(first + id, image.subarray(row * size * size * 3)),
-          );
+          const label = Uint8Array.from(ids, (id, row) => draw(first + id, image.subarray(row * size * size * 3)));
           return { image, label };
         },
       },
@@ -38,10 +32,7 @@ function draw(number, pixels) {
   for (let row = 0; row < size; row += 1) {
     for (let column = 0; column < size; column += 1) {
       const [right, down] = [Math.abs(column - x), Math.abs(row - y)];
-      const isInside =
-        shape === 0
-          ? right * right + down * down <= radius * radius
-          : Math.max(right, down) < radius;
+      const isInside = shape === 0 ? right * right + down * down <= radius * radius : Math.max(right, down) < radius;
       pixels.set(isInside ? ink : paper, (row * size + column) * 3);
     }
   }

@@ -1,7 +1,6 @@
 /**
- * Sequences that nobody has to download: a data module (docs/reference/data.md) of sine waves of
- * any frequency, phase and amplitude, 25 values each. A wave depends on its number alone. The
- * recipe waves.mjs learns to continue them.
+ * Sequences that nobody has to download: a data module (docs/reference/data.md) of sine waves of any frequency, phase and amplitude, 25 values each. A
+ * wave depends on its number alone. The recipe waves.mjs learns to continue them.
  */
 const length = 25;
 const splits = { train: { first: 0, count: 8192 }, test: { first: 8192, count: 1024 } };
@@ -23,10 +22,7 @@ export default {
   ),
 };
 
-/**
- * A sine wave obeys x[t + 1] = 2 cos(w) x[t] - x[t - 1]: no sine is computed, so the bits are the
- * same on every machine.
- */
+/** A sine wave obeys x[t + 1] = 2 cos(w) x[t] - x[t - 1]: no sine is computed, so the bits are the same on every machine. */
 function waveOf(number) {
   const next = randomOf(number);
   const cosine = 0.6 + 0.37 * next();
