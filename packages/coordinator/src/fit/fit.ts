@@ -41,8 +41,12 @@ const usualBatchSize = 32;
  * Afterwards the model and its optimizer hold the result.
  *
  * @example
+ * import * as tf from '@tensorflow/tfjs';
  * import { fit } from 'lockstep';
  *
+ * const model = tf.sequential({ layers: [tf.layers.dense({ units: 1, inputShape: [3] })] });
+ * model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
+ * const [x, y] = [tf.randomNormal([256, 3]), tf.randomNormal([256, 1])];
  * const history = await fit(model, x, y, { epochs: 5, validationSplit: 0.1 });
  */
 export function fit(
@@ -72,7 +76,18 @@ export function fit(
   });
 }
 
-/** Trains a compiled model as `model.fitDataset(dataset, args)` does, on many workers. */
+/**
+ * Trains a compiled model as `model.fitDataset(dataset, args)` does, on many workers.
+ *
+ * @example
+ * import * as tf from '@tensorflow/tfjs';
+ * import { fitDataset } from 'lockstep';
+ *
+ * const model = tf.sequential({ layers: [tf.layers.dense({ units: 1, inputShape: [3] })] });
+ * model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
+ * const [x, y] = [tf.randomNormal([256, 3]), tf.randomNormal([256, 1])];
+ * const history = await fitDataset(model, tf.data.array([{ xs: x, ys: y }]), { epochs: 5 });
+ */
 export function fitDataset<T extends TensorContainer>(
   model: LayersModel,
   dataset: data.Dataset<T>,
@@ -104,6 +119,15 @@ export function fitDataset<T extends TensorContainer>(
 /**
  * Makes one update as `model.trainOnBatch(x, y)` does, on many workers, which stay for the next
  * call. Resolves with the loss, or with a list of it and the metrics.
+ *
+ * @example
+ * import * as tf from '@tensorflow/tfjs';
+ * import { trainOnBatch } from 'lockstep';
+ *
+ * const model = tf.sequential({ layers: [tf.layers.dense({ units: 1, inputShape: [3] })] });
+ * model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
+ * const [x, y] = [tf.randomNormal([256, 3]), tf.randomNormal([256, 1])];
+ * const loss = await trainOnBatch(model, x, y);
  */
 export function trainOnBatch(
   model: LayersModel,
