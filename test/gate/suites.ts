@@ -53,7 +53,7 @@ const sources = (name: string, folders: string): string[] =>
 
 export const npmTest: Suite = {
   name: 'npm-test',
-  seconds: 120,
+  seconds: 140,
   tests: [
     'packages/',
     'test/gate/',
@@ -71,7 +71,7 @@ export const suites: readonly Suite[] = [
   npmTest,
   {
     name: 'reference-hashes',
-    seconds: 35,
+    seconds: 30,
     tests: [
       ...e2e('reference-runs old-run'),
       'test/native/old-run.test.ts',
@@ -82,7 +82,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'main-job',
-    seconds: 255,
+    seconds: 245,
     tests: [
       ...e2e('five-packages'),
       ...standIn('machines main-job'),
@@ -94,14 +94,14 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'readme',
-    seconds: 115,
+    seconds: 210,
     tests: e2e('readme'),
     covers: ['README.md', 'docs/reference/cli.md', 'examples/'],
     needs: [],
   },
   {
     name: 'lifecycle',
-    seconds: 200,
+    seconds: 205,
     tests: e2e(
       'audit chaos dead-output exit-codes faults gpus leftovers lifecycle mirror resume stragglers',
     ),
@@ -115,7 +115,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'data',
-    seconds: 95,
+    seconds: 115,
     tests: [
       ...e2e(
         'colour data-advice data-fields data-formats large-inputs media own-data tables tables-as-they-are text understood-data',
@@ -132,7 +132,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'native',
-    seconds: 190,
+    seconds: 140,
     tests: ['test/native/'],
     covers: [
       ...sources('tensorflow', 'backends binding installer store'),
@@ -142,7 +142,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'fit',
-    seconds: 40,
+    seconds: 30,
     tests: ['test/fit/'],
     covers: [
       ...sources('coordinator', 'fit training'),
@@ -153,7 +153,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'network',
-    seconds: 140,
+    seconds: 125,
     tests: e2e('damaged-link keys mesh other-host proxy slow-link team wire'),
     covers: [
       ...sources('shared', 'protocol protocol/transport'),
@@ -164,7 +164,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'commands',
-    seconds: 70,
+    seconds: 95,
     tests: e2e(
       'chosen-run export sample sample-numbers sample-text state-export tensorboard trace',
     ),
@@ -173,7 +173,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'numerics',
-    seconds: 110,
+    seconds: 80,
     tests: ['test/numerics/', 'test/layers/', 'packages/worker/src/compute/built-in-means.test.ts'],
     covers: [
       'packages/models/',
@@ -186,7 +186,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'faults',
-    seconds: 125,
+    seconds: 105,
     tests: ['test/faults/', 'test/fuzz/'],
     covers: [
       'test/simulation/',
@@ -200,7 +200,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'language-models',
-    seconds: 80,
+    seconds: 100,
     tests: e2e(
       'chats export-language-model fine-tuning gguf-base preferences published-weights second-stage',
     ),
@@ -214,7 +214,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'options',
-    seconds: 50,
+    seconds: 45,
     tests: e2e('bad-input config recipe-errors searched-once'),
     covers: [
       ...sources('coordinator', 'options setup'),
@@ -236,8 +236,15 @@ export const suites: readonly Suite[] = [
     needs: ['cuda', 'native'],
   },
   {
+    name: 'test-gpu',
+    seconds: 250,
+    tests: ['test/gpu/gpu.test.ts'],
+    covers: ['test/gpu/checks.ts', 'test/gpu/main.ts', ...sources('models', 'families')],
+    needs: ['cuda', 'native'],
+  },
+  {
     name: 'cuda-numbers',
-    seconds: 85,
+    seconds: 120,
     tests: standIn('conformance kernels llama replicas'),
     covers: [
       'packages/tensorflow/cuda/',
@@ -249,7 +256,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'recipes',
-    seconds: 120,
+    seconds: 150,
     tests: ['test/e2e/'],
     covers: [
       'packages/coordinator/',
@@ -261,7 +268,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'conformance',
-    seconds: 67,
+    seconds: 70,
     tests: ['test/conformance/', 'test/webgpu/'],
     covers: [
       'packages/data/',
@@ -274,7 +281,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'installation',
-    seconds: 130,
+    seconds: 120,
     tests: e2e('one-package packages public-examples tutorial'),
     covers: [
       'package.json',
@@ -302,7 +309,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'browser',
-    seconds: 90,
+    seconds: 130,
     tests: ['test/browser/'],
     covers: [
       ...sources('coordinator', 'reporting/live reporting/page'),
@@ -314,7 +321,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'privacy',
-    seconds: 100,
+    seconds: 65,
     tests: [
       ...e2e('privacy privacy-audit privacy-neighbours'),
       'packages/coordinator/src/training/privacy/accountant.test.ts',
@@ -324,21 +331,21 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'onnx',
-    seconds: 90,
+    seconds: 80,
     tests: ['test/onnx/'],
     covers: [...sources('tensorflow', 'onnx'), ...sources('coordinator', 'commands/exporting')],
     needs: ['chromium', 'native', 'onnxruntime'],
   },
   {
     name: 'clusters',
-    seconds: 60,
+    seconds: 30,
     tests: ['test/clusters/'],
     covers: ['deploy/', ...sources('coordinator', 'commands/slurm')],
     needs: ['iproute2', 'slurm'],
   },
   {
     name: 'systems',
-    seconds: 95,
+    seconds: 105,
     tests: ['test/systems/'],
     covers: [
       'packages/shared/src/program/system.ts',
@@ -351,7 +358,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'learning',
-    seconds: 45,
+    seconds: 35,
     tests: ['test/long/', 'test/bench/', 'test/quality/'],
     covers: ['examples/', ...sources('models', 'families')],
     needs: ['native', 'prometheus'],
@@ -363,9 +370,9 @@ export const suites: readonly Suite[] = [
  * test in them counts as hung after four times that duration instead of five minutes.
  */
 export const slowFiles: Readonly<Record<string, number>> = {
-  'test/native/main-job.test.ts': 450,
-  'test/e2e/readme.test.ts': 420,
-  'test/gpu/stand-in/recipes.test.ts': 255,
+  'test/native/main-job.test.ts': 555,
+  'test/e2e/readme.test.ts': 820,
+  'test/gpu/stand-in/recipes.test.ts': 495,
   'test/e2e/packages.test.ts': 185,
   'test/browser/drawing-page.test.ts': 165,
   'test/gpu/stand-in/machines.test.ts': 160,
@@ -375,7 +382,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/gpu/stand-in/replicas.test.ts': 200,
   'test/gpu/stand-in/main-job.test.ts': 250,
   'test/gpu/stand-in/conformance.test.ts': 120,
-  'test/gpu/gpu.test.ts': 260,
+  'test/gpu/gpu.test.ts': 990,
   'test/e2e/one-package.test.ts': 115,
   'test/onnx/programs.test.ts': 110,
   'test/e2e/bad-input.test.ts': 100,
