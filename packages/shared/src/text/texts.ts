@@ -122,3 +122,6 @@ export function textFormat(
       ),
   };
 }
+
+/** The released name of `defaultSamplingOptions`. */
+export const usualTexts = defaultSamplingOptions;

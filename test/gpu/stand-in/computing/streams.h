@@ -18,5 +18,5 @@ struct Stream;
 void enqueue(Stream *stream, std::function<void()> work);
 void finishStream(Stream *stream);
 void finishAllStreams();
-/** Returns a seeded random number below `bound`. Only queued work may call it. */
+/** Returns a seeded random number below `bound`. It needs the lock, which queued work has. */
 uint32_t drawBelow(uint32_t bound);
