@@ -36,6 +36,7 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
       'decimal',
       'tokenizer',
       'holdOut',
+      'groupBy',
       'folders',
       'include',
       'exclude',

@@ -165,6 +165,13 @@ const fixedTable = {
       'Validation split: the share of the samples that is kept for evaluations and not trained on, such as 0.1',
     check: real(1e-6, 0.999999),
   },
+  groupBy: {
+    defaultDescription: 'what is found',
+    describe:
+      'What makes samples a group, which is held out whole (a group split): a column, prompt for chats, or none',
+    placeholder: 'SOURCE',
+    check: text,
+  },
   execution: {
     default: 'graph',
     describe: `How workers run the recipe: operation by operation (eager), as a graph, or compiled by XLA (${backendsWhere(({ hasXla }) => hasXla)} only). The last bits of results may differ`,

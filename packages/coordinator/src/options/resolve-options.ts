@@ -135,6 +135,7 @@ const shapingOptions: (keyof Options)[] = [
   'sheet',
   'tokenizer',
   'holdOut',
+  'groupBy',
   'set',
   'initOptimizer',
   'scheduleSteps',

@@ -60,6 +60,8 @@ export interface DataChoices {
   readonly captions?: string | undefined;
   /** `--hold-out`: the share of the training samples that becomes the test split. */
   readonly holdOut?: number | undefined;
+  /** `--group-by`: what makes samples a group, which is held out whole. See `groupByOf`. */
+  readonly groupBy?: string | undefined;
   /** What a stored run understood of its data. Readers follow it instead of guessing again. */
   readonly understood?: DataDecisions | undefined;
 }

@@ -1,13 +1,13 @@
 /**
  * Turns what a run of any release has stored into the rules by which its data is read. This is the
- * only file that knows of releases: a reader asks whether a run `keeps` a rule. The list is closed,
- * since a better guess is now stored as a `Decision`.
+ * only file that knows of releases: a reader asks whether a run `keeps` a rule. A better guess needs
+ * no rule here if stored runs have the former one as a `Decision`.
  */
 import { z } from 'zod';
 import { parsed, type DataDecisions } from './understanding.ts';
 
 /** The last release of each former edition of the rules, by its number. */
-const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2', '0.7.0'] as const;
+const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2', '0.7.0', '0.8.0'] as const;
 
 /** The edition of new runs. */
 export const newestReading = lastReleases.length;
@@ -64,6 +64,10 @@ const rules = {
   learnsDislikedChats: [
     '0.7.0',
     'a chat with the label false is learned, unless it is a prompt and a completion',
+  ],
+  splitsGroups: [
+    '0.8.0',
+    'related samples, such as the pairs of a prompt or the rows of a person, are held out one by one',
   ],
 } as const satisfies Readonly<Record<string, readonly [(typeof lastReleases)[number], string]>>;
 

@@ -80,7 +80,7 @@ export type TableFlags = Pick<Options, 'target' | 'set' | 'columns' | 'sheet' | 
 /** The flags that say which data is read, and how. */
 export type DataFlags = TableFlags &
   Pick<Options, 'data' | 'include' | 'exclude' | 'folders' | 'splits' | 'holdOut' | 'labels'> &
-  Pick<Options, 'captions' | 'fields' | 'pictureSize' | 'tokenizer' | 'epsilon'>;
+  Pick<Options, 'captions' | 'groupBy' | 'fields' | 'pictureSize' | 'tokenizer' | 'epsilon'>;
 
 /**
  * What to open for a run with these options. `understood`: what a stored run understood of its
@@ -114,6 +114,7 @@ export function requestOf(
     splits,
     labels,
     captions,
+    groupBy: options.groupBy,
     understood,
   };
   return {
