@@ -30,6 +30,10 @@ import {
   type TrainOptions,
 } from '@lockstep/coordinator';
 
+// These released types have since been renamed, or are now used only by other packages.
+export type { MediaFile, References, Samples, Understanding } from '@lockstep/data';
+export type { Given, RecipeGiven, Writing } from '@lockstep/shared';
+
 const image: RealSpec = { shape: [4], range: [0, 1] };
 const label: NumberSpec = { shape: [], dtype: 'int32', classes: 2 };
 const fields: Record<'image' | 'label', DataSpec> = { image, label };

@@ -29,6 +29,8 @@ export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-
 export { createIdStream } from './common/stream.ts';
 export { formerRulesOf, fromStored, newestReading, toStored } from './common/former-rules.ts';
 export { type Decision, sentenceOf, type DataDecisions } from './common/understanding.ts';
+/** The released name of `DataDecisions`. */
+export type { DataDecisions as Understanding } from './common/understanding.ts';
 export {
   type NewSample,
   type NewSamples,
@@ -53,7 +55,8 @@ export { createDetector, type DataPlan, type Detector } from './loading/detector
 export { type InputOrigin, originOfInput } from './loading/input-origin.ts';
 export { dateFeatures, featuresOfDate } from './tables/table-dates.ts';
 export { formatTopic } from './media/media-dataset.ts';
-export { type Drawing, type Sample, type Start, UnusableSource } from './media/medium.ts';
+export type { Drawing, MediaFile, References, Sample, Samples, Start } from './media/medium.ts';
+export { UnusableSource } from './media/medium.ts';
 export {
   generatedMedium,
   mediumNamed,

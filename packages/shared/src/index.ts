@@ -460,6 +460,8 @@ export type { ListenOptions, ZmqServer } from './protocol/transport/zmq.ts';
 export { connect, listen } from './protocol/transport/zmq.ts';
 export { version } from './program/version.ts';
 export type { TextFormat, TextRequest, TextGenerationRequest } from './text/texts.ts';
+/** The released name of `TextGenerationRequest`. */
+export type { TextGenerationRequest as Writing } from './text/texts.ts';
 export { textFormat, defaultSamplingOptions, usualTexts } from './text/texts.ts';
 export type { Tokenizer } from './text/tokenizer.ts';
 export { byteTokenizer } from './text/tokenizer.ts';

@@ -12,6 +12,24 @@ import type { ListedFile } from '../common/file-list.ts';
  */
 export type Sample = ArrayLike<number>;
 
+/** `labels` has the class of each sample, which is 0 for data without classes. */
+export interface Samples {
+  readonly samples: readonly Sample[];
+  readonly labels: readonly number[];
+}
+
+/** Real samples to compare with: at most some thousand of each split, evenly spaced. */
+export interface References {
+  readonly training: Samples;
+  readonly heldOut: Samples;
+}
+
+export interface MediaFile {
+  /** Without the dot: `wav`. */
+  readonly ending: string;
+  readonly bytes: Uint8Array;
+}
+
 /** `levels`: [height, width, channels], from 0 to 255. */
 export interface Drawing {
   readonly shape: readonly [height: number, width: number, channels: 1 | 3];

@@ -2,15 +2,11 @@
  * The interface by which music, sound and video say how their samples are written and scored.
  * `media-kind.ts` makes a kind of output of it. `Medium` in the package `data` reads their files.
  */
-import type { Drawing, RecipeMedium, Sample } from '@lockstep/data';
+import type { Drawing, MediaFile, RecipeMedium, References, Sample, Samples } from '@lockstep/data';
 import type { MediumFormat } from '@lockstep/shared';
 import type { PlayableEnding } from '../common/playable-types.ts';
 
-export interface MediaFile {
-  /** Without the dot: `wav`. */
-  readonly ending: string;
-  readonly bytes: Uint8Array;
-}
+export type { MediaFile, References, Samples };
 
 /** Browsers run this too, so it imports nothing of Node, except in `loadScores`. */
 export interface MediaOutput<Format extends MediumFormat = MediumFormat> {
@@ -49,18 +45,6 @@ export interface MediaScores<Format extends MediumFormat = MediumFormat> {
     training: Iterable<Sample>,
     format: Format,
   ): string | undefined;
-}
-
-/** `labels` has the class of each sample, which is 0 for data without classes. */
-export interface Samples {
-  readonly samples: readonly Sample[];
-  readonly labels: readonly number[];
-}
-
-/** Real samples to compare with: at most some thousand of each split, evenly spaced. */
-export interface References {
-  readonly training: Samples;
-  readonly heldOut: Samples;
 }
 
 export interface Measure {
