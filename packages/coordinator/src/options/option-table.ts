@@ -336,7 +336,7 @@ const changeableTable = {
     check: whole(0, 2 ** 31),
   },
   evaluateEvery: {
-    defaultDescription: 'never',
+    defaultDescription: 'never; each epoch for chats, and at the end for music, sound and video',
     describe: 'Steps between evaluations on held-out data (0: only at the end), or epoch',
     check: stepsOrEpoch,
   },
@@ -364,7 +364,7 @@ const changeableTable = {
   data: {
     defaultDescription: 'MNIST, which is included',
     describe:
-      'Data set (docs/reference/data.md): a folder or archive of images, text, IDX, .npy or CIFAR-10 files, one such file, a table, or a module',
+      'Data set (docs/reference/data.md): a folder or archive of images, text, chats, music, sound, video or arrays, one such file, a table, or a module',
     check: filePath,
   },
   folders: {
