@@ -78,10 +78,11 @@ test('broken links, anchors and paths are found', () => {
   for (const link of ['../../README.md#no-such-heading', 'no-such-file.md', '#no-such-heading']) {
     assert.equal(leadsSomewhere('docs/start/install.md', link), false, link);
   }
-  assert.deepEqual(
-    pathsIn('`test/x.ts` `node scripts/y.mjs --flag` `src/z.ts` `packages/shared/assembly`'),
-    ['test/x.ts', 'scripts/y.mjs', 'packages/shared/assembly'],
-  );
+  assert.deepEqual(pathsIn('`test/x.ts` `node scripts/y.mjs --flag` `src/z.ts` `data/src/media`'), [
+    'test/x.ts',
+    'scripts/y.mjs',
+    'packages/data/src/media',
+  ]);
 });
 
 function read(document: string): string {
@@ -131,12 +132,15 @@ function filesIn(code: string): string[] {
   );
 }
 
-/** Paths in backticks that name a file or folder of the repository. */
+/**
+ * Paths in backticks that name a file or folder of the repository. Documents may leave out
+ * `packages/` before a package's `src`.
+ */
 function pathsIn(text: string): string[] {
   const spans = [...prose(text).matchAll(/`([^`\n]+)`/g)].flatMap((match) =>
     match[1]!.split(/\s+/),
   );
-  return spans.filter((word) =>
-    /^(packages|test|scripts|docs|examples|deploy)\/[\w./-]+$/.test(word),
-  );
+  return spans
+    .map((word) => (/^[a-z]+\/src\//.test(word) ? `packages/${word}` : word))
+    .filter((word) => /^(packages|test|scripts|docs|examples|deploy)\/[\w./-]+$/.test(word));
 }
