@@ -11,7 +11,7 @@ import { checkFields, type Dataset, fieldBytes, openDataset, type Split } from '
 import fc from 'fast-check';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
-import { idx, npy as npyOf, writeFiles } from '../../packages/data/src/testing.ts';
+import { idx, npy as npyOf, warnings, writeFiles } from '../../packages/data/src/testing.ts';
 import { temporaryDirectory } from '../e2e/harness.ts';
 
 const count = 6;
@@ -49,6 +49,8 @@ interface Implementation {
   readonly altered: readonly [name: string, bytes: Uint8Array | string];
   /** A damaged file of the training split, and the error message that must refuse it. */
   readonly damaged: readonly [name: string, bytes: Uint8Array | string, says: RegExp];
+  /** Whether each sample has its own file. A damaged one is then left out, with that message. */
+  readonly hasFileForEach?: true;
 }
 
 const changedImages = Uint8Array.from(images);
@@ -243,6 +245,7 @@ const implementations: readonly Implementation[] = [
   },
   {
     name: 'folders of pictures',
+    hasFileForEach: true,
     path: '.',
     files: { ...pictures('train'), ...pictures('test') },
     hasTest: true,
@@ -250,11 +253,12 @@ const implementations: readonly Implementation[] = [
     damaged: [
       `train/${pictureName(3)}`,
       png(images, 3).subarray(0, 60),
-      /train\/class-1\/3\.png cannot be used: /,
+      /train\/class-1\/3\.png \(the file ends before/,
     ],
   },
   {
     name: 'folders of pictures without splits',
+    hasFileForEach: true,
     path: 'train',
     files: pictures('train'),
     hasTest: false,
@@ -262,7 +266,7 @@ const implementations: readonly Implementation[] = [
     damaged: [
       `train/${pictureName(0)}`,
       'no picture',
-      /train\/class-0\/0\.png cannot be used: it is not PNG, JPEG/,
+      /class-0\/0\.png \(it is not PNG, JPEG/,
     ],
   },
   {
@@ -418,11 +422,13 @@ for (const implementation of implementations) {
       dataset.close();
     });
 
-    test('damaged data is refused with a sentence that names it, before anything is trained', async (t) => {
+    test('damaged data is named in a refusal or a warning, before anything is trained', async (t) => {
       const { directory, open } = await place(t);
       const [name, bytes, says] = implementation.damaged;
       await rm(join(directory, name), { force: true });
       await writeFiles(directory, { [name]: bytes });
+      if (implementation.hasFileForEach === true)
+        return assert.match(warnings(await open('train', implementation.path)).join(), says);
       const prepare = async (): Promise<void> => {
         const dataset = await open(
           'train',

@@ -1,17 +1,20 @@
 /**
  * Runs that older versions of Lockstep began are opened by this one: continued bit for bit, watched
  * and exported. `test/fixtures/stored-runs/` was written by commits 123d43d (`format-1`,
- * `built-in-1`, `importing`) and b20d9cc (`format-2`, `built-in-2`), both called 0.1.0.
+ * `built-in-1`, `importing`) and b20d9cc (`format-2`, `built-in-2`), both called 0.1.0,
+ * and e3ac3779 (`sample-files`).
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { access, cp, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { unzipSync } from 'fflate';
 import { loadBuiltInRecipe } from '@lockstep/models';
 import { version } from '@lockstep/shared';
+import { writeFiles } from '../../packages/data/src/testing.ts';
 import { eventually, type Finished, root, start, temporaryDirectory } from './harness.ts';
-import { trainHere } from './here.ts';
+import { cacheIn, trainHere } from './here.ts';
 
 const stored = join(root, 'test/fixtures/stored-runs');
 const moved = {
@@ -83,6 +86,20 @@ for (const [name, starts] of [
     );
   });
 }
+
+// A new run would find groups, test lists, a copied folder, an .m4a file and thumbnails there.
+for (const kind of ['images', 'sound', 'music', 'video'])
+  test(`a run of 0.8.0 on ${kind} keeps its files and its split, and ends with its own weights`, async (t) => {
+    const [files, place] = [join(stored, 'sample-files'), await temporaryDirectory(t)];
+    cacheIn(t, place);
+    await writeFiles(place, unzipSync(await readFile(join(files, 'data.zip'))));
+    const sources = ['--recipe', join(files, `${kind}.mjs`), '--data', join(place, kind)];
+    const run = await trainHere(t, {
+      directory: await copyOf(t, `sample-files/${kind}`),
+      args: ['--resume', ...sources, '--steps', '6'],
+    });
+    assert.deepEqual(await figuresOf(run), (await json(files, 'expected.json'))[kind]);
+  });
 
 test('a run goes on with a recipe whose line ends have become those of Windows', async (t) => {
   const { steps, ...expected } = await json(stored, 'expected.json');

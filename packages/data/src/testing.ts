@@ -114,7 +114,7 @@ export const said = ({ decisions = [], notes = [] }: Dataset): string =>
   [...decisions.map(sentenceOf), ...notes].join('\n');
 
 /** The warnings among a data set's decisions. */
-export const warnings = ({ decisions = [] }: Dataset): string[] =>
+export const warnings = ({ decisions = [] }: Pick<Dataset, 'decisions'>): string[] =>
   decisions.filter(({ isWarning }) => isWarning).map(sentenceOf);
 
 /**

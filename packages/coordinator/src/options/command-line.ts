@@ -40,6 +40,7 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
       'folders',
       'include',
       'exclude',
+      'skipUnusable',
       'splits',
       'labels',
       'captions',

@@ -138,10 +138,14 @@ const fixedTable = {
     placeholder: 'PATTERN,...',
     check: text,
   },
+  skipUnusable: {
+    describe: 'Leave out damaged images and media even if they are more than 5 % of the files',
+    check: truth,
+  },
   splits: {
     defaultDescription: 'by the names of folders, lists and columns',
     describe:
-      'Which images are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
+      'Which files are held out: train=A,test=B with folders or lists of names, [FILE:]COLUMN, or none',
     placeholder: 'SOURCE',
     check: text,
   },
@@ -168,7 +172,7 @@ const fixedTable = {
   groupBy: {
     defaultDescription: 'what is found',
     describe:
-      'What makes samples a group, which is held out whole (a group split): a column, prompt for chats, or none',
+      'What makes samples a group, which is held out whole (a group split): a column, prompt for chats, folder[:N] or name[:N] for files, or none',
     placeholder: 'SOURCE',
     check: text,
   },

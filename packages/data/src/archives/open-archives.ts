@@ -20,16 +20,18 @@ import { isArchive, type Unpack } from './unpack.ts';
 
 /**
  * The archives that hold the data. None if the files beside them do: people keep an archive after
- * they have unpacked it.
+ * they have unpacked it. `wantsMedia`: whether music, sound or video may be read.
  */
 export async function archivesToOpen(
   files: readonly ListedFile[],
   wanted: DataKind | undefined,
+  wantsMedia: boolean,
 ): Promise<ListedFile[]> {
   const mayBePictures = wanted === undefined || wanted === 'pictures';
   const archives = new Set<ListedFile>();
   for (const file of files)
-    if (mayBePictures ? await isArchive(file) : archiveEnding.test(file.name)) archives.add(file);
+    if (mayBePictures ? await isArchive(file, wantsMedia) : archiveEnding.test(file.name))
+      archives.add(file);
   if (archives.size === 0) return [];
   const stems = new Set([...archives].map(({ name }) => withoutEnding(name)));
   const describesPictures = ({ name }: ListedFile): boolean =>
@@ -39,7 +41,9 @@ export async function archivesToOpen(
   const loose = files.filter(
     (file) => !archives.has(file) && !isAbout(baseOf(file.name)) && !describesPictures(file),
   );
-  if (wanted !== 'pictures' && loose.some(({ name }) => isRecords(name))) return [];
+  // A table that is tiny beside the archives may describe what is in them, whatever its name.
+  const mayDescribe = wanted === undefined && 100 * bytesOf(loose) < bytesOf([...archives]);
+  if (wanted !== 'pictures' && !mayDescribe && loose.some(({ name }) => isRecords(name))) return [];
   // In a tar archive, a small file takes up to 2 KB.
   return 4 * (bytesOf(loose) + (loose.length > 3 ? 2048 * loose.length : 0)) <
     bytesOf([...archives])
@@ -59,6 +63,7 @@ export async function withArchives(
   archives: readonly ListedFile[],
   unpack: Unpack,
   listings: Listings,
+  wantsMedia: boolean,
   depth = 2,
 ): Promise<FileList> {
   const [opened, files] = [new Set(archives), [] as ListedFile[]];
@@ -72,9 +77,10 @@ export async function withArchives(
       depth > 1
         ? await withArchives(
             outer,
-            await archivesToOpen(outer.files, 'pictures'),
+            await archivesToOpen(outer.files, 'pictures', wantsMedia),
             unpack,
             listings,
+            wantsMedia,
             depth - 1,
           )
         : outer;

@@ -24,7 +24,7 @@ import { archiveEnding, isParquet } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { sized } from '../common/wording.ts';
-import { pictureColumns, unpackParquet } from './parquet-pictures.ts';
+import { imagesMark, sampleColumns, unpackParquet } from './parquet-samples.ts';
 import { unpackTar } from './tar.ts';
 import type { Target } from './target.ts';
 import { unpackZip } from './zip.ts';
@@ -37,13 +37,16 @@ const entryBytes = 512;
 /**
  * Version of what is unpacked: to be raised when the same archive gives other files than before.
  */
-const unpacking = 'unpacked 1';
+const unpackingOf = (path: string): string => (isParquet(path) ? 'unpacked 2' : 'unpacked 1');
 const dayMs = 24 * 60 * 60 * 1000;
 
-/** Whether a file holds other files: zip, tar, or Parquet with images. */
-export async function isArchive(file: ListedFile): Promise<boolean> {
+/** Whether a file holds other files: zip, tar, or Parquet with images or, if wanted, media. */
+export async function isArchive(file: ListedFile, wantsMedia: boolean): Promise<boolean> {
   if (!isParquet(file.name)) return archiveEnding.test(file.name);
-  return existsSync(placeOf(file)) || (await pictureColumns(file.path)).length > 0;
+  const place = placeOf(file);
+  if (existsSync(place))
+    return wantsMedia || existsSync(join(place, basename(file.path), imagesMark));
+  return (await sampleColumns(file.path)).some(({ kind }) => wantsMedia || kind === 'image');
 }
 
 /** Returns the folder with the files of an archive. Throws `data-invalid` or `disk`. */
@@ -76,7 +79,7 @@ export function createUnpack(say?: (sentence: string) => void): Unpack {
 const placeOf = ({ path, size, mtimeMs }: ListedFile): string =>
   join(
     cacheFolder('unpacked'),
-    sha256([unpacking, resolve(path), size, mtimeMs].join('\n')).slice(0, 16),
+    sha256([unpackingOf(path), resolve(path), size, mtimeMs].join('\n')).slice(0, 16),
   );
 
 interface Budget {

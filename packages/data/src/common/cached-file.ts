@@ -4,6 +4,8 @@
  */
 import {
   closeSync,
+  fsyncSync,
+  ftruncateSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -11,7 +13,7 @@ import {
   rmSync,
   statSync,
   utimesSync,
-  writeFileSync,
+  writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { makeCacheFolder, writingToCache } from './cache.ts';
@@ -35,8 +37,10 @@ export function openCached(path: string, stamp: string): DataFile | undefined {
   }
 }
 
-interface CacheWriter {
+export interface CacheWriter {
   write(bytes: Uint8Array): void;
+  /** Takes back the last `count` bytes that were written. */
+  takeBack(count: number): void;
   /**
    * Ends the writing. Returns all bytes if they fit into memory, otherwise they are in the file.
    * `isCached`: writes the file anyway.
@@ -56,7 +60,8 @@ export function createWriter(
 ): CacheWriter {
   const unfinished = `${path}.${process.pid}`;
   let memory = new Uint8Array(Math.min(memoryBytes, blockBytes));
-  let used = 0;
+  /** The number of bytes in the file, and of those in memory, which follow them. */
+  let [written, used] = [0, 0];
   /**
    * The unfinished file stays open: if someone removes it, appending by its name would begin
    * another one without the first bytes.
@@ -76,8 +81,11 @@ export function createWriter(
       removeOld(dirname(path));
       descriptor = openSync(unfinished, 'w');
     }
-    writeFileSync(descriptor, memory.subarray(0, used), { flush: isLast });
+    for (let at = 0; at < used;) at += writeSync(descriptor, memory, at, used - at, written + at);
+    written += used;
     if (!isLast) return;
+    ftruncateSync(descriptor, written);
+    fsyncSync(descriptor);
     close();
     renameSync(unfinished, path);
   };
@@ -101,6 +109,10 @@ export function createWriter(
         used += part.length;
         at += part.length;
       }
+    },
+    takeBack(count) {
+      written -= Math.max(0, count - used);
+      used = Math.max(0, used - count);
     },
     end(isCached) {
       if (descriptor !== undefined) {

@@ -51,6 +51,8 @@ export interface DataChoices {
    */
   readonly include?: string | undefined;
   readonly exclude?: string | undefined;
+  /** `--skip-unusable`: damaged files of samples are left out, however many they are. */
+  readonly skipUnusable?: boolean | undefined;
   /**
    * `--splits`, `--labels`, `--captions`: where these come from, for data with a file for each
    * sample.
@@ -62,6 +64,11 @@ export interface DataChoices {
   readonly holdOut?: number | undefined;
   /** `--group-by`: what makes samples a group, which is held out whole. See `groupByOf`. */
   readonly groupBy?: string | undefined;
+  /**
+   * For differential privacy: how a sample is read may not depend on the others. Chats are not
+   * packed, and the recipe numbers categories.
+   */
+  readonly isPrivate?: boolean | undefined;
   /** What a stored run understood of its data. Readers follow it instead of guessing again. */
   readonly understood?: DataDecisions | undefined;
 }
@@ -106,11 +113,6 @@ export interface DataRequest extends DataChoices {
    * `length` tokens, or of a chosen one.
    */
   readonly packing?: RowLengths | undefined;
-  /**
-   * For differential privacy: how a sample is read may not depend on the others. Chats are not
-   * packed, and the recipe numbers categories.
-   */
-  readonly isPrivate?: boolean | undefined;
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;
 }

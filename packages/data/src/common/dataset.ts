@@ -128,6 +128,10 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   read(field: string, ids: Uint32Array, out: Uint8Array, random?: Uint32Array): void;
   /** The file of a sample, if each has its own. */
   readonly nameOf?: (id: number) => string;
+  /** The key of each sample's group, if groups are held out whole, and the class of each. */
+  readonly groups?:
+    | { readonly keys: readonly string[]; readonly classes?: ArrayLike<number> | undefined }
+    | undefined;
   /**
    * The `hashOfContent` of a sample as its file has it, for the rows of a table in a private run.
    */

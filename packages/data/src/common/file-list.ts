@@ -17,6 +17,11 @@ export interface ListedFile {
   readonly path: string;
   readonly size: number;
   readonly mtimeMs: number;
+  /**
+   * For a sample of several files, such as the frames of a folder. Then name and path may be the
+   * folder's, and `size` is their sum.
+   */
+  readonly parts?: readonly ListedFile[];
 }
 
 export interface FileList {
@@ -94,6 +99,9 @@ export function matching(patterns: string): (name: string) => boolean {
   return (name) => expression.test(name);
 }
 
+/** The files of samples, some of which may have several. */
+export const filesOf = (samples: readonly ListedFile[]): ListedFile[] =>
+  samples.flatMap((sample) => sample.parts ?? sample);
 export const bytesOf = (files: readonly ListedFile[]): number =>
   files.reduce((sum, { size }) => sum + size, 0);
 export const folderOf = (name: string): string => name.slice(0, name.lastIndexOf('/') + 1);

@@ -69,6 +69,14 @@ const rules = {
     '0.8.0',
     'related samples, such as the pairs of a prompt or the rows of a person, are held out one by one',
   ],
+  surveysImagesAlone: [
+    '0.8.0',
+    'copies and thumbnails of media are samples, a folder such as wavs is a class, and .m4a and .aiff files are passed over',
+  ],
+  matchesWholeNames: [
+    '0.8.0',
+    "a table names a sample by the whole of its name, and knows only images' columns and endings",
+  ],
 } as const satisfies Readonly<Record<string, readonly [(typeof lastReleases)[number], string]>>;
 
 export type FormerRule = keyof typeof rules;

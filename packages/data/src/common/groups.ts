@@ -11,6 +11,9 @@ import { type Decision, storedValue } from './understanding.ts';
 /** The value of `--group-by` that makes each sample a group of its own. */
 export const noGroups = 'none';
 
+/** The fewest groups that are held out without `--group-by`. Fewer are rather kinds or tasks. */
+export const fewestGuessedGroups = 10;
+
 export const groupsTopic = 'groups';
 
 /**

@@ -2,9 +2,10 @@
  * Options that change an opened data set: other names for its fields (`--fields`), and a held-out
  * share of its samples (`--hold-out`).
  */
-import { permutation, streams } from '@lockstep/shared';
+import { permutation, sha256, streams } from '@lockstep/shared';
 import { type Dataset, distinguished, type Field, fieldBytes, type Split } from './dataset.ts';
 import { checkedField } from './file-dataset.ts';
+import { heldOutGroups } from './groups.ts';
 import { expectedTrainingCount, hashOfContent, heldOutByContent } from './private-reading.ts';
 import { refuseData } from './refuse-data.ts';
 import { named } from './samples.ts';
@@ -56,15 +57,22 @@ export function withHeldOut(
   split: Split,
   isByContent = false,
 ): Dataset {
-  const splits = isByContent ? splitsByContent(dataset, share) : splitsByPosition(dataset, share);
+  const splits =
+    dataset.groups !== undefined
+      ? splitsByGroups(dataset.groups, share, isByContent)
+      : (isByContent ? splitsByContent : splitsByPosition)(dataset, share);
   const heldOut = splits.test.length;
   if (heldOut === 0 || heldOut === dataset.count)
     refuseData(
-      `--hold-out ${share} of ${dataset.count} samples leaves a split without any. Choose another share.`,
+      `--hold-out ${share} of ${dataset.count} samples leaves a split without any. Choose another share${dataset.groups === undefined ? '' : ', or --group-by none'}.`,
     );
   const chosen = splits[split];
   return {
-    ...distinguished(dataset, `without ${share}`),
+    ...distinguished(
+      dataset,
+      `without ${share}${dataset.groups === undefined ? '' : ` in groups ${sha256(splits.test.join())}`}`,
+    ),
+    groups: undefined,
     source: `${dataset.source}, ${split === 'test' ? 'the' : 'without the'} ${heldOut} samples that are held out`,
     count: chosen.length,
     ...(isByContent &&
@@ -84,6 +92,16 @@ function splitsByPosition({ count }: Dataset, share: number): Record<Split, Uint
   const order = permutation(0, streams.permutation, 0, count);
   const heldOut = Math.round(share * count);
   return { train: order.subarray(heldOut).toSorted(), test: order.subarray(0, heldOut).toSorted() };
+}
+
+function splitsByGroups(
+  { keys, classes }: NonNullable<Dataset['groups']>,
+  share: number,
+  isIndependent: boolean,
+): Record<Split, Uint32Array> {
+  const isHeldOut = heldOutGroups(keys, share, { classes, isIndependent });
+  const ids = Uint32Array.from(keys.keys());
+  return { train: ids.filter((id) => !isHeldOut[id]), test: ids.filter((id) => isHeldOut[id]) };
 }
 
 function splitsByContent(dataset: Dataset, share: number): Record<Split, Uint32Array> {

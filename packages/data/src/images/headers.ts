@@ -1,6 +1,6 @@
 /** Reads the header of each image of a split, and sums them up. */
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
-import { grouped } from '../common/file-list.ts';
+import { grouped, type ListedFile } from '../common/file-list.ts';
 import { keeps } from '../common/former-rules.ts';
 import { readingFrom } from '../common/refuse-data.ts';
 import type { DataDecisions } from '../common/understanding.ts';
@@ -12,7 +12,7 @@ import {
   storedHeader,
   wholeHeader,
 } from './pictures.ts';
-import { UnusableFiles } from '../common/unusable-files.ts';
+import { collecting, refuseUnusable } from '../common/unusable-files.ts';
 
 /** What a reader must know of all images before it decodes one. Plain JSON. */
 export interface HeaderSummary {
@@ -30,22 +30,40 @@ export interface HeaderSummary {
   readonly animated: number;
 }
 
+export interface ImageFile extends FileHeader {
+  readonly path: string;
+  readonly isAnimated: boolean;
+  /** Whether the file shows no sign of damage, as far as that can be told without decoding it. */
+  readonly looksIntact: boolean;
+}
+
+/** Reads the headers of a split, and adds the files that have none to `problems`. */
+export function readHeaders({ files }: SampleSet, problems: Map<string, string>): ImageFile[] {
+  const read = ({ path, size }: ListedFile): ImageFile => {
+    const first = readStart(path);
+    const header = pictureHeader(path, first) ?? wholeHeader(path, readWhole(path));
+    const last = size <= first.length ? first : readPart(path, end, size - end.length);
+    const looksIntact = header.format.looksIntact?.(first, last, size) === true;
+    return { ...header, path, isAnimated: isAnimated(first), looksIntact };
+  };
+  return files.flatMap((file) => collecting(problems, () => read(file)) ?? []);
+}
+
 /** Throws `data-invalid`, naming all images that cannot be used. */
 export function summarizeHeaders(
   set: SampleSet,
   understood: DataDecisions | undefined,
 ): HeaderSummary {
-  const unusable = new UnusableFiles();
-  let animated = 0;
-  const headerOf = (path: string): FileHeader => {
-    const first = readStart(path);
-    if (isAnimated(first)) animated += 1;
-    return pictureHeader(path, first) ?? wholeHeader(path, readWhole(path));
-  };
-  const upright = set.files.flatMap(
-    ({ path }) => unusable.collect(() => ({ path, ...headerOf(path) })) ?? [],
-  );
-  unusable.check(set);
+  const problems = new Map<string, string>();
+  const headers = readHeaders(set, problems);
+  refuseUnusable(problems, set, 'image');
+  return summaryOf(headers, understood);
+}
+
+export function summaryOf(
+  upright: readonly ImageFile[],
+  understood: DataDecisions | undefined,
+): HeaderSummary {
   const headers = keeps(understood, 'readsPixelsAsStored') ? upright.map(storedHeader) : upright;
   const bySize = [...grouped(headers, ({ width, height }) => `${width}x${height}`).values()];
   return {
@@ -57,7 +75,7 @@ export function summarizeHeaders(
     })),
     areGrey: headers.every(({ isGrey }) => isGrey),
     formats: [...new Set(headers.map(({ format }) => format.ending))],
-    animated,
+    animated: headers.filter((header) => header.isAnimated).length,
   };
 }
 
@@ -66,15 +84,17 @@ export function summarizeHeaders(
  * shorter.
  */
 const headerBytes = 65_536;
-/** One buffer serves all headers, since there may be a million. */
-const start = new Uint8Array(headerBytes);
+/** Two buffers serve all files, since there may be a million. */
+const [start, end] = [Buffer.alloc(headerBytes), Buffer.alloc(16)];
 
 /** The first bytes of a file, until the next call. Throws `data-invalid`. */
-export function readStart(path: string): Uint8Array {
+export const readStart = (path: string): Buffer => readPart(path, start, 0);
+
+function readPart(path: string, buffer: Buffer, position: number): Buffer {
   return readingFrom(path, () => {
     const descriptor = openSync(path, 'r');
     try {
-      return start.subarray(0, readSync(descriptor, start, 0, headerBytes, 0));
+      return buffer.subarray(0, readSync(descriptor, buffer, 0, buffer.length, position));
     } finally {
       closeSync(descriptor);
     }

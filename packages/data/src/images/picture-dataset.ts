@@ -17,7 +17,7 @@ import { withLabels } from './label-field.ts';
 import { commonSize, type PictureSize, sizeChosen } from './picture-size.ts';
 import { createDecoder, type DecodePicture, formatWithEnding } from './pictures.ts';
 import { scaleInto } from './resize.ts';
-import { UnusableFiles } from '../common/unusable-files.ts';
+import { collecting, refuseUnusable } from '../common/unusable-files.ts';
 
 interface PictureOptions {
   /**
@@ -30,8 +30,7 @@ interface PictureOptions {
    * no size is chosen.
    */
   readonly largest?: number | undefined;
-  /** The headers of the training split, if they have been read. */
-  readonly trainingHeaders?: HeaderSummary | undefined;
+  readonly trainingHeaders: HeaderSummary;
   readonly readsCaptions: boolean;
   readonly understood?: DataDecisions | undefined;
 }
@@ -54,12 +53,11 @@ const adjusted = 'upright, on white\n';
 export async function openPictures(
   set: SampleSet,
   training: SampleSet,
-  { size, largest, trainingHeaders, readsCaptions, understood }: PictureOptions,
+  { size, largest, trainingHeaders: ofTraining, readsCaptions, understood }: PictureOptions,
 ): Promise<Dataset> {
   const { directory, files } = set;
   const classes = set.labels?.classes;
   const asStored = keeps(understood, 'readsPixelsAsStored');
-  const ofTraining = trainingHeaders ?? summarizeHeaders(training, understood);
   const headers = set === training ? ofTraining : summarizeHeaders(set, understood);
   const eachSize = () =>
     ofTraining.sizes.flatMap((each) => Array.from({ length: each.count }, () => each));
@@ -127,8 +125,8 @@ function onAnimations(animated: number, all: number): string[] {
 const progressMs = 10_000;
 
 /**
- * Computes the SHA-256 of the images. Also decodes all of them, so that unusable ones are found
- * before the training.
+ * Computes the SHA-256 of the images. Also decodes all of them, so that damage deep within a file
+ * is found before the training.
  */
 function hashPictures(
   set: SampleSet,
@@ -139,17 +137,17 @@ function hashPictures(
 ): string {
   const hash = createHash('sha256').update(`${variant}\n`);
   const out = new Uint8Array(fieldBytes(image));
-  const unusable = new UnusableFiles();
+  const problems = new Map<string, string>();
   let toldAt = performance.now();
   const { files } = set;
   files.forEach(({ name, path }, id) => {
     hash.update(`${name}\n`).update(readWhole(path));
-    if (unusable.collect(() => read(id, out)) === true) hash.update(adjusted);
+    if (collecting(problems, () => read(id, out)) === true) hash.update(adjusted);
     if (performance.now() - toldAt < progressMs) return;
     toldAt = performance.now();
     say?.(`Read ${(id + 1).toLocaleString('en')} of ${files.length.toLocaleString('en')} images.`);
   });
-  unusable.check(set);
+  refuseUnusable(problems, set, 'image');
   return hash.digest('hex');
 }
 

@@ -303,9 +303,8 @@ test('pictures that cannot be used are named in one go, those with the same prob
   for (let index = 0; index < 12; index += 1)
     await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));
   await writeFile(join(directory, 'whole.jpg'), whole);
-  const dataset = await open();
-  assert.throws(
-    () => dataset.computeSha256(),
+  await assert.rejects(
+    open(),
     refused(
       /^12 images cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/,
     ),
@@ -315,7 +314,7 @@ test('pictures that cannot be used are named in one go, those with the same prob
   await assert.rejects(
     open(),
     refused(
-      /^2 images cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --exclude ['"]?0\.jpg,1\.jpg/,
+      /^12 images cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --skip-unusable/,
     ),
   );
 });

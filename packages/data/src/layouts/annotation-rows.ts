@@ -4,6 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
+import { extname } from 'node:path';
 import { isJson, isPicture } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { readingFrom, refuseData } from '../common/refuse-data.ts';
@@ -23,11 +24,13 @@ const isRow = (value: unknown): value is Row =>
 
 /**
  * `isSample` tells whether a cell names a sample, by which a list without a row of names is
- * recognised. Throws `data-invalid`.
+ * recognised. So is a list whose first name has one of the `endings`, or an image's. Throws
+ * `data-invalid`.
  */
 export async function* rowsOf(
   file: ListedFile,
   isSample: (cell: string) => boolean,
+  endings?: ReadonlySet<string>,
 ): AsyncGenerator<Row> {
   if (isJson(file.name)) return yield* rowsOfJson(await jsonOf(file));
   if (/\.(txt|csv|tsv|token|lst|list)$/i.test(file.name)) {
@@ -35,26 +38,36 @@ export async function* rowsOf(
       .trimStart()
       .split('\n', 3);
     const namesSample = (line: string): boolean => {
-      const name = rowOfLine(line).file_name;
+      const name = rowOfLine(line, [], endings).file_name;
+      if (endings?.has(extname(name).toLowerCase()) === true) return true;
       // A small number may count the rows.
       return isPicture(name.replace(/#\d+$/, '')) || (/\D|\d{5}/.test(name) && isSample(name));
     };
     // CelebA's lists begin with the number of their rows, and the names of their columns.
     const hasHeader = /^\d+\s*$/.test(first) && !namesSample(second) && namesSample(third);
     if (hasHeader || namesSample(first))
-      return yield* rowsOfLines(file.path, hasHeader ? second.trim().split(/\s+/) : undefined);
+      return yield* rowsOfLines(
+        file.path,
+        hasHeader ? second.trim().split(/\s+/) : undefined,
+        endings,
+      );
   }
   for await (const { value } of recordsOf(file.path)) if (isRow(value)) yield value;
 }
 
 /** Reads a list. `names`: those of its last columns, if it begins with two lines about itself. */
-export async function* rowsOfLines(path: string, names?: readonly string[]): AsyncGenerator<Row> {
+export async function* rowsOfLines(
+  path: string,
+  names?: readonly string[],
+  endings?: ReadonlySet<string>,
+): AsyncGenerator<Row> {
   let [open, count] = ['', 0];
   for await (const piece of readText(path)) {
     const lines = (open + piece).split('\n');
     open = lines.pop()!;
     for (const line of lines)
-      if (line.trim() !== '' && (count += 1) > (names ? 2 : 0)) yield rowOfLine(line.trim(), names);
+      if (line.trim() !== '' && (count += 1) > (names ? 2 : 0))
+        yield rowOfLine(line.trim(), names, endings);
   }
 }
 
@@ -65,8 +78,12 @@ export async function* rowsOfLines(path: string, names?: readonly string[]): Asy
 function rowOfLine(
   line: string,
   names: readonly string[] = [],
+  endings?: ReadonlySet<string>,
 ): Row & { readonly file_name: string } {
+  // An ending with a digit, such as .mp4, counts only if samples have it.
+  const withDigit = /^"?([^\t,;|"]*?\.m[a-z]?\d[a-z]?)"?(?:([\t,;| ])\s*(.*))?$/i.exec(line);
   const [, name = '', separator = '', rest = ''] =
+    (endings?.has(extname(withDigit?.[1] ?? '').toLowerCase()) === true ? withDigit : null) ??
     /^"?([^\t,;|"]*?\.[a-z]{3,4}(?:#\d+)?)"?(?:([\t,;| ])\s*(.*))?$/i.exec(line) ??
     /^"?([^\t,;|" ]*)"?(?:([\t,;| ])\s*(.*))?$/.exec(line) ??
     [];

@@ -2,10 +2,13 @@
  * Finds the files that describe samples: tables whose rows name them, and sidecars, of which each
  * sample has its own (`cat.txt`).
  */
+import { extname } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isAbout, isPicture } from '../common/file-kinds.ts';
+import { keeps } from '../common/former-rules.ts';
 import { partIn } from '../common/split-names.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { jsonOf, type Row, rowsOf, rowsOfLines, textsOf, wholeText } from './annotation-rows.ts';
 import { createMatcher, type MatchFile } from './file-matcher.ts';
 
@@ -31,6 +34,7 @@ export interface Annotations {
 export const lettersOf = (column: string): string => column.toLowerCase().replaceAll(/[^a-z]/g, '');
 
 const namingColumn = /^(image|img|file|photo|picture)?(file)?(name|path|id|idcode)?$/;
+const namingMediaColumn = /^(fname|(audio|sound|wav|track|midi|video|clip)(file)?(name|path|id)?)$/;
 /** The rows from which the columns of a table are found. */
 const sampledRows = 1000;
 
@@ -44,11 +48,15 @@ const mayBeTable = (name: string): boolean =>
 export async function findAnnotations(
   samples: readonly ListedFile[],
   others: readonly ListedFile[],
+  understood?: DataDecisions,
 ): Promise<Annotations> {
   const [found, damaged] = [[] as Annotation[], new Map<string, LockstepError>()];
   const candidates = others.filter(({ name }) => isSidecar(name) || mayBeTable(name));
   if (candidates.length === 0) return { found, damaged };
-  const match = createMatcher(samples);
+  const match = createMatcher(samples, understood);
+  const endings = keeps(understood, 'matchesWholeNames')
+    ? undefined
+    : new Set(samples.map(({ name }) => extname(name).toLowerCase()).filter(Boolean));
   const sampleOf = new Map(
     candidates.map((file) => [
       file,
@@ -76,7 +84,7 @@ export async function findAnnotations(
     if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf));
     else
       for (const file of files.filter(({ name }) => mayBeTable(name)))
-        await add(file.name, readTable(file, match));
+        await add(file.name, readTable(file, match, endings));
   }
   const index = found.find(isIndex);
   if (index !== undefined)
@@ -190,15 +198,22 @@ const columnsOf = (rows: readonly Row[]): string[] => [
   ...new Set(rows.flatMap((row) => Object.keys(row).filter((column) => row[column] !== undefined))),
 ];
 
-/** Undefined if no column names files. Of other tables, only the first rows are read. */
-async function readTable(file: ListedFile, match: MatchFile): Promise<Annotation | undefined> {
+/**
+ * Undefined if no column names files. Of other tables, only the first rows are read. `endings`:
+ * those of the samples, or undefined for a run that knows only those of images.
+ */
+async function readTable(
+  file: ListedFile,
+  match: MatchFile,
+  endings: ReadonlySet<string> | undefined,
+): Promise<Annotation | undefined> {
   const sampleIn = (cell: unknown): ListedFile | undefined =>
     match(textsOf(cell)[0] ?? '', file.name);
-  const reading = rowsOf(file, (cell) => sampleIn(cell) !== undefined);
+  const reading = rowsOf(file, (cell) => sampleIn(cell) !== undefined, endings);
   const first: Row[] = [];
   for (let next = await reading.next(); next.done !== true; next = await reading.next())
     if (first.push(next.value) === sampledRows) break;
-  const key = keyColumn(first, sampleIn);
+  const key = keyColumn(first, sampleIn, [namingColumn, ...(endings ? [namingMediaColumn] : [])]);
   if (key === undefined) return void (await reading.return(undefined));
   const rows: [ListedFile, Row][] = [];
   const add = (row: Row): void => {
@@ -249,10 +264,11 @@ function withOneHot(table: Annotation): Annotation {
 function keyColumn(
   rows: readonly Row[],
   sampleIn: (cell: unknown) => ListedFile | undefined,
+  usualNames: readonly RegExp[],
 ): string | undefined {
   const columns = columnsOf(rows).slice(0, 256);
   const isNaming = (column: string): boolean =>
-    lettersOf(column) !== '' && namingColumn.test(lettersOf(column));
+    lettersOf(column) !== '' && usualNames.some((name) => name.test(lettersOf(column)));
   const counts = columns.map((column) => {
     // Any column of small numbers would name 1.png and 2.png.
     const cells = rows

@@ -1,10 +1,20 @@
 /**
- * Finds images that belong to another one, and are no samples: masks, thumbnails, originals of
+ * Finds files that belong to another of their kind, and are no samples: masks, thumbnails, originals of
  * converted files, and copies of folders.
  */
-import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { closeSync, openSync, readSync } from 'node:fs';
+import {
+  baseOf,
+  filesOf,
+  folderOf,
+  grouped,
+  type ListedFile,
+  withoutEnding,
+} from '../common/file-list.ts';
 import type { DataDecisions } from '../common/understanding.ts';
 import { keeps } from '../common/former-rules.ts';
+import { readingFrom } from '../common/refuse-data.ts';
+import type { SampleKind } from './sample-kind.ts';
 
 const kinds =
   'masks?|masklabel|condlabel|seg|segmentations?|trimaps?|depth|alpha|matte|thumb(?:nail)?s?|gt|annotations?';
@@ -14,6 +24,7 @@ const suffix = `[ _-](?:${kinds})(?:[ _-]?\\d+)?`;
  * `1.seg`.
  */
 const suffixed = new RegExp(`^(.+?)(?:${suffix}|\\.[a-z]\\w*)$`, 'i');
+const further = /^(.+?)\.[a-z]\w*$/i;
 /** Matches the end of `1.rf.abc_mask`, as Roboflow names masks. */
 const lastSuffix = new RegExp(`${suffix}$`, 'i');
 const companionFolder = new RegExp(
@@ -30,22 +41,31 @@ const mainFolder = /im(?:a?ge?s?)|photos|frames|target/i;
 /** The files that are no samples, by the reason for it. */
 export function findCompanions(
   files: readonly ListedFile[],
+  { hasMasks, preferredFormats }: SampleKind,
   understood?: DataDecisions,
 ): Map<string, ListedFile[]> {
   const byStem = grouped(files, ({ name }) => withoutEnding(name));
-  const [inFolders, pngMasks] = [inCompanionFolders(files), pngsBesideJpegs(byStem, files.length)];
-  const copies = inCopiedFolders(files);
+  const masks = new Set(
+    hasMasks ? [...inCompanionFolders(files), ...pngsBesideJpegs(byStem, files.length)] : [],
+  );
+  const copies = inCopiedFolders(files, understood);
+  const rankOf = ({ name }: ListedFile): number =>
+    [...preferredFormats, /$/].findIndex((format) => format.test(name));
   const reasonOf = (file: ListedFile): string | undefined => {
     const stem = withoutEnding(file.name);
     const mains = [
-      suffixed.exec(baseOf(stem))?.[1],
-      keeps(understood, 'missesMasksAfterDots') ? undefined : baseOf(stem).replace(lastSuffix, ''),
+      (hasMasks ? suffixed : further).exec(baseOf(stem))?.[1],
+      hasMasks && !keeps(understood, 'missesMasksAfterDots')
+        ? baseOf(stem).replace(lastSuffix, '')
+        : undefined,
     ];
     const hasMain = mains.some(
       (main) => main !== undefined && main !== baseOf(stem) && byStem.has(folderOf(stem) + main),
     );
-    if (inFolders.has(file) || pngMasks.has(file) || hasMain) return 'masks and the like';
-    if (!isUsual(file) && byStem.get(stem)!.some(isUsual)) return 'there as PNG or JPEG too';
+    if (masks.has(file) || hasMain)
+      return hasMasks ? 'masks and the like' : 'further files of a sample';
+    if (byStem.get(stem)!.some((twin) => rankOf(twin) < rankOf(file)))
+      return 'there in a more usual format too';
     return copies.has(file) ? 'copies in another folder' : undefined;
   };
   const found = grouped(files, reasonOf);
@@ -53,8 +73,6 @@ export function findCompanions(
     [...found].filter((entry): entry is [string, ListedFile[]] => entry[0] !== undefined),
   );
 }
-
-const isUsual = ({ name }: ListedFile): boolean => /\.(png|jpe?g)$/i.test(name);
 
 /**
  * If nearly every JPEG file has a PNG file of its name, those are masks or conversions. Single
@@ -102,18 +120,41 @@ function inCompanionFolders(files: readonly ListedFile[]): Set<ListedFile> {
  * The files of a folder that repeats the one around it, as many downloads have one:
  * `xray/xray/train` beside `xray/train`.
  */
-function inCopiedFolders(files: readonly ListedFile[]): Set<ListedFile> {
-  const sizes = new Map(files.map(({ name, size }) => [name, size]));
+function inCopiedFolders(
+  files: readonly ListedFile[],
+  understood: DataDecisions | undefined,
+): Set<ListedFile> {
+  const byName = new Map(files.map((file) => [file.name, file]));
   const copies = new Set<ListedFile>();
   for (const depth of [0, 1, 2]) {
     const deeper = files.filter(({ name }) => name.split('/').length > depth + 1);
     for (const [folder, own] of grouped(deeper, ({ name }) =>
       name.split('/', depth + 1).join('/'),
     )) {
-      const isCopy = ({ name, size }: ListedFile): boolean =>
-        sizes.get(folderOf(folder) + name.slice(folder.length + 1)) === size;
-      if (own.length > 1 && own.every(isCopy)) for (const file of own) copies.add(file);
+      const outerOf = ({ name }: ListedFile): ListedFile | undefined =>
+        byName.get(folderOf(folder) + name.slice(folder.length + 1));
+      if (own.length < 2 || own.some((file) => outerOf(file)?.size !== file.size)) continue;
+      // Uncompressed files of one length have one size, whatever they hold.
+      const isEqual = (file: ListedFile): boolean =>
+        middleOf(file).equals(middleOf(outerOf(file)!));
+      if (keeps(understood, 'surveysImagesAlone') || [own[0]!, own.at(-1)!].every(isEqual))
+        for (const file of own) copies.add(file);
     }
   }
   return copies;
+}
+
+/** Some bytes from the middle of a sample's first file. */
+function middleOf(sample: ListedFile): Buffer {
+  const { path, size } = filesOf([sample])[0]!;
+  const bytes = Buffer.alloc(Math.min(size, 65_536));
+  readingFrom(path, () => {
+    const descriptor = openSync(path, 'r');
+    try {
+      readSync(descriptor, bytes, 0, bytes.length, Math.floor((size - bytes.length) / 2));
+    } finally {
+      closeSync(descriptor);
+    }
+  });
+  return bytes;
 }

@@ -8,8 +8,9 @@ import { textsOf } from './annotation-rows.ts';
 import { type Annotation, type Annotations, areBoxes } from './annotations.ts';
 import { type CaptionSource, describeCaptions } from './captions.ts';
 import { describeLabels, type LabelMap, type LabelSource } from './labels.ts';
+import type { SampleKind } from './sample-kind.ts';
 import type { SampleSet } from './sample-set.ts';
-import { describeSplit, type SplitChoice, type SplitSource } from './splits.ts';
+import { describeSplit, partOfList, type SplitChoice, type SplitSource } from './splits.ts';
 
 export function onCompanions(companions: ReadonlyMap<string, readonly ListedFile[]>): Decision[] {
   const reasons = [...companions].map(([reason, files]) => `${someFiles(files)}: ${reason}`);
@@ -34,7 +35,7 @@ interface HeldOut {
  * `count`: the samples of the training split. `test`: which of the `candidates` is the test split.
  */
 export function onSplits(
-  { train, remark = '' }: SplitChoice,
+  { train, heldOut: sources, setAside, remark = '' }: SplitChoice,
   count: number,
   candidates: readonly HeldOut[],
   test: HeldOut | undefined,
@@ -47,23 +48,29 @@ export function onSplits(
   const use =
     holdOut === undefined
       ? ` for training, and ${heldOut} for testing`
-      : `, of which a share of ${holdOut} is held out`;
+      : `, of which a share of ${holdOut} is to be held out`;
   const counts = `Splits: ${counted(count, 'sample')}${describeSplit(train)}${use}.`;
   const unlabelled = candidates
     .filter(({ read }) => read.length === 0)
     .map(({ source }) => `Those${describeSplit(source)} have no labels.`);
   const summary = [counts, ...unlabelled, remark].join(' ').trim();
-  return { topic: 'splits', option: '--splits', value: { train, test: test?.source }, summary };
+  // Training may be all that remains, so a resume must know all that is taken away.
+  const others = setAside ?? sources.filter((source) => source !== test?.source);
+  const value = { train, test: test?.source, ...(others.length > 0 && { setAside: others }) };
+  return { topic: 'splits', option: '--splits', value, summary };
 }
 
+/** `areAlbums`: whether folders were passed over, since each split has its own. */
 export function onLabels(
   source: LabelSource,
   labels: LabelMap,
   classes: readonly string[],
   samples: readonly ListedFile[],
+  areAlbums: boolean,
 ): Decision {
   const decision = { topic: 'labels', option: '--labels', value: source };
-  if (source === 'none') return { ...decision, summary: 'Classes: none.' };
+  const why = areAlbums ? ', since the splits have no folder in common' : '';
+  if (source === 'none') return { ...decision, summary: `Classes: none${why}.` };
   const counts = new Map<string, number>();
   for (const label of labels.values()) counts.set(label, (counts.get(label) ?? 0) + 1);
   const without = samples.filter((file) => !labels.has(file)).map(({ name }) => name);
@@ -108,19 +115,27 @@ export function onCaptions(
 export function onUnused(
   unused: readonly Annotation[],
   damaged: Annotations['damaged'],
+  { hasCaptions }: SampleKind,
 ): Decision[] {
   const named = unused.map(
     ({ name, columns }) =>
       shownName(name) + (columns.length === 0 ? '' : ` (${nameFirst(columns, 6)})`),
   );
   const hasColumns = unused.some(({ columns }) => columns.length > 0);
+  const parts = new Set(unused.map(({ name }) => partOfList(name)));
+  const areSplits = !hasColumns || parts.has('test') || parts.has('validation');
   const holdsBoxes = ({ rows }: Annotation): boolean =>
     rows.slice(0, 100).some(([, row]) => areBoxes(textsOf(row['text']).join(' ')));
   const advice = unused.every(holdsBoxes)
     ? 'These are boxes or outlines of objects, which are not read'
-    : hasColumns
-      ? '--labels FILE:COLUMN or --captions FILE:COLUMN reads a column'
-      : '--splits train=FILE,test=FILE reads lists';
+    : [
+        ...(hasColumns
+          ? [
+              `--labels FILE:COLUMN${hasCaptions ? ' or --captions FILE:COLUMN' : ''} reads a column`,
+            ]
+          : []),
+        ...(areSplits ? ['--splits train=FILE,test=FILE reads lists'] : []),
+      ].join(', and ');
   // Notes in prose are no tables, and need not be.
   const errors = [...damaged]
     .filter(([name]) => !name.endsWith('.txt') || name.includes('*'))

@@ -5,7 +5,9 @@
 import { posix } from 'node:path';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isPicture } from '../common/file-kinds.ts';
+import { keeps } from '../common/former-rules.ts';
 import { partIn } from '../common/split-names.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 
 /**
  * `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best.
@@ -23,12 +25,26 @@ const lastTwo = (path: string): string => path.split('/').slice(-2).join('/');
 /** A name that more samples have than this says nothing. */
 const mostCandidates = 64;
 
-export function createMatcher(samples: readonly ListedFile[]): MatchFile {
+/** Matches the endings of media that samples may have been converted from. */
+const mediaEnding = /\.(m4a|aac|aif[cf]?|wma|au|sph|opus|midi?|mp4|avi|mov|mkv|webm)$/;
+
+/** The id before the times of an excerpt: `a1b2c3` for `a1b2c3_000010_000020`. */
+function idsOf(stem: string): string[] {
+  const ids = [/^(.{6,})_\d+$/, /^(.{6,})_\d+_\d+$/].map((pattern) => pattern.exec(stem)?.[1]);
+  return ids.filter((id) => id !== undefined);
+}
+
+export function createMatcher(
+  samples: readonly ListedFile[],
+  understood: DataDecisions | undefined,
+): MatchFile {
+  const isFormer = keeps(understood, 'matchesWholeNames');
   const endings = new Set(samples.map(({ name }) => endingOf(name).toLowerCase()));
   // A table may name what the samples were converted from, such as sounds.
   const stemOf = (path: string): string =>
     isPicture(path) ||
     endings.has(endingOf(path)) ||
+    (!isFormer && mediaEnding.test(path)) ||
     /\.(npy|ppm|pgm|dcm|wav|mp3|ogg|flac)$/.test(path)
       ? withoutEnding(path)
       : path;
@@ -37,6 +53,9 @@ export function createMatcher(samples: readonly ListedFile[]): MatchFile {
   const index = (keyOf: (stem: string) => string): Map<string, ListedFile[]> =>
     grouped(samples, (file) => keyOf(stems.get(file)!));
   const [byPath, byLastTwo, byBase] = [index((stem) => stem), index(lastTwo), index(baseOf)];
+  const byId = new Map<string, ListedFile[]>();
+  for (const file of isFormer ? [] : samples)
+    for (const id of idsOf(baseOf(stems.get(file)!))) byId.set(id, byId.has(id) ? [] : [file]);
   const folders = [...new Set(samples.map(({ name }) => folderOf(name)))];
   const lastFolders = new Set(folders.map((folder) => baseOf(plain(folder).slice(0, -1))));
   const holding = new Set(
@@ -56,6 +75,7 @@ export function createMatcher(samples: readonly ListedFile[]): MatchFile {
     const all =
       byPath.get(posix.join(plain(home), stem)) ??
       (isPlaced ? byLastTwo.get(lastTwo(stem)) : byBase.get(baseOf(stem))) ??
+      byId.get(stem) ??
       [];
     if (all.length > mostCandidates) return undefined;
     // A table among samples speaks of those alone.

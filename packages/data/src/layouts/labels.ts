@@ -42,8 +42,6 @@ const labelColumns = [
   'onehot',
 ];
 
-const isContainer = (folder: string): boolean => /^(images?|imgs?|jpegimages|data)$/i.test(folder);
-
 /** Reads `--labels`. Throws `data-invalid`. */
 export function labelsNamed(split: Samples, option: string): LabelSource {
   const source =
@@ -107,16 +105,33 @@ export const withoutFolders = (split: Samples): Samples => ({
 });
 
 /**
- * Whether folders merely divide many files: `images_001`, or `01000` for the files from `01000.png`
- * on.
+ * Whether folders merely divide many files: `images_001`, `fold1`, `01000` or `001` for the files
+ * from `001000.png` on, or `a` for hashes that begin so.
  */
-function areShards(folders: LabelMap): boolean {
-  const isShard = ([{ name }, folder]: readonly [ListedFile, string]): boolean =>
-    /^((images|shard|chunk)[ _-]?(part[ _-]?)?\d+|part[ _-]?\d{3,})$/i.test(folder) ||
-    (/^\d{5,}$/.test(folder) &&
-      /^\d+$/.test(withoutEnding(baseOf(name))) &&
-      baseOf(name).startsWith(folder.replace(/000$/, '')));
+export function areShards(folders: LabelMap): boolean {
+  const isShard = ([{ name }, folder]: readonly [ListedFile, string]): boolean => {
+    const stem = withoutEnding(baseOf(name));
+    if (/^((images|shard|chunk|fold)[ _-]?(part[ _-]?)?\d+|part[ _-]?\d{3,})$/i.test(folder))
+      return true;
+    if (/^[\da-f]{16,}$/i.test(stem) && folder.length <= 3) return stem.startsWith(folder);
+    if (!/^\d{3,}$/.test(folder) || !/^\d+$/.test(stem)) return false;
+    return folder.length < 5
+      ? stem.slice(0, -3) === folder
+      : stem.startsWith(folder.replace(/000$/, ''));
+  };
   return classCount(folders) > 1 && [...folders].every(isShard);
+}
+
+/**
+ * Whether the held-out splits have folders of their own, and none of the training split's. Such
+ * folders are songs or speakers, and no classes.
+ */
+export function shareNoFolder(training: Samples, heldOut: readonly Samples[]): boolean {
+  if (heldOut.length === 0) return false;
+  const trained = classesOf(labelsOf(training, 'folders'), 'folders');
+  const indexOf = createClassIndex(trained);
+  const found = heldOut.flatMap((split) => [...labelsOf(split, 'folders', trained).values()]);
+  return trained.length > 1 && found.length > 0 && found.every((name) => indexOf(name) < 0);
 }
 
 /** The only column of all tables, whatever its name, if it has few and short values. */
@@ -233,12 +248,13 @@ export function labelsOf(
 
 /**
  * The folders of each sample below those that all samples share. If all are in one folder, that is
- * their class, unless it is `images`.
+ * their class, unless it is a container such as `images`.
  */
 function classPaths(
-  { samples, foldersOf }: Samples,
+  { samples, foldersOf, kind }: Samples,
   trained: readonly string[],
 ): Map<ListedFile, readonly string[]> {
+  const isContainer = (folder: string): boolean => kind.containers.test(folder);
   const paths = [...new Set(samples.map(foldersOf))];
   const indexOf = createClassIndex(trained.map((name) => name.split('/')[0]!));
   const isShared = (folder: string, depth: number): boolean =>

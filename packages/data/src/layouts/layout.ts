@@ -5,7 +5,8 @@
  */
 import { join } from 'node:path';
 import type { DataChoices } from '../common/data-request.ts';
-import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts';
+import { type FileList, filesOf, folderOf, type ListedFile } from '../common/file-list.ts';
+import { noGroups } from '../common/groups.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Decision, storedValue } from '../common/understanding.ts';
 import { type Annotation, type Annotations, findAnnotations } from './annotations.ts';
@@ -37,8 +38,11 @@ import {
   labelSourceSchema,
   labelsNamed,
   labelsOf,
+  shareNoFolder,
   withoutFolders,
 } from './labels.ts';
+import { groupingOf, onGroups } from './sample-groups.ts';
+import type { SampleKind } from './sample-kind.ts';
 import { createClassIndex, type SampleSet, type SampleSets } from './sample-set.ts';
 import {
   describeSplit,
@@ -55,23 +59,29 @@ import {
 /** The files of a folder, sorted into samples, what belongs to them, and what describes them. */
 export interface Survey {
   readonly list: FileList;
+  readonly kind: SampleKind;
   readonly samples: readonly ListedFile[];
   readonly companions: ReadonlyMap<string, readonly ListedFile[]>;
   readonly annotations: Annotations;
 }
 
+/** `all`: the files of the list that are of this kind. What `--include` names is no companion. */
 export async function surveyOf(
   list: FileList,
-  isSample: (name: string) => boolean,
+  all: readonly ListedFile[],
+  kind: SampleKind,
   { include, understood }: DataChoices,
+  hasCompanions = true,
 ): Promise<Survey> {
-  const all = list.files.filter(({ name }) => isSample(name));
-  // What `--include` names is read.
   const companions =
-    include === undefined ? findCompanions(all, understood) : new Map<string, ListedFile[]>();
-  const leftOut = new Set([...companions.values()].flat());
+    hasCompanions && include === undefined
+      ? findCompanions(all, kind, understood)
+      : new Map<string, ListedFile[]>();
+  const [leftOut, own] = [new Set([...companions.values()].flat()), new Set(filesOf(all))];
   const samples = all.filter((file) => !leftOut.has(file));
-  return { list, samples, companions, annotations: await findAnnotations(samples, list.files.filter(({ name }) => !isSample(name))) }; // prettier-ignore
+  const others = list.files.filter((file) => !own.has(file));
+  const annotations = await findAnnotations(samples, others, understood);
+  return { list, kind, samples, companions, annotations };
 }
 
 export interface Layout extends SampleSets {
@@ -80,29 +90,33 @@ export interface Layout extends SampleSets {
   readonly read: readonly ListedFile[];
 }
 
-/** `usualHoldOut`: the share that is held out where there is no test split. */
-type Choices = DataChoices & { readonly usualHoldOut?: number };
-
 /** `readsCaptions`: whether the recipe may read captions. Throws `data-invalid`. */
 export function layoutOf(
-  { list, samples, companions, annotations }: Survey,
-  choices: Choices,
+  { list, kind, samples, companions, annotations }: Survey,
+  choices: DataChoices,
   readsCaptions: boolean,
 ): Layout {
   const { understood, folders = 'auto' } = choices;
   for (const error of list.unreadable.values()) throw error;
   const all: Samples = {
     path: list.path,
+    kind,
     samples,
     annotations: annotations.found.filter(({ rows }) => rows.length > 0),
     foldersOf: createFoldersOf(),
   };
   const stored = storedValue(understood, 'splits', splitsSchema);
   const splits: SplitChoice =
-    (stored && { train: stored.train, heldOut: stored.test === undefined ? [] : [stored.test] }) ??
+    (stored && {
+      train: stored.train,
+      heldOut: stored.test === undefined ? [] : [stored.test],
+      setAside: stored.setAside,
+    }) ??
     (choices.splits === undefined ? guessSplits(all, folders) : splitsNamed(all, choices.splits));
   // `--splits test=FOLDER` leaves all others for training.
-  const heldOut = new Set(splits.heldOut.flatMap((source) => samplesIn(all, source)));
+  const heldOut = new Set(
+    [...splits.heldOut, ...(splits.setAside ?? [])].flatMap((source) => samplesIn(all, source)),
+  );
   const training = splitOf(
     { ...all, samples: samples.filter((file) => !heldOut.has(file)) },
     splits.train,
@@ -112,16 +126,26 @@ export function layoutOf(
       `${list.path} has no samples to train on${describeSplit(splits.train)}. Check --data and --splits.`,
     );
 
-  let captions = storedValue(understood, 'captions', captionSourceSchema);
+  let captions = kind.hasCaptions
+    ? storedValue(understood, 'captions', captionSourceSchema)
+    : 'none';
   if (captions === undefined && choices.captions === undefined && readsCaptions)
     checkNoLostCaptions(training, annotations);
   captions ??=
     choices.captions === undefined
       ? guessCaptions(training)
       : captionsNamed(training, choices.captions);
-  const flat = folders === 'none' ? withoutFolders(training) : training;
+  const given = storedValue(understood, 'labels', labelSourceSchema);
+  const areAlbums =
+    given === undefined &&
+    choices.labels === undefined &&
+    shareNoFolder(
+      training,
+      splits.heldOut.map((source) => splitOf(all, source)),
+    );
+  const flat = folders === 'none' || areAlbums ? withoutFolders(training) : training;
   const labels =
-    storedValue(understood, 'labels', labelSourceSchema) ??
+    given ??
     (choices.labels === undefined
       ? guessLabels(flat, captions !== undefined && captions !== 'none')
       : labelsNamed(training, choices.labels));
@@ -142,13 +166,27 @@ export function layoutOf(
   });
   const usable = candidates.filter(({ read }) => read.length > 0);
   const test = usable.find(({ set }) => set.captions !== undefined) ?? usable[0];
-  const tables = [labels, captions, splits.train, test?.source]
+  const holdOut = choices.holdOut ?? (test === undefined ? kind.usualHoldOut : undefined);
+  const labelled = { ...training, samples: train.read };
+  if (
+    holdOut === undefined &&
+    (choices.groupBy ?? noGroups) !== noGroups &&
+    understood === undefined
+  )
+    refuseData(
+      `--group-by ${choices.groupBy} says how a share of the samples is held out, and ${test === undefined ? 'none is' : `${list.path} has a test split`}. Add --hold-out 0.1, or drop it.`,
+    );
+  const grouping = holdOut === undefined ? undefined : groupingOf(labelled, trained, choices);
+  const tables = [labels, captions, splits.train, test?.source, ...(splits.setAside ?? [])]
     .flatMap(tablesOf)
-    .concat(test?.tables ?? []);
+    .concat(test?.tables ?? [], grouping?.tables ?? []);
   const used = all.annotations.filter(({ name }) => tables.includes(name));
   const isBare = classes.length < 2 && captions === 'none' && choices.labels === undefined;
+  // Where no captions are read, a text for each sample is its transcript.
+  const isTranscripts = ({ isSidecars, columns }: Annotation): boolean =>
+    !kind.hasCaptions && isSidecars && columns.join() === 'text';
   const unused = unusedOf(
-    all.annotations,
+    all.annotations.filter((each) => !isTranscripts(each)),
     new Set([
       ...tables,
       ...splits.heldOut.flatMap(tablesOf),
@@ -157,21 +195,16 @@ export function layoutOf(
     isBare,
   );
   return {
-    train: train.set,
+    train: { ...train.set, groups: grouping?.keys },
     test: test?.set,
     read: [...train.read, ...(test?.read ?? []), ...used.flatMap(({ files }) => files)],
     decisions: [
       ...onCompanions(companions),
-      onSplits(
-        splits,
-        train.read.length,
-        candidates,
-        test,
-        choices.holdOut ?? (test === undefined ? choices.usualHoldOut : undefined),
-      ),
-      onLabels(labels, trained, classes, training.samples),
-      onCaptions(captions, train.set, readsCaptions),
-      ...onUnused(unused, annotations.damaged),
+      onSplits(splits, train.read.length, candidates, test, holdOut),
+      onLabels(labels, trained, classes, training.samples, areAlbums),
+      ...(holdOut === undefined ? [] : [onGroups(grouping, labelled)]),
+      ...(kind.hasCaptions ? [onCaptions(captions, train.set, readsCaptions)] : []),
+      ...onUnused(unused, annotations.damaged, kind),
       ...(isBare ? onOtherFormats(list) : []),
     ],
   };

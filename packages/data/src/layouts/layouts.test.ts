@@ -1,6 +1,6 @@
 /**
  * Published data sets and the folders of other trainers, with the names and files that they have,
- * and a few images each.
+ * and a few samples each. Each layout is tried with images, sound, music and video.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -10,8 +10,11 @@ import { afterEach, beforeEach, test } from 'node:test';
 import { PNG } from 'pngjs';
 import type { DataRequest } from '../common/data-request.ts';
 import { createIdStream } from '../common/stream.ts';
-import { fromStored, newestReading, toStored } from '../common/former-rules.ts';
+import { fromStored, newestReading } from '../common/former-rules.ts';
+import type { Decision } from '../common/understanding.ts';
+import { createDetector } from '../loading/detector.ts';
 import { openDataset } from '../loading/open-dataset.ts';
+import { asStored, testedKinds } from '../loading/testing.ts';
 import {
   npy,
   readText,
@@ -22,6 +25,7 @@ import {
   warnings,
   writeFiles,
 } from '../testing.ts';
+import type { SampleSet } from './sample-set.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -47,15 +51,25 @@ interface Case {
   /** The samples as they must be read. Their files are written. */
   readonly train: readonly string[];
   readonly test?: readonly string[];
-  /** Images that must not be read. */
+  /** Samples that must not be read. */
   readonly others?: readonly string[];
   readonly files?: Readonly<Record<string, string>>;
   readonly options?: Partial<DataRequest>;
   readonly warns?: RegExp;
+  /** What only some kinds have. Music has no classes unless `--labels` asks for them. */
+  readonly needs?: 'images' | 'masks' | 'classes';
 }
+
+const mediaWith: Readonly<Record<NonNullable<Case['needs']> | 'nothing', readonly string[]>> = {
+  nothing: ['sound', 'music', 'video'],
+  classes: ['sound', 'video'],
+  masks: ['video'],
+  images: [],
+};
 
 const cases: Readonly<Record<string, Case>> = {
   ImageNet: {
+    needs: 'classes',
     train: [
       'ILSVRC/Data/CLS-LOC/train/n01/n01_1.JPEG: n01',
       'ILSVRC/Data/CLS-LOC/train/n02/n02_1.JPEG: n02',
@@ -67,6 +81,7 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   'Tiny ImageNet': {
+    needs: 'classes',
     train: ['train/n01/images/n01_0.JPEG: n01', 'train/n02/images/n02_0.JPEG: n02'],
     test: ['val/images/val_0.JPEG: n02'],
     others: ['test/images/test_0.JPEG'],
@@ -77,6 +92,7 @@ const cases: Readonly<Record<string, Case>> = {
     warns: /Not used, .*n01_boxes\.txt/,
   },
   COCO: {
+    needs: 'images',
     train: ['train2017/01.jpg: a cat', 'train2017/02.jpg: a dog'],
     test: ['val2017/03.jpg: a dog'],
     others: ['test2017/04.jpg'],
@@ -96,6 +112,7 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   'Flickr8k, as first published': {
+    needs: 'images',
     train: ['Flicker8k_Dataset/1_a.jpg: a cat asleep', 'Flicker8k_Dataset/2_b.jpg: a dog at play'],
     test: ['Flicker8k_Dataset/3_c.jpg: a cat at play'],
     files: {
@@ -106,6 +123,7 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   "Karpathy's splits": {
+    needs: 'images',
     train: ['images/1.jpg: a cat'],
     test: ['images/2.jpg: cat'],
     files: {
@@ -127,6 +145,7 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   'Oxford-IIIT Pet': {
+    needs: 'masks',
     train: [
       'images/Bengal_1.jpg: Bengal',
       'images/Bengal_2.jpg: Bengal',
@@ -151,6 +170,7 @@ const cases: Readonly<Record<string, Case>> = {
     options: { labels: 'Smiling' },
   },
   'Dogs vs. Cats': {
+    needs: 'classes',
     train: [
       'train/cat.0.jpg: cat',
       'train/cat.1.jpg: cat',
@@ -177,6 +197,7 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   'a contest whose splits number their images alike': {
+    needs: 'classes',
     train: ['train/1.png: frog', 'train/2.png: ship'],
     others: ['test/1.png', 'test/2.png'],
     files: { 'trainLabels.csv': 'id,label\n1,frog\n2,ship\n' },
@@ -192,6 +213,7 @@ const cases: Readonly<Record<string, Case>> = {
     files: { 'Test.csv': 'Width,ClassId,Path\n0,1,Test/00000.png\n' },
   },
   'GTSRB, as first published': {
+    needs: 'images',
     train: [
       'Final_Training/Images/00000/0_1.png: 00000',
       'Final_Training/Images/00007/7_1.png: 00007',
@@ -209,6 +231,7 @@ const cases: Readonly<Record<string, Case>> = {
     options: { labels: 'Smiling' },
   },
   'CUB, whose lists number the images': {
+    needs: 'images',
     train: ['images/001.Gull/a.jpg: 001.Gull: white', 'images/002.Tern/c.jpg: 002.Tern: grey'],
     test: ['images/001.Gull/b.jpg: 001.Gull: grey'],
     files: {
@@ -259,6 +282,7 @@ const cases: Readonly<Record<string, Case>> = {
     test: ['testA/3.jpg: A', 'testB/4.jpg: B'],
   },
   'one-hot labels': {
+    needs: 'classes',
     train: ['images/Train_0.jpg: rust', 'images/Train_1.jpg: healthy'],
     others: ['images/Test_0.jpg'],
     files: {
@@ -281,6 +305,7 @@ const cases: Readonly<Record<string, Case>> = {
     warns: /not read: imagelabels\.mat/,
   },
   TextCaps: {
+    needs: 'images',
     train: ['train_images/a1.jpg: a sign'],
     test: ['train_images/b2.jpg: sign'],
     files: {
@@ -291,6 +316,7 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   LLaVA: {
+    needs: 'images',
     train: ['00453/004530001.jpg: a red cat', '00454/004540002.jpg: a red dog'],
     files: {
       'chat.json': json(
@@ -313,10 +339,12 @@ const cases: Readonly<Record<string, Case>> = {
     warns: /Not used, .*train\.csv \(target\)/,
   },
   'Pascal VOC': {
+    needs: 'masks',
     train: ['JPEGImages/1.jpg', 'JPEGImages/2.jpg'],
     others: ['SegmentationClass/1.png', 'SegmentationObject/1.png'],
   },
   YOLO: {
+    needs: 'images',
     train: ['images/train/1.jpg'],
     test: ['images/val/2.jpg'],
     files: { 'labels/train/1.txt': '0 0.5 0.5 0.2 0.2\n' },
@@ -340,8 +368,9 @@ const cases: Readonly<Record<string, Case>> = {
       'zeta/1.png: zeta',
     ],
   },
-  'masks beside photos': { train: ['input/1.jpg: input'], others: ['masks/1.png'] },
+  'masks beside photos': { needs: 'masks', train: ['input/1.jpg: input'], others: ['masks/1.png'] },
   kohya: {
+    needs: 'images',
     train: ['img/10_sks dog/1.png: sks dog', 'img/10_sks dog/2.png: a dog'],
     files: {
       'img/10_sks dog/1.txt': 'sks dog',
@@ -350,11 +379,18 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   "kohya's metadata": {
+    needs: 'images',
     train: ['1.png: a cat', '2.png: a dog'],
     files: { 'meta_cap.json': json({ 1: { caption: 'a cat' }, 2: { caption: 'a dog' } }) },
   },
-  OneTrainer: { train: ['1.jpg: a cat'], others: ['1-masklabel.png'], files: { '1.txt': 'a cat' } },
+  OneTrainer: {
+    needs: 'images',
+    train: ['1.jpg: a cat'],
+    others: ['1-masklabel.png'],
+    files: { '1.txt': 'a cat' },
+  },
   ControlNet: {
+    needs: 'images',
     train: ['target/0.png: red circle', 'target/1.png: blue circle'],
     others: ['source/0.png', 'source/1.png'],
     files: {
@@ -376,21 +412,25 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   'a row about a file that is gone': {
+    needs: 'images',
     train: ['cats/2.png: cats: black', 'dogs/1.png: dogs: '],
     files: { 'metadata.csv': 'file_name,text\ncats/1.png,white\ncats/2.png,black\n' },
   },
   'captions for a few': {
+    needs: 'images',
     train: ['1.png', '2.png', '3.png'],
     files: { '1.txt': 'a cat' },
     warns: /Not used, .*\*\.txt/,
   },
   'captions for a few, as asked': {
+    needs: 'images',
     train: ['1.png: a cat', '2.png: ', '3.png: '],
     files: { '1.txt': 'a cat' },
     options: { captions: '*.txt' },
     warns: /^Captions: 1/,
   },
   'Flickr30k as published': {
+    needs: 'images',
     train: ['flickr30k-images/1.jpg: a cat sits there', 'flickr30k-images/2.jpg: a dog runs away'],
     files: {
       'results_20130124.token':
@@ -398,6 +438,7 @@ const cases: Readonly<Record<string, Case>> = {
     },
   },
   SBU: {
+    needs: 'images',
     train: ['1_a.jpg: a cat', '3_c.jpg: a cow'],
     files: {
       'sbu_urls.txt': ['1_a', '2_b', '3_c']
@@ -411,6 +452,7 @@ const cases: Readonly<Record<string, Case>> = {
     files: { 'files.txt': '2.png\n1.png', 'labels.txt': 'cat\ndog' },
   },
   "Roboflow's masks": {
+    needs: 'masks',
     train: ['1_jpg.rf.7f.jpg', '2_jpg.rf.a8.jpg'],
     others: ['1_jpg.rf.7f_mask.png', '2_jpg.rf.a8_mask.png'],
   },
@@ -419,6 +461,7 @@ const cases: Readonly<Record<string, Case>> = {
     files: { '_classes.csv': 'filename, class_0, class_a1\n1.jpg, 0, 1\n2.jpg, 1, 0' },
   },
   "Roboflow's oriented boxes": {
+    needs: 'images',
     train: ['images/1.jpg'],
     files: { 'labelTxt/1.txt': '0 2 0 4 2 4 2 2 ship 0' },
     warns: /These are boxes/,
@@ -428,17 +471,69 @@ const cases: Readonly<Record<string, Case>> = {
     files: { '1.xml': '<annotation/>' },
     warns: /Labels in this format are not read: 1\.xml/,
   },
-  'originals of converted files': { train: ['1.jpg', '1.png', '2.png'], others: ['2.tiff'] },
+  'originals of converted files': {
+    needs: 'images',
+    train: ['1.jpg', '1.png', '2.png'],
+    others: ['2.tiff'],
+  },
   'splits as asked': {
     train: ['a/1.png', 'c/3.png'],
     test: ['b/2.png'],
     options: { splits: 'test=b', labels: 'none' },
   },
   'files as asked': {
+    needs: 'images',
     train: ['a/1.png'],
     others: ['a/2.gif', 'b/3.png'],
     options: { exclude: '*.gif,b', labels: 'none' },
   },
+  'Speech Commands, whose lists leave the rest for training': {
+    train: ['no/a_0.png: no', 'yes/a_0.png: yes'],
+    test: ['no/b_0.png: no'],
+    others: ['yes/c_0.png'],
+    files: { 'testing_list.txt': 'no/b_0.png\n', 'validation_list.txt': 'yes/c_0.png\n' },
+  },
+  'a validation list alone, whose first file is gone': {
+    train: ['1.png', '3.png'],
+    test: ['take 2.png'],
+    files: { 'lists/val.txt': 'gone.png\ntake 2.png\n' },
+  },
+  UCF101: {
+    train: ['UCF-101/Bowl/v_g1.png: Bowl', 'UCF-101/Dive/v_g1.png: Dive'],
+    test: ['UCF-101/Dive/v_g2.png: Dive'],
+    files: {
+      'lists/trainlist01.txt': 'Bowl/v_g1.png 1\nDive/v_g1.png 2\n',
+      'lists/testlist01.txt': 'Dive/v_g2.png\n',
+    },
+  },
+  'a test list for each class': {
+    train: ['1.png', '2.png', '3.png'],
+    files: { 'a_test_split1.txt': '1.png\n', 'b_test_split1.txt': '2.png\n' },
+    warns: /--splits train=FILE,test=FILE reads lists/,
+  },
+  'Kinetics, whose table names excerpts by their ids': {
+    train: ['train/-a1b2c3_000010_000020.png: ski', 'train/d4e5f6_7_000003_000013.png: surf'],
+    files: { 'train.csv': 'label,youtube_id,time_start\nski,-a1b2c3,10\nsurf,d4e5f6_7,3\n' },
+  },
+  'FSD50K, whose names are numbers': {
+    train: ['17.png: bark', '63.png: rain'],
+    files: { 'truth.csv': 'fname,labels\n17,bark\n63,rain\n' },
+  },
+  FMA: { train: ['000/000002.png', '000/000005.png', '001/001039.png'] },
+  'folders by the start of a hash': {
+    train: ['0/0a1b2c3d4e5f60718.png', 'f/f0e1d2c3b4a596877.png'],
+  },
+  folds: { train: ['fold1/1.png', 'fold2/2.png'] },
+  'MUSDB18, with a folder for each song': {
+    train: ['train/Amber/bass.png', 'train/Birch/bass.png'],
+    test: ['test/Cedar/bass.png', 'test/Dune/bass.png'],
+  },
+  'LibriSpeech, with speakers and their chapters': {
+    train: ['train-clean/19/198/1.png', 'train-clean/26/495/2.png'],
+    test: ['test-clean/121/127/4.png', 'test-clean/61/709/3.png'],
+  },
+  'a container within each class': { train: ['cat/images/1.png: cat', 'dog/images/1.png: dog'] },
+  'a container alone': { train: ['images/1.png', 'images/2.png'] },
   'a run in the folder of its data': {
     train: ['1.png'],
     others: ['runs/a/grids/1.png'],
@@ -446,44 +541,63 @@ const cases: Readonly<Record<string, Case>> = {
   },
 };
 
-for (const [name, { train, test: heldOut, others = [], files, options, warns }] of Object.entries(
-  cases,
-))
-  test(name, async () => {
-    await write(
-      [...[...train, ...(heldOut ?? [])].map((sample) => sample.split(':')[0]!), ...others],
-      files,
-    );
+/** Describes each sample of a split: 'train/1.png: cat'. */
+const samplesIn = ({ files, prefix, labels }: SampleSet): string[] =>
+  files.map(({ name }, id) =>
+    [prefix + name, ...(labels ? [labels.classes[labels.numbers[id]!]] : [])].join(': '),
+  );
+
+for (const [name, layout] of Object.entries(cases)) {
+  const { train, test: heldOut, others = [], files = {}, options, warns = /^$/, needs } = layout;
+  const names = [...[...train, ...(heldOut ?? [])].map((each) => each.split(':')[0]!), ...others];
+  const warned = (decisions: readonly Decision[] = []): string =>
+    warnings({ decisions })
+      .filter((sentence) => !sentence.startsWith('Files:'))
+      .join('\n');
+
+  test(`${name}: images`, async () => {
+    await write(names, files);
     const dataset = await open(options);
     assert.deepEqual(samplesOf(dataset), train);
-    const warned = warnings(dataset).filter((sentence) => !sentence.startsWith('Files:'));
-    assert.match(warned.join('\n'), warns ?? /^$/);
+    assert.match(warned(dataset.decisions), warns);
     // A stored run needs none of the options that choose sources.
-    const understood = fromStored({
-      data: JSON.parse(json(toStored({ reading: newestReading, decisions: dataset.decisions! }))),
-    });
-    const stored = { exclude: options?.exclude, understood };
+    const stored = { exclude: options?.exclude, understood: asStored(dataset.decisions) };
     assert.equal((await open(stored)).computeSha256(), dataset.computeSha256());
     if (heldOut === undefined)
       await assert.rejects(open({ ...stored, split: 'test' }), refused(/has no test split/));
     else assert.deepEqual(samplesOf(await open({ ...stored, split: 'test' })), heldOut);
   });
 
-test('a folder that repeats the data set is left out', async () => {
-  const names = ['train/ill/1.png', 'train/well/2.png', 'test/ill/3.png'];
-  await writeFiles(
-    directory,
-    Object.fromEntries(
-      names.flatMap((name) => [`xray/${name}`, `xray/xray/${name}`].map((each) => [each, png])),
-    ),
-  );
-  const dataset = await open();
-  assert.deepEqual(samplesOf(dataset), [
-    'xray/train/ill/1.png: ill',
-    'xray/train/well/2.png: well',
-  ]);
-  assert.match(said(dataset), /copies in another folder/);
-});
+  for (const kind of testedKinds.filter((each) =>
+    mediaWith[needs ?? 'nothing'].includes(each.name),
+  ))
+    test(`${name}: ${kind.name}`, async () => {
+      const renamed = (text: string): string =>
+        text
+          .replaceAll(/\.(png|jpe?g)\b/gi, `.${kind.ending}`)
+          .replaceAll(/\bimages\//g, `${kind.container}/`);
+      const expected = (samples: readonly string[] | undefined): string[] | undefined =>
+        samples?.map((each) =>
+          renamed(kind.name === 'music' && !options?.labels ? each.split(':')[0]! : each),
+        );
+      await writeFiles(directory, {
+        ...Object.fromEntries(names.map((each, seed) => [renamed(each), kind.file(seed)])),
+        ...Object.fromEntries(Object.entries(files).map(([file, text]) => [file, renamed(text)])),
+      });
+      const find = async (more: Partial<DataRequest> | undefined) => {
+        const request = { ...kind.request, ...more, split: 'train', path: directory } as const;
+        const found = await createDetector().find(request);
+        assert.ok(found.format === 'media');
+        assert.deepEqual(samplesIn(found.train), expected(train));
+        assert.deepEqual(found.test && samplesIn(found.test), expected(heldOut));
+        return found.decisions;
+      };
+      const decisions = await find(options);
+      // Music has no use for tables of labels, and says so.
+      if (kind.name !== 'music') assert.match(warned(decisions), warns);
+      await find({ exclude: options?.exclude, understood: asStored(decisions) });
+    });
+}
 
 test('splits within folders are never trained on together', async () => {
   await write(['cats/train/1.png', 'cats/test/2.png', 'dogs/train/3.png', 'dogs/test/4.png']);

@@ -26,12 +26,36 @@ export interface SampleSet {
   readonly labels: Labels | undefined;
   /** The captions of each sample: none, one or several. */
   readonly captions: readonly (readonly string[])[] | undefined;
+  /** The key of each sample's group, if a share is held out and the samples have groups. */
+  readonly groups?: readonly string[] | undefined;
   readonly notes: readonly string[];
 }
 
 export interface SampleSets {
   readonly train: SampleSet;
   readonly test: SampleSet | undefined;
+}
+
+/** Drops samples. `isOut` gets each with its name below `--data`. Classes keep their numbers. */
+export function withoutFiles(
+  { train, test }: SampleSets,
+  isOut: (file: ListedFile, name: string) => boolean,
+): SampleSets {
+  const rest = test && setWithout(test, isOut);
+  return { train: setWithout(train, isOut), test: rest?.files.length === 0 ? undefined : rest };
+}
+
+function setWithout(set: SampleSet, isOut: (file: ListedFile, name: string) => boolean): SampleSet {
+  const { files, prefix, labels, captions, groups } = set;
+  const stays = files.map((file) => !isOut(file, prefix + file.name));
+  const kept = <Item>(items: readonly Item[]): Item[] => items.filter((_, index) => stays[index]);
+  return {
+    ...set,
+    files: kept(files),
+    labels: labels && { ...labels, numbers: kept(labels.numbers) },
+    captions: captions && kept(captions),
+    groups: groups && kept(groups),
+  };
 }
 
 /**

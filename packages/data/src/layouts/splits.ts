@@ -23,6 +23,7 @@ import {
   columnsSchema,
   describeColumns,
 } from './columns.ts';
+import type { SampleKind } from './sample-kind.ts';
 
 const sourceSchema = z.union([
   /** The samples below a folder; '' for all. */
@@ -33,7 +34,11 @@ const sourceSchema = z.union([
   columnsSchema.extend({ value: z.string() }),
 ]);
 export type SplitSource = z.infer<typeof sourceSchema>;
-export const splitsSchema = z.object({ train: sourceSchema, test: sourceSchema.optional() });
+export const splitsSchema = z.object({
+  train: sourceSchema,
+  test: sourceSchema.optional(),
+  setAside: z.array(sourceSchema).optional(),
+});
 
 export interface SplitChoice {
   readonly train: SplitSource;
@@ -42,11 +47,14 @@ export interface SplitChoice {
    * split is taken instead.
    */
   readonly heldOut: readonly SplitSource[];
+  /** In a stored run: the others of these, which are neither trained on nor tested on. */
+  readonly setAside?: readonly SplitSource[] | undefined;
   readonly remark?: string;
 }
 
 export interface Samples {
   readonly path: string;
+  readonly kind: SampleKind;
   readonly samples: readonly ListedFile[];
   readonly annotations: readonly Annotation[];
   readonly foldersOf: (file: ListedFile) => readonly string[];
@@ -63,7 +71,12 @@ export function guessSplits(all: Samples, meaning: FolderMeaning): SplitChoice {
   // A folder `train` alone may hold the samples of all splits.
   const coded = all.annotations.flatMap((table) => allColumns([table])).filter(codesOf).map(({ tables, columns }) => ({ tables, columns })); // prettier-ignore
   const columns = [...columnsCalled(all.annotations, splitColumns), ...coded];
-  return inLists(all) ?? columns.map((each) => inColumn(all, each)).find(Boolean) ?? byFolders;
+  return (
+    inLists(all) ??
+    columns.map((each) => inColumn(all, each)).find(Boolean) ??
+    inTestLists(all, byFolders) ??
+    byFolders
+  );
 }
 
 /**
@@ -214,12 +227,39 @@ function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning
   }
 }
 
+/** The split that a list is of, by its name: `test.txt`, `val_list.txt`, `testlist01.txt`. */
+export const partOfList = (name: string): Part | undefined =>
+  partIn(withoutEnding(baseOf(name)).replace(/list|split|files|ids/i, ' '));
+
+/** The shortest names first: `train.txt` is the split, and `cat_train.txt` a part of it. */
+function listsOf({ annotations }: Samples): Annotation[] {
+  const lengthOf = ({ name }: Annotation): number => withoutEnding(baseOf(name)).length;
+  return annotations
+    .filter(({ isSidecars, rows }) => !isSidecars && rows.length > 0)
+    .toSorted((one, other) => lengthOf(one) - lengthOf(other));
+}
+
+/**
+ * Looks for a list of the test split and one of the validation split, which leave all other samples
+ * for training. Several lists for one split are alternatives or parts, and none of them is taken.
+ */
+function inTestLists(all: Samples, { train }: SplitChoice): SplitChoice | undefined {
+  const byPart = grouped(listsOf(all), ({ name }) => partOfList(name));
+  const lists = (['test', 'validation'] as const).map((part) => byPart.get(part) ?? []);
+  if (byPart.has('train') || lists.some(({ length }) => length > 1)) return undefined;
+  const heldOut = lists.flat().map(({ name }) => ({ list: name }));
+  const named = new Set(heldOut.flatMap((source) => samplesIn(all, source)));
+  const leavesSome = samplesIn(all, train).some((file) => !named.has(file));
+  return heldOut.length > 0 && leavesSome ? { train, heldOut } : undefined;
+}
+
 /** Looks for lists such as `train.txt` and `test.txt`, which name different samples. */
 function inLists(all: Samples): SplitChoice | undefined {
-  const stemOf = ({ name }: Annotation): string => withoutEnding(baseOf(name));
-  // The shortest names first: `train.txt` is the split, and `cat_train.txt` a part of it.
-  const lists = all.annotations.filter(({ isSidecars, rows }) => !isSidecars && rows.length > 0).toSorted((one, other) => stemOf(one).length - stemOf(other).length); // prettier-ignore
-  const choice = choiceAmong(lists, (list) => partIn(stemOf(list)), ({ name }) => ({ list: name })); // prettier-ignore
+  const choice = choiceAmong(
+    listsOf(all),
+    ({ name }) => partOfList(name),
+    ({ name }) => ({ list: name }),
+  );
   if (choice === undefined) return undefined;
   const trained = new Set(samplesIn(all, choice.train));
   const heldOut = choice.heldOut.filter(

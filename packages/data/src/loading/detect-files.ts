@@ -16,6 +16,7 @@ import {
   bytesOf,
   commonFolder,
   type FileList,
+  filesOf,
   folderOf,
   listedFile,
   type ListedFile,
@@ -38,9 +39,13 @@ import { refuseSeveralTables } from './split-files.ts';
 import { keeps } from '../common/former-rules.ts';
 import { type Decision, storedValue } from '../common/understanding.ts';
 import { fileGroups, someFiles } from '../common/wording.ts';
+import type { HeaderSummary } from '../images/headers.ts';
+import { belongingTo } from '../layouts/belongings.ts';
 import { layoutOf, type Survey, surveyOf } from '../layouts/layout.ts';
+import { imageKind } from '../layouts/sample-kind.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
-import { checkNoMedia, type FoundMedia, mediaLayoutOf } from '../media/find-media.ts';
+import { type FoundMedia, surveyMedia } from '../media/find-media.ts';
+import { checkNoMedia } from '../media/guess-medium.ts';
 import { tablesAmong } from '../tables/tables-in-text.ts';
 import type { Search } from '../text/text-files.ts';
 import { findFile, findInFolder, findTexts, type FoundData, isArrays } from './detect-format.ts';
@@ -56,6 +61,8 @@ export interface DataSearch extends Search, DataChoices {
 /** Data with a file for each sample. */
 export interface FoundSets extends SampleSets {
   readonly format: 'pictures' | 'sample-arrays';
+  /** For images, once the unusable ones have been left out. */
+  readonly trainingHeaders?: HeaderSummary;
 }
 
 export type UnderstoodData = (FoundData | FoundSets | FoundMedia) & {
@@ -105,8 +112,13 @@ async function findAny(
   if (keeps(search.understood, 'searchesShallowly'))
     return facts.isDirectory() ? findFormerly(search) : findFile(search);
   const unpack = createUnpack(say);
+  const wantsMedia = search.medium !== undefined && !keeps(search.understood, 'surveysImagesAlone');
   const [given] = facts.isFile()
-    ? await archivesToOpen([listedFile(basename(search.path), search.path)], search.wanted)
+    ? await archivesToOpen(
+        [listedFile(basename(search.path), search.path)],
+        search.wanted,
+        wantsMedia,
+      )
     : [];
   if (given === undefined && !facts.isDirectory()) {
     const files = [listedFile(basename(search.path), search.path)];
@@ -132,9 +144,12 @@ async function findAny(
   const named = included.length > 0 ? included : outer.files;
   const archives = stored
     ? outer.files.filter(({ name }) => stored.archives.includes(name))
-    : await archivesToOpen(named, search.wanted);
+    : await archivesToOpen(named, search.wanted, wantsMedia);
   const list = only(
-    without(await withArchives(outer, archives, unpack, search.listings), search.exclude),
+    without(
+      await withArchives(outer, archives, unpack, search.listings, wantsMedia),
+      search.exclude,
+    ),
     search,
   );
   const value = { archives: archives.map(({ name }) => name) };
@@ -144,20 +159,13 @@ async function findAny(
   const samples = await findSamples(list, search, archives.length > 0, stored);
   if (samples !== undefined) {
     const { format, survey } = samples;
-    const { train, test, read, decisions } = layoutOf(
-      survey,
-      search,
-      search.readsCaptions && format === 'pictures',
-    );
     const hasNetpbm =
       format === 'pictures' &&
       (stored ? stored.hasNetpbm : list.files.some(({ name }) => isNetpbm(name)));
-    const files = onFiles(list.files, read, [...survey.companions.values()].flat(), {
-      ...value,
+    return {
       format,
-      ...(hasNetpbm && { hasNetpbm }),
-    });
-    return { format, train, test, decisions: [files, ...decisions] };
+      ...setsOf(survey, search, { ...value, format, ...(hasNetpbm && { hasNetpbm }) }),
+    };
   }
 
   if (stored === undefined) checkNoOtherPictures(list.files, search.path);
@@ -187,7 +195,7 @@ async function findAny(
   const names = read.length > mostStoredNames ? {} : { read: read.map(({ name }) => name) };
   return {
     ...found,
-    decisions: [onFiles(files, read, [], { ...value, format: 'whole', ...names })],
+    decisions: [onFiles(files, read, { ...value, format: 'whole', ...names })],
   };
 }
 
@@ -234,21 +242,37 @@ const seeing = (search: Search, files: readonly ListedFile[]): Search => {
 };
 
 /**
- * Finds the medium that the recipe needs or, while there is no recipe, the one that most files
- * have. `archives`: those that were opened.
+ * Finds the medium that the recipe needs or, while there is no recipe, the one that the files
+ * are. `archives`: those that were opened.
  */
 async function findMedia(
   list: FileList,
   search: DataSearch,
   archives: string[],
 ): Promise<UnderstoodData | undefined> {
-  const found = search.medium && (await mediaLayoutOf(list, search.medium.kind, search));
+  const { medium: needed, table } = search;
+  const isTableAsked = needed?.kind === undefined && table?.isPreferred === true;
+  if (needed === undefined || (isTableAsked && list.files.some(({ name }) => isTable(name))))
+    return undefined;
+  const found = await surveyMedia(list, needed.kind, search);
   if (found === undefined) return undefined;
-  const { read, decisions, ...sets } = found;
-  return {
-    ...sets,
-    decisions: [onFiles(list.files, read, [], { archives, format: 'media' }), ...decisions],
-  };
+  const { medium, survey } = found;
+  // Tokens are continued whatever their class, so their folders are mere albums.
+  const labels = search.labels ?? (medium.tokensOf === undefined ? undefined : 'none');
+  const sets = setsOf(survey, { ...search, labels }, { archives, format: 'media' });
+  return { format: 'media', kind: medium.kind, ...sets };
+}
+
+/** The splits of surveyed samples of any kind, with all decisions about them. */
+function setsOf(
+  survey: Survey,
+  search: DataSearch,
+  value: Files,
+): SampleSets & { readonly decisions: readonly Decision[] } {
+  const readsCaptions = search.readsCaptions && value.format === 'pictures';
+  const { train, test, read, decisions } = layoutOf(survey, search, readsCaptions);
+  const files = onFiles(survey.list.files, filesOf(read), value, survey);
+  return { train, test, decisions: [files, ...decisions] };
 }
 
 /**
@@ -265,7 +289,12 @@ async function findSamples(
   const isImage = stored === undefined || stored.hasNetpbm ? isAnyPicture : isPicture;
   const surveyAs = async (format: FoundSets['format']) => ({
     format,
-    survey: await surveyOf(list, format === 'pictures' ? isImage : isNpy, search),
+    survey: await surveyOf(
+      list,
+      list.files.filter(({ name }) => (format === 'pictures' ? isImage : isNpy)(name)),
+      imageKind,
+      search,
+    ),
   });
   if (stored !== undefined) return surveyAs(stored.format);
   if (list.files.some(({ name }) => isImage(name))) {
@@ -432,16 +461,19 @@ async function areTablesTexts(search: Search, files: readonly ListedFile[]): Pro
 const pathsOf = (found: FoundData | undefined): readonly string[] =>
   found?.format === 'text' ? found.texts.paths : (found?.paths ?? []);
 
-/** `companions` have a decision of their own. */
+/** The companions in a `survey` have a decision of their own. */
 function onFiles(
   all: readonly ListedFile[],
   read: readonly ListedFile[],
-  companions: readonly ListedFile[],
   value: Files,
+  survey?: Survey,
 ): Decision {
-  const known = new Set([...read, ...companions]);
+  const known = new Set([...read, ...filesOf([...(survey?.companions.values() ?? [])].flat())]);
   const leftOut = all.filter((file) => !known.has(file));
-  const isWarning = bytesOf(leftOut.filter(({ name }) => !isAbout(baseOf(name)))) > bytesOf(read);
+  const data = leftOut.filter(({ name }) => !isAbout(baseOf(name)));
+  // What belongs to a medium's samples is not lost: transcripts, thumbnails, performances.
+  const belongings = belongingTo(value.format === 'media' ? survey!.samples : [], data);
+  const isWarning = bytesOf(data.filter((file) => !belongings.has(file))) > bytesOf(read);
   const rest =
     leftOut.length === 0
       ? ''

@@ -9,14 +9,9 @@ import type { DataRequest, MediumChoices } from '../common/data-request.ts';
 import type { Split } from '../common/dataset.ts';
 import { createListings } from '../common/listings.ts';
 import { captionField } from '../images/caption-field.ts';
-import { type HeaderSummary, summarizeHeaders } from '../images/headers.ts';
+import { usablePictures } from '../images/usable-pictures.ts';
 import { mediumOf } from '../media/recipe-medium.ts';
-import {
-  type DataSearch,
-  type FoundSets,
-  understandData,
-  type UnderstoodData,
-} from './detect-files.ts';
+import { type DataSearch, understandData, type UnderstoodData } from './detect-files.ts';
 
 /** Why a split cannot be read. That matters only to whoever opens it. */
 export interface Refusal {
@@ -35,7 +30,6 @@ export interface DataPlan extends DataRequest {
    * bundled MNIST.
    */
   readonly found: Readonly<Record<Split, UnderstoodData | Refusal>> | undefined;
-  readonly trainingHeaders?: HeaderSummary | undefined;
 }
 
 type Located = DataRequest & { readonly path: string };
@@ -44,8 +38,7 @@ export interface Detector {
   /** Finds the files of the request's split. Throws `data-invalid` or `disk`. */
   find(request: Located): Promise<UnderstoodData>;
   /**
-   * Finds both splits, and reads the headers of training images. Throws if the training split
-   * cannot be read.
+   * Finds both splits, and checks their images. Throws if the training split cannot be read.
    */
   plan(request: DataRequest): Promise<DataPlan>;
 }
@@ -83,10 +76,10 @@ export function createDetector(say?: Logger): Detector {
    * found.
    */
   const sets = new Map<string, UnderstoodData>();
-  let headers: { readonly files: readonly string[]; readonly summary: HeaderSummary } | undefined;
+  const checked = new Map<UnderstoodData, UnderstoodData>();
 
   async function find(request: Located): Promise<UnderstoodData> {
-    const { path, folders, include, exclude, splits, labels, captions } = request;
+    const { path, folders, include, exclude, splits, labels, captions, groupBy, holdOut } = request;
     const search = {
       ...request,
       listings,
@@ -103,6 +96,8 @@ export function createDetector(say?: Logger): Detector {
         splits,
         labels,
         captions,
+        groupBy,
+        holdOut,
         search.wanted ?? 'pictures',
         search.medium?.kind ?? withCaptions,
       ]);
@@ -115,30 +110,29 @@ export function createDetector(say?: Logger): Detector {
     return found;
   }
 
-  function headersOf({ train }: FoundSets, { understood }: DataRequest): HeaderSummary {
-    const files = train.files.map(({ path }) => path);
-    const isKnown =
-      headers?.files.length === files.length &&
-      headers.files.every((path, index) => path === files[index]);
-    return (headers = isKnown ? headers! : { files, summary: summarizeHeaders(train, understood) })
-      .summary;
-  }
-
   return {
     find,
     async plan(request) {
       const { path } = request;
       if (path === undefined) return { ...request, found: undefined };
-      const train = await find({ ...request, path, split: 'train' });
+      const files = await find({ ...request, path, split: 'train' });
+      const train = checked.get(files) ?? (await withUsablePictures(files, request));
+      checked.set(files, train);
       const test =
         'train' in train ? train : await find({ ...request, path, split: 'test' }).catch(refusalOf);
-      return {
-        ...request,
-        found: { train, test },
-        trainingHeaders: train.format === 'pictures' ? headersOf(train, request) : undefined,
-      };
+      return { ...request, found: { train, test } };
     },
   };
+}
+
+/** Leaves out the images that cannot be used, unless that has been done. Throws `data-invalid`. */
+export async function withUsablePictures(
+  found: UnderstoodData,
+  request: DataRequest,
+): Promise<UnderstoodData> {
+  if (found.format !== 'pictures' || found.trainingHeaders !== undefined) return found;
+  const { decisions, ...usable } = await usablePictures(found, request);
+  return { ...found, ...usable, decisions: [...(found.decisions ?? []), ...decisions] };
 }
 
 function refusalOf(error: unknown): Refusal {

@@ -8,7 +8,13 @@ import { isModule } from '../common/file-kinds.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { FoundSets, UnderstoodData } from './detect-files.ts';
-import { createDetector, type DataPlan, isPacked, readsCaptions } from './detector.ts';
+import {
+  createDetector,
+  type DataPlan,
+  isPacked,
+  readsCaptions,
+  withUsablePictures,
+} from './detector.ts';
 import { openArrays } from './readers.ts';
 import { openIdx } from '../arrays/idx-dataset.ts';
 import { openPictures } from '../images/picture-dataset.ts';
@@ -53,7 +59,7 @@ export async function openDataset(
   };
   if (path === undefined) return decided(selected(await openIdx(split)));
   const located = { ...request, path, split };
-  const found = await filesOf(located, opening.say);
+  const found = await withUsablePictures(await filesOf(located, opening.say), request);
   if (found.format === 'media')
     return decided(renamed(await openMedia(found, { ...request, path }, opening)), found.decisions);
   if (found.format === 'text' && !isPacked(request) && request.isPrivate === true)
@@ -111,30 +117,21 @@ async function filesOf(
   return found;
 }
 
-async function openSet(
-  found: FoundSets,
-  request: DataRequest & Partial<DataPlan>,
-): Promise<Dataset> {
-  const {
-    path,
-    split,
-    pictureSize,
-    recipe,
-    largestPicture: largest,
-    trainingHeaders,
-    understood,
-  } = request;
+async function openSet(found: FoundSets, request: DataRequest): Promise<Dataset> {
+  const { path, split, pictureSize, recipe, largestPicture: largest, understood } = request;
   const set =
     found[split] ??
     refuseData(
       `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`,
     );
-  if (found.format === 'sample-arrays') return openSampleArrays(set);
-  return openPictures(set, found.train, {
+  const groups = set.groups && { keys: set.groups, classes: set.labels?.numbers };
+  if (found.format === 'sample-arrays') return { ...openSampleArrays(set), groups };
+  const pictures = await openPictures(set, found.train, {
     size: sizeGiven(pictureSize, recipe ?? { real: request.earlierImages }),
     largest,
-    trainingHeaders,
+    trainingHeaders: found.trainingHeaders!,
     readsCaptions: readsCaptions(request),
     understood,
   });
+  return { ...pictures, groups };
 }

@@ -3,6 +3,11 @@
  * knows much of the rest.
  */
 
+import { keeps } from '../common/former-rules.ts';
+import { heldOutGroups } from '../common/groups.ts';
+import type { DataDecisions } from '../common/understanding.ts';
+import type { SampleSet } from '../layouts/sample-set.ts';
+
 /** The share that is held out of media without a test split. */
 export const usualHoldOut = 0.1;
 
@@ -12,25 +17,45 @@ export interface HeldOut {
   readonly areWhole: boolean;
 }
 
+/** Of fewer sources, a whole one is more than the training can spare. */
+const fewestWhole = 5;
+
 /**
- * Takes sources at equal distances within each class. If no class has enough of them, the end of
- * each source is taken instead. `counts`: the records of each source; `classes`: its class.
+ * Takes whole groups if the sources have any, and otherwise sources at equal distances within each
+ * class. Of very few sources, the end of each is taken. `counts`: the records of each source.
  */
 export function holdOut(
   counts: readonly number[],
-  classes: readonly number[] | undefined,
+  { files, labels, groups }: Pick<SampleSet, 'files' | 'labels' | 'groups'>,
   share: number,
+  understood?: DataDecisions,
 ): HeldOut {
-  // In floating point, 0.29 * 100 is below 29.
-  const shareOf = (count: number): number => Math.floor(count * share + 1e-9);
+  // Sources without records have no say, so that deleting a damaged file changes nothing.
+  const sources = [...counts.keys()].filter((source) => counts[source]! > 0);
+  const classes = sources.map((source) => labels?.numbers[source] ?? 0);
+  const byKeys = (keyOf: (source: number) => string): boolean[] =>
+    heldOutGroups(sources.map(keyOf), share, {
+      classes,
+      sizes: sources.map((source) => counts[source]!),
+    });
+  let isHeldOut = groups ? byKeys((source) => groups[source]!) : atEqualDistances(classes, share);
+  const canSpare = sources.length >= fewestWhole && !keeps(understood, 'splitsGroups');
+  if (groups === undefined && canSpare && !isHeldOut.includes(true))
+    isHeldOut = byKeys((source) => files[source]!.name);
+  const whole = new Set(sources.filter((_, index) => isHeldOut[index]));
+  return whole.size > 0 || groups !== undefined
+    ? { counts: counts.map((count, source) => (whole.has(source) ? count : 0)), areWhole: true }
+    : { counts: counts.map((count) => shareOf(count, share)), areWhole: false };
+}
+
+// In floating point, 0.29 * 100 is below 29.
+const shareOf = (count: number, share: number): number => Math.floor(count * share + 1e-9);
+
+function atEqualDistances(classes: readonly number[], share: number): boolean[] {
   const seen = new Map<number, number>();
-  const whole = counts.map((count, source) => {
-    if (count === 0) return 0;
-    const before = seen.get(classes?.[source] ?? 0) ?? 0;
-    seen.set(classes?.[source] ?? 0, before + 1);
-    return shareOf(before + 1) > shareOf(before) ? count : 0;
+  return classes.map((label) => {
+    const before = seen.get(label) ?? 0;
+    seen.set(label, before + 1);
+    return shareOf(before + 1, share) > shareOf(before, share);
   });
-  return whole.some((count) => count > 0)
-    ? { counts: whole, areWhole: true }
-    : { counts: counts.map(shareOf), areWhole: false };
 }

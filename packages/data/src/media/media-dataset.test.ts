@@ -11,7 +11,7 @@ import type { DataRequest } from '../common/data-request.ts';
 import { describeData } from '../loading/detect-kind.ts';
 import { givenData } from '../loading/field-specs.ts';
 import { openDataset } from '../loading/open-dataset.ts';
-import { npy, refused, said, samplesOf, valuesOf, writeFiles } from '../testing.ts';
+import { refused, said, samplesOf, valuesOf, writeFiles } from '../testing.ts';
 import { holdOut } from './held-out.ts';
 import { media } from './kinds.ts';
 import { type Medium, UnusableSource } from './medium.ts';
@@ -39,10 +39,11 @@ const beads: Medium<{ kind: 'beads'; length: number }> = {
     async *records({ path }, { length }, remark) {
       decoded += 1;
       const bytes = await readFile(path);
-      if (bytes.includes(255)) throw new UnusableSource('it has a knot');
       if (bytes.length % length !== 0) remark('have loose beads');
-      for (let at = 0; at + length <= bytes.length; at += length)
+      for (let at = 0; at + length <= bytes.length; at += length) {
+        if (bytes[at] === 255) throw new UnusableSource('it has a knot');
         yield bytes.subarray(at, at + length);
+      }
     },
     toField: (record, _, out, random) => out.set(random === 1 ? record.toReversed() : record),
   }),
@@ -70,24 +71,14 @@ const many = (count: number, prefix = '', first = 0) =>
     ]),
   );
 
-test('a medium is chosen where it has more files than other data, and transcripts do not count', async () => {
-  const kindOf = async (files: Parameters<typeof folder>[0]) =>
-    (await describeData(await folder(files))).kind;
-  const table = 'x,y\n1,2\n3,4\n';
-  assert.deepEqual(await describeData(await folder(many(3))), {
+test('a medium is recognised in a folder, and as a single file', async () => {
+  const path = await folder({ ...many(3), '100.txt': 'one', 'README.md': 'about' });
+  assert.deepEqual(await describeData(path), {
     kind: 'media',
     usualRecipe: 'threader',
     why: '3 necklaces',
   });
-  assert.equal(await kindOf({ ...many(1), '100.txt': 'one', 'README.md': 'about' }), 'media');
-  assert.equal(await kindOf({ ...many(1), '100.png': 'an image' }), 'pictures');
-  assert.equal(await kindOf({ ...many(2), 'notes.csv': table }), 'media');
-  assert.equal(await kindOf({ ...many(1), 'rows.csv': table }), 'numbers');
-  assert.equal(
-    await kindOf({ ...many(1), 'x.npy': npy('<f4', [2, 3], new Float32Array(6)) }),
-    'numbers',
-  );
-  assert.equal((await describeData(join(await folder(many(1)), '100.beads'))).why, '1 necklace');
+  assert.equal((await describeData(join(path, '100.beads'))).why, '1 necklace');
 });
 
 test('every tenth file of each class is held out whole, and no sample is lost or in both splits', async () => {
@@ -108,11 +99,9 @@ test('every tenth file of each class is held out whole, and no sample is lost or
 });
 
 test('of few files, the end of each is held out; of very few samples, none', async () => {
-  assert.deepEqual(holdOut([30, 0, 9], undefined, 0.1), { counts: [3, 0, 0], areWhole: false });
-  assert.equal(
-    holdOut(Array<number>(100).fill(1), undefined, 0.29).counts.filter(Boolean).length,
-    29,
-  );
+  const plain = { files: [], labels: undefined };
+  assert.deepEqual(holdOut([30, 0, 9], plain, 0.1), { counts: [3, 0, 0], areWhole: false });
+  assert.equal(holdOut(Array<number>(100).fill(1), plain, 0.29).counts.filter(Boolean).length, 29);
   const path = await folder({ 'long.beads': Array.from({ length: 20 }, (_, at) => at) });
   assert.deepEqual(valuesOf(await open(path, { split: 'test' })), [18, 19]);
   const tiny = await folder(many(2));
@@ -123,20 +112,12 @@ test('of few files, the end of each is held out; of very few samples, none', asy
   );
 });
 
-test('folders of splits and tables of labels are read as for images', async () => {
-  const labels =
-    'file_name,label\n100.beads,round\n101,square\n102.beads,round\n103.beads,square\n';
-  const path = await folder({
-    ...many(4, 'train/'),
-    'train/metadata.csv': labels,
-    ...many(1, 'test/', 7),
-    'test/metadata.csv': labels,
-  });
-  assert.deepEqual(samplesOf(await open(path)).slice(1, 3), [
-    'train/100.beads: round',
-    'train/101.beads: square',
-  ]);
-  assert.deepEqual(valuesOf(await open(path, { split: 'test' })), [7, 7, 7, 7]);
+test('the records of a source that turns out to be damaged are taken back', async () => {
+  const [whole, path] = [
+    await folder(many(4)),
+    await folder({ ...many(4), '101a.beads': [1, 2, 255, 3] }),
+  ];
+  assert.equal((await open(path)).computeSha256(), (await open(whole)).computeSha256());
 });
 
 test('samples with classes are augmented as those without', async () => {

@@ -5,13 +5,14 @@
 import { nameFirst, sha256 } from '@lockstep/shared';
 import { readRows, sha256Of } from '../common/data-file.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
+import { type Dataset, type Field, fieldBytes, type Split } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
+import { decideOnUnusable, storedUnusable } from '../common/unusable-files.ts';
 import { counted } from '../common/wording.ts';
 import { withLabels } from '../images/label-field.ts';
-import type { SampleSet } from '../layouts/sample-set.ts';
+import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
 import type { FoundMedia } from './find-media.ts';
 import { holdOut, usualHoldOut } from './held-out.ts';
 import { type Medium, type MediumReader, UnusableSource } from './medium.ts';
@@ -36,8 +37,9 @@ export async function openMedia(
   const reader = await medium.loadReader();
   const { format, decisions } = await formatOf(medium, reader, found.train, request);
   const share = request.holdOut ?? (found.test === undefined ? usualHoldOut : undefined);
-  const set = share === undefined ? found[request.split]! : found.train;
-  const records = await openRecords(set, { reader, format, noun, ...opening });
+  const own = share === undefined ? request.split : 'train';
+  const decoding = { reader, format, noun, ...opening };
+  const { set, records, onUnusable } = await openUsable(found, own, request, decoding);
   try {
     const chosen = recordsOf(records, set, share, request, noun);
     const field: Field = { ...medium.fieldOf(format), medium: format };
@@ -46,7 +48,7 @@ export async function openMedia(
       source: `${noun}s in ${set.directory}${labels === undefined ? '' : ` (${labels.classes.length} classes: ${shortList(labels.classes)})`}`,
       count: chosen.ids.length,
       fields: [field],
-      decisions: [...decisions, onCutting(records, set, chosen.summary, noun)],
+      decisions: [...decisions, ...onUnusable, onCutting(records, set, chosen, noun)],
       notes: set.notes,
       hasTestSplit: share === undefined || chosen.heldOut > 0,
       isResident: records.file.isResident,
@@ -77,6 +79,37 @@ export async function openMedia(
       ...set,
       labels: labels && { classes: labels.classes, numbers: numbers!, areFolders: false },
     });
+  } catch (error) {
+    records.file.close();
+    throw error;
+  }
+}
+
+/**
+ * Decodes the split `own`, and decides about the sources that cannot be used. A new run decodes the
+ * other split too, so that one decision covers both.
+ */
+async function openUsable(found: SampleSets, own: Split, request: DataRequest, decoding: Decoding) {
+  const splits = request.understood === undefined ? (['train', 'test'] as const) : [own];
+  const problems = new Map<string, string>();
+  const open = async (set: SampleSet): Promise<Records> => {
+    const records = await openRecords(set, decoding);
+    for (const [number, problem] of records.damaged) problems.set(set.files[number]!.path, problem);
+    return records;
+  };
+  const sets = splits.flatMap((split) => found[split] ?? []);
+  let set = found[own]!;
+  for (const other of sets) if (other !== set) (await open(other)).file.close();
+  let records = await open(set);
+  const stored = storedUnusable(request.understood);
+  // A file that has been repaired since stays out. Otherwise the records in the cache still fit.
+  if (set.files.some(({ name }, at) => stored.has(set.prefix + name) && records.counts[at]! > 0)) {
+    records.file.close();
+    set = withoutFiles(found, (_, name) => stored.has(name))[own]!;
+    records = await open(set);
+  }
+  try {
+    return { set, records, onUnusable: decideOnUnusable(problems, sets, decoding.noun, request) };
   } catch (error) {
     records.file.close();
     throw error;
@@ -117,11 +150,11 @@ function recordsOf(
   records: Records,
   set: SampleSet,
   share: number | undefined,
-  { split }: DataRequest,
+  { split, understood }: DataRequest,
   noun: string,
 ) {
   const { counts } = records;
-  const held = share === undefined ? undefined : holdOut(counts, set.labels?.numbers, share);
+  const held = share === undefined ? undefined : holdOut(counts, set, share, understood);
   const [ids, sources] = [[] as number[], [] as number[]];
   let first = 0;
   counts.forEach((count, source) => {
@@ -150,29 +183,52 @@ function recordsOf(
     held?.areWhole === true
       ? `those of ${counted(held.counts.filter(Boolean).length, noun)}`
       : `the end of each ${noun}`;
-  const summary = `${counted(first, 'sample')}${heldOut === 0 ? '' : `, of which ${heldOut.toLocaleString('en')} are held out: ${which}`}`;
-  return { ids: Uint32Array.from(ids), sources: Uint32Array.from(sources), heldOut, summary };
-}
-
-/** Says what the sources became. */
-function onCutting(records: Records, set: SampleSet, samples: string, noun: string): Decision {
-  const summary = [
-    `Read: ${counted(set.files.length, noun)} as ${samples}.`,
-    ...remarksOf(records, set),
-  ].join(' ');
+  const isTooFew = held !== undefined && heldOut === 0;
+  const rest = isTooFew
+    ? `, too few to hold any out: add ${noun}s to evaluate the model`
+    : `, of which ${heldOut.toLocaleString('en')} are held out: ${which}`;
+  const summary = `${counted(first, 'sample')}${held === undefined ? '' : rest}`;
   return {
-    topic: 'samples',
+    ids: Uint32Array.from(ids),
+    sources: Uint32Array.from(sources),
+    heldOut,
     summary,
-    isWarning: 2 * records.counts.filter(Boolean).length < set.files.length,
+    isTooFew,
   };
 }
 
-function remarksOf({ remarks }: Records, { files, prefix }: SampleSet): string[] {
-  return Object.entries(remarks).map(([predicate, numbers]) => {
+/** Says what the sources became. */
+function onCutting(
+  records: Records,
+  set: SampleSet,
+  samples: { readonly summary: string; readonly isTooFew: boolean },
+  noun: string,
+): Decision {
+  const read = set.files.length - records.damaged.length;
+  const summary = [
+    `Read: ${counted(read, noun)} as ${samples.summary}.`,
+    ...remarksOf(records, set),
+  ];
+  return {
+    topic: 'samples',
+    summary: summary.join(' '),
+    details: emptyOf(records, set),
+    isWarning: samples.isTooFew || 2 * records.counts.filter(Boolean).length < read,
+  };
+}
+
+const emptyOf = ({ empty }: Records, { files, prefix }: SampleSet): string[] =>
+  empty.map(([number, problem]) => `${prefix}${files[number]!.name} (${problem})`);
+
+function remarksOf(records: Records, set: SampleSet): string[] {
+  const { files, prefix } = set;
+  const remarks = Object.entries(records.remarks).map(([predicate, numbers]) => {
     const names = nameFirst(
       numbers.map((number) => prefix + files[number]!.name),
       2,
     );
     return numbers.length === files.length ? `All ${predicate}.` : `Some ${predicate}: ${names}.`;
   });
+  const empty = emptyOf(records, set);
+  return empty.length === 0 ? remarks : [`Without samples: ${nameFirst(empty, 2)}.`, ...remarks];
 }

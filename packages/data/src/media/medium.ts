@@ -5,6 +5,8 @@
 import type { MediumFormat, Settings, TextRequest } from '@lockstep/shared';
 import type { Field } from '../common/dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
+import type { DataDecisions } from '../common/understanding.ts';
+import type { SampleKind } from '../layouts/sample-kind.ts';
 
 /**
  * The numbers of one sample: tokens, with those that it began with and its end, or levels from 0 to
@@ -57,6 +59,17 @@ export interface Medium<Format extends MediumFormat = MediumFormat> {
   readonly settings: Settings;
   /** Whether a file may be of this kind, by its name. */
   reads(name: string): boolean;
+  /** Whether such a file has a format that is only recognised, to say how it is converted. */
+  needsConversion?(name: string): boolean;
+  /**
+   * The endings of its formats, each with a pattern of the first 64 bytes of a file, as Latin-1.
+   * They tell what the cells of a Parquet file hold.
+   */
+  readonly signatures?: Readonly<Record<string, RegExp>>;
+  /** How data sets of this kind are laid out. */
+  readonly layout?: Pick<SampleKind, 'containers' | 'preferredFormats' | 'hasMasks'>;
+  /** Whether recordings and films that have the names of its files are performances of them. */
+  readonly isScore?: true;
   /**
    * The field that holds a sample: uint8 of [height, width, channels], or int32 tokens of [length]
    * with a `vocabulary`.
@@ -72,13 +85,8 @@ export interface Medium<Format extends MediumFormat = MediumFormat> {
   loadReader(): Promise<MediumReader<Format>>;
 }
 
-/**
- * A file, or several that belong together, such as the frames of a folder. Then name and path are
- * the folder's, and `size` is their sum.
- */
-export interface Source extends ListedFile {
-  readonly parts?: readonly ListedFile[];
-}
+/** A file, or several that belong together as its `parts`. */
+export type Source = ListedFile;
 
 /**
  * Callback for warnings about an input file. `predicate` ends a sentence about several files: 'are
@@ -92,6 +100,15 @@ export type Remark = (predicate: string) => void;
  */
 export class UnusableSource extends Error {}
 
+/** Thrown for a valid source that holds nothing to learn. It does not count as damaged. */
+export class EmptySource extends UnusableSource {}
+
+/**
+ * Thrown if the machine failed to read a source. That stops the run: leaving the source out would
+ * make the samples depend on chance.
+ */
+export class InterruptedSource extends UnusableSource {}
+
 export interface MediumReader<Format extends MediumFormat = MediumFormat> {
   /**
    * Raised when the same files give other records than before, so that those in the cache are not
@@ -103,7 +120,11 @@ export interface MediumReader<Format extends MediumFormat = MediumFormat> {
    * may be something else count, such as images that are frames. Default: those that the medium
    * `reads`.
    */
-  sourcesAmong?(files: readonly ListedFile[], isAsked: boolean): Promise<readonly Source[]>;
+  sourcesAmong?(
+    files: readonly ListedFile[],
+    isAsked: boolean,
+    understood?: DataDecisions,
+  ): Promise<readonly Source[]>;
   /**
    * Chooses the format from the training split, of which it reads a bounded part, and says it in a
    * sentence. Throws `usage` for settings.

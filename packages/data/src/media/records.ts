@@ -5,12 +5,18 @@
 import { join } from 'node:path';
 import { type Logger, type MediumFormat, sha256 } from '@lockstep/shared';
 import { cacheFolder } from '../common/cache.ts';
-import { createWriter, openCached } from '../common/cached-file.ts';
+import { type CacheWriter, createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, partOf, residentFile } from '../common/data-file.ts';
-import { UnusableFile, UnusableFiles } from '../common/unusable-files.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import { counted } from '../common/wording.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
-import { type MediumReader, type Source, UnusableSource } from './medium.ts';
+import {
+  EmptySource,
+  InterruptedSource,
+  type MediumReader,
+  type Source,
+  UnusableSource,
+} from './medium.ts';
 
 export interface Records extends Index {
   readonly file: DataFile;
@@ -21,7 +27,14 @@ interface Index {
   readonly counts: readonly number[];
   /** Each remark of the reader, with the numbers of the sources that it was made about. */
   readonly remarks: Readonly<Record<string, readonly number[]>>;
+  /** The numbers of the sources that are damaged, each with its problem. They have no records. */
+  readonly damaged: readonly (readonly [number, string])[];
+  /** The same for valid sources that hold nothing to learn. */
+  readonly empty: readonly (readonly [number, string])[];
 }
+
+/** Version of the index, to be raised when it changes. */
+const indexing = 'index 2';
 
 export interface Decoding {
   readonly reader: MediumReader;
@@ -36,12 +49,12 @@ export interface Decoding {
 /** Time between sentences on the progress. */
 const progressMs = 10_000;
 
-/** Throws `data-invalid` with all sources that cannot be used, or `disk`. */
+/** Throws `data-invalid` if a file cannot be read at all, or `disk`. */
 export async function openRecords(set: SampleSet, decoding: Decoding): Promise<Records> {
   const files = set.files.flatMap((source: Source) => [source, ...(source.parts ?? [])]);
   const stamps = files.map(({ path, size, mtimeMs }) => `${path} ${size} ${mtimeMs}`);
   const stamp = sha256(
-    [decoding.reader.version, JSON.stringify(decoding.format), ...stamps].join('\n'),
+    [indexing, decoding.reader.version, JSON.stringify(decoding.format), ...stamps].join('\n'),
   );
   const path = join(cacheFolder('media'), stamp);
   const cached = decoding.recompute === true ? undefined : openCached(path, stamp);
@@ -49,7 +62,7 @@ export async function openRecords(set: SampleSet, decoding: Decoding): Promise<R
   if (known !== undefined) return known;
   const out = createWriter(path, `The samples of these ${decoding.noun}s`);
   try {
-    const index = Buffer.from(JSON.stringify(await decodeAll(set, decoding, out.write)));
+    const index = Buffer.from(JSON.stringify(await decodeAll(set, decoding, out)));
     out.write(index);
     out.write(new Uint8Array(Uint32Array.of(index.length).buffer));
     const bytes = out.end(true);
@@ -81,22 +94,18 @@ function withIndex(file: DataFile): Records | undefined {
 async function decodeAll(
   set: SampleSet,
   { reader, format, noun, say }: Decoding,
-  write: (record: Uint8Array) => void,
+  out: Pick<CacheWriter, 'write' | 'takeBack'>,
 ): Promise<Index> {
-  const [counts, remarks, unusable] = [
-    [] as number[],
-    new Map<string, Set<number>>(),
-    new UnusableFiles(noun),
-  ];
+  const [counts, remarks] = [[] as number[], new Map<string, number[]>()];
+  const [damaged, empty] = [[] as [number, string][], [] as [number, string][]];
   let toldAt = performance.now();
   for (const [number, source] of set.files.entries()) {
-    const remark = (predicate: string): void =>
-      void remarks.set(predicate, (remarks.get(predicate) ?? new Set()).add(number));
-    counts.push(0);
+    const predicates = new Set<string>();
+    let [count, bytes] = [0, 0];
     try {
-      for await (const record of reader.records(source, format, remark)) {
-        write(record);
-        counts[number]! += 1;
+      for await (const record of reader.records(source, format, (said) => predicates.add(said))) {
+        out.write(record);
+        [count, bytes] = [count + 1, bytes + record.length];
         if (performance.now() - toldAt < progressMs) continue;
         toldAt = performance.now();
         say?.(
@@ -105,14 +114,19 @@ async function decodeAll(
       }
     } catch (error) {
       if (!(error instanceof UnusableSource)) throw error;
-      unusable.add(new UnusableFile(source.path, error.message, error, noun));
+      if (error instanceof InterruptedSource)
+        refuseData(
+          `${source.path} could not be read: ${error.message}. Try again, or take the ${noun} out of the folder.`,
+          error,
+        );
+      out.takeBack(bytes);
+      (error instanceof EmptySource ? empty : damaged).push([number, error.message]);
+      counts.push(0);
+      continue;
     }
+    counts.push(count);
+    for (const predicate of predicates)
+      if (remarks.get(predicate)?.push(number) === undefined) remarks.set(predicate, [number]);
   }
-  unusable.check(set);
-  return {
-    counts,
-    remarks: Object.fromEntries(
-      [...remarks].map(([predicate, numbers]) => [predicate, [...numbers]]),
-    ),
-  };
+  return { counts, remarks: Object.fromEntries(remarks), damaged, empty };
 }

@@ -80,7 +80,10 @@ export type TableFlags = Pick<Options, 'target' | 'set' | 'columns' | 'sheet' | 
 /** The flags that say which data is read, and how. */
 export type DataFlags = TableFlags &
   Pick<Options, 'data' | 'include' | 'exclude' | 'folders' | 'splits' | 'holdOut' | 'labels'> &
-  Pick<Options, 'captions' | 'groupBy' | 'fields' | 'pictureSize' | 'tokenizer' | 'epsilon'>;
+  Pick<
+    Options,
+    'captions' | 'skipUnusable' | 'groupBy' | 'fields' | 'pictureSize' | 'tokenizer' | 'epsilon'
+  >;
 
 /**
  * What to open for a run with these options. `understood`: what a stored run understood of its
@@ -115,6 +118,7 @@ export function requestOf(
     labels,
     captions,
     groupBy: options.groupBy,
+    skipUnusable: options.skipUnusable,
     understood,
   };
   return {

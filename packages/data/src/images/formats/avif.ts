@@ -1,12 +1,13 @@
 /** AVIF, decoded by libavif to 8 bits. Of an animation, the first frame is read. */
 import { type ImageData, loadCodec, type PictureFormat, pictureOf } from './format.ts';
-import { heifHeader } from './heif-header.ts';
+import { endsWithBox, heifHeader } from './heif-header.ts';
 import { turnUpright } from './orientation.ts';
 
 export const avif: PictureFormat = {
   ending: 'avif',
   signature: /^.{4}ftyp(.{4})*avi[fs]/s,
   header: heifHeader,
+  looksIntact: endsWithBox,
   async load() {
     const codec = await loadCodec<{ decode(bytes: Uint8Array, bitDepth: 8): ImageData }>(
       '@jsquash/avif/codec/dec/avif_dec',

@@ -36,6 +36,11 @@ export interface PictureFormat {
   header(bytes: Buffer): PictureHeader | undefined;
   /** Whether a file has several frames, judged by its start. Absent for formats that have none. */
   isAnimated?(start: Buffer): boolean;
+  /**
+   * Whether a file of `size` bytes is complete and undamaged, judged by its first and last bytes.
+   * Other files are decoded to find out, and so are all files of a format without this.
+   */
+  looksIntact?(start: Buffer, end: Buffer, size: number): boolean;
   load(): Promise<Decode>;
 }
 

@@ -4,7 +4,7 @@
  */
 import { refuseData } from '../../common/refuse-data.ts';
 import { loadCodec, type Picture, type PictureFormat } from './format.ts';
-import { heifHeader } from './heif-header.ts';
+import { endsWithBox, heifHeader } from './heif-header.ts';
 
 /** Functions of libheif return this in place of their result if they fail. */
 interface Failure {
@@ -38,6 +38,7 @@ export const heic: PictureFormat = {
   ending: 'heic',
   signature: /^.{4}ftyp(hei[cxms]|hev[cxms]|m[is]f1)/s,
   header: heifHeader,
+  looksIntact: endsWithBox,
   async load() {
     const libheif = await loadCodec<Libheif>('libheif-js/libheif-wasm/libheif').catch(
       (cause: unknown) =>

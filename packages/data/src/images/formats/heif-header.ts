@@ -34,6 +34,18 @@ export function heifHeader(bytes: Buffer): PictureHeader | undefined {
   };
 }
 
+/** Whether a file of `size` bytes ends where the last box that begins in its `start` does. */
+export function endsWithBox(start: Buffer, _end: Buffer, size: number): boolean {
+  let at = 0;
+  while (at + 16 <= start.length) {
+    const short = start.readUInt32BE(at);
+    const length = short === 1 ? Number(start.readBigUInt64BE(at + 8)) : short;
+    if (length < 8) return false;
+    at += length;
+  }
+  return at === size;
+}
+
 /** The properties of the primary image by their names. Empty if the file does not say them. */
 function propertiesOf(bytes: Buffer): Map<string, Buffer> {
   const meta = boxIn(bytes, 'meta')?.subarray(4);

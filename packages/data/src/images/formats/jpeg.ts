@@ -19,6 +19,7 @@ export const jpeg: PictureFormat = {
   ending: 'jpg',
   signature: /^\xff\xd8/,
   header: (bytes) => frameOf(bytes)?.header,
+  looksIntact: (_, end) => end.readUInt16BE(end.length - 2) === 0xffd9,
   async load() {
     let complaint: string | undefined;
     const codec = await loadCodec<{ decode(bytes: Uint8Array, turnsUpright: boolean): ImageData }>(

@@ -2,6 +2,7 @@
  * PNG, decoded by pngjs. Of an animation, the image for programs that play none is read: usually
  * the first frame.
  */
+import { crc32 } from 'node:zlib';
 import type { PictureFormat } from './format.ts';
 
 export const png: PictureFormat = {
@@ -19,6 +20,13 @@ export const png: PictureFormat = {
     const control = [...pngChunks(start)].find(({ type }) => type === 'acTL')?.data;
     return control !== undefined && control.length >= 4 && control.readUInt32BE() > 1;
   },
+  looksIntact: (start, last, size) =>
+    last.toString('latin1', last.length - 8, last.length - 4) === 'IEND' &&
+    [...pngChunks(start)].every(({ data, end }) =>
+      end > start.length
+        ? end <= size
+        : crc32(start.subarray(end - data.length - 8, end - 4)) === start.readUInt32BE(end - 4),
+    ),
   async load() {
     const { PNG } = await import('pngjs');
     return (bytes) => {

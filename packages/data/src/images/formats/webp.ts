@@ -18,6 +18,7 @@ export const webp: PictureFormat = {
   header,
   isAnimated: (start) =>
     start.toString('latin1', 12, 16) === 'VP8X' && ((start[20] ?? 0) & hasFrames) !== 0,
+  looksIntact: (start, _, size) => 8 + start.readUInt32LE(4) <= size,
   async load() {
     const codec = await loadCodec<{ decode(bytes: Uint8Array): ImageData }>(
       '@jsquash/webp/codec/dec/webp_dec',

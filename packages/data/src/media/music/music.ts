@@ -8,6 +8,13 @@ export const music: Medium<MusicFormat> = {
   usualRecipe: 'music',
   settings: { context: 256, grid: 'auto', transpositions: 12 },
   reads: (name) => /\.(midi?|kar|rmi|smf)$/i.test(name),
+  signatures: { mid: /^(MThd|RIFF.{4}RMID)/s },
+  layout: {
+    containers: /^(midi?s?|data)([ _-]?files)?$/i,
+    preferredFormats: [/\.midi?$/i],
+    hasMasks: false,
+  },
+  isScore: true,
   fieldOf: (format) => ({
     name: 'notes',
     shape: [format.context + 1],

@@ -1,6 +1,6 @@
 /** Plays the events of a MIDI file as a synthesizer would, and notes what sounds when. */
 import type { MidiEvent } from 'midi-file';
-import { type Remark, UnusableSource } from '../medium.ts';
+import { EmptySource, type Remark } from '../medium.ts';
 import { midiEvents, type TimedEvent } from './midi-events.ts';
 import { type Change, drums, type Note, type Piece, usualBpm } from './piece.ts';
 
@@ -53,7 +53,7 @@ export function readMidi(file: Buffer, remark: Remark): Piece {
   const noteOnce: Remark = (predicate) => void remarks.add(predicate);
   const events = midiEvents(file, noteOnce);
   const notes = play(events, noteOnce);
-  if (notes.length === 0) throw new UnusableSource('it has no notes');
+  if (notes.length === 0) throw new EmptySource('it has no notes');
   for (const { event } of events) {
     if (event.type === 'pitchBend' && event.value !== 0) noteOnce('bend notes, which is left out');
     if (event.type === 'controller' && audibleControllers.has(event.controllerType))

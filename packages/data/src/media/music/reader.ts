@@ -2,7 +2,13 @@
 import { readFileSync, statSync } from 'node:fs';
 import { LockstepError } from '@lockstep/shared';
 import { readingFrom } from '../../common/refuse-data.ts';
-import { type MediumReader, type Remark, type Source, UnusableSource } from '../medium.ts';
+import {
+  EmptySource,
+  type MediumReader,
+  type Remark,
+  type Source,
+  UnusableSource,
+} from '../medium.ts';
 import { chooseFormat } from './choose-format.ts';
 import { isOf, type MusicFormat } from './format.ts';
 import type { Piece } from './piece.ts';
@@ -26,7 +32,7 @@ function tokensAt(path: string, format: MusicFormat, remark: Remark): number[] {
   const tokens = tokensOfPiece(pieceAt(path, remark), format, remark);
   if (tokens.some((token) => isOf(format.tokens.pitch, token) || isOf(format.tokens.drum, token)))
     return tokens;
-  throw new UnusableSource('it has only drums, which this model has no tokens for');
+  throw new EmptySource('it has only drums, which this model has no tokens for');
 }
 
 /** Unusable files are passed over: they are reported when their records are read. */

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { resolve } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
-import { type Remark, UnusableSource } from '../medium.ts';
+import { InterruptedSource, type Remark, UnusableSource } from '../medium.ts';
 
 /** How long a program may be silent. It has a frame to deliver several times a second. */
 const usualPatienceMs = 60_000;
@@ -52,7 +52,8 @@ export async function* outputOf(
     const result = await ended;
     if (result instanceof Error) throw missing(program, result);
     if (isLate)
-      throw new UnusableSource(`${program} gave nothing of it for ${patienceMs / 1000} s`);
+      throw new InterruptedSource(`${program} gave nothing of it for ${patienceMs / 1000} s`);
+    if (result === null) throw new InterruptedSource(`${program} was ended by ${child.signalCode}`);
     if (result !== 0)
       throw new UnusableSource(
         `it is damaged, or no film (${program}: ${firstOf(complaints) || 'no message'})`,

@@ -4,7 +4,7 @@
  */
 import type { Picture } from '../../images/formats/format.ts';
 import { scaleInto } from '../../images/resize.ts';
-import { UnusableSource } from '../medium.ts';
+import { InterruptedSource, UnusableSource } from '../medium.ts';
 import { type Extent, frameBytes, type VideoFormat } from './format.ts';
 
 /** One sequence of frames. Its size is the one in which it is shown. */
@@ -79,6 +79,7 @@ export function decoding<Result>(decode: () => Result): Result {
     } = cause as Error & {
       problem?: string;
     };
-    throw new UnusableSource(problem, { cause });
+    const isOfSystem = Object.hasOwn(cause as Error, 'syscall');
+    throw new (isOfSystem ? InterruptedSource : UnusableSource)(problem, { cause });
   }
 }

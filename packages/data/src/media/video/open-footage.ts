@@ -6,7 +6,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { Decode, Picture, PictureFormat } from '../../images/formats/format.ts';
 import { type FileHeader, isAnimated, layOverWhite, wholeHeader } from '../../images/pictures.ts';
-import { type Remark, type Source, UnusableSource } from '../medium.ts';
+import { InterruptedSource, type Remark, type Source, UnusableSource } from '../medium.ts';
 import { animationOf } from './animation.ts';
 import { openFilm } from './film.ts';
 import { decoding, everyStep, type Footage } from './footage.ts';
@@ -92,7 +92,7 @@ export async function* footageOf(
 async function framesIn(paths: readonly string[]): Promise<Footage> {
   const read = (path: string): Promise<Picture> =>
     readStill(path).catch((cause: unknown) => {
-      throw cause instanceof UnusableSource
+      throw cause instanceof UnusableSource && !(cause instanceof InterruptedSource)
         ? new UnusableSource(`its frame ${basename(path)}: ${cause.message}`, { cause })
         : cause;
     });

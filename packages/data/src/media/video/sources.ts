@@ -1,10 +1,21 @@
 /** Finds the videos among the files of a folder. */
 import { dirname } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
-import { baseOf, bytesOf, folderOf, grouped, type ListedFile } from '../../common/file-list.ts';
+import {
+  baseOf,
+  bytesOf,
+  filesOf,
+  folderOf,
+  grouped,
+  type ListedFile,
+  withoutEnding,
+} from '../../common/file-list.ts';
 import { isAnyPicture } from '../../common/file-kinds.ts';
+import { keeps } from '../../common/former-rules.ts';
+import type { DataDecisions } from '../../common/understanding.ts';
 import { readStart } from '../../images/headers.ts';
 import { isAnimated } from '../../images/pictures.ts';
+import { areThumbnails, belongingTo } from '../../layouts/belongings.ts';
 import { type Source, UnusableSource } from '../medium.ts';
 import { evenlySpaced } from './evenly-spaced.ts';
 import { isFilm, mayBeAnimated } from './names.ts';
@@ -21,6 +32,7 @@ const [mostStarts, mostDecoded] = [32, 4];
 export async function sourcesAmong(
   files: readonly ListedFile[],
   isAsked: boolean,
+  understood?: DataDecisions,
 ): Promise<readonly Source[]> {
   const images = files.filter(({ name }) => isAnyPicture(name) || mayBeAnimated(name));
   const candidates = files.filter(({ name }) => mayBeAnimated(name));
@@ -36,12 +48,32 @@ export async function sourcesAmong(
     files.filter((file) => isFilm(file.name) || animated.has(file)),
     images.filter((file) => !animated.has(file)),
   ];
-  // Phones keep a short film beside each photo, and such a folder is one of photos.
-  if (!isAsked)
-    return moving.length > stills.length || animated.size === moving.length ? moving : [];
-  // Beside as many videos, stills are their thumbnails. Numbered ones would pass for frames.
-  if (moving.length >= stills.length) return moving;
-  return [...moving, ...((await areSheets(stills)) ? stills : sequencesOf(stills))];
+  if (!isAsked) return withoutLivePhotos(moving, stills);
+  // Thumbnails have the names of their videos. Numbered ones would pass for frames.
+  const thumbnails = belongingTo(keeps(understood, 'surveysImagesAlone') ? [] : moving, stills);
+  const others = sequencesOf(stills).filter(
+    (sequence) => !filesOf([sequence]).every((file) => thumbnails.has(file)),
+  );
+  const kept = new Set(filesOf(others));
+  // Beside as many videos, stills of any name illustrate them.
+  if (moving.length >= kept.size) return moving;
+  const sheets = stills.filter((file) => kept.has(file));
+  return [...moving, ...((await areSheets(sheets)) ? sheets : others)];
+}
+
+/** Phones keep a short QuickTime film beside a photo, as a part of that photo. */
+function withoutLivePhotos(
+  videos: readonly ListedFile[],
+  stills: readonly ListedFile[],
+): ListedFile[] {
+  const photos = grouped(
+    stills.filter(({ name }) => /\.(hei[cf]|jpe?g)$/i.test(name)),
+    ({ name }) => withoutEnding(name),
+  );
+  return videos.filter((video) => {
+    const photo = /\.mov$/i.test(video.name) ? photos.get(withoutEnding(video.name)) : undefined;
+    return photo === undefined || areThumbnails(photo, [video]);
+  });
 }
 
 function areMostlyAnimated(files: readonly ListedFile[]): boolean {

@@ -9,6 +9,17 @@ export const video: Medium<VideoFormat> = {
   usualRecipe: 'video',
   settings: { frames: 8, side: 32, fps: 10, cell: 'auto', follow: 'auto' },
   reads: (name) => isFilm(name) || mayBeAnimated(name),
+  signatures: {
+    mp4: /^.{4}ftyp/s,
+    // oxlint-disable-next-line no-control-regex -- the signature has a control character.
+    mkv: /^\x1A\x45\xDF\xA3/,
+    avi: /^RIFF.{4}AVI /s,
+  },
+  layout: {
+    containers: /^(videos?|clips?|films?|movies?|gifs?|frames|images?|imgs?|jpegimages|data)$/i,
+    preferredFormats: [/\.mp4$/i, /\.(mov|mkv|webm|avi)$/i],
+    hasMasks: true,
+  },
   fieldOf: ({ frames, height, width, channels }) => ({
     name: 'clip',
     shape: [frames * height, width, channels],

@@ -3,7 +3,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import type { ListedFile } from '../../../common/file-list.ts';
 import { readingFrom } from '../../../common/refuse-data.ts';
 import { sized } from '../../../common/wording.ts';
-import { type Remark, UnusableSource } from '../../medium.ts';
+import { EmptySource, type Remark, UnusableSource } from '../../medium.ts';
 import { type Audio, convertAdvice, type Decoder, type OpenFile } from './audio.ts';
 import { decodeFlac, decodeFlacFrames, decodeMp3, decodeOpus, decodeVorbis } from './codecs.ts';
 import { decodeWav } from './wav-decoder.ts';
@@ -55,8 +55,14 @@ export async function* decodeSound(
       check(audio, (first ??= audio));
       yield audio;
     }
-    if (first === undefined)
-      throw new UnusableSource('it has a header, and no samples that can be read');
+    if (first !== undefined) return;
+    // A recorder that is stopped at once leaves a WAV file that is complete, and has no samples.
+    const start = read(0, 8);
+    const isComplete =
+      start.toString('latin1', 0, 4) === 'RIFF' && start.readUInt32LE(4) + 8 === size;
+    throw new (isComplete ? EmptySource : UnusableSource)(
+      'it has a header, and no samples that can be read',
+    );
   } finally {
     closeSync(descriptor);
   }
