@@ -297,6 +297,8 @@ test('pairs: one pair changes neither the others nor what is published', async (
         data,
         '--epsilon',
         '8',
+        '--group-by',
+        'none',
         '--steps',
         '1',
       ]);

@@ -2,21 +2,17 @@
  * Chats and plain texts as a data set of packed rows, for fine-tuning a pretrained language model.
  */
 import { createHash } from 'node:crypto';
-import { type DataSpecs, nameFirst, permutation, streams } from '@lockstep/shared';
+import { type DataSpecs, nameFirst } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import type { ChatFacts, Dataset, Field } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
-import {
-  expectedTrainingCount,
-  hashOfContent,
-  heldOutByContent,
-  readsIndependently,
-} from '../common/private-reading.ts';
+import { expectedTrainingCount, readsIndependently } from '../common/private-reading.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import type { TextFiles } from '../text/text-files.ts';
 import type { OpenOptions } from '../text/token-file.ts';
+import { groupFieldOf, splitChats } from './chat-splits.ts';
 import {
   countOf,
   cutToFit,
@@ -36,11 +32,6 @@ import { decisionsOf } from './remarks.ts';
 import type { StoredChats } from './rules.ts';
 import { marked, type Sequence } from './sequences.ts';
 
-/**
- * The test split, if it has no files of its own: this part of the chats, at most so many, and none
- * of very few.
- */
-const usualTestSplit = { part: 0.1, most: 500, from: 10 };
 /**
  * The longest rows that are chosen, for chats and for plain text, which loses nothing by being cut.
  */
@@ -76,14 +67,18 @@ export async function openChats(
   const examples = await readExamples(
     files.paths,
     tokenizer,
-    { ...request, hasPairs: readsPairs(request) },
+    { ...request, hasPairs: readsPairs(request), groupField: groupFieldOf(request) },
     say,
   );
   const hasChats = examples.chats.length > 0;
-  if (!hasChats && examples.texts.length === 0)
+  if (!hasChats && examples.texts.length === 0) {
+    const reasons = decisionsOf(examples.remarks).filter(({ isWarning }) => isWarning);
     refuseData(
-      `${source} has nothing to learn: no text, and no chat in which the assistant answers. Give each chat a message with the role assistant.`,
+      readsPairs(request) && reasons.length > 0
+        ? `${source} has nothing to learn. ${reasons.map(({ summary }) => summary).join(' ')}`
+        : `${source} has nothing to learn: no text, and no chat in which the assistant answers. Give each chat a message with the role assistant.`,
     );
+  }
   if (request.isPrivate === true && examples.texts.length > 0)
     refuseData(
       `--epsilon protects single chats, and ${source} has plain text, which would be cut into many samples. Give chats alone.`,
@@ -110,12 +105,8 @@ export async function openChats(
       `${source} has no answer that begins within ${length} tokens. Raise --set context=${longestOf(all)}.`,
     );
   const isSplit = files.isOfSplit && request.holdOut === undefined;
-  const share = isSplit ? 0 : (request.holdOut ?? usualTestSplit.part);
-  const [training, heldOut] = isSplit
-    ? [chats, undefined]
-    : isIndependent
-      ? splitsByContent(chats, share)
-      : splitsOf(chats, request.holdOut);
+  const splits = isSplit ? undefined : splitChats(chats, request);
+  const { training = chats, heldOut, share = 0 } = splits ?? {};
   const own = split === 'train' ? training : (heldOut ?? chats);
   if (own.length === 0)
     refuseData(
@@ -123,7 +114,7 @@ export async function openChats(
     );
   const packed =
     request.isPrivate === true ? unpacked(own, size) : pack(own.flatMap(sequencesIn), size);
-  const summary = summaryOf(examples, own, heldOut?.length ?? 0, packed, length);
+  const summary = summaryOf(examples, own, heldOut ?? [], packed, length);
   const system = commonSystemPrompt(own);
   const unpublished = isIndependent && system !== undefined ? [unpublishedSystemPrompt] : [];
   const decisions = [
@@ -133,6 +124,7 @@ export async function openChats(
       option: '--set context=TOKENS',
       value: { ...(!isIndependent && system), rules: examples.format.rules } satisfies StoredChats,
     },
+    ...(splits?.decisions ?? []),
     ...warning,
     ...decisionsOf(examples.remarks),
   ];
@@ -265,41 +257,6 @@ function fitted(
   return { chats, warning: [{ topic: 'long chats', summary, isWarning: true }] };
 }
 
-/** Chooses whole chats for the test split, independently of the run's seed. */
-function splitsOf(
-  chats: readonly Chat[],
-  holdOut: number | undefined,
-): [training: Chat[], heldOut: Chat[]] {
-  const { part, most, from } = usualTestSplit;
-  const usual = chats.length < from ? 0 : Math.min(most, Math.round(part * chats.length));
-  const count =
-    holdOut === undefined
-      ? usual
-      : Math.min(chats.length - 1, Math.max(1, Math.round(holdOut * chats.length)));
-  // In this order, a file that is sorted by its answers does not give rows of equal answers.
-  const shuffled = Array.from(
-    permutation(0, streams.permutation, 0, chats.length),
-    (index) => chats[index]!,
-  );
-  return [shuffled.slice(count), shuffled.slice(0, count)];
-}
-
-function splitsByContent(
-  chats: readonly Chat[],
-  share: number,
-): [training: Chat[], heldOut: Chat[]] {
-  // All that tells samples apart: those with one hash are numbered by their order, which one more
-  // of them would shift.
-  const contentOf = ({ tokens, counts, rejected }: Sequence): string =>
-    `${tokens.join()} ${counts.join('')} ${rejected ? contentOf(rejected) : ''}`;
-  const hashes = chats.map(({ sequences }) => hashOfContent(sequences.map(contentOf).join(';')));
-  const isHeldOut = heldOutByContent(hashes, share);
-  return [
-    chats.filter((_, index) => !isHeldOut[index]),
-    chats.filter((_, index) => isHeldOut[index]),
-  ];
-}
-
 function promptsOf({ format }: Examples, chats: readonly Chat[]): ChatFacts['prompts'] {
   return chats.slice(0, shownPrompts).map(({ sequences: [first], question }) => {
     const { tokens, counts } = first!;
@@ -317,7 +274,7 @@ function promptsOf({ format }: Examples, chats: readonly Chat[]): ChatFacts['pro
 function summaryOf(
   { chats }: Examples,
   own: readonly Chat[],
-  heldOut: number,
+  heldOut: readonly Chat[],
   { rows, shared }: Packed,
   length: number,
 ): string {
@@ -326,7 +283,11 @@ function summaryOf(
     sequences.reduce((sum, each) => sum + roomOf(each) + 1, 0),
     sequences.reduce((sum, each) => sum + countOf(each), 0),
   ];
-  const what = `${own.length} ${chats.length === 0 ? 'pieces of text' : sequences[0]!.rejected ? 'pairs' : 'chats'}${heldOut > 0 ? ` (${heldOut} more are held out)` : ''}`;
+  const [count, noun] = sequences[0]!.rejected
+    ? [sequences.length, 'pairs']
+    : [own.length, chats.length === 0 ? 'pieces of text' : 'chats'];
+  const more = noun === 'pairs' ? heldOut.flatMap(sequencesIn).length : heldOut.length;
+  const what = `${count} ${noun}${more > 0 ? ` (${more} more are held out)` : ''}`;
   const sharing =
     shared > 1 ? `, each with one copy of the ${shared} tokens that all begin with` : '';
   return `${what} have ${tokens} tokens, of which ${counted} count. They are packed into ${rows.length} rows of ${length} tokens${sharing}.`;

@@ -6,7 +6,13 @@ import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { isObject, type Json, jsonText, presentIn } from './exact-json.ts';
 import { type ChatRules, newRules } from './rules.ts';
-import { answerNames, conversationNames, taskNames, usualRecord } from './usual-record.ts';
+import {
+  answerNames,
+  conversationNames,
+  severalRejected,
+  taskNames,
+  usualRecord,
+} from './usual-record.ts';
 
 export interface ToolCall {
   readonly type: 'function';
@@ -44,8 +50,15 @@ export interface Reading {
   readonly rules?: ChatRules;
   /** Whether a whole chat with the label false is learned. */
   readonly learnsDisliked?: boolean;
-  /** Whether the rejected answer of a pair is read, in place of the chosen one. */
-  readonly takesRejected?: boolean;
+  /** Whether the recipe learns from pairs, which `pairOf` reads. */
+  readonly hasPairs?: boolean;
+}
+
+/** A prompt with its chosen answer, and with each rejected one. */
+export interface Pair {
+  readonly chosen: Conversation;
+  /** Empty if the record has no rejected answer. */
+  readonly rejected: readonly Conversation[];
 }
 
 const speakers: Readonly<Record<Message['role'], readonly string[]>> = {
@@ -58,46 +71,67 @@ const speakers: Readonly<Record<Message['role'], readonly string[]>> = {
 const isTurn = (value: unknown): boolean => isObject(value) && ('role' in value || 'from' in value);
 
 /** The fields of a record by their usual names, in lower case, without those that have no value. */
-function fieldsOf(
-  value: Json,
-  place: string,
-  { renames, rules = newRules, takesRejected = false }: Reading,
-): Json {
-  const named = renames === undefined ? value : renamed(value, renames, place);
+function fieldsOf(value: unknown, place: string, { renames, rules = newRules }: Reading): Json {
+  if (Array.isArray(value)) return fieldsOf({ messages: value }, place, { rules });
+  if (!isObject(value))
+    refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
+  const named = renames === undefined ? value : renamed(value, renames, place, rules);
   const lowered = Object.fromEntries(
     Object.entries(rules.translatesForms ? named : presentIn(named)).map(([name, each]) => [
       name.toLowerCase(),
       each,
     ]),
   );
-  const record = rules.translatesForms ? presentIn(usualRecord(lowered)) : lowered;
-  if (!takesRejected) return record;
-  // Some data sets repeat the chosen chat under another name.
-  const isAnswered = (turns: unknown): boolean =>
-    Array.isArray(turns) && isObject(turns.at(-1)) && turns.at(-1).role === 'assistant';
-  const others = Object.entries(record).filter(
-    ([name, each]) => !conversationNames.includes(name) || !isAnswered(each),
-  );
-  return { ...Object.fromEntries(others), chosen: record['rejected'] };
+  return rules.translatesForms ? presentIn(usualRecord(lowered)) : lowered;
 }
 
 /** Reads one record. `place` names its file and line. Throws `data-invalid`. */
 export function exampleOf(value: unknown, place: string, reading: Reading = {}): Example {
-  const { rules = newRules, learnsDisliked = false } = reading;
-  if (Array.isArray(value)) return exampleOf({ messages: value }, place, { rules });
-  if (!isObject(value))
-    refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
+  return (
+    exampleIn(fieldsOf(value, place, reading), place, reading) ??
+    refuseData(`${place} has no chat. ${adviceFor(value as Json)}`)
+  );
+}
+
+/**
+ * Reads a record of preferences. Without `chosen`, the last answer of its chat is the chosen one.
+ * Throws `data-invalid`.
+ */
+export function pairOf(value: unknown, place: string, reading: Reading = {}): Pair {
+  const { rules = newRules } = reading;
   const record = fieldsOf(value, place, reading);
+  const chatIn = (fields: Json): Conversation => {
+    const example = exampleIn(fields, place, reading);
+    if (example !== undefined && 'messages' in example) return example;
+    const problem = 'rejected' in record ? 'two answers, and no prompt for them' : 'no pair';
+    return refuseData(`${place} has ${problem}. ${pairAdviceFor(value)}`);
+  };
+  const several = rules.prefersChosen ? (record[severalRejected] as unknown[]) : undefined;
+  const answers = several ?? ('rejected' in record ? [record['rejected']] : []);
+  // By the former rule, a chat with an answer would be read in place of the rejected one.
+  const prompt = Object.entries(record).filter(
+    ([name, each]) => rules.prefersChosen || !conversationNames.includes(name) || !isAnswered(each),
+  );
+  return {
+    chosen: chatIn(record),
+    rejected: answers.map((chosen) => chatIn({ ...Object.fromEntries(prompt), chosen })),
+  };
+}
+
+const isAnswered = (turns: unknown): boolean =>
+  Array.isArray(turns) && isObject(turns.at(-1)) && turns.at(-1).role === 'assistant';
+
+/** Undefined if the record has neither a chat nor a text. */
+function exampleIn(record: Json, place: string, reading: Reading): Example | undefined {
+  const { rules = newRules, learnsDisliked = false } = reading;
   const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
   const isRated =
     'completion' in record || (conversationNames.some((name) => name in record) && !learnsDisliked);
   const disliked = record['label'] === false && isRated ? { remark: 'disliked' as const } : {};
-  const turns = turnsOf(record, place);
+  const turns = turnsOf(record, place, rules);
   if (turns === undefined) {
     const text = record['text'] ?? record['tokens'] ?? record['chosen'];
-    return typeof text === 'string'
-      ? { text, ...remark }
-      : refuseData(`${place} has no chat. ${adviceFor(value)}`);
+    return typeof text === 'string' ? { text, ...remark } : undefined;
   }
   const system = record['system'] ?? record['system_prompt'];
   const first =
@@ -122,21 +156,41 @@ export function exampleOf(value: unknown, place: string, reading: Reading = {}):
   };
 }
 
-/** The fields of a record that `exampleOf` does not read: it gives the same without them. */
-export function unreadFields(value: unknown, reading?: Reading): string[] {
-  const read = (record: unknown): string | undefined => {
+/**
+ * The fields of a record that are not learned: it is read in the same way without them, and they do
+ * not merely repeat what another field holds.
+ */
+export function unreadFields(value: unknown, reading: Reading = {}): string[] {
+  const read = (record: unknown): unknown => {
     try {
-      return JSON.stringify(exampleOf(record, '', reading));
+      return (reading.hasPairs ? pairOf : exampleOf)(record, '', reading);
     } catch {
       return undefined;
     }
   };
+  const whole = read(value);
+  const learned = new Set(contentsIn(whole));
+  const isRepeated = (field: unknown): boolean => {
+    const texts = typeof field === 'string' ? [field] : contentsIn(field);
+    return texts.length > 0 && texts.every((text) => learned.has(text));
+  };
   const entries = isObject(value) ? Object.entries(presentIn(value)) : [];
   const isUnread = (name: string): boolean =>
-    read(Object.fromEntries(entries.filter(([other]) => other !== name))) === read(value);
+    JSON.stringify(read(Object.fromEntries(entries.filter(([other]) => other !== name)))) ===
+    JSON.stringify(whole);
   return entries.flatMap(([name, each]) =>
-    !/^(""|\[\]|true)$/.test(JSON.stringify(each)) && isUnread(name) ? [name] : [],
+    !/^(""|\[\]|true)$/.test(JSON.stringify(each)) && !isRepeated(each) && isUnread(name)
+      ? [name]
+      : [],
   );
+}
+
+/** The texts of all messages in a value. */
+function contentsIn(value: unknown): string[] {
+  if (Array.isArray(value)) return value.flatMap(contentsIn);
+  if (!isObject(value)) return [];
+  const text = value['content'] ?? value['value'];
+  return typeof text === 'string' ? [text] : Object.values(value).flatMap(contentsIn);
 }
 
 const usualChat =
@@ -158,6 +212,27 @@ function adviceFor(record: Json): string {
   return `It has ${Object.keys(record).join(', ')}. Say which is the prompt and which the answer, as in --fields ${flag}, or make it ${usualChat}.`;
 }
 
+/** Says how to give pairs, with the fields of `value` that could be their parts. */
+export function pairAdviceFor(value?: unknown): string {
+  const record = isObject(value) ? value : {};
+  const names = Object.keys(record).filter((name) => {
+    const field = record[name];
+    const isText = typeof field === 'string' || [field].flat().some(isTurn);
+    return isText && !/(^|_)id$|^(system|history)$/i.test(name);
+  });
+  const prompt =
+    names.find((name) => taskNames.includes(name.toLowerCase())) ??
+    (names.length > 2 ? names[0] : undefined);
+  const answers = names.filter((name) => name !== prompt);
+  const rejected = answers.find((name) => /reject|worse|bad|neg|los/i.test(name)) ?? answers.at(-1);
+  const chosen = answers.findLast((name) => name !== rejected);
+  const fields =
+    chosen === undefined
+      ? 'prompt=question,chosen=better,rejected=worse'
+      : `${prompt === undefined ? '' : `prompt=${prompt},`}chosen=${chosen},rejected=${rejected}`;
+  return `Give each line a prompt, chosen and rejected, or say which fields these are, as in --fields ${shellWord(fields)}.`;
+}
+
 const otherNames = [
   'rejected',
   'reasoning',
@@ -169,7 +244,7 @@ const otherNames = [
   'tokens',
 ];
 
-function renamed(record: Json, renames: string, place: string): Json {
+function renamed(record: Json, renames: string, place: string, rules: ChatRules): Json {
   const pairs = renames.split(',').map((pair) => pair.split('=') as [string, string]);
   const ownName = (name: string): string | undefined =>
     Object.hasOwn(record, name)
@@ -185,19 +260,32 @@ function renamed(record: Json, renames: string, place: string): Json {
         `--fields ${renames}: ${place} has no field '${from}', but ${Object.keys(record).join(', ')}.`,
       );
   }
-  return Object.fromEntries(pairs.map(([name, from]) => [name, record[ownName(from)!]]));
+  const sources = pairs.map(([, from]) => ownName(from)!);
+  const context = Object.entries(record).filter(
+    ([name, each]) => rules.keepsContext && !sources.includes(name) && isContext(name, each),
+  );
+  return Object.fromEntries([
+    ...context,
+    ...pairs.map(([name], index) => [name, record[sources[index]!]] as const),
+  ]);
 }
 
+/** Whether a field is what comes before a prompt. A `history` that is no list is something else. */
+const isContext = (name: string, value: unknown): boolean =>
+  /^system(_prompt)?$/i.test(name) ||
+  (/^(history|tools)$/i.test(name) && Array.isArray(parsedIfJson(value)));
+
 /** The turns of a record. Undefined if it has neither a conversation nor a task with its answer. */
-function turnsOf(record: Json, place: string): Message[] | undefined {
+function turnsOf(record: Json, place: string, rules: ChatRules): Message[] | undefined {
   const valuesOf = (names: readonly string[]): unknown[] =>
     names.flatMap((name) => (name in record ? [record[name]] : []));
   const [listed] = valuesOf(conversationNames).map(parsedIfJson);
   if (listed !== undefined && !Array.isArray(listed))
     refuseData(`${place}: its chat is not a list of messages. ${adviceFor(record)}`);
   const whole = listed && messagesOf(listed, place);
-  if (whole !== undefined && (!('chosen' in record) || whole.at(-1)?.role === 'assistant'))
-    return whole;
+  const hasAnswer = whole?.at(-1)?.role === 'assistant';
+  const isReplaced = hasAnswer ? rules.prefersChosen && hasChosen(record) : 'chosen' in record;
+  if (whole !== undefined && !isReplaced) return whole;
   const answers = answerNames.filter((name) => name in record);
   if (answers.length === 0) return undefined;
   if (answers.length > 1 && answers[0] !== 'chosen')
@@ -209,23 +297,38 @@ function turnsOf(record: Json, place: string): Message[] | undefined {
   if (answer[0] !== undefined && answer[0].role !== 'assistant') return answer;
   const parts = valuesOf(taskNames);
   if (whole === undefined && parts.length === 0) return undefined;
-  const task =
-    whole ??
-    asTurns(
-      parts.find(Array.isArray) ??
-        parts
-          .map((part) => textOf(part, place))
-          .filter(Boolean)
-          .join('\n\n'),
-      'user',
-      place,
-    );
+  const task = promptOf(whole, parts, place, rules);
   // Only the completion is learned, also if the prompt has answers in it.
   return [
     ...historyOf(record, place),
     ...task.map((message) => ({ ...message, weight: 0 })),
     ...answer,
   ];
+}
+
+/** Whether `chosen` is an answer: neither a mark, nor the empty cell of a column of other rows. */
+const hasChosen = ({ chosen, rejected }: Json): boolean =>
+  chosen !== undefined && typeof chosen !== 'boolean' && (chosen !== '' || rejected !== undefined);
+
+/**
+ * What an answer follows: the record's chat without its own last answer, or else the `parts` of its
+ * task. A chat that has an answer, and lacks the task, is another chat.
+ */
+function promptOf(
+  chat: Message[] | undefined,
+  parts: readonly unknown[],
+  place: string,
+  rules: ChatRules,
+): Message[] {
+  if (chat !== undefined && chat.at(-1)?.role !== 'assistant') return chat;
+  const textsOf = (): string[] => parts.map((part) => textOf(part, place)).filter(Boolean);
+  const joined = (texts: readonly string[]): string =>
+    (rules.readsPromptOnce ? [...new Set(texts)] : texts).join('\n\n');
+  const task = asTurns(parts.find(Array.isArray) ?? joined(textsOf()), 'user', place);
+  const asked = task.at(-1)?.content ?? '';
+  return chat !== undefined && (asked === '' || chat.some(({ content }) => content === asked))
+    ? chat.slice(0, -1)
+    : task;
 }
 
 function asTurns(value: unknown, role: Message['role'], place: string): Message[] {

@@ -14,6 +14,8 @@ import {
   type Example,
   exampleOf,
   type Message,
+  pairAdviceFor,
+  pairOf,
   type Reading,
   unreadFields,
 } from './conversation.ts';
@@ -31,6 +33,8 @@ export interface Chat {
   /** The beginning of the message before its first answer. */
   readonly question?: string;
   readonly system?: string | undefined;
+  /** The value of the record's field that `--group-by` names. */
+  readonly group?: string | undefined;
 }
 
 export interface Examples {
@@ -56,6 +60,11 @@ const latest = new Map<string, Promise<Examples>>();
  */
 const mostShapes = 100;
 
+interface FileReading extends Reading {
+  /** The field of the records that names their group. */
+  readonly groupField?: string | undefined;
+}
+
 /** Throws `data-invalid`. */
 export async function readExamples(
   paths: readonly string[],
@@ -64,7 +73,8 @@ export async function readExamples(
     fields,
     understood,
     hasPairs = false,
-  }: Pick<DataRequest, 'fields' | 'understood'> & { readonly hasPairs?: boolean },
+    groupField,
+  }: Pick<DataRequest, 'fields' | 'understood'> & Pick<FileReading, 'hasPairs' | 'groupField'>,
   say?: Logger,
 ): Promise<Examples> {
   const stored = await readTokenizer(tokenizer);
@@ -73,6 +83,7 @@ export async function readExamples(
     rules: rulesOf(understood),
     learnsDisliked: keeps(understood, 'learnsDislikedChats'),
     hasPairs,
+    groupField,
   };
   const stamps = await Promise.all(
     paths.map((path) => stat(path).then(({ size, mtimeMs }) => [path, size, mtimeMs], String)),
@@ -88,13 +99,14 @@ export async function readExamples(
 async function tokenized(
   paths: readonly string[],
   format: ChatFormat,
-  reading: Reading & { readonly hasPairs: boolean },
+  reading: FileReading,
   say?: Logger,
 ): Promise<Examples> {
   const [chats, texts]: [Chat[], Int32Array[]] = [[], []];
   const remarks: Remarks = new Map();
   const [shapes, unread] = [new Set<string>(), new Set<string>()];
   let [tokenCount, recordCount] = [0, 0];
+  let firstValue: unknown;
   const count = (tokens: ArrayLike<number>): void => {
     tokenCount += tokens.length;
     if (tokenCount > maximumTokens)
@@ -109,13 +121,14 @@ async function tokenized(
   for (const path of paths) {
     if (!hasRecords(path) && reading.hasPairs)
       refuseData(
-        `${path} is plain text, and the recipe learns from pairs of answers. ${pairAdvice}`,
+        `${path} is plain text, and the recipe learns from pairs of answers. ${pairAdviceFor()}`,
       );
     if (!hasRecords(path)) await addText(readText(path));
     else
       for await (const { value, place } of recordsWithGaps(path, format)) {
         if ((recordCount += 1) % recordsPerReport === 0)
           say?.(`Tokenized ${recordCount} records of ${path}.`);
+        firstValue ??= value;
         const read = (reading.hasPairs ? readPair : readRecord)(
           format,
           value,
@@ -130,11 +143,24 @@ async function tokenized(
         )
           for (const name of unreadFields(value, reading)) unread.add(name);
         if (typeof read === 'string') await addText([read]);
-        else if (read !== undefined)
-          for (const { tokens } of chats[chats.push(read) - 1]!.sequences) count(tokens);
+        else if (read !== undefined) {
+          chats.push({ ...read, group: groupIn(value, reading.groupField) });
+          for (const { tokens } of read.sequences) count(tokens);
+        }
       }
   }
+  const unpaired = remarks.get('no rejected');
+  if (unpaired?.count === recordCount)
+    refuseData(
+      `${unpaired.first} has no rejected answer, and the recipe learns from pairs. ${pairAdviceFor(firstValue)}`,
+    );
+  if (reading.groupField !== undefined) unread.delete(reading.groupField);
   return { format, chats, texts, remarks, unread: [...unread] };
+}
+
+function groupIn(record: unknown, field: string | undefined): string | undefined {
+  const value = field !== undefined && isObject(record) ? (record[field] ?? '') : '';
+  return value === '' ? undefined : typeof value === 'string' ? value : jsonText(value);
 }
 
 /** The names of the fields of a record that have a value. */
@@ -176,13 +202,7 @@ function readRecord(
     : chatOf(format, given, place, remark);
 }
 
-const pairAdvice =
-  'Give each line a prompt, chosen and rejected, or say which fields these are, as in --fields prompt=question,chosen=better,rejected=worse.';
-
-/**
- * A record's chosen answer with its rejected one. Only what follows the messages that both chats
- * share counts. Undefined if it is left out.
- */
+/** A record with a sequence for each of its pairs. Undefined if it is left out. */
 function readPair(
   format: ChatFormat,
   value: unknown,
@@ -190,12 +210,23 @@ function readPair(
   reading: Reading,
   remark: Remark,
 ): Chat | undefined {
-  const chosen = exampleOf(value, place, reading);
-  if (chosen.remark !== 'preference')
-    refuseData(`${place} has no rejected answer, and the recipe learns from pairs. ${pairAdvice}`);
-  const rejected = exampleOf(value, place, { ...reading, takesRejected: true });
-  if ('text' in chosen || 'text' in rejected)
-    refuseData(`${place} has two answers, and no prompt for them. ${pairAdvice}`);
+  const { chosen, rejected } = pairOf(value, place, reading);
+  if (rejected.length !== 1) remark(rejected.length === 0 ? 'no rejected' : 'several rejected');
+  const pairs = rejected.flatMap((each) => paired(format, chosen, each, place, remark) ?? []);
+  return pairs[0] && { ...pairs[0], sequences: pairs.flatMap(({ sequences }) => sequences) };
+}
+
+/**
+ * A chosen answer with a rejected one. Only what follows the messages that both chats share counts.
+ * Undefined if the pair is left out.
+ */
+function paired(
+  format: ChatFormat,
+  chosen: Conversation,
+  rejected: Conversation,
+  place: string,
+  remark: Remark,
+): Chat | undefined {
   const said = (message: Message): string => jsonText({ ...message, weight: undefined });
   const start = chosen.messages.findIndex(
     (message, turn) =>

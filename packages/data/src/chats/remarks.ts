@@ -19,6 +19,8 @@ const sentences = {
     'Pairs whose answers are equal, or whose prompts differ, are left out',
     'Give both chats one prompt and two answers',
   ],
+  'no rejected': [true, 'Records without a rejected answer are left out'],
+  'several rejected': [false, 'A list of rejected answers gives a pair for each'],
   'long pair': [
     true,
     'Pairs that differ in several turns are left out, since the chat template rewrites earlier turns',

@@ -48,6 +48,15 @@ const rulesSchema = z.object({
    * for them.
    */
   writesResultsAsText: rule,
+  /**
+   * Whether `chosen` comes before any chat beside it, and a list of rejected answers gives a pair
+   * for each.
+   */
+  prefersChosen: rule,
+  /** Whether a text that is in two fields, such as `prompt` and `question`, is read once. */
+  readsPromptOnce: rule,
+  /** Whether `--fields` keeps a record's system prompt, history and tools. */
+  keepsContext: rule,
 });
 
 export type ChatRules = Readonly<z.infer<typeof rulesSchema>>;
@@ -102,6 +111,9 @@ export const newRules: ChatRules = {
   readsFormattedText: true,
   findsEndings: true,
   writesResultsAsText: true,
+  prefersChosen: true,
+  readsPromptOnce: true,
+  keepsContext: true,
 };
 
 /** What a run stores of its chats. */

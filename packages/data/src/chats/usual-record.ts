@@ -45,7 +45,11 @@ const aliases: Readonly<Record<string, string>> = {
   non_preferred_output: 'rejected',
   chosen_response: 'chosen',
   rejected_response: 'rejected',
+  rejected_messages: 'rejected',
 };
+
+/** The field in which `usualRecord` lists the rejected answers of a record that has several. */
+export const severalRejected = 'rejected answers';
 
 const objectOf = (value: unknown): Json => (isObject(value) ? presentIn(value) : {});
 const listOf = (value: unknown): unknown[] => [value ?? []].flat();
@@ -70,6 +74,8 @@ export function usualRecord(given: Json): Json {
     const turns = parsedCell(record[name]);
     if (Array.isArray(turns)) record[name] = usualMessages(turns, tools);
   }
+  if (areSeveralAnswers(record['rejected'], record['chosen']))
+    record[severalRejected] = record['rejected'].map((each) => usualField(each ?? '', tools));
   for (const name of [...taskNames, ...answerNames, 'rejected'])
     if (name in record) record[name] = usualField(record[name], tools);
   // xLAM's answers are calls.
@@ -105,6 +111,18 @@ function isMessage(value: unknown): boolean {
   );
 }
 
+const isTextPart = (part: unknown): boolean => /^(\w+_)?text$/.test(String(objectOf(part)['type']));
+
+/**
+ * Whether `rejected` is a list of answers, rather than one: a chat, the parts of a text, or JSON
+ * that the model is to write, as `chosen` then is too.
+ */
+function areSeveralAnswers(rejected: unknown, chosen: unknown): rejected is unknown[] {
+  const isPlainList = (value: unknown): boolean =>
+    Array.isArray(value) && !value.some((item) => isMessage(item) || isTextPart(item));
+  return isPlainList(rejected) && !isPlainList(parsedCell(chosen));
+}
+
 /**
  * A prompt or an answer: messages, or text. Other lists and objects are text too, as when a model
  * is to extract JSON.
@@ -113,8 +131,9 @@ function usualField(value: unknown, tools: readonly Json[]): unknown {
   const items = listOf(parsedCell(value));
   if (items.length > 0 && items.every(isMessage)) return usualMessages(items, tools);
   if (typeof value === 'string') return turnsOfTranscript(value) ?? value;
-  const isText = (part: unknown): boolean => /^(\w+_)?text$/.test(String(objectOf(part)['type']));
-  return isObject(value) || (Array.isArray(value) && !value.some(isText)) ? jsonText(value) : value;
+  return isObject(value) || (Array.isArray(value) && !value.some(isTextPart))
+    ? jsonText(value)
+    : value;
 }
 
 /** The turns of a chat that is one text, as in Anthropic's HH-RLHF. */
