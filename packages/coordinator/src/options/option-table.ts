@@ -340,7 +340,8 @@ const changeableTable = {
     check: whole(0, 2 ** 31),
   },
   evaluateEvery: {
-    defaultDescription: 'never; each epoch for chats, and at the end for music, sound and video',
+    defaultDescription:
+      'never; each epoch for chats, and up to ten times for music, sound and video',
     describe: 'Steps between evaluations on held-out data (0: only at the end), or epoch',
     check: stepsOrEpoch,
   },

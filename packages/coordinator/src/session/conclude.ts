@@ -26,6 +26,7 @@ import { readSummary, type RunDirectory } from '../storage/run/run-directory.ts'
 import type { Summary } from '../storage/run/summary.ts';
 import type { Ending } from '../training/runtime.ts';
 import { nextCommands } from './next-commands.ts';
+import { overfittingOf } from './overfitting.ts';
 import type { Served } from './serve.ts';
 
 export interface Conclusion extends Served {
@@ -130,6 +131,9 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
     `Done: ${plan.totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
   );
   tellResults(summary, directory, log);
+  const mayChoose = conclusion.best === undefined && summary.privacy === undefined;
+  const overfitting = await overfittingOf(directory, mayChoose);
+  if (overfitting !== undefined) log.warn(overfitting);
   if (plan.evaluate === undefined && (recipe.evaluations ?? []).length > 0)
     log.info(
       (await hasTestSplit(prepared.request))

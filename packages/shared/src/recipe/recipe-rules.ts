@@ -53,6 +53,7 @@ const phase = z.strictObject({
     'must be the name of a network, or a list of names',
   ),
   repeat: whole(1, 1000).optional(),
+  isPerShard: z.boolean().optional(),
   inputs: z.array(z.string()).max(maximumInputs + maximumFields + 2),
   loss: method,
 });

@@ -189,6 +189,11 @@ export interface Phase<
   readonly updates: N | readonly N[];
   /** Number of updates in each step, each with a batch of its own. Default 1. */
   readonly repeat?: number;
+  /**
+   * Says that the loss is meant to be a statistic of a whole shard, and no mean over its samples.
+   * Workers then do not warn that it depends on `--shards`.
+   */
+  readonly isPerShard?: boolean;
   /** What the loss reads: 'real', 'step', and names from the recipe's `data` and `inputs`. */
   readonly inputs: readonly (I | D | 'real' | 'step')[];
   /**

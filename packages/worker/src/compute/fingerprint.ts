@@ -54,6 +54,7 @@ interface Measured {
   readonly meansOf: MeansOf;
   /** Whether it is a phase whose gradients are clipped sample by sample. */
   readonly isPrivate?: boolean;
+  readonly isPerShard?: boolean | undefined;
   readonly digestOf: (count: number, rows: Rows) => Promise<string>;
 }
 
@@ -97,7 +98,7 @@ async function fingerprintOf(
     // a step are made.
     const isThorough = textGenerator(recipe)?.decode === undefined;
     if (isThorough) await tryFunctions(context, weights, all, sizes[0]!, samplesOf);
-    for (const { what, inputs, meansOf, digestOf, isPrivate = false } of all) {
+    for (const { what, inputs, meansOf, digestOf, isPrivate = false, isPerShard } of all) {
       const drawsBefore = drawsInInference();
       // Private phases have one shape for any number of samples.
       for (const size of isPrivate ? [isThorough ? 8 : 1] : new Set(sizes)) {
@@ -106,7 +107,7 @@ async function fingerprintOf(
       }
       if (
         isThorough &&
-        (sizes.length > 1 || isPrivate) &&
+        ((sizes.length > 1 && isPerShard !== true) || isPrivate) &&
         !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))
       ) {
         if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));
@@ -134,7 +135,8 @@ function measured(
   { recipe, evaluator, clipping }: ComputeContext,
   weights: WeightsByNetwork,
 ): Measured[] {
-  const phases = recipe.phases.map(({ name, inputs }, index): Measured => ({
+  const phases = recipe.phases.map(({ name, inputs, isPerShard }, index): Measured => ({
+    isPerShard,
     what: `phase '${name}'`,
     inputs,
     meansOf: evaluator.loss(index, weights),

@@ -24,7 +24,7 @@ export function planSchedule(
   const defaultEpochs = batch.onGpu?.epochs ?? recipe.epochs;
   const totalSteps = flags.steps ?? countSteps(flags.epochs, defaultEpochs, dataset, stepSamples);
   const epochSteps = Math.max(1, Math.round(dataset.count / stepSamples));
-  const interval = flags.evaluateEvery ?? defaultInterval(dataset, epochSteps);
+  const interval = flags.evaluateEvery ?? defaultInterval(dataset, epochSteps, totalSteps);
   return {
     phases,
     totalSteps,
@@ -36,14 +36,16 @@ export function planSchedule(
 
 /**
  * Returns the steps between evaluations without `--evaluate-every`. Fine-tuning is validated by
- * default, since it overfits quickly. A model of media is validated at its end, and others never.
+ * default, since it overfits quickly. A model of media is validated up to ten times, which shows
+ * its best step, and others never.
  */
 function defaultInterval(
   { chats, hasTestSplit }: OpenData,
   epochSteps: number,
+  totalSteps: number,
 ): number | undefined {
   if (chats?.hasTestSplit === true) return Math.min(epochSteps, usualGrids.gridEverySteps);
-  return hasTestSplit === true ? 0 : undefined;
+  return hasTestSplit === true ? Math.max(100, Math.ceil(totalSteps / 10)) : undefined;
 }
 
 function planPhases(recipe: Recipe): PlannedPhase[] {

@@ -89,6 +89,17 @@ export async function readEvaluations(directory: string): Promise<EvaluationLine
   return found;
 }
 
+/** The loss of each step in a run's losses.jsonl, summed over its phases. */
+export async function* readLosses(
+  directory: string,
+): AsyncGenerator<{ step: number; value: number }> {
+  for await (const line of linesOf(join(directory, 'losses.jsonl'))) {
+    const { step, loss = {} } = (parseLine(line) ?? {}) as { step?: number; loss?: object };
+    const value = Object.values(loss).reduce((sum: number, each) => sum + Number(each), 0);
+    if (step !== undefined) yield { step, value };
+  }
+}
+
 /** Cuts evaluations.jsonl after step `steps`, and before a torn last line. Throws `disk`. */
 export async function cutEvaluations(path: string, steps: number): Promise<void> {
   let end = 0;

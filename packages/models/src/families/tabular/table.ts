@@ -159,6 +159,8 @@ function withCalibration(recipe: Recipe, layout: Layout): Recipe {
         name: 'calibrate',
         updates: 'calibration',
         inputs: ['cell-dice'],
+        // Only the logged distance is no mean over the rows. Its gradient is one.
+        isPerShard: true,
         loss: ({ tf, networks, ...dice }) => ({
           loss: calibrationLoss(tf, networks, layout, dice['cell-dice']!),
         }),

@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { courseOf, verdictOn } from './overfitting.ts';
+
+const linesOf = (metric: string, values: readonly number[], more = {}, split = 'test') =>
+  values.map((value, index) => ({
+    step: 10 * (index + 1),
+    evaluation: split,
+    split,
+    samples: 100,
+    metrics: { size: 1, [metric]: value, ...more },
+  }));
+const lossesOf = (slope: number) =>
+  Array.from({ length: 40 }, (_, step) => ({ step: step + 1, value: 5 + slope * step }));
+const verdictOf = async (lines: ReturnType<typeof linesOf>, slope = -0.15): Promise<string> => {
+  const course = courseOf(lines);
+  return (course && (await verdictOn(course, lossesOf(slope)))) ?? '';
+};
+
+test('a held-out metric that has clearly declined names its best step', async () => {
+  const lines = [...linesOf('loss', [3, 2, 1], {}, 'train'), ...linesOf('loss', [1, 0.5, 0.7])];
+  assert.match(await verdictOf(lines), /overfits: .* after step 20, with 0\.5, and ends at 0\.7/);
+  assert.match(await verdictOf(lines, 0.1), /has become worse: .* --learning-rate/);
+  assert.match(await verdictOf(linesOf('accuracy', [0.9, 0.8, 0.7])), /best after step 10/);
+  assert.match(await verdictOf(linesOf('loss', [-1, -2, NaN, -1.5])), /best after step 20/);
+  for (const values of [[], [1], [1, 0.5, 0.51], [1, 0.001, 0.002], [1, 2, 0.5]])
+    assert.equal(await verdictOf(linesOf('loss', values)), '');
+  assert.equal(await verdictOf(linesOf('sharpness', [1, 2])), '');
+});
+
+test('a model that learns its training data, and does not beat the baseline, overfits', async () => {
+  const accuracies = linesOf('accuracy', [0.5, 0.52, 0.51], { baseline_accuracy: 0.5 });
+  assert.match(await verdictOf(accuracies), /overfits: .* baseline's 0\.5, .* after step 20/);
+  assert.equal(await verdictOf(accuracies, -0.01), '');
+  assert.match(await verdictOf(linesOf('error', [9, 9, 9], { baseline_error: 8 })), /overfits/);
+  assert.equal(await verdictOf(linesOf('error', [6, 5, 5], { baseline_error: 8 })), '');
+  assert.equal(await verdictOf(linesOf('accuracy', [1, 1, 1], { baseline_accuracy: 0.98 })), '');
+});

@@ -1,0 +1,120 @@
+/** Says at the end of a run whether it has overfitted, and which step was best. */
+import { join } from 'node:path';
+import { exists, orderOfMetric } from '@lockstep/shared';
+import { stepName } from '../storage/checkpoint/name.ts';
+import { readEvaluations, readLosses } from '../storage/run/line-files.ts';
+import type { RunDirectory } from '../storage/run/run-directory.ts';
+import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
+
+export interface Point {
+  readonly step: number;
+  readonly value: number;
+}
+
+/** How a held-out metric went. */
+export interface Course {
+  readonly metric: string;
+  readonly best: Point;
+  readonly last: Point;
+  readonly hasDeclined: boolean;
+  /** The value of `baseline_METRIC`, if the last value is not clearly better. */
+  readonly unbeatenBaseline: number | undefined;
+}
+
+/**
+ * A decline counts from this share of the best value on, and from this share of the first value on:
+ * a loss that has fallen to nearly 0 doubles by chance.
+ */
+const leastDecline = { ofBest: 0.05, ofFirst: 0.02 };
+/** The share of the way from a baseline to no error at all from which it counts as beaten. */
+const leastGain = 0.1;
+
+/** Judges the first evaluation of held-out data by its loss, or else by its first known metric. */
+export function courseOf(evaluations: readonly EvaluationLine[]): Course | undefined {
+  const first = evaluations.find(({ split }) => split === 'test');
+  const names = Object.keys(first?.metrics ?? {});
+  const metric = ['loss', ...names].find((name) => names.includes(name) && orderOfMetric(name));
+  if (metric === undefined) return undefined;
+  const sign = orderOfMetric(metric) === 'min' ? 1 : -1;
+  const points = evaluations
+    .filter(({ evaluation }) => evaluation === first!.evaluation)
+    .map(({ step, metrics }) => ({ step, value: metrics[metric]! }))
+    .filter(({ value }) => Number.isFinite(value));
+  const last = points.at(-1);
+  if (last === undefined) return undefined;
+  const best = points.reduce((own, each) => (sign * each.value < sign * own.value ? each : own));
+  const least = Math.max(
+    leastDecline.ofBest * Math.abs(best.value),
+    leastDecline.ofFirst * Math.abs(points[0]!.value),
+  );
+  const baseline = first!.metrics[`baseline_${metric}`] ?? NaN;
+  const perfect = sign === 1 ? 0 : 1;
+  const isUnbeaten = (last.value - baseline) / (perfect - baseline) < leastGain;
+  return {
+    metric,
+    best,
+    last,
+    hasDeclined: sign * (last.value - best.value) > least,
+    unbeatenBaseline: isUnbeaten ? baseline : undefined,
+  };
+}
+
+/** The mean training loss of the `steps` steps up to each of `ends`. */
+async function meanLosses(
+  losses: AsyncIterable<Point> | Iterable<Point>,
+  ends: readonly number[],
+  steps: number,
+): Promise<number[]> {
+  const windows = ends.map((end) => ({ end, sum: 0, count: 0 }));
+  for await (const { step, value } of losses)
+    for (const window of windows) {
+      if (step > window.end || step <= window.end - steps) continue;
+      window.sum += value;
+      window.count += 1;
+    }
+  return windows.map(({ sum, count }) => sum / count);
+}
+
+/** The most steps over which the training loss is averaged. */
+const mostAveragedSteps = 50;
+
+const rounded = (value: number): number => Number(value.toPrecision(4));
+
+/** Says what went wrong, if something did. `losses`: the training loss of each step. */
+export async function verdictOn(
+  { metric, best, last, hasDeclined, unbeatenBaseline }: Course,
+  losses: AsyncIterable<Point> | Iterable<Point>,
+): Promise<string | undefined> {
+  if (!hasDeclined && unbeatenBaseline === undefined) return undefined;
+  // In its first steps, a model learns the baseline.
+  const earlier = hasDeclined ? best.step : Math.ceil(last.step / 10);
+  const steps = Math.min(mostAveragedSteps, Math.ceil(earlier / 2), last.step - earlier);
+  const [before = NaN, after = NaN] = await meanLosses(losses, [earlier, last.step], steps);
+  const training = `the training loss went from ${rounded(before)} to ${rounded(after)}`;
+  if (!hasDeclined)
+    return after < before / 2
+      ? `The model overfits: ${training}, but its held-out ${metric} of ${rounded(last.value)} is hardly better than the baseline's ${rounded(unbeatenBaseline!)}, if at all. It was best after step ${best.step}, with ${rounded(best.value)}.`
+      : undefined;
+  const facts = `its held-out ${metric} was best after step ${best.step}, with ${rounded(best.value)}, and ends at ${rounded(last.value)}`;
+  if (Number.isNaN(before + after)) return `The model has become worse: ${facts}.`;
+  return after < before
+    ? `The model overfits: ${facts}, while ${training}.`
+    : `The model has become worse: ${facts}, and ${training}. A lower --learning-rate may help.`;
+}
+
+/**
+ * The warning for a run that has overfitted. `mayChoose`: whether to say how to get the best model,
+ * which --keep-best has done already, and which epsilon would not cover.
+ */
+export async function overfittingOf(
+  { path, checkpointsPath }: Pick<RunDirectory, 'path' | 'checkpointsPath'>,
+  mayChoose: boolean,
+): Promise<string | undefined> {
+  const course = courseOf(await readEvaluations(path));
+  const verdict = course && (await verdictOn(course, readLosses(path)));
+  if (verdict === undefined || !course!.hasDeclined || !mayChoose) return verdict;
+  const { metric, best } = course!;
+  return (await exists(join(checkpointsPath, stepName(best.step))))
+    ? `${verdict} Commands take the better model with --step ${best.step}.`
+    : `${verdict} To get the better model, train again with --keep-best ${metric}.`;
+}
