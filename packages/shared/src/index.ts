@@ -496,6 +496,6 @@ export {
 export { explain, objectIn, valueIn } from './disk/json.ts';
 export type { Logger } from './program/logger.ts';
 export { invalidRecipe } from './recipe/invalid-recipe.ts';
-export type { TokenMessage } from './protocol/messages.ts';
+export type { ProgressMessage, TokenMessage } from './protocol/messages.ts';
 export type { DecodeSpec } from './recipe/recipe.ts';
 export { maximumPrompt } from './text/texts.ts';

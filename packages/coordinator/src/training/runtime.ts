@@ -48,6 +48,7 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly threads?: OwnThreads | undefined;
   readonly recorder: TrainingObserver;
   readonly onToken?: Expected['onToken'];
+  readonly onProgress?: Expected['onProgress'];
   readonly giveUpCheckpoint?: () => void;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   readonly trace?: Trace | undefined;
@@ -156,7 +157,7 @@ export class Runtime {
 
   private *read(peer: PeerId, pieces: Pieces, leave: () => void): Chunked<Event | undefined> {
     const { state, trainer, fetches } = this;
-    const { carriers, onToken } = this.options;
+    const { carriers, onToken, onProgress } = this.options;
     leave();
     return yield* eventOf(peer, pieces, {
       state,
@@ -164,6 +165,7 @@ export class Runtime {
       fetches,
       carriers,
       onToken,
+      onProgress,
       shared: (bytes) => this.moved('shm', 'received', bytes),
     });
   }

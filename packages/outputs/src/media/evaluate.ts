@@ -34,14 +34,16 @@ export async function evaluateMedia(
   media: RecipeMedia,
   flags: TypedFlags<OptionTable>,
 ): Promise<Evaluation> {
-  const { model, seed } = context;
+  const { model, seed, log } = context;
   // Released versions accept --test for media too. It has no effect.
   refuseOtherFlags(flags, ['test'], () => `is not for ${media.medium.kind}`);
   const scores = await media.output.loadScores();
   const read = (split: 'train' | 'test'): Promise<Samples> =>
     withSplit(model, split, (dataset) => readSpacedSamples(dataset, media, mostReal));
+  log.info(`Reading the samples to compare with: ${model.dataset.source}.`);
   const references = { training: await read('train'), heldOut: await read('test') };
   const { backend, ...generated } = await generateSet(context, media, flags.count);
+  log.info('Measuring the generated samples, the held-out ones and a baseline.');
   const baseline = scores.baseline(references, media.format);
   const [ofModel, ...others] = [generated, references.heldOut, baseline].map((set) =>
     scores.measure(set, references, media.format),
@@ -52,6 +54,7 @@ export async function evaluateMedia(
     );
     return { ...measure, generated: value, heldOut, baseline: ofBaseline };
   });
+  log.info('Looking for copies of the training data.');
   const notice = await findCopies(generated.samples, media, model);
   const samples = generated.samples.length;
   const facts = [

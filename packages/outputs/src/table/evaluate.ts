@@ -42,6 +42,7 @@ export async function evaluateTable(
   });
   log.info(`Generating ${count} rows with ${recipe.name} after step ${model.step}, seed ${seed}.`);
   const { values: rows, backend } = await model.generate({ count, sampleSeed: seed });
+  log.info(`Comparing them with ${training[0]!.length} real rows.`);
   const synthetic = generated.map((_, column) =>
     Float32Array.from({ length: count }, (_each, row) => rows[row * generated.length + column]!),
   );

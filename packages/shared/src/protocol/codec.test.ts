@@ -54,6 +54,7 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
   fetch: { type: 'fetch', ...fence, workId: 1, flat: 0, start: 8, bytes: 4 },
   need: { type: 'need', ...fence, workId: 1, networks: ['g'] },
   leave: { type: 'leave', ...fence, code: 'stopped', reason: 'x' },
+  progress: { type: 'progress', ...fence, percent: 50 },
   token: { type: 'token', ...fence, index: 0, token: 7 },
   welcome: {
     type: 'welcome',

@@ -118,6 +118,12 @@ const need = z.object({
 const token = z.object({ type: z.literal('token'), ...fence, index: count, token: count });
 
 /**
+ * PROGRESS, from a worker before the RESULT of samples, if its run only generates: the share of the
+ * work that is done.
+ */
+const progress = z.object({ type: z.literal('progress'), ...fence, percent: count });
+
+/**
  * READ, from a worker between WELCOME and READY: send the piece of a base's file that begins at
  * byte `start`. Answered by PIECE.
  */
@@ -142,6 +148,7 @@ export const toCoordinator = z.discriminatedUnion('type', [
   segment,
   need,
   token,
+  progress,
   read,
   report,
   stopped,
@@ -222,6 +229,7 @@ export type Hello = z.infer<typeof hello>;
 export type Ready = z.infer<typeof ready>;
 export type SegmentMessage = z.infer<typeof segment>;
 export type Need = z.infer<typeof need>;
+export type ProgressMessage = z.infer<typeof progress>;
 export type TokenMessage = z.infer<typeof token>;
 export type Leave = z.infer<typeof leave>;
 export type Welcome = z.infer<typeof welcome>;

@@ -76,9 +76,11 @@ export interface GenerateJob extends Pick<
   readonly samples?: Uint8Array;
   /** Called with each token of the first text, as soon as it is chosen. */
   readonly onToken?: (token: number, index: number) => void;
+  /** Called with the share of the job that is done, from 0 to 1. */
+  readonly onProgress?: ((share: number) => Promise<void>) | undefined;
 }
 
-export interface DescribeJob {
+export interface DescribeJob extends Pick<GenerateJob, 'onProgress'> {
   /** Samples of the input that `describe` reads, as bytes of an array [count, ...shape]. */
   readonly samples: Uint8Array;
   readonly count: number;

@@ -285,6 +285,19 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
 
 type Found = Partial<Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded'>>;
 
+/** Returns the function that tells the coordinator of each further percent of a WORK. */
+function progressTeller({ tell }: Tools, order: Order): (share: number) => Promise<void> {
+  let told = 0;
+  return async (share) => {
+    const percent = Math.floor(100 * share);
+    if (percent <= told) return;
+    told = percent;
+    tell({ type: 'progress', ...splitFence(order).fence, percent });
+    // Lets the process send the message.
+    await setImmediate();
+  };
+}
+
 async function computed(
   tools: Tools,
   order: Order,
@@ -315,7 +328,9 @@ async function computed(
   const { pictures: count, ...request } = job;
   if (job.strength !== undefined)
     return { flats: [await compute.generate({ ...request, count, samples, averages })] };
-  if (samples.length > 0) return { flats: [await compute.describe({ samples, count, averages })] };
+  const onProgress = tools.run.generatesOnly ? progressTeller(tools, order) : undefined;
+  if (samples.length > 0)
+    return { flats: [await compute.describe({ samples, count, averages, onProgress })] };
   const onToken = (token: number, index: number): void =>
     tools.tell({ type: 'token', ...splitFence(order).fence, index, token });
   return {
@@ -324,6 +339,7 @@ async function computed(
         ...request,
         count,
         averages,
+        onProgress,
         ...(job.writing?.streams === true ? { onToken } : {}),
       }),
     ],

@@ -17,6 +17,7 @@ import type {
   RunSettings,
   StopCause,
   Stopped,
+  ProgressMessage,
   TokenMessage,
   ToWorker,
   Work,
@@ -87,6 +88,7 @@ export type Event =
   /** Tensors of a WORK message did not arrive: the worker needs them again. */
   | Need
   | TokenMessage
+  | ProgressMessage
   | { readonly type: 'prepared'; readonly run: Run; readonly built: Built }
   | Answer
   /**
@@ -107,7 +109,10 @@ export type Effect =
    * shared memory.
    */
   | { readonly do: 'ready'; readonly message: Omit<Ready, 'carrier'> }
-  | { readonly do: 'send'; readonly message: Need | TokenMessage | RoundReport | Stopped | Leave }
+  | {
+      readonly do: 'send';
+      readonly message: Need | TokenMessage | ProgressMessage | RoundReport | Stopped | Leave;
+    }
   | { readonly do: 'prepare'; readonly run: Run }
   | { readonly do: 'compute'; readonly order: Order }
   | { readonly do: 'borrow'; readonly order: LoanOrder }

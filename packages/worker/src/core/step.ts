@@ -51,6 +51,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
       return inLoan(state, event);
     case 'need':
     case 'token':
+    case 'progress':
       return isCurrent(state, event) ? [{ do: 'send', message: event }] : [];
     case 'result':
       return respond(state, event);

@@ -143,11 +143,11 @@ function createTeamCompute(team: PreparedTeam): Compute {
     },
     generate(given) {
       // A team sends no tokens ahead of its answer.
-      const { averages = {}, samples, onToken: _, ...job } = given;
+      const { averages = {}, samples, onToken: _, onProgress: __, ...job } = given;
       return byOne({ task: 'generate', ...job }, { averages, ...(samples && { samples }) });
     },
-    describe: ({ averages = {}, samples, ...job }) =>
-      byOne({ task: 'describe', ...job }, { averages, samples }),
+    describe: ({ averages = {}, samples, count }) =>
+      byOne({ task: 'describe', count }, { averages, samples }),
     async fingerprint(warn) {
       if (remark !== undefined) warn?.(remark);
       return fingerprint;

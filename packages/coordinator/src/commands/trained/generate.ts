@@ -28,6 +28,7 @@ import { checkpointManifests } from '../../storage/checkpoint/header.ts';
 import { createModel } from '../../training/arithmetic/model.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import { Runtime, type RuntimeOptions } from '../../training/runtime.ts';
+import { createProgressLog } from './progress-log.ts';
 import type { TrainedRun } from './trained-run.ts';
 
 export interface GenerateSettings {
@@ -91,6 +92,8 @@ export async function generateWith(
       transport,
       recorder,
       participants,
+      // Text that is printed as it comes shows its own progress.
+      onProgress: request.onToken ? undefined : createProgressLog(request.count, log, systemClock),
     });
     localWorkers = startLocalWorkers({
       workers: planLocalWorkers({ ...spawning, endpoint: transport.endpoint }, devices),

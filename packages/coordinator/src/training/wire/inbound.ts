@@ -42,6 +42,8 @@ export interface Expected {
   readonly shared: (bytes: number) => void;
   /** Hears the tokens of a text that is streamed. */
   readonly onToken?: ((token: number, index: number) => void) | undefined;
+  /** Called with the percentage of the samples that a worker has generated. */
+  readonly onProgress?: ((percent: number) => void) | undefined;
 }
 
 /**
@@ -89,6 +91,9 @@ function* eventOfMessage(
     }
     case 'token':
       expected.onToken?.(message.token, message.index);
+      return undefined;
+    case 'progress':
+      expected.onProgress?.(message.percent);
       return undefined;
     case 'report':
     case 'stopped':

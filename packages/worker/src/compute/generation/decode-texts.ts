@@ -99,7 +99,7 @@ async function decodeAll(
   weights: WeightsByNetwork,
   steps: Steps,
 ): Promise<Float32Array> {
-  const { count, pictureSet = 0, writing, onToken } = job;
+  const { count, pictureSet = 0, writing, onToken, onProgress } = job;
   const { prompt, morePrompts = [], length, end = 0 } = writing!;
   const prompts = [prompt, ...morePrompts];
   const all = new Float32Array(count * length).fill(end);
@@ -113,6 +113,7 @@ async function decodeAll(
       tokens.forEach((token, text) => (all[(start + text) * length + written] = token));
       if (start === 0) onToken?.(tokens[0]!, written);
       written += 1;
+      await onProgress?.((start + (texts.length * written) / length) / count);
       // Lets the process send the token, and hear signals.
       await setImmediate();
     }

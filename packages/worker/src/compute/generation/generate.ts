@@ -43,6 +43,7 @@ export function createGenerate({
     averages,
     samples,
     strength,
+    onProgress,
   }) =>
     held.run('generate', averages, async (weights) => {
       const length = elementCount(sampleInput(recipe)!.spec.shape);
@@ -69,6 +70,7 @@ export function createGenerate({
           : evaluator.edit(count, weights, inputs, samples!, strength));
         all.set(drawn, start * length);
         free(drawn);
+        await onProgress?.((start + count) / total);
       }
       return all;
     });
@@ -109,7 +111,7 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
     held,
     run,
   } = context;
-  return ({ count: texts, pictureSet: set = 0, averages, writing }) =>
+  return ({ count: texts, pictureSet: set = 0, averages, writing, onProgress }) =>
     held.run('generate', averages, async (weights) => {
       const portion = textsAtOnce(context);
       const { length, end = 0 } = writing!;
@@ -133,6 +135,7 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
           )) {
             tokens.forEach((token, text) => (all[(start + text) * length + written] = token));
             written += 1;
+            await onProgress?.((start + (count * written) / length) / texts);
           }
         } finally {
           growing.dispose();
@@ -220,7 +223,7 @@ export function createDescribe({
   evaluator,
   held,
 }: ComputeContext): Compute['describe'] {
-  return ({ samples, count, averages }) =>
+  return ({ samples, count, averages, onProgress }) =>
     held.run('describe', averages, async (weights) => {
       const { input: name, features, classes } = recipe.describe!;
       const input = dataInputs(recipe).find((each) => each.name === name)!;
@@ -245,6 +248,7 @@ export function createDescribe({
           }),
         );
         all.set(described!, start * (features + classes));
+        await onProgress?.((start + rows) / count);
       }
       return all;
     });

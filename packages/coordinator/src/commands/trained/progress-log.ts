@@ -1,0 +1,27 @@
+import type { Clock, Log } from '@lockstep/shared';
+import { formatDuration } from '../../reporting/progress-line.ts';
+
+const intervalMs = 5000;
+
+/**
+ * Returns the function that takes a worker's progress with `count` samples, and logs it every few
+ * seconds. The time that is left is predicted from the pace since its first report.
+ */
+export function createProgressLog(
+  count: number,
+  log: Pick<Log, 'info'>,
+  clock: Pick<Clock, 'nowMs'>,
+): (percent: number) => void {
+  let first: { readonly percent: number; readonly atMs: number } | undefined;
+  let loggedMs = clock.nowMs();
+  return (percent) => {
+    const nowMs = clock.nowMs();
+    first ??= { percent, atMs: nowMs };
+    if (nowMs - loggedMs < intervalMs || percent >= 100 || percent <= first.percent) return;
+    loggedMs = nowMs;
+    const leftMs = ((nowMs - first.atMs) * (100 - percent)) / (percent - first.percent);
+    log.info(
+      `${percent}% of ${count} samples are done, about ${formatDuration(leftMs / 1000)} left.`,
+    );
+  };
+}
