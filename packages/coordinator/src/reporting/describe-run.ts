@@ -3,5 +3,5 @@ import type { Prepared } from '../setup/plan.ts';
 
 /** Describes the run in the directory `path` to a kind of output. */
 export function describeRun({ recipe, dataset, plan }: Prepared, path: string): RunDescription {
-  return { path, recipe, dataset, dataRequest: plan.request };
+  return { path, recipe, dataset, dataRequest: plan.request, dataDecisions: plan.dataDecisions };
 }

@@ -62,7 +62,7 @@ export function createTrainingSplit(
   let dataset: Dataset | undefined;
   const open = async (
     options: DataFlags,
-    hasTarget = true,
+    needs: Pick<Needs, 'target' | 'columns'> = { target: true },
     sizes: Pick<DataRequest, 'largestPicture' | 'earlierImages' | 'medium'> = {},
   ): Promise<Dataset> => {
     if (sizes.medium !== undefined && options.data === undefined)
@@ -73,7 +73,10 @@ export function createTrainingSplit(
     const largestPicture = sizes.largestPicture ?? usualLargestSide[devices];
     const request = {
       ...requestOf(options, 'train'),
-      table: tableChoicesOf(options, hasTarget),
+      table: {
+        ...tableChoicesOf(options, Boolean(needs.target)),
+        isGenerated: needs.columns === 'counts',
+      },
       ...sizes,
       largestPicture,
     };
@@ -96,13 +99,13 @@ export function createTrainingSplit(
         earlierImages: before?.about.given?.data.image,
         medium: chooseMedium(needs, settings, earlier),
       };
-      const first = await open(sized, Boolean(needs.target), sizes);
+      const first = await open(sized, needs, sizes);
       const choices = before === undefined ? {} : tableOptionsAsIn(before, first, sized);
       const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
       if (Object.keys(choices).length === 0) return { dataset: first, filledIn };
       log(describeInherited(flags, choices));
       close();
-      return { dataset: await open({ ...flags, ...filledIn }, Boolean(needs.target)), filledIn };
+      return { dataset: await open({ ...flags, ...filledIn }, needs), filledIn };
     },
     unusable: () => dataset?.unusable ?? [],
     close,

@@ -25,6 +25,11 @@ export interface TableChoices {
    */
   readonly hasTarget?: boolean | undefined;
   /**
+   * Whether the recipe generates rows like the table's, whatever its columns. A recipe that does
+   * neither names its fields and their shapes itself, so its cells that are numbers stay numbers.
+   */
+  readonly isGenerated?: boolean | undefined;
+  /**
    * Whether a table is read as one even if a column holds texts that a language model could learn.
    */
   readonly isPreferred?: boolean | undefined;

@@ -77,6 +77,9 @@ const rules = {
     '0.8.0',
     "a table names a sample by the whole of its name, and knows only images' columns and endings",
   ],
+  learnsTotals: ['0.8.0', 'a last row with the totals of a table is learned like the others'],
+  missesSparseUnits: ['0.8.0', 'a row of units with a dash among them is a row of data'],
+  roundsCodes: ['0.8.0', 'codes such as 042 and 0042 are one number, and long ones are rounded'],
 } as const satisfies Readonly<Record<string, readonly [(typeof lastReleases)[number], string]>>;
 
 export type FormerRule = keyof typeof rules;

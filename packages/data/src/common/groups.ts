@@ -4,8 +4,10 @@
  */
 import { z } from 'zod';
 import type { DataChoices } from './data-request.ts';
+import type { Dataset } from './dataset.ts';
 import { keeps } from './former-rules.ts';
 import { hashOfContent } from './private-reading.ts';
+import { refuseData } from './refuse-data.ts';
 import { type Decision, storedValue } from './understanding.ts';
 
 /** The value of `--group-by` that makes each sample a group of its own. */
@@ -33,6 +35,18 @@ export const decisionOnGroups = (groupBy: string, summary: string): Decision => 
   value: groupBy,
   isObvious: groupBy === noGroups,
 });
+
+/** Closes a training split and throws `data-invalid`, if its reader did not use `--group-by`. */
+export function checkGroupBy({ groupBy = noGroups, holdOut }: DataChoices, dataset: Dataset): void {
+  const { source, decisions = [] } = dataset;
+  if (groupBy === noGroups || decisions.some(({ topic }) => topic === groupsTopic)) return;
+  dataset.close();
+  refuseData(
+    holdOut === undefined
+      ? `--group-by ${groupBy} says which samples are held out together, and no groups are held out of ${source}. Add --hold-out 0.1, or leave --group-by out.`
+      : `--group-by ${groupBy}: there is no such field or column in ${source}. Name another, or leave --group-by out.`,
+  );
+}
 
 export interface GroupOptions {
   /** The class of each item. Every class then gives its share, and keeps a group for training. */

@@ -5,7 +5,7 @@
 import { permutation, sha256, streams } from '@lockstep/shared';
 import { type Dataset, distinguished, type Field, fieldBytes, type Split } from './dataset.ts';
 import { checkedField } from './file-dataset.ts';
-import { heldOutGroups } from './groups.ts';
+import { decisionOnGroups, groupsTopic, heldOutGroups } from './groups.ts';
 import { expectedTrainingCount, hashOfContent, heldOutByContent } from './private-reading.ts';
 import { refuseData } from './refuse-data.ts';
 import { named } from './samples.ts';
@@ -49,7 +49,8 @@ export function withNames(dataset: Dataset, renames: string): Dataset {
 /**
  * Splits the training samples: `share` of them, chosen independently of the run's seed, are the
  * test split, and the others the training split. `isByContent`: each sample's split follows from
- * that sample alone, as privacy needs it, so the share is only met on average.
+ * that sample alone, as privacy needs it, so the share is only met on average. The data set's
+ * `groups` stay whole.
  */
 export function withHeldOut(
   dataset: Dataset,
@@ -88,6 +89,28 @@ export function withHeldOut(
   };
 }
 
+/**
+ * Groups the samples of arrays by the field that `--group-by` names, such as `subject`. A data set
+ * that has groups, or no such field, stays as it is.
+ */
+export function withGroupsOfField(dataset: Dataset, name: string | undefined): Dataset {
+  const field = dataset.fields.find((each) => each.name === name && each.shape.length <= 1);
+  const isDecided = dataset.decisions?.some(({ topic }) => topic === groupsTopic) === true;
+  if (field === undefined || isDecided || dataset.groups !== undefined) return dataset;
+  const value = Buffer.alloc(fieldBytes(field));
+  const keys = Array.from({ length: dataset.count }, (_, id) => {
+    dataset.read(field.name, Uint32Array.of(id), value);
+    // In a private run, the number of a class may depend on the other samples.
+    return field.names?.[value.readIntLE(0, Math.min(4, value.length))] ?? value.toString('hex');
+  });
+  const summary = `The samples with the same '${field.name}' are a group, which is held out whole.`;
+  return {
+    ...dataset,
+    groups: { keys },
+    decisions: [...(dataset.decisions ?? []), decisionOnGroups(field.name, summary)],
+  };
+}
+
 function splitsByPosition({ count }: Dataset, share: number): Record<Split, Uint32Array> {
   const order = permutation(0, streams.permutation, 0, count);
   const heldOut = Math.round(share * count);
@@ -99,14 +122,17 @@ function splitsByGroups(
   share: number,
   isIndependent: boolean,
 ): Record<Split, Uint32Array> {
-  const isHeldOut = heldOutGroups(keys, share, { classes, isIndependent });
-  const ids = Uint32Array.from(keys.keys());
-  return { train: ids.filter((id) => !isHeldOut[id]), test: ids.filter((id) => isHeldOut[id]) };
+  return splitsBy(heldOutGroups(keys, share, { classes, isIndependent }));
 }
 
 function splitsByContent(dataset: Dataset, share: number): Record<Split, Uint32Array> {
-  const ids = Uint32Array.from({ length: dataset.count }, (_, id) => id);
-  const isHeldOut = heldOutByContent(Float64Array.from(ids, hasherOf(dataset)), share);
+  const hashOf = hasherOf(dataset);
+  const hashes = Float64Array.from({ length: dataset.count }, (_, id) => hashOf(id));
+  return splitsBy(heldOutByContent(hashes, share));
+}
+
+function splitsBy(isHeldOut: readonly boolean[]): Record<Split, Uint32Array> {
+  const ids = Uint32Array.from(isHeldOut.keys());
   return { train: ids.filter((id) => !isHeldOut[id]), test: ids.filter((id) => isHeldOut[id]) };
 }
 

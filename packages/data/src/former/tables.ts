@@ -21,6 +21,7 @@ export function formerMistakes(understood: DataDecisions | undefined) {
     missesTablesInText: keeps(understood, 'missesTablesInText'),
     takesWordsForNames: keeps(understood, 'takesWordsForNames'),
     takesNamesForData: keeps(understood, 'takesNamesForData'),
+    missesSparseUnits: keeps(understood, 'missesSparseUnits'),
     cutsRows: keeps(understood, 'cutsRows'),
     missesSpaces: keeps(understood, 'missesSpaces'),
     missesLastLabel: keeps(understood, 'missesLastLabel'),

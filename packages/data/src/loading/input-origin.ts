@@ -6,6 +6,7 @@ import { type DataInput, LockstepError } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { storedValue } from '../common/understanding.ts';
 import { sizeGiven } from '../images/picture-size.ts';
+import { type ExportedColumn, exportedColumn } from '../tables/exported-schema.ts';
 import { type ModelColumn, modelColumns, sampleOfRow } from '../tables/new-rows.ts';
 import { tableSchema } from '../tables/table-schema.ts';
 
@@ -19,10 +20,10 @@ export type InputOrigin =
   /** `spellings`: the number of each category, by the usual ways to write it. */
   | {
       readonly kind: 'category';
-      readonly column: string;
+      readonly column: ExportedColumn;
       readonly spellings: ReadonlyMap<string, number>;
     }
-  | { readonly kind: 'number' | 'date'; readonly column: string }
+  | { readonly kind: 'number' | 'date'; readonly column: ExportedColumn }
   | { readonly kind: 'array' };
 
 type Training = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
@@ -47,9 +48,11 @@ export function originOfInput(
       storedValue(understood, 'columns', tableSchema),
       fields,
     )[0]!;
-    const { name, type } = column.schema;
-    if (type === 'category') return { kind: type, column: name, spellings: spellingsOf(column) };
-    return { kind: type === 'date' ? 'date' : 'number', column: name };
+    const { type } = column.schema;
+    const exported = exportedColumn(column.schema);
+    if (type === 'category')
+      return { kind: type, column: exported, spellings: spellingsOf(column) };
+    return { kind: type === 'date' ? 'date' : 'number', column: exported };
   } catch (error) {
     // It is no column of a table.
     if (error instanceof LockstepError) return { kind: 'array' };

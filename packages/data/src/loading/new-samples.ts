@@ -31,6 +31,7 @@ import {
 import { hasLastLabel, pixelsOfRow } from '../tables/pixel-table.ts';
 import { readTable } from '../tables/read-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
+import { layoutOfRun } from '../tables/table-dataset.ts';
 import type { Row } from '../tables/table-rows.ts';
 import { tableSchema } from '../tables/table-schema.ts';
 
@@ -91,6 +92,7 @@ async function isTableFile(path: string): Promise<boolean> {
 
 function rowSource(inputs: readonly DataInput[], { understood, fields }: Training): SampleSource {
   const schema = storedValue(understood, 'columns', tableSchema);
+  const { separator } = layoutOfRun(understood ?? {}) ?? {};
   const stored = modelColumns(inputs, schema, fields);
   // Programs write numbers with a point. Their dates come one by one, so only the training rows or
   // their marks can tell the order.
@@ -108,10 +110,13 @@ function rowSource(inputs: readonly DataInput[], { understood, fields }: Trainin
         refuseData(
           `${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
         );
-      const given = await readTable([path], sheet);
+      const largest = await readTable([path], sheet);
+      const hasTrainedSheet = largest.sheets?.others.some((name) => name === schema?.sheet);
+      const given =
+        sheet === undefined && hasTrainedSheet ? await readTable([path], schema!.sheet) : largest;
       const table = schema === undefined ? given : withNames(given, schema, stored);
       const positions = positionsOf(stored, table.names, path);
-      const marked = await withMarksOf(table, stored.map((column) => column.schema), positions); // prettier-ignore
+      const marked = await withMarksOf(table, stored.map((column) => column.schema), positions, separator); // prettier-ignore
       const { columns: schemas, warnings } = await withDateOrdersOf(table, marked, positions);
       const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
       const read = ({ line, cells }: Row): ModelSample =>

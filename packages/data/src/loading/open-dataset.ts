@@ -5,6 +5,7 @@ import { storedClassOrder, withClassOrder, withNamedCategories } from '../common
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { isModule } from '../common/file-kinds.ts';
+import { checkGroupBy, groupByOf } from '../common/groups.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { FoundSets, UnderstoodData } from './detect-files.ts';
@@ -20,7 +21,7 @@ import { openIdx } from '../arrays/idx-dataset.ts';
 import { openPictures } from '../images/picture-dataset.ts';
 import { sizeGiven } from '../images/picture-size.ts';
 import { independentReading, readsIndependently } from '../common/private-reading.ts';
-import { withHeldOut, withNames } from '../common/selection.ts';
+import { withGroupsOfField, withHeldOut, withNames } from '../common/selection.ts';
 import { openMedia } from '../media/media-dataset.ts';
 import { openText } from '../text/text-dataset.ts';
 import type { OpenOptions } from '../text/token-file.ts';
@@ -36,21 +37,25 @@ export async function openDataset(
   const { path, fields, holdOut, recipe } = request;
   const split = holdOut === undefined ? request.split : 'train';
   const isIndependent = readsIndependently(request);
-  const decided = (dataset: Dataset, before: Dataset['decisions'] = []): Dataset => ({
-    ...dataset,
-    decisions: [
+  const decided = (dataset: Dataset, before: Dataset['decisions'] = []): Dataset => {
+    const decisions = [
       ...before,
       ...(dataset.decisions ?? []),
       ...(isIndependent ? [independentReading] : []),
-    ],
-  });
+    ];
+    if (request.split === 'train') checkGroupBy(request, { ...dataset, decisions });
+    return { ...dataset, decisions };
+  };
   const renamed = (stored: Dataset): Dataset =>
     withClassOrder(
       fields === undefined ? stored : withNames(stored, fields),
       request.classOrder ?? storedClassOrder(request.understood),
     );
   const selected = (stored: Dataset): Dataset => {
-    const named = renamed(stored);
+    const named = withGroupsOfField(
+      renamed(stored),
+      holdOut === undefined ? undefined : groupByOf(request),
+    );
     const read =
       request.isPrivate === true && recipe !== undefined
         ? withNamedCategories(named, recipe)

@@ -18,6 +18,7 @@ import {
 export const maximumClasses = 10_000;
 /** The most different numbers that are told apart. */
 const maximumNumbers = 1000;
+const mostFirstCells = 100;
 
 export interface Example {
   readonly line: number;
@@ -76,6 +77,20 @@ export class ColumnProfile {
   greatest = -Infinity;
   firstOther: Example | undefined;
   firstNumber: Example | undefined;
+  /** The first cells that are not missing. */
+  readonly firstCells: string[] = [];
+  /** The cells of digits that a float32 may not keep: with a leading zero, or with many. */
+  readonly codes = new Tally<string>(maximumNumbers);
+  /** The lengths of the shortest and the longest cell with a number. */
+  shortest = Infinity;
+  longest = 0;
+  /** The sum of all numbers, and how many of them are not 0. */
+  sum = 0;
+  nonzeroCount = 0;
+  /** The cell of the last row, and its number if it has one. */
+  lastCell = '';
+  lastNumber: number | undefined;
+  lastLine = 0;
 
   constructor(name: string, marks: Marks) {
     this.name = name;
@@ -91,6 +106,11 @@ export class ColumnProfile {
   add(cell: string, line: number): void {
     this.rows += 1;
     this.characters += cell.length;
+    this.lastCell = cell;
+    this.lastNumber = undefined;
+    this.lastLine = line;
+    if (this.firstCells.length < mostFirstCells && !missingNumber.test(cell))
+      this.firstCells.push(cell.slice(0, longestWord));
     const short = shortNumberOf(cell, this.marks.decimal);
     const text = short === undefined ? normalized(cell) : cell;
     const plain = short ?? numberOf(text, this.marks.decimal);
@@ -119,6 +139,13 @@ export class ColumnProfile {
     this.areWhole &&= Number.isInteger(number);
     if (number < this.least) this.least = number;
     if (number > this.greatest) this.greatest = number;
+    if (cell.length < this.shortest) this.shortest = cell.length;
+    if (cell.length > this.longest) this.longest = cell.length;
+    if (this.areWhole && (cell.length > 7 || (cell.length > 1 && cell[0] === '0')))
+      if (!this.codes.isFull && /^\d+$/.test(cell)) this.codes.add(cell);
+    this.sum += number;
+    if (number !== 0) this.nonzeroCount += 1;
+    this.lastNumber = number;
   }
 
   #withUnit(text: string): number | undefined {

@@ -27,6 +27,8 @@ interface UsualMark {
    * not tell.
    */
   readonly isForced: boolean;
+  /** The separator of the table that had the mark. */
+  readonly separator?: string | undefined;
 }
 
 /** Throws `data-invalid` if neither the table nor `usual` tells the mark. */
@@ -70,7 +72,8 @@ export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<M
     if (point !== undefined || comma !== undefined)
       return { decimal: comma === undefined ? '.' : ',', isCertain: true };
     if (hasPoint !== hasComma) return { decimal: hasComma ? ',' : '.', isCertain: true };
-    if (usual !== undefined && separator !== ',') return { decimal: usual.mark, isCertain: true };
+    if (usual !== undefined && (separator !== ',' || usual.separator === ','))
+      return { decimal: usual.mark, isCertain: true };
     // If commas separate columns, numbers have decimal points.
     if (hasPoint && separator === ',') return { decimal: '.', isCertain: true };
     if (both !== undefined && separator !== ',')
@@ -87,16 +90,18 @@ export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<M
 
 /**
  * Adapts the columns of a schema to another table, which may have been saved in another country.
- * `indexes`: where it has each.
+ * `indexes`: where it has each. `separator`: that of the table that the schema is of.
  */
 export async function withMarksOf(
   table: Table,
   columns: readonly ColumnSchema[],
   indexes: readonly number[],
+  separator?: string,
 ): Promise<ColumnSchema[]> {
   const marks = await decimalMarksOf(table, {
     mark: columns.some(({ decimal }) => decimal === ',') ? ',' : '.',
     isForced: false,
+    separator,
   });
   return columns.map((column, at) => ({
     ...column,

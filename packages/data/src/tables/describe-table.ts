@@ -7,7 +7,7 @@ import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted } from '../common/wording.ts';
 import type { ColumnProfile } from './column-profile.ts';
-import { rivalOfTarget } from './infer-schema.ts';
+import { hasRaggedZeros, rivalOfTarget } from './infer-schema.ts';
 import { quoted, type Table } from './table.ts';
 import type { TableColumn, TableColumns } from './table-columns.ts';
 import { dateFeatures } from './table-dates.ts';
@@ -53,6 +53,10 @@ export function decisionsOn(
   const ignored = schema.columns
     .filter(({ role }) => role === 'ignored')
     .map(({ name, why }) => `${quoted(name)} ${why}`);
+  const withZeros = schema.columns.filter(
+    ({ type, role }, index) =>
+      type === 'number' && role !== 'ignored' && hasRaggedZeros(profiles[index]!),
+  );
   const read = new Map(columns.map((column) => [column.schema, column]));
   const sizeOf = (isRead: boolean): number =>
     profiles.reduce(
@@ -62,7 +66,8 @@ export function decisionsOn(
     );
   // Identifiers and names are long beside a few numbers, so only much more is worth a warning.
   const isMostLeftOut =
-    sizeOf(false) > 4 * sizeOf(true) && !schema.columns.some(({ reason }) => reason === 'option');
+    sizeOf(false) > 4 * sizeOf(true) &&
+    !schema.columns.some(({ reason }) => reason === 'option' || reason === 'key');
   const decisions: (Decision | false | undefined)[] = [
     table.sheets !== undefined &&
       table.sheets.others.length > 0 && {
@@ -83,6 +88,11 @@ export function decisionsOn(
       option: '--columns NAME=number|category|date|ignore',
       value: schema,
     },
+    withZeros.length > 0 && {
+      topic: 'leading zeros',
+      summary: `These columns are read as numbers, without their leading zeros: ${shortList(withZeros.map(({ name }) => quoted(name)))}.`,
+      option: '--columns NAME=category',
+    },
     ignored.length > 0 && {
       topic: 'ignored columns',
       isWarning: isMostLeftOut,
@@ -91,6 +101,13 @@ export function decisionsOn(
   ];
   return decisions.filter((decision) => typeof decision === 'object');
 }
+
+/** `isKept`: whether the row is learned all the same. */
+export const decisionOnTotals = (table: Table, line: number, isKept: boolean): Decision => ({
+  topic: 'totals',
+  summary: `The last row of ${table.path} (${table.placeOf(line)}) holds the sums of the others${isKept ? '. Remove it, or it is learned as one of them.' : ', and is left out.'}`,
+  isWarning: isKept,
+});
 
 const plurals = { number: 'numbers', category: 'categories', date: 'dates' } as const;
 /** The most columns of which the log says the same kind of thing. */
@@ -190,10 +207,6 @@ export function remarksOn(
       ...andMore(all).map((more) => `The same holds for ${more.slice(4)} columns.`),
     );
   }
-  if (endsWithSums(columns))
-    remarks.push(
-      `The last row of ${path} holds the sums of the others. Remove it, or it is learned as one of them.`,
-    );
   return remarks;
 }
 
@@ -234,26 +247,4 @@ function onLetterCase({
   const alike = names.filter((word) => counts.get(plain(word))! > 1);
   if (alike.length === 0) return undefined;
   return `In the column ${quoted(name)}, these classes differ only in letter case or a final point: ${shortList(alike.map(quoted))}. If they are the same, write them alike.`;
-}
-
-/** The fewest rows in which a last one with the sums of the others is no coincidence. */
-const fewestSummed = 5;
-
-/** Whether the last row of a table holds the sum of each column, wherever it has a number. */
-function endsWithSums(columns: readonly TableColumn[]): boolean {
-  const numbers = columns.filter(
-    ({ schema, values }) => schema.type === 'number' && !Number.isNaN(values.at(-1)),
-  );
-  return (
-    numbers.length > 0 &&
-    numbers.every(({ values }) => {
-      const [last, sum] = [
-        values.at(-1)!,
-        (values as Float32Array).subarray(0, -1).reduce((total, value) => total + (value || 0), 0),
-      ];
-      return (
-        values.length > fewestSummed && last !== 0 && Math.abs(last - sum) <= Math.abs(last) * 1e-5
-      );
-    })
-  );
 }

@@ -7,6 +7,7 @@ import type { TableChoices } from '../common/data-request.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { wereCategories } from '../former/tables.ts';
 import type { ColumnProfile } from './column-profile.ts';
+import { dayPatternOf } from './day-patterns.ts';
 import { quoted, type Table } from './table.ts';
 import { orderByMark } from './table-dates.ts';
 import { type ColumnSchema, fieldNames, findColumns, type TableSchema } from './table-schema.ts';
@@ -20,6 +21,8 @@ export interface Evidence {
   readonly answerNames?: readonly string[] | undefined;
   /** `--fields`: options may call columns by these new names. */
   readonly renames?: string | undefined;
+  /** The former rule of this name. */
+  readonly roundsCodes?: boolean;
 }
 
 /**
@@ -34,13 +37,16 @@ const maximumCategories = 1000;
 export interface ColumnRules {
   columnOf(profile: ColumnProfile, index: number, chosen: ChosenType | undefined): ColumnSchema;
   readonly whyUseless: typeof whyUseless;
+  /** Whether each row has another value in the column, by which it is known. */
+  isKey(profile: ColumnProfile, index: number): boolean;
   /** Whether the numbers of a target are classes. */
   holdsClasses(profile: ColumnProfile, index: number): boolean;
   readonly maximumCategories: typeof categoriesThatFit;
 }
 
-const usualRules = ({ table }: Evidence, { hasTarget }: TableChoices): ColumnRules => ({
-  columnOf: (profile, _index, chosen) => columnOf(table, profile, chosen, hasTarget === true),
+const usualRules = (evidence: Evidence, choices: TableChoices): ColumnRules => ({
+  columnOf: (profile, _index, chosen) => columnOf(evidence, profile, chosen, choices),
+  isKey: (profile, index) => isKey(profile, index === 0 && evidence.table.hasNames),
   whyUseless,
   holdsClasses: areClassNumbers,
   maximumCategories: categoriesThatFit,
@@ -59,6 +65,17 @@ export function inferSchema(
   const chosen = chosenTypes(evidence, choices.columns);
   const sheet = table.sheets && { sheet: table.sheets.read };
   const typed = profiles.map((profile, index) => rules.columnOf(profile, index, chosen.get(index)));
+  if (choices.hasTarget !== true && choices.isGenerated === true) {
+    const why = 'is a key, so synthetic rows are numbered in it';
+    const keyed = typed.map((column, index): ColumnSchema =>
+      !chosen.has(index) && rules.isKey(profiles[index]!, index)
+        ? { name: column.name, type: column.type, role: 'ignored', why, reason: 'key' }
+        : column,
+    );
+    const columns = keyed.some(({ role }) => role === 'input') ? keyed : typed;
+    // Dates and categories have spaces in them.
+    return { ...sheet, columns, separator: table.separator?.replace(' ', ',') ?? ',' };
+  }
   if (choices.hasTarget !== true) return { ...sheet, columns: typed };
 
   const useful = typed.map((column, index): ColumnSchema => {
@@ -107,7 +124,7 @@ function chosenTypes(evidence: Evidence, option = ''): Map<number, ChosenType> {
 }
 
 /** Finds a column by its name in the table, as a field, or in `--fields`. */
-function columnCalled(
+export function columnCalled(
   { table, profiles, renames = '' }: Evidence,
   name: string,
   purpose: string,
@@ -127,16 +144,16 @@ function columnCalled(
 }
 
 function columnOf(
-  table: Table,
+  { table, roundsCodes = false }: Evidence,
   profile: ColumnProfile,
   chosen: ChosenType | undefined,
-  hasTarget: boolean,
+  choices: TableChoices,
 ): ColumnSchema {
   const { name, marks, unit, dateCounts, hasDateOrder, numberCount, otherCount, firstOther } =
     profile;
   const type =
     chosen === undefined || chosen === 'ignore'
-      ? typeOf(profile, hasTarget)
+      ? typeOf(profile, choices, roundsCodes)
       : (chosen.split('-')[0] as ColumnSchema['type']);
   if (type === 'text') return { name, type, role: 'ignored', why: whyUnreadable(table, profile) };
   if (chosen === 'ignore')
@@ -159,14 +176,48 @@ function columnOf(
       ? orderByMark(firstOther?.cell ?? '') === 'dmy'
       : dateCounts.dmy > dateCounts.mdy;
   const order = chosen === 'date-dmy' || (chosen !== 'date-mdy' && isDayFirst) ? 'dmy' : 'mdy';
-  return { ...column, ...(hasDateOrder && { dateOrder: order }) };
+  const dayPattern = choices.isGenerated ? dayPatternOf(profile.firstCells, order) : undefined;
+  return {
+    ...column,
+    ...(hasDateOrder && { dateOrder: order }),
+    ...(dayPattern !== undefined && { dayPattern }),
+  };
 }
 
 /** Whether a column has numbers alone, which as Excel's dates lie between 1954 and 2064. */
 const areSerialDates = ({ otherCount, least, greatest }: ColumnProfile): boolean =>
   otherCount === 0 && least >= 20_000 && greatest <= 60_000;
 
-function typeOf(profile: ColumnProfile, hasTarget: boolean): ColumnSchema['type'] {
+/** The most different codes of a column that are its categories. */
+const mostCodes = 500;
+
+/** Whether numbers have leading zeros that do not merely fill them to one length. */
+export const hasRaggedZeros = ({ codes, shortest, longest }: ColumnProfile): boolean =>
+  shortest < longest && [...codes.counts.keys()].some((cell) => cell.startsWith('0'));
+
+/**
+ * Whether a column has few values that repeat, and that do not survive as float32. To predict from
+ * them, they only have to stay different. Synthetic rows need every digit.
+ */
+function areCodes(profile: ColumnProfile, isGenerated: boolean): boolean {
+  const { numbers, numberCount, areWhole, unit } = profile;
+  const codes = [...profile.codes.counts.keys()];
+  const count = Math.max(numbers.counts.size, codes.length);
+  if (!areWhole || unit !== undefined || count > mostCodes || 2 * count > numberCount) return false;
+  const rounded = codes.map((cell) => Math.fround(Number(cell)));
+  return (
+    hasRaggedZeros(profile) ||
+    new Set(rounded).size < codes.length ||
+    (isGenerated &&
+      codes.some((cell, index) => String(rounded[index]) !== cell.replace(/^0+\B/, '')))
+  );
+}
+
+function typeOf(
+  profile: ColumnProfile,
+  { hasTarget = false, isGenerated = false }: TableChoices,
+  roundsCodes: boolean,
+): ColumnSchema['type'] {
   const {
     name,
     hasFewWords,
@@ -184,10 +235,9 @@ function typeOf(profile: ColumnProfile, hasTarget: boolean): ColumnSchema['type'
   if (numberCount > 0 && otherCount === 0) {
     const areDays =
       /date|datum/i.test(name) && profile.areWhole && least >= 1900_01_01 && greatest <= 2099_12_31;
-    return hasTarget &&
-      (areDays || (/\bdat(e|um)\b/.test(wordsOf(name)) && areSerialDates(profile)))
-      ? 'date'
-      : 'number';
+    if (!hasTarget && !isGenerated) return 'number';
+    if (areDays || (/\bdat(e|um)\b/.test(wordsOf(name)) && areSerialDates(profile))) return 'date';
+    return !roundsCodes && areCodes(profile, isGenerated) ? 'category' : 'number';
   }
   if (!hasTarget && wereCategories(profile)) return 'category';
   if (areDates) return 'date';
@@ -226,6 +276,17 @@ const countsRows = 'counts the rows';
 /** The fewest rows in which a column that counts is no coincidence. */
 const fewestCounted = 10;
 
+/** `isFirst`: whether it is the first of named columns, where pandas leaves its index unnamed. */
+function isKey({ name, rows, numbers, words, areWhole }: ColumnProfile, isFirst: boolean): boolean {
+  const areNew = [numbers, words].every(
+    ({ counts, novelty }) => counts.size === 0 || novelty === 1,
+  );
+  const isFilled =
+    numbers.isFull || words.isFull || numbers.counts.size + words.counts.size === rows;
+  const isNamed = isIdentifierName(name) || (isFirst && name === 'column1');
+  return isNamed && areWhole && areNew && isFilled && rows >= fewestCounted;
+}
+
 /**
  * Says why a model can learn nothing from a column but the rows by heart. Undefined if it can learn
  * from it.
@@ -238,15 +299,17 @@ function whyUseless(
 ): string | undefined {
   const { rows, numberCount, numbers, words, areWhole, least, greatest } = profile;
   const values = [...numbers.counts.values(), ...words.counts.values()];
-  if (values.length === 1 && values[0] === rows) return 'is the same in every row';
+  if (values.length === 1 && values[0] === rows && profile.codes.counts.size < 2)
+    return 'is the same in every row';
   const isIdentifier = isIdentifierName(name);
-  if (type === 'category') {
+  const holdsCodes = type === 'category' && numberCount > 0 && profile.otherCount === 0;
+  if (type === 'category' && !holdsCodes) {
     const areMostlyNew = values.length * 2 > rows && (isIdentifier || values.length > fewNumbers);
     return areMostlyNew && !profile.marks.conflict
       ? `holds ${values.length} different texts in ${rows} rows`
       : undefined;
   }
-  if (type !== 'number' || !areWhole) return undefined;
+  if ((type !== 'number' && !holdsCodes) || !areWhole) return undefined;
   if (isIdentifier && (numbers.novelty > 0.5 || numbers.counts.size > 100))
     return 'is an identifier';
   if (isFirst && !hasNames && least >= 1000 && greatest >= 1e6 && numbers.novelty > 0.8)
@@ -348,7 +411,7 @@ function asTarget(
     );
   if (role === 'ignored' || type === 'date') refuse(why);
   if (
-    numbers.counts.size +
+    Math.max(numbers.counts.size, profile.codes.counts.size) +
       (otherCount > 0 || unit !== undefined || numberCount === 0 ? words.counts.size : 0) <
     2
   )

@@ -96,6 +96,9 @@ export async function privateRulesFor(
       isIdentifierName(name) || (isFirst && hasNames && name === 'column1')
         ? 'is an identifier'
         : undefined,
+    // By its name alone, a column such as `shop_id` could be a category.
+    isKey: ({ name }, index) =>
+      /^(id|uuid|guid|index)$/i.test(name) || (index === 0 && table.hasNames && name === 'column1'),
     holdsClasses({ name }, index) {
       const { votes, wholeNumbers } = ballots[index]!;
       const commonest = [...wholeNumbers.values()]

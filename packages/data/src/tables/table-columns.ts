@@ -94,6 +94,14 @@ export interface TableColumns {
   readonly withoutTarget: TableColumn['unread'];
   /** The `hashOfContent` of each row's cells, if it was asked for. */
   readonly hashes: Float64Array;
+  /** The cells of each column of `Extras.keyed`, for the rows that are read. */
+  readonly keys: readonly (readonly string[])[];
+}
+
+interface Extras {
+  readonly isHashed?: boolean;
+  /** The positions of columns whose cells are kept as they are. */
+  readonly keyed?: readonly number[];
 }
 
 /**
@@ -105,7 +113,7 @@ export async function readColumns(
   wanted: readonly WantedColumn[],
   rows: number,
   maximumCategories?: number,
-  isHashed = false,
+  { isHashed = false, keyed = [] }: Extras = {},
 ): Promise<TableColumns> {
   const readers = wanted.map((column) =>
     column.schema.type === 'category'
@@ -115,6 +123,7 @@ export async function readColumns(
   const target = wanted.find(({ schema }) => schema.role === 'target');
   const lines = new Uint32Array(rows);
   const hashes = new Float64Array(isHashed ? rows : 0);
+  const keys = keyed.map((): string[] => []);
   let count = 0;
   let withoutTarget: TableColumn['unread'];
   await forEachRow(table, ({ line, cells }) => {
@@ -126,13 +135,14 @@ export async function readColumns(
       readers[column]!.add(count, cells[wanted[column]!.index]!, line);
     if (isHashed)
       hashes[count] = hashOfContent(JSON.stringify(wanted.map(({ index }) => cells[index])));
+    for (let key = 0; key < keyed.length; key += 1) keys[key]!.push(cells[keyed[key]!]!);
     lines[count++] = line;
   });
   const columns = readers.map((reader) => {
     const column = reader.end(count);
     return { ...column, field: { ...column.field, ...missingIn(column, lines) } };
   });
-  return { columns, count, withoutTarget, hashes };
+  return { columns, count, withoutTarget, hashes, keys };
 }
 
 const isMissing = (schema: ColumnSchema, cell: string): boolean =>

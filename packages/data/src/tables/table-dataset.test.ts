@@ -114,15 +114,10 @@ test('names of columns can be numbers', async () => {
   assert.deepEqual(valuesOf(named, 'column_2019'), valuesOf(unnamed, 'x'));
 });
 
-test('the log tells of a last row with sums, and of numbers that are rounded', async () => {
+test('the log tells of numbers that are rounded', async () => {
   const notesOf = async (content: string): Promise<string> =>
     (await open(content)).notes!.join(' ');
-  const rows = 'day,sold,paid\n1,5,2.5\n2,7,3.5\n3,1,0.5\n4,8,4\n5,9,4.5\n';
-  assert.match(
-    await notesOf(`${rows},30,15\n`),
-    /The last row of .*cars\.csv holds the sums of the others\. Remove it/,
-  );
-  assert.equal(await notesOf(rows), '');
+  assert.equal(await notesOf('day,sold,paid\n1,5,2.5\n2,7,3.5\n'), '');
   assert.match(
     await notesOf('id,n\n16777216,1\n16777217,2\n'),
     /'id' holds long numbers, which are rounded to 7 digits: 16777217 in line 3\./,

@@ -9,20 +9,29 @@ import type { DataKind } from '../common/data-kind.ts';
 import type { DataRequest, TableChoices } from '../common/data-request.ts';
 import { type Dataset, distinguished, fieldBytes } from '../common/dataset.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
+import { keeps } from '../common/former-rules.ts';
+import { groupByOf, noGroups } from '../common/groups.ts';
 import { readsIndependently } from '../common/private-reading.ts';
 import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
 import { storedValue } from '../common/understanding.ts';
 import { formerColumns, formerMistakes, withFormerSha256 } from '../former/tables.ts';
 import { ColumnProfile } from './column-profile.ts';
 import { decimalMarksOf, withMarksOf } from './decimal-marks.ts';
-import { decisionsOn, decisionsOnLayout, layoutTopic, remarksOn } from './describe-table.ts';
+import {
+  decisionOnTotals,
+  decisionsOn,
+  decisionsOnLayout,
+  layoutTopic,
+  remarksOn,
+} from './describe-table.ts';
 import { type Evidence, inferSchema } from './infer-schema.ts';
 import { endsWithLabel, hasLastLabel, isPixelTable, lastLabel, readPixels } from './pixel-table.ts';
 import { privateRulesFor } from './private-columns.ts';
 import { readTable } from './read-table.ts';
 import { firstRows, forEachRow, identityOf, quoted, refuseTable, type Table } from './table.ts';
 import { readColumns, type TableColumns } from './table-columns.ts';
-import { storedLayout } from './table-rows.ts';
+import { groupColumnsOf, groupsOf } from './table-groups.ts';
+import { type StoredLayout, storedLayout } from './table-rows.ts';
 import {
   fieldNames,
   findColumns,
@@ -31,10 +40,11 @@ import {
   tableSchema,
   targetOf,
 } from './table-schema.ts';
+import { lineOfTotals, withoutLine } from './totals.ts';
 
 export interface TableOptions extends Pick<
   DataRequest,
-  'table' | 'fields' | 'understood' | 'isPrivate'
+  'table' | 'fields' | 'understood' | 'isPrivate' | 'holdOut' | 'groupBy'
 > {
   readonly wanted?: DataKind | undefined;
   /** The files of the training split, if the test split is opened. It is read by their schema. */
@@ -80,7 +90,7 @@ export async function openTable(
     paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
   );
   const { table: choices = {}, wanted, fields, test } = options;
-  const { target, hasTarget, columns, sheet, decimal } = choices;
+  const { target, hasTarget, isGenerated, columns, sheet, decimal } = choices;
   const key = JSON.stringify([
     identityOf(paths, facts).stamp,
     options.understood?.reading,
@@ -89,6 +99,8 @@ export async function openTable(
     layout,
     target,
     hasTarget,
+    isGenerated,
+    options.holdOut !== undefined && [groupByOf(options)],
     columns,
     sheet,
     decimal,
@@ -126,6 +138,12 @@ export async function openTable(
 export const schemaOf = ({ decisions = [] }: Pick<Dataset, 'decisions'>): TableSchema | undefined =>
   storedValue({ reading: 0, decisions }, 'columns', tableSchema);
 
+/** Where the names and rows of a data set's table are; undefined unless it has a layout. */
+export const layoutOfRun = ({
+  decisions = [],
+}: Pick<Dataset, 'decisions'>): StoredLayout | undefined =>
+  storedValue({ reading: 0, decisions }, layoutTopic, storedLayout);
+
 async function holdsPixels(
   table: Table,
   wanted: DataKind | undefined,
@@ -157,53 +175,79 @@ async function pixelsOf(table: Table, isLabelLast: boolean): Promise<Dataset> {
 }
 
 async function columnsOf(
-  table: Table,
+  whole: Table,
   stored: TableSchema | undefined,
   options: TableOptions,
 ): Promise<Dataset> {
-  const { table: choices = {}, fields: renames, test = [], understood } = options;
-  const profiles = await profilesOf(table, choices);
+  const { table: choices = {}, fields: renames, test = [], understood, holdOut } = options;
+  const isIndependent = readsIndependently(options);
+  const ofWhole = await profilesOf(whole, choices);
+  const totals = lineOfTotals(ofWhole);
+  // In a private run, other rows may not decide whether a row is read.
+  const dropsTotals = totals !== undefined && !isIndependent && !keeps(understood, 'learnsTotals');
+  const table = dropsTotals ? withoutLine(whole, totals) : whole;
+  const profiles = dropsTotals ? await profilesOf(table, choices) : ofWhole;
   const contest =
     stored === undefined && choices.hasTarget && test.length > 0
       ? await namesBeside(options, table.sheets?.read)
       : {};
   // A table with other columns than the run began with is other data, as its SHA-256 will show.
   const isSame = stored?.columns.length === table.names.length;
-  const isIndependent = readsIndependently(options);
   const rules = isIndependent && !isSame ? await privateRulesFor(table, choices) : undefined;
-  const decided = isSame
-    ? stored
-    : inferSchema({ table, profiles, ...contest, renames }, choices, rules);
+  const roundsCodes = keeps(understood, 'roundsCodes');
+  const evidence = { table, profiles, ...contest, renames, roundsCodes };
+  const isGenerated = choices.isGenerated === true && !roundsCodes;
+  const decided = isSame ? stored : inferSchema(evidence, { ...choices, isGenerated }, rules);
   const schema = { ...decided, columns: formerColumns(decided.columns, profiles, understood) };
   const wanted = schema.columns.flatMap((column, index) =>
     column.role === 'ignored' ? [] : [{ schema: column, index }],
   );
-  const read = await readColumns(
-    table,
-    wanted,
-    profiles[0]!.rows,
-    schema.maximumCategories,
+  const grouping = {
+    groupBy: holdOut === undefined ? noGroups : groupByOf(options),
     isIndependent,
-  );
+  };
+  const keyed = groupColumnsOf(evidence, schema, grouping);
+  const read = await readColumns(table, wanted, profiles[0]!.rows, schema.maximumCategories, {
+    isHashed: isIndependent,
+    keyed,
+  });
+  const grouped = holdOut === undefined ? undefined : groupsOf(schema, keyed, read, grouping);
   const dataset = {
     ...fieldsOf(table, schema, read, rules?.margins),
-    decisions: decisionsOn(table, schema, read, profiles),
+    groups: grouped?.groups,
+    decisions: [
+      ...decisionsOn(table, schema, read, profiles),
+      ...(totals === undefined ? [] : [decisionOnTotals(table, totals, !dropsTotals)]),
+      ...(grouped?.decisions ?? []),
+    ],
     ...(isIndependent && {
       expectedCount: profiles[0]!.rows,
       hashOf: (id: number) => read.hashes[id]!,
     }),
   };
+  // Only a table that is generated has keys, or takes numbers for dates and codes without a target.
+  const isRetyped = schema.columns.some(
+    ({ type, role, reason }, index) =>
+      reason === 'key' ||
+      (!isIndependent && role === 'input' && type !== 'number' && hasOnlyNumbers(profiles[index]!)),
+  );
   const isPlain =
     targetOf(schema) === undefined &&
+    !isRetyped &&
     [choices.columns, choices.decimal, schema.sheet].every((each) => each === undefined);
-  // The same files give other samples by another schema. Its reasons are for people.
+  // The same files give other samples by another schema. Its reasons are for people, and how
+  // synthetic rows are written changes no sample.
   const variant = JSON.stringify(schema, (name, value: unknown) =>
-    name === 'why' || name === 'reason' ? undefined : value,
+    ['why', 'reason', 'separator', 'dayPattern'].includes(name) ? undefined : value,
   );
-  return isPlain
+  const identified = isPlain
     ? withFormerSha256(dataset, table, profiles, understood)
     : distinguished(dataset, variant);
+  return dropsTotals ? distinguished(identified, 'without totals') : identified;
 }
+
+const hasOnlyNumbers = ({ hasPlainNumbers, otherCount }: ColumnProfile): boolean =>
+  hasPlainNumbers && otherCount === 0;
 
 async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {
   const marks = await decimalMarksOf(
@@ -219,13 +263,16 @@ async function profilesOf(table: Table, { decimal }: TableChoices): Promise<Colu
       );
   };
   checkSize(table.rowCount ?? 0);
-  await forEachRow(table, ({ line, cells }) => {
-    for (let index = 0; index < profiles.length; index += 1)
-      profiles[index]!.add(cells[index]!, line);
-  });
+  await addRows(table, profiles);
   checkSize(profiles[0]!.rows);
   return profiles;
 }
+
+const addRows = (table: Table, profiles: readonly ColumnProfile[]): Promise<void> =>
+  forEachRow(table, ({ line, cells }) => {
+    for (let index = 0; index < profiles.length; index += 1)
+      profiles[index]!.add(cells[index]!, line);
+  });
 
 /**
  * The names of the columns in the test split, and in the example of an answer that a contest has
@@ -286,7 +333,12 @@ async function openTestTable(
       `${table.path} ${problem} ${quoted(schema.columns[target]!.name)}, so the model's answers cannot be checked on it. Evaluate on a share of the training rows instead: --hold-out 0.1. After training, '${commandFor('coordinator')} predict --data ${shellWord(table.path)}' answers for these rows.`,
     );
   if (indexes[target] === -1) refuseUnanswered('has no column');
-  const columns = await withMarksOf(table, schema.columns, indexes);
+  const columns = await withMarksOf(
+    table,
+    schema.columns,
+    indexes,
+    keeps(understood, 'roundsCodes') ? undefined : layoutOfRun(training)?.separator,
+  );
   const wanted = columns.flatMap((column, at) => {
     const categories = training.fields.find(({ name }) => name === names[at])?.names;
     return column.role === 'ignored' || indexes[at] === -1
@@ -297,11 +349,19 @@ async function openTestTable(
     refuseData(
       `${table.path} has none of the columns of ${training.source}, but ${shortList(table.names)}.`,
     );
-  let rows = 0;
-  await forEachRow(table, () => (rows += 1));
-  const read = await readColumns(table, wanted, rows, schema.maximumCategories);
+  const profiles = table.names.map((name, index) => {
+    const { decimal = '.' } = columns[indexes.indexOf(index)] ?? {};
+    return new ColumnProfile(name, { decimal, isCertain: true });
+  });
+  await addRows(table, profiles);
+  const totals = keeps(understood, 'learnsTotals') ? undefined : lineOfTotals(profiles);
+  const rows = totals === undefined ? table : withoutLine(table, totals);
+  const read = await readColumns(rows, wanted, profiles[0]!.rows, schema.maximumCategories);
   if (read.count === 0) refuseUnanswered('has no values in the column');
-  return fieldsOf(table, { ...schema, columns }, read);
+  const dataset = fieldsOf(table, { ...schema, columns }, read);
+  return totals === undefined
+    ? dataset
+    : { ...dataset, notes: [...dataset.notes!, decisionOnTotals(table, totals, false).summary] };
 }
 
 /**

@@ -18,7 +18,7 @@ export const dateFeatures = [
   'hour',
 ] as const;
 
-const months = [
+export const monthNames = [
   'january',
   'february',
   'march',
@@ -95,7 +95,7 @@ function dayOf(text: string, order: DateOrder): number | undefined {
     const [year, month, day] = inOrder(found.slice(1), order);
     const monthIndex = /^\d/.test(month)
       ? Number(month) - 1
-      : months.findIndex((name) => name.startsWith(month.toLowerCase()));
+      : monthNames.findIndex((name) => name.startsWith(month.toLowerCase()));
     // Years of two digits are 1969 to 2068, as for strptime.
     const fullYear = Number(year) + (year.length === 4 ? 0 : Number(year) < 69 ? 2000 : 1900);
     const date = new Date(Date.UTC(fullYear, monthIndex, Number(day)));
@@ -105,8 +105,12 @@ function dayOf(text: string, order: DateOrder): number | undefined {
   return undefined;
 }
 
+/** The first of January 1970, as Excel stores it. */
+export const serialOf1970 = 25_569;
+
 /** The milliseconds since 1970 of a date as Excel stores it, in days since 1900, to the second. */
-export const dateOfSerial = (days: number): number => Math.round((days - 25_569) * 86_400) * 1000;
+export const dateOfSerial = (days: number): number =>
+  Math.round((days - serialOf1970) * 86_400) * 1000;
 
 /** The `dateFeatures` of a date. */
 export function featuresOfDate(milliseconds: number): number[] {

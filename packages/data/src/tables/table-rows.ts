@@ -253,14 +253,17 @@ export function headerOf(
   if (first === undefined) return undefined;
   const cells = first.cells.slice(0, width);
   const below = rows.slice(at + 1);
-  const { takesWordsForNames, takesNamesForData } = formerMistakes(understood);
+  const { takesWordsForNames, takesNamesForData, missesSparseUnits } = formerMistakes(understood);
   const areNumbered =
     !takesNamesForData && isMostlyNumeric(cells) && areNumberedNames(cells, below);
   const beginsLikeNames =
     !takesWordsForNames && areNames(cells, below) && areWordsRepeated(cells, below);
   const hasNames = areNumbered || (areNames(cells, below) && !beginsLikeNames);
   const hasUnits =
-    !takesNamesForData && hasNames && below.length > 1 && areUnits(below[0]!, below.slice(1));
+    !takesNamesForData &&
+    hasNames &&
+    below.length > 1 &&
+    areUnits(below[0]!, below.slice(1), missesSparseUnits);
   return {
     names: namesIn(cells, hasNames),
     topLine: first.line,
@@ -337,8 +340,9 @@ function areNumberedNames(cells: readonly string[], below: readonly Row[]): bool
 }
 
 /** Whether a row has words only where all others have numbers. */
-function areUnits({ cells }: Row, below: readonly Row[]): boolean {
-  const columns = cells.flatMap((cell, column) => (cell === '' ? [] : [column]));
+function areUnits({ cells }: Row, below: readonly Row[], needsEmptyCells: boolean): boolean {
+  const noUnit = needsEmptyCells ? /^$/ : missingNumber;
+  const columns = cells.flatMap((cell, column) => (noUnit.test(cell) ? [] : [column]));
   const isNumber = (cell = ''): boolean => isNumeric(cell) || missingNumber.test(cell);
   const areNumbers = (column: number): boolean =>
     below.every((row) => isNumber(row.cells[column])) && isNumeric(below[0]!.cells[column]!);

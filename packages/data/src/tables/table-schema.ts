@@ -1,6 +1,6 @@
 /**
  * How a table is read: the type and the role of each column. A run stores this, and its test split
- * and new rows are read by it.
+ * and new rows are read by it. Exports carry it, and synthetic rows are written by it.
  */
 import { z } from 'zod';
 import type { Header } from './table-rows.ts';
@@ -14,10 +14,10 @@ const columnSchema = z.object({
   /** Why the column has this role, as the end of a sentence that begins with its name. */
   why: z.string().optional(),
   /**
-   * The kind of that reason, where code asks for it: `--columns` leaves it out, or it is the target
-   * as the last column.
+   * The kind of that reason, where code asks for it: `--columns` leaves it out, it is the target
+   * as the last column, or it is a key, in which synthetic rows get their own numbers.
    */
-  reason: z.enum(['option', 'last']).optional(),
+  reason: z.enum(['option', 'last', 'key']).optional(),
   /** Absent for a decimal point. */
   decimal: z.literal(',').optional(),
   /** Whether each number is read by its own mark, and `decimal` only holds for those like 1.234. */
@@ -32,6 +32,8 @@ const columnSchema = z.object({
   dateOrder: z.enum(['dmy', 'mdy']).optional(),
   /** Whether each date has the day first if it is written with points, and else the month. */
   isOrderByMark: z.literal(true).optional(),
+  /** How synthetic rows write a day, such as `DD.MM.YYYY`. Absent for ISO 8601. */
+  dayPattern: z.string().optional(),
 });
 
 export const tableSchema = z.object({
@@ -43,6 +45,11 @@ export const tableSchema = z.object({
    * recipe then gets all.
    */
   maximumCategories: z.int().min(1).optional(),
+  /**
+   * The character between the cells of synthetic rows. Runs of 0.8.0 have none, and write commas,
+   * decimal points and ISO 8601 whatever their columns say.
+   */
+  separator: z.string().optional(),
 });
 
 export type ColumnSchema = z.infer<typeof columnSchema>;

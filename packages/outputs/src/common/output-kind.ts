@@ -50,6 +50,7 @@ export interface RunDescription {
   readonly dataset: DatasetInfo & { readonly chats?: ChatFacts | undefined };
   /** The request that opens the training split, and with another `split` the test split. */
   readonly dataRequest: DataRequest;
+  readonly dataDecisions?: DataDecisions;
 }
 
 /** A run at one of its checkpoints. */

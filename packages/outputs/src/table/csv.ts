@@ -1,10 +1,23 @@
-/** Writes samples of numbers as CSV. */
-import { elementCount, type NumberFormat, type Recipe, sampleInput } from '@lockstep/shared';
+/** Writes samples of numbers as CSV, and synthetic rows as their table had its own. */
+import {
+  type ColumnSchema,
+  findColumns,
+  formatDay,
+  serialOf1970,
+  type TableSchema,
+} from '@lockstep/data';
+import {
+  elementCount,
+  type GeneratedColumn,
+  type NumberFormat,
+  type Recipe,
+  sampleInput,
+} from '@lockstep/shared';
 import { csvLine } from './csv-lines.ts';
 
-/** Encodes the samples of a recipe, with a line of column names. */
-export function encodeRows(values: Float32Array, recipe: Recipe): Buffer {
-  return encodeCsv(values, columnNames(recipe), recipe.columns);
+/** Encodes the samples of a recipe, with a line of column names. `schema`: that of its table. */
+export function encodeRows(values: Float32Array, recipe: Recipe, schema?: TableSchema): Buffer {
+  return encodeCsv(values, columnNames(recipe), recipe.columns, schema);
 }
 
 /** Returns `size`, or `size_0`, `size_1` and so on for a field of several numbers. */
@@ -15,30 +28,60 @@ function columnNames(recipe: Recipe): string[] {
   return count === 1 ? [name] : Array.from({ length: count }, (_, index) => `${name}_${index}`);
 }
 
+interface WrittenColumn {
+  readonly name: string;
+  cellAt(row: number): string;
+}
+
 /**
  * Encodes rows of values. With `generated`, the recipe's `columns`, categories are written as their
  * names, and NaN as an empty cell.
  */
 export function encodeCsv(
   values: Float32Array,
-  columns: readonly string[],
+  names: readonly string[],
   generated?: Recipe['columns'],
+  schema?: TableSchema,
 ): Buffer {
-  const lines = [Buffer.from(csvLine(columns, ','))];
-  const cellOf = (value: number, column: number): string => {
-    if (generated === undefined) return formatFloat32(value);
-    const { names, format } = generated[column]!;
-    return Number.isNaN(value)
-      ? ''
-      : names === undefined
-        ? formatNumber(value, format)
-        : (names[value] ?? '');
+  const { separator = ',', columns: real = [] } = schema?.separator === undefined ? {} : schema;
+  const positions = findColumns(names, real.map(({ name }) => name)); // prettier-ignore
+  const columns = names.map((name, index): WrittenColumn => {
+    const write =
+      generated === undefined
+        ? formatFloat32
+        : writerOf(generated[index]!, real[positions[index]!]);
+    return { name, cellAt: (row) => write(values[row * names.length + index]!) };
+  });
+  for (const [position, { name, reason }] of [...real.entries()].toReversed()) {
+    const before = positions.filter((each) => each < position).length;
+    if (reason === 'key') columns.splice(before, 0, { name, cellAt: (row) => String(row + 1) });
+  }
+  const lineOf = (cell: (column: WrittenColumn) => string): Buffer =>
+    Buffer.from(csvLine(columns.map(cell), separator));
+  const rows = Array.from({ length: values.length / names.length }, (_, row) =>
+    lineOf((column) => column.cellAt(row)),
+  );
+  return Buffer.concat([lineOf(({ name }) => name), ...rows]);
+}
+
+/** Returns the function that writes a value of a generated column, as the `real` one has them. */
+function writerOf(
+  { names, format }: GeneratedColumn,
+  real: ColumnSchema | undefined,
+): (value: number) => string {
+  const { decimal = '.', isSerial = false, dayPattern } = real ?? {};
+  return (value) => {
+    if (Number.isNaN(value)) return '';
+    if (names !== undefined) return names[value] ?? '';
+    if (format?.date === undefined) return formatNumber(value, format).replace('.', decimal);
+    const date = roundedDate(value, format.date);
+    if (isSerial)
+      return String(Number((date.getTime() / 86_400_000 + serialOf1970).toFixed(6))).replace('.', decimal); // prettier-ignore
+    const text = formatNumber(value, format);
+    return dayPattern === undefined
+      ? text
+      : text.replace(/^\d+-\d+-\d+/, formatDay(date, dayPattern));
   };
-  for (let start = 0; start < values.length; start += columns.length)
-    lines.push(
-      Buffer.from(csvLine(Array.from(values.subarray(start, start + columns.length), cellOf), ',')),
-    );
-  return Buffer.concat(lines);
 }
 
 /**
@@ -53,14 +96,18 @@ export const dateFormats = {
   seconds: [1, 11, 19],
 } as const;
 
+function roundedDate(days: number, format: keyof typeof dateFormats): Date {
+  const [seconds] = dateFormats[format];
+  return new Date(Math.round(days * (86_400 / seconds)) * seconds * 1000);
+}
+
 export function formatNumber(
   value: number,
   { digits = 0, decimals, date }: NumberFormat = {},
 ): string {
   if (date !== undefined) {
-    const [seconds, start, end] = dateFormats[date];
-    const rounded = new Date(Math.round(value * (86_400 / seconds)) * seconds * 1000);
-    return rounded.toISOString().slice(start, end).replace('T', ' ');
+    const [, start, end] = dateFormats[date];
+    return roundedDate(value, date).toISOString().slice(start, end).replace('T', ' ');
   }
   const text =
     decimals === undefined ? formatFloat32(value) : Number(formatFloat32(value)).toFixed(decimals);

@@ -1,4 +1,5 @@
 /** Rows of numbers, and synthetic tables. They are written as CSV, and drawn as a plot. */
+import { schemaOf } from '@lockstep/data';
 import { gridPictures, type OptionTable, pictureGenerator, pictureInput } from '@lockstep/shared';
 import { checkSampleFlags } from '../common/flags.ts';
 import type { OutputKind } from '../common/output-kind.ts';
@@ -14,7 +15,7 @@ export const table: OutputKind<OptionTable, typeof evaluateFlags> = {
   matches: (recipe) =>
     pictureGenerator(recipe) !== undefined &&
     (recipe.columns !== undefined || pictureInput(recipe) === undefined),
-  async createPreviewer({ recipe }) {
+  async createPreviewer({ recipe, dataDecisions }) {
     const count = gridPictures(recipe);
     return {
       title: 'Plot',
@@ -24,13 +25,13 @@ export const table: OutputKind<OptionTable, typeof evaluateFlags> = {
         bytes: await encodePlot(values, count),
         attachment: {
           ending: 'csv',
-          bytes: encodeRows(values, recipe),
+          bytes: encodeRows(values, recipe, schemaOf(dataDecisions ?? {})),
           remark: 'its numbers beside it',
         },
       }),
     };
   },
-  async planSamples({ model: { recipe } }, flags) {
+  async planSamples({ model: { recipe, dataDecisions } }, flags) {
     checkSampleFlags(flags, [], recipe, noun);
     const { count = 1000 } = flags;
     return {
@@ -38,7 +39,7 @@ export const table: OutputKind<OptionTable, typeof evaluateFlags> = {
       request: { count },
       async *files(values) {
         yield ['all.png', await encodePlot(values, count)];
-        yield ['samples.csv', encodeRows(values, recipe)];
+        yield ['samples.csv', encodeRows(values, recipe, schemaOf(dataDecisions))];
       },
     };
   },

@@ -67,12 +67,13 @@ export async function openComputing(given: Options, log: Log): Promise<Computing
     async createCompute(run) {
       const recipe = await findRecipe(run.recipe, recipeFile);
       const target = run.recipe.given?.target?.column;
-      // Only the run tells which column of a table is predicted.
-      if (target !== undefined)
-        own = await data?.openOwnData(
-          { ...request, table: { ...request.table, target, hasTarget: true, isPreferred: true } },
-          log,
-        );
+      const isGenerated = run.recipe.given?.columns?.[0]?.counts !== undefined;
+      // Only the run tells which column of a table is predicted, or that its rows are generated.
+      if (target !== undefined || isGenerated) {
+        const predicted = target !== undefined && { target, hasTarget: true, isPreferred: true };
+        const table = { ...request.table, ...predicted, isGenerated };
+        own = await data?.openOwnData({ ...request, table }, log);
+      }
       const compute = await opened.createCompute(run, recipe);
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },

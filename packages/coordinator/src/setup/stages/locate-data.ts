@@ -19,7 +19,10 @@ export async function locateData(
   const resolved = { ...flags, ...description.resolvedFlags, tokenizer: tokenizer?.path };
   const request: DataRequest = {
     ...requestOf(resolved, 'train', recipe, stored?.data),
-    table: tableChoicesOf(resolved, given?.target !== undefined),
+    table: {
+      ...tableChoicesOf(resolved, given?.target !== undefined),
+      isGenerated: given?.columns?.[0]?.counts !== undefined,
+    },
     classOrder: description.classOrder,
   };
   // A command that reads no samples must work when the files are gone.

@@ -4,6 +4,7 @@
  */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { exportedSchemaOf } from '@lockstep/data';
 import { sizeText } from '@lockstep/models';
 import {
   exists,
@@ -105,11 +106,19 @@ function compute(
   }
 }
 
-/** `classes`: for each input or output that has named classes, their names in order. */
+/**
+ * `classes`: for each input or output that has named classes, their names in order. `table`: the
+ * schema of the run's table, and as `inputs` the column that each input of the model is read from.
+ */
 function metadataOf(
   { prepared, checkpoint }: TrainedRun,
-  { inputs, outputs = [] }: ExportedFunction,
+  { inputs, outputs = [], origins = [] }: ExportedFunction,
 ): Record<string, string> {
+  const schema = exportedSchemaOf(prepared.plan.dataDecisions, prepared.recipe);
+  const read = Object.values(inputs).flatMap(({ port }, index) => {
+    const origin = origins[index];
+    return origin !== undefined && 'column' in origin ? [[port.name, origin.column] as const] : [];
+  });
   const named = [...Object.values(inputs), ...outputs].flatMap(({ port, names }) =>
     names === undefined ? [] : [[port.name, names] as const],
   );
@@ -118,6 +127,9 @@ function metadataOf(
     runId: checkpoint.runId,
     step: String(checkpoint.cursor.step),
     classes: JSON.stringify(Object.fromEntries(named)),
+    ...((schema !== undefined || read.length > 0) && {
+      table: JSON.stringify({ ...schema, inputs: Object.fromEntries(read) }),
+    }),
   };
 }
 

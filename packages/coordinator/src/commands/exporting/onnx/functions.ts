@@ -2,7 +2,7 @@
  * What of a run is exported: what its recipe predicts and generates, or else its networks. Each
  * becomes a model of its own.
  */
-import { originOfInput } from '@lockstep/data';
+import { type InputOrigin, originOfInput } from '@lockstep/data';
 import { imageLayout } from '@lockstep/outputs';
 import {
   conditionOf,
@@ -43,6 +43,8 @@ export interface ExportedFunction {
   readonly outputs?: readonly Output[];
   /** The kind of file that a model which predicts can be asked about. */
   readonly reads?: 'table' | 'images' | undefined;
+  /** What each input of such a model is made of, in their order. */
+  readonly origins?: readonly InputOrigin[];
 }
 
 interface Source {
@@ -99,6 +101,7 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
     },
     outputs:
       target.classes === undefined ? [numberOutput(column, target)] : classOutputs(column, target),
+    origins,
     reads: isOfImages
       ? 'images'
       : origins.every((origin) => 'column' in origin)

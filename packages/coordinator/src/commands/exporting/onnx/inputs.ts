@@ -154,7 +154,7 @@ export function conditionInput(recipe: Recipe): Input {
 /** A field of the data. */
 export function dataInput(field: string, spec: DataSpec, origin: InputOrigin): Input {
   if ('range' in spec) return bytesInput(field, spec, origin.kind === 'image' ? origin : undefined);
-  const name = 'column' in origin ? origin.column : field;
+  const name = 'column' in origin ? origin.column.name : field;
   if (spec.dtype === 'int32')
     return classInput(name, spec, origin.kind === 'category' ? origin.spellings : undefined);
   return origin.kind === 'date' ? dateInput(name, spec) : numberInput(name, spec);

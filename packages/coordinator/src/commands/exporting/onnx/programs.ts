@@ -3,6 +3,7 @@
  * model: example.json has the rest.
  */
 import type { ExportedFunction } from './functions.ts';
+import { tableReader } from './table-reader.ts';
 
 const python = `# Runs model.onnx on the inputs of example.json, and compares its outputs with those of Lockstep.
 #   pip install onnxruntime && python run.py
@@ -71,26 +72,21 @@ ${javascript("'model.onnx'", 'show')}
 const answer = `answer = lambda outputs, row: [outputs[0][row], *(each[row].max() for each in outputs[1:])]
 names = [f"predicted_{session.get_outputs()[0].name}", "probability"][: len(session.get_outputs())]`;
 
-const table = `# Predicts for the rows of a CSV file, as 'coordinator predict' does. Numbers have a decimal point and no unit, and dates are ISO 8601.
+const table = `# Predicts for the rows of a table, as 'coordinator predict' does. read_table.py beside it reads the cells.
 #   pip install onnxruntime && python predict.py new.csv
-import csv, pathlib, sys
+import csv, json, pathlib, sys
 import numpy, onnxruntime
+from read_table import read_inputs
 
 session = onnxruntime.InferenceSession(pathlib.Path(__file__).parent / "model.onnx")
 ${answer}
 
-def column(cells, kind):
-    if kind == "tensor(string)":
-        return numpy.array(cells, object)
-    cells = [None if cell.lower() in ("", "?", "na", "n/a", "nan", "null") else cell for cell in cells]
-    if kind == "tensor(double)":
-        return (numpy.array(cells, "datetime64[s]") - numpy.datetime64(0, "s")) / numpy.timedelta64(1, "s")
-    return numpy.array(cells, "float32" if kind == "tensor(float)" else "int32")
-
-with open(sys.argv[1], encoding="utf-8-sig", newline="") as file:
-    rows = list(csv.DictReader(file, restval=""))
-outputs = session.run(None, {each.name: column([row[each.name].strip() for row in rows], each.type) for each in session.get_inputs()})
-csv.writer(sys.stdout, lineterminator="\\n").writerows([names, *(answer(outputs, row) for row in range(len(rows)))])
+metadata = session.get_modelmeta().custom_metadata_map
+columns = read_inputs(sys.argv[1], json.loads(metadata["table"]), json.loads(metadata["classes"]))
+types = {"tensor(string)": object, "tensor(double)": "float64", "tensor(float)": "float32", "tensor(int32)": "int32"}
+outputs = session.run(None, {each.name: numpy.array(columns[each.name], types[each.type]) for each in session.get_inputs()})
+sys.stdout.reconfigure(encoding="utf-8")
+csv.writer(sys.stdout, lineterminator="\\n").writerows([names, *(answer(outputs, row) for row in range(len(outputs[0])))])
 `;
 
 const images = `# Predicts for images, as 'coordinator predict' does. The model crops and scales them itself.
@@ -124,5 +120,6 @@ export function programsFor(reads: ExportedFunction['reads']): Record<string, st
     'run.mjs': node,
     'index.html': browser,
     ...(reads && { 'predict.py': { table, images }[reads] }),
+    ...(reads === 'table' && { 'read_table.py': tableReader }),
   };
 }

@@ -1,0 +1,294 @@
+/**
+ * read_table.py, which turns the cells of a table into the inputs of an exported model by the
+ * schema in its metadata. It follows packages/data/src/tables, function by function, and
+ * test/onnx/tables.test.ts holds the two together.
+ */
+export const tableReader = String.raw`# Reads a table as Lockstep does, by the schema in the metadata "table" of model.onnx.
+# Parquet needs pyarrow, and workbooks need openpyxl.
+import datetime, gzip, json, math, re, sys, unicodedata
+
+MISSING_NUMBER = re.compile(r"(\?|[-–—]+|\.+|:|n[./]?a\.?|nan|null|none|\\n|<na>|#[^\W\d_]\S*)?", re.I)
+MISSING_WORD = re.compile(r"(\?|#N/A)?")
+normalized = lambda cell: unicodedata.normalize("NFKC", cell)
+match = lambda pattern, text: re.fullmatch(pattern, text, re.I | re.A)
+
+
+def read_inputs(path, schema, classes):
+    """The values of each input: numbers, dates in seconds since 1970, or names of categories."""
+    separator, positions, rows = find_table(path, schema)
+    marks = decimal_marks(rows, separator, schema)
+    inputs = {}
+    for (name, column), position in zip(schema["inputs"].items(), positions):
+        cells = [normalized(row[position]) if position < len(row) else "" for row in rows]
+        mark = marks.get(position, ".")
+        if column["type"] == "category":
+            known = {each.lower(): each for each in classes[name]} | {each: each for each in classes[name]}
+            values, missing = [category_in(column, cell, mark, known) for cell in cells], ""
+        else:
+            order = date_order(column, cells) if column["type"] == "date" else None
+            # A run that stored no columns takes any unit.
+            unit_of = lambda cell: column.get("unit") if "columns" in schema else split_unit(cell)[1]
+            values, missing = [number_in(column, cell, mark, order, unit_of(cell)) for cell in cells], math.nan
+        unread = [cell for cell, value in zip(cells, values) if value is None]
+        if unread:
+            print(f"The column '{column['name']}' holds what the model does not know in {len(unread)} of {len(cells)} rows,"
+                  f" first '{unread[0][:60]}'. Such cells are read as missing.", file=sys.stderr)
+        inputs[name] = [missing if value is None else value for value in values]
+    return inputs
+
+
+# Files and rows
+
+def find_table(path, schema):
+    """The separator, the position of each input's column, and the rows below titles, names and units."""
+    wanted = [column["name"] for column in schema["inputs"].values()]
+    every = schema.get("columns", [])
+    lacking = wanted
+    for separator, rows in readings(path, schema):
+        rows = [row for row in rows if any(cell not in ("", "\x1a") for cell in row)]
+        widths = [max(at + 1 for at, cell in enumerate(row) if cell) for row in rows[:100]]
+        for at, (row, width) in enumerate(zip(rows, widths)):
+            positions = find_columns(wanted, [name or f"column{index + 1}" for index, name in enumerate(row)], every)
+            lacking = min(lacking, [name for name, found in zip(wanted, positions) if found is None], key=len)
+            # A title may mention the only input.
+            is_whole = 2 * sum(other <= width for other in widths) >= len(widths) or len(wanted) > 1
+            if None not in positions and is_whole and (schema.get("hasNames", True) or wanted[0] in row):
+                return separator, positions, without_units(rows[at + 1:]) or sys.exit(f"{path} has no rows below its names.")
+        # Without names, a table has the columns of training in their order, with or without the target.
+        for own in (every, [column for column in every if column["role"] != "target"]):
+            if own and max(widths, default=0) == len(own) and (len(own) > 1 or separator in (None, " ")):
+                data = rows[widths.index(len(own)):]
+                if not schema["hasNames"] or 2 * sum(map(is_numeric, data[0])) >= len(own):
+                    return separator, find_columns(wanted, [column["name"] for column in own], every), data
+    sys.exit(f"{path} lacks columns that the model reads: {', '.join(lacking)}.")
+
+
+def find_columns(wanted, names, every):
+    """Finds columns by name, or else without letter case and punctuation. Equal names are taken in order."""
+    bare = lambda name: re.sub(r"[\s_.()\[\]-]", "", normalized(name).lower())
+    positions = [None] * len(wanted)
+    for key in (str, bare):
+        for at, name in enumerate(wanted):
+            if positions[at] is None:
+                positions[at] = next((index for index, own in enumerate(names) if index not in positions and key(own) == key(name)), None)
+    return positions
+
+
+is_numeric = lambda cell: bool(match(r"[+-]?[\d.,]*\d[\d.,]*(e[+-]?\d+)?", cell))
+
+
+def without_units(rows):
+    """Leaves out a first row that has words only where all others have numbers."""
+    cell_at = lambda row, at: row[at] if at < len(row) else ""
+    is_number = lambda cell: is_numeric(cell) or MISSING_NUMBER.fullmatch(cell)
+    filled = [at for at, cell in enumerate(rows[0]) if not MISSING_NUMBER.fullmatch(cell)] if len(rows) > 1 else []
+    is_unit = lambda at: not is_numeric(rows[0][at]) and is_numeric(cell_at(rows[1], at)) and all(is_number(cell_at(row, at)) for row in rows[1:99])
+    return rows[1:] if filled and all(map(is_unit, filled)) else rows
+
+
+def readings(path, schema):
+    """Yields each way to read a file as rows of cells, with its separator."""
+    if path.lower().endswith(".parquet"):
+        yield None, parquet_rows(path)
+    elif path.lower().endswith(".xlsx"):
+        yield None, sheet_rows(path, schema.get("sheet"))
+    else:
+        text = text_of(path)
+        for separator in dict.fromkeys([schema.get("separator", ","), "\t", ";", "|", ",", " "]):
+            yield separator, split_rows(text, separator)
+
+
+def text_of(path):
+    with open(path, "rb") as file:
+        data = file.read()
+    if data[:2] == b"\x1f\x8b":
+        data = gzip.decompress(data)
+    try:
+        text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
+    except UnicodeDecodeError:
+        text = data.decode("cp1252", "replace")
+    return re.sub(r"\r\n?", "\n", text) + "\n"
+
+
+def split_rows(text, separator):
+    if separator == " ":
+        text = text.replace("\t", " ")
+    end = re.escape(separator) + "\n"
+    rows, row = [], []
+    for quoted, rest, after in re.findall(f' *(?:"([^"]*(?:""[^"]*)*)")?([^{end}]*)([{end}])', text):
+        row.append(quoted.replace('""', '"') + rest.strip())
+        if after == "\n":
+            rows.append(row)
+            row = []
+    return rows
+
+
+def cell_of(value):
+    if value is None or value != value:
+        return ""
+    if isinstance(value, bool):
+        return str(value).lower()
+    if isinstance(value, datetime.datetime):
+        utc = value.astimezone(datetime.timezone.utc) if value.tzinfo else value
+        return utc.strftime("%Y-%m-%dT%H:%M:%S").removesuffix("T00:00:00")
+    if isinstance(value, datetime.time):
+        return f"1899-12-30T{value:%H:%M:%S}"
+    return str(value).removesuffix(".0") if isinstance(value, float) else str(value)
+
+
+def parquet_rows(path):
+    import pyarrow.parquet
+    table = pyarrow.parquet.read_table(path)
+    notes = json.loads((table.schema.metadata or {}).get(b"huggingface", "{}"))
+    columns = []
+    for name, column in zip(table.column_names, table.columns):
+        feature = notes.get("info", {}).get("features", {}).get(name)
+        labels = isinstance(feature, dict) and feature.get("_type") == "ClassLabel" and dict(enumerate(feature["names"]))
+        columns.append([name, *(labels.get(value, "") if labels else cell_of(value) for value in column.to_pylist())])
+    return [list(row) for row in zip(*columns)]
+
+
+def sheet_rows(path, name):
+    """The rows of the sheet that was trained on, or else of the one with the most cells."""
+    import openpyxl
+    text = lambda cell: "" if cell.data_type == "e" else cell_of(cell.value).strip()
+    book = openpyxl.load_workbook(path, data_only=True)
+    sheets = {each.title: [list(map(text, row)) for row in each.iter_rows(min_col=each.min_column)] for each in book.worksheets}
+    return sheets.get(name) or max(sheets.values(), key=lambda rows: sum(cell != "" for row in rows for cell in row))
+
+
+# Cells. None stands for one that the model does not know.
+
+def category_in(column, cell, mark, known):
+    if (MISSING_NUMBER if column.get("isNumeric") else MISSING_WORD).fullmatch(cell):
+        return ""
+    whole = match(rf"(-?\d+)\{mark}0+", cell)
+    name = (whole[1] if whole else cell)[:256]
+    return known.get(name, known.get(name.lower()))
+
+
+def number_in(column, cell, mark, order, unit):
+    def parse(text):
+        own = mark_in(text) if column.get("hasBothMarks") else None
+        return number_of(text, own if own in (".", ",") else mark)
+
+    number = date_of(cell, order) if order else parse(cell)
+    days = number_of(cell, mark) if number is None and column.get("isSerial") else None
+    if days is not None:
+        return math.floor((days - 25569) * 86400 + 0.5)
+    if number is None and unit is not None and split_unit(cell)[1] == unit:
+        number = parse(split_unit(cell)[0])
+    if number is None:
+        return math.nan if MISSING_NUMBER.fullmatch(cell) else None
+    return number if abs(number) <= 3.4028235e38 else None
+
+
+def digits_of(cell):
+    """A number without its sign, and without gaps between thousands."""
+    return re.sub(r"^\d{1,3}([\s'’]\d{3}(?!\d))+", lambda found: re.sub(r"\D", "", found[0]), re.sub("^[−–+-]", "", cell))
+
+
+def number_of(cell, mark):
+    digits, other = digits_of(cell), "," if mark == "." else "."
+    found = match(rf"(\d+|\d{{1,3}}(\{other}\d{{3}})+)?(\{mark}\d*)?(e[+-]?\d+)?", digits)
+    if not found or not (found[1] or len(found[3] or "") > 1):
+        return None
+    value = float(digits.replace(other, "").replace(",", "."))
+    return -value if cell[0] in "−–-" else value
+
+
+def mark_in(cell):
+    """The decimal mark of a number, or "both" if it could also stand between thousands."""
+    digits = digits_of(cell)
+    if found := match(r"\d*([.,])\d+(e[+-]?\d+)?", digits):
+        return "both" if match(r"[1-9]\d{0,2}[.,]\d{3}", digits) else found[1]
+    return "," if match(r"\d{1,3}(\.\d{3})+(,\d*)?", digits) else "." if match(r"\d{1,3}(,\d{3})+(\.\d*)?", digits) else None
+
+
+def split_unit(cell):
+    if found := re.fullmatch(r"([−–+-]?)([$€£¥₹])\s?(.*\d)", cell):
+        return found[1] + found[3], found[2]
+    found = not match("[a-z].*", cell) and re.fullmatch(r"(.*\d)\s?([$€£¥₹%‰°]\S*|(?<=\s)[^\W\d_]\S*)", cell)
+    return found.groups() if found else ("", None)
+
+
+def decimal_marks(rows, separator, schema):
+    """Each column has the mark of its own numbers, or else of the table's, or else that of training."""
+    if separator is None:
+        return {}
+    own, with_units = {at: set() for at in range(max(map(len, rows)))}, set()
+    for row in rows:
+        for at, cell in enumerate(row):
+            if "." in cell or "," in cell:
+                own[at] |= {mark_in(cell)} & {".", ","}
+                with_units |= {mark_in(split_unit(cell)[0])} & {".", ","}
+    seen = set().union(*own.values())
+    if len(seen) == 1:
+        usual = min(seen)
+    elif separator != "," or schema.get("separator") == ",":
+        usual = "," if any(column.get("decimal") for column in schema["inputs"].values()) else "."
+    else:
+        usual = "," if not seen and with_units == {","} else "."
+    return {at: max(marks, default=usual) for at, marks in own.items()}
+
+
+MONTHS = "january february march april may june july august september october november december".split()
+TIME = re.compile(r"(?:^|,? +|T)(\d{1,2}):(\d\d)(?::(\d\d)(?:[.,]\d+)?)? ?([ap]m)? ?(?:Z|UTC|GMT|[+-]\d\d(?::?\d\d)?)?$", re.I | re.A)
+DAYS = [
+    r"(?P<y>\d{4})(?P<mark>[-/.])(?P<m>\d{1,2})(?P=mark)(?P<d>\d{1,2})",
+    r"(?P<y>(19|20)\d\d)[-/](?P<m>0\d|1[0-2])",
+    r"(?P<y>(19|20)\d\d)(?P<m>\d\d)(?P<d>\d\d)",
+    r"(?P<first>\d{1,2})(?P<mark>[-/.])(?P<second>\d{1,2})(?P=mark)(?P<y>\d{4}|\d\d)",
+    r"(?P<d>\d{1,2})\.?[ -](?P<m>[a-z]{3,9})\.?,?[ -](?P<y>\d{4}|\d\d)",
+    r"(?P<m>[a-z]{3,9})\.? (?P<d>\d{1,2})(st|nd|rd|th)?,? (?P<y>\d{4})",
+    r"(?P<m>[a-z]{3,9})[ -](?P<y>\d{4})",
+]
+
+
+def date_of(cell, order):
+    """The seconds since 1970 of a date, a time, or both, as they are written: time zones are ignored."""
+    if len(cell) > 48:
+        return None
+    text = re.sub(r"(?i)^(mon|tue|wed|thu|fri|sat|sun)[a-z]*,? ", "", cell)
+    text = re.sub(r"^(\d{8}T\d\d)(\d\d)(\d\d)", r"\1:\2:\3", text)
+    found = TIME.search(text)
+    if not found:
+        return day_of(text, order)
+    hour, minute, second = (int(part or 0) for part in found.groups()[:3])
+    hours = hour % 12 + 12 * (found[4].lower() == "pm") if found[4] else hour
+    day = day_of(text[: found.start()], order) if found.start() > 0 else 0
+    return None if day is None or hour > 24 or minute > 59 else day + (hours * 60 + minute) * 60 + second
+
+
+def day_of(text, order):
+    parts = next((found.groupdict() for pattern in DAYS if (found := match(pattern, text))), None)
+    if parts is None:
+        return None
+    if "first" in parts:
+        parts[order[0]], parts[order[1]] = parts["first"], parts["second"]
+    year, month = int(parts["y"]), parts["m"].lower()
+    if year < 100:
+        year += 2000 if year < 69 and len(parts["y"]) == 2 else 1900
+    number = int(month) if month.isdigit() else next((at + 1 for at, name in enumerate(MONTHS) if name.startswith(month)), 0)
+    try:
+        return (datetime.date(year, number, int(parts.get("d", 1))) - datetime.date(1970, 1, 1)).days * 86400
+    except ValueError:
+        return None
+
+
+def date_order(column, cells):
+    """Whether the day or the month is first: as the file's own dates tell, or else as in training."""
+    both = [(cell, date_of(cell, "dmy"), date_of(cell, "mdy")) for cell in dict.fromkeys(cells)]
+    only = {cell: (month is None) - (day is None) for cell, day, month in both}
+    lead = sum(only[cell] for cell in cells)
+    if lead != 0:
+        return "dmy" if lead > 0 else "mdy"
+    either = next((cell for cell, day, month in both if None not in (day, month) and day != month), "")
+    by_mark = "dmy" if re.match(r"\d+\.", either) else "mdy"
+    trained = by_mark if column.get("isOrderByMark") else column.get("dateOrder")
+    order = by_mark if by_mark == "dmy" else trained or by_mark
+    if either and order != trained:
+        print(f"The column '{column['name']}' holds dates such as '{either}', which are read with the"
+              f" {'day' if order == 'dmy' else 'month'} first. If that is wrong, write them as 2021-11-30.", file=sys.stderr)
+    return order
+`;
