@@ -1,10 +1,11 @@
 // Compiles the packages and bundles the pages: `npm run build`, and the first start of a bin in a
 // fresh checkout.
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { zodAsOneFile } from './zod-as-one-file.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 if (!existsSync(join(root, 'node_modules/esbuild'))) {
@@ -30,6 +31,24 @@ if (status !== 0) {
   console.error('Lockstep could not be compiled: see the messages above.');
   process.exit(1);
 }
+
+const node = { bundle: true, platform: 'node', target: 'node20', format: 'esm' };
+
+// All packages load zod as one file (packages/shared/src/program/zod.ts). More than half of zod is
+// translations of its messages; the English ones are imported by their own path, and stay.
+const withoutTranslations = {
+  name: 'without-translations',
+  setup: ({ onLoad }) => onLoad({ filter: /zod.v4.locales.index\.js$/ }, () => ({ contents: '' })),
+};
+const zodSource = join(root, 'packages/shared/src/program/zod.ts');
+const zodFolder = dirname(createRequire(zodSource).resolve('zod/package.json'));
+await build({
+  ...node,
+  plugins: [withoutTranslations],
+  entryPoints: [zodSource],
+  outfile: join(root, 'packages/shared/dist/bundle/zod.js'),
+  banner: { js: `/* zod\n\n${readFileSync(join(zodFolder, 'LICENSE'), 'utf8')}*/` },
+});
 
 /**
  * What Node loads of each package: few files, since a program of two hundred takes half a second of
@@ -60,16 +79,11 @@ for (const [name, files] of Object.entries(programs)) {
     in: join(root, 'packages', name, 'src', `${file}.ts`),
   }));
   const outdir = join(root, 'packages', name, 'dist/bundle');
-  const node = {
-    platform: 'node',
-    target: 'node20',
-    format: 'esm',
+  const { metafile } = await build({
+    ...node,
+    plugins: [zodAsOneFile],
     splitting: true,
     packages: 'external',
-  };
-  const { metafile } = await build({
-    bundle: true,
-    ...node,
     entryPoints,
     outdir,
     metafile: true,
@@ -78,7 +92,7 @@ for (const [name, files] of Object.entries(programs)) {
   });
   // Parts have a hash in their names: those of earlier builds would add up.
   const written = Object.keys(metafile.outputs).map((file) => basename(file));
-  removeOthers(outdir, written);
+  removeOthers(outdir, [...written, 'zod.js']);
   const [sources, declarations] = ['src', 'dist'].map((folder) =>
     join(root, 'packages', name, folder),
   );

@@ -125,7 +125,13 @@ export type {
   MetricTable,
   RecipeNames,
 } from './program/metrics/instruments.ts';
-export { counter, createInstruments, gauge, histogram } from './program/metrics/instruments.ts';
+export {
+  counter,
+  createInstruments,
+  createRegistry,
+  gauge,
+  histogram,
+} from './program/metrics/instruments.ts';
 export {
   addProcessMetrics,
   createMetricsText,

@@ -5,13 +5,13 @@
 import {
   addProcessMetrics,
   createInstruments,
+  createRegistry,
   DriverError,
   type Instruments,
   onScrape,
   protocolVersion,
   version,
 } from '@lockstep/shared';
-import { Registry } from 'prom-client';
 import { type GpuReading, readGpus } from './gpus.ts';
 import type { Observer } from './observer.ts';
 import { metricTable } from './table.ts';
@@ -34,7 +34,7 @@ export type Metrics = ReturnType<typeof createMetrics>;
 export const gpusEveryMs = 5000;
 
 export function createMetrics({ backend, device, gpuEnvironment, nowMs }: MetricsOptions) {
-  const registry = new Registry();
+  const registry = createRegistry();
   const instruments = createInstruments(metricTable, registry, { networks: [], phases: [] });
   addProcessMetrics(registry);
   instruments.processInfo.set({ version, protocol: protocolVersion, backend, device }, 1);

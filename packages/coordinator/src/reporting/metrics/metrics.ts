@@ -5,11 +5,11 @@
 import {
   addProcessMetrics,
   createInstruments,
+  createRegistry,
   type Instruments as InstrumentsOf,
   onScrape,
   protocolVersion,
 } from '@lockstep/shared';
-import { Registry } from 'prom-client';
 import type { RecordEntry } from '../../training/core/reports.ts';
 import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
@@ -56,7 +56,7 @@ export function createMetrics({
   processMetrics = true,
   nowMs,
 }: MetricsOptions) {
-  const registry = new Registry();
+  const registry = createRegistry();
   const instruments = createInstruments(metricTable, registry, recipe);
   instruments.buildInfo.set({ version, protocol: protocolVersion }, 1);
   if (processMetrics) addProcessMetrics(registry);

@@ -61,6 +61,12 @@ export interface RecipeNames {
   readonly phases: readonly string[];
 }
 
+/** Creates a registry without metrics. */
+export function createRegistry(): Registry {
+  const Registry = loadPromClient('Registry');
+  return new Registry();
+}
+
 /**
  * Creates the metrics of a table. Counters and histograms begin at 0 if their labels' values are
  * known; gauges are absent until they are set.
@@ -82,21 +88,23 @@ function createInstrument(
   registry: Registry,
   recipe: RecipeNames,
 ): Counter | Gauge | Histogram {
-  const { Counter, Gauge, Histogram } = loadPromClient();
   const { type, name, help, labels, buckets } = declaration;
   const configuration = { name, help, labelNames: Object.keys(labels), registers: [registry] };
   if (type === 'gauge') {
+    const Gauge = loadPromClient('Gauge');
     const metric = new Gauge(configuration);
     // prom-client starts a gauge without labels at 0, which would read as a measured value.
     metric.remove({});
     return metric;
   }
   if (type === 'counter') {
+    const Counter = loadPromClient('Counter');
     const metric = new Counter(configuration);
     for (const series of knownSeries(declaration, recipe)) metric.inc(series, 0);
     return metric;
   }
   if (buckets === undefined) throw new Error(`the histogram ${name} declares no buckets`);
+  const Histogram = loadPromClient('Histogram');
   const metric = new Histogram({ ...configuration, buckets: [...buckets] });
   for (const series of knownSeries(declaration, recipe)) metric.zero(series);
   return metric;

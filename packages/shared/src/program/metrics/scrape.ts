@@ -65,7 +65,8 @@ export function addProcessMetrics(registry: Registry): void {
 }
 
 function begin(registry: Registry): void {
-  const { collectDefaultMetrics, Gauge } = loadPromClient();
+  const collectDefaultMetrics = loadPromClient('collectDefaultMetrics');
+  const Gauge = loadPromClient('Gauge');
   collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: neverMs });
   for (const name of misnamed) registry.removeSingleMetric(name);
   for (const { name } of registry.getMetricsAsArray())
