@@ -1,5 +1,8 @@
 export function bundleTests(
   entryPoints: Readonly<Record<string, string>>,
   directory: string,
-  edit?: (path: string, contents: string) => string,
+  options?: {
+    readonly edit?: (path: string, contents: string) => string;
+    readonly withCompanions?: boolean;
+  },
 ): Promise<string[]>;

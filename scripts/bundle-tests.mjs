@@ -2,14 +2,28 @@
 // tsx a file takes up to two seconds of a core.
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build, transform } from 'esbuild';
+import { zodAsOneFile } from './zod-as-one-file.mjs';
+
+const inPackages = (path) => fileURLToPath(new URL(`../packages/${path}`, import.meta.url));
 
 /**
- * Each module goes on finding what lies beside its source. `edit` returns the text that a source
- * file counts as.
+ * Modules that load a file beside them, in a thread, a process or a recipe, and the name of that
+ * file. It is bundled too: from its sources, each data thread would take seconds to start.
  */
-const located = (edit) => ({
+const companions = new Map([
+  [inPackages('shared/src/numbers/threads/threads.ts'), 'thread'],
+  [inPackages('models/src/recipes/recipe-file.ts'), 'authoring'],
+  [inPackages('coordinator/src/training/data/open-data.ts'), 'data-thread'],
+  [inPackages('worker/src/team/team-process.ts'), 'compute-process'],
+]);
+
+/**
+ * Each module goes on finding what lies beside its source, unless `placeOf` gives it another place.
+ * `edit` returns the text that a source file counts as.
+ */
+const located = (edit, placeOf) => ({
   name: 'located',
   setup({ onLoad, onResolve }) {
     // There is one of each package in a process.
@@ -20,7 +34,7 @@ const located = (edit) => ({
       const contents = edit(path, await readFile(path, 'utf8'));
       if (!contents.includes('import.meta.')) return { loader: 'ts', contents };
       const place = {
-        'import.meta.url': pathToFileURL(path).href,
+        'import.meta.url': pathToFileURL(placeOf(path)).href,
         'import.meta.dirname': dirname(path),
       };
       const define = Object.fromEntries(
@@ -40,11 +54,19 @@ const located = (edit) => ({
 
 /**
  * `entryPoints`: sources by the path that each gets in `directory`, without its extension. Returns
- * the files to run.
+ * the files to run. `withCompanions` makes the build longer, and the start of threads shorter.
  */
-export async function bundleTests(entryPoints, directory, edit = (_path, contents) => contents) {
+export async function bundleTests(
+  entryPoints,
+  directory,
+  { edit = (_path, contents) => contents, withCompanions = false } = {},
+) {
+  const bundled = withCompanions ? companions : new Map();
+  const sources = [...bundled].map(([path, name]) => [name, join(dirname(path), `${name}.ts`)]);
+  const placeOf = (path) =>
+    bundled.has(path) ? join(directory, `${bundled.get(path)}.mjs`) : path;
   await build({
-    entryPoints,
+    entryPoints: { ...entryPoints, ...Object.fromEntries(sources) },
     outdir: directory,
     outExtension: { '.js': '.mjs' },
     bundle: true,
@@ -58,7 +80,7 @@ export async function bundleTests(entryPoints, directory, edit = (_path, content
     sourcemap: true,
     sourcesContent: false,
     logLevel: 'warning',
-    plugins: [located(edit)],
+    plugins: [zodAsOneFile, located(edit, placeOf)],
   });
   return Object.keys(entryPoints).map((name) => join(directory, `${name}.mjs`));
 }

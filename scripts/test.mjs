@@ -93,7 +93,7 @@ const { status } = spawnSync(
     ...reporters,
     `--test-concurrency=${filesAtATime}`,
     ...bound,
-    ...(await bundleTests(processes(files), own)),
+    ...(await bundleTests(processes(files), own, { withCompanions: true })),
   ],
   {
     cwd: root,
@@ -172,13 +172,14 @@ function processes(files) {
 }
 
 /**
- * The unit tests of a package share a process, and so do the files of a folder of test/ that
- * compute in their own process. Hooks at the top of a file run for all tests of a process: so a
+ * The unit tests of a package share a process, and so do the files of a folder of test/ that only
+ * read the project or compute in their own process. Hooks at the top of a file run for all tests of a process: so a
  * file with `before` is alone, and those with `beforeEach` have a second process. Those that load
  * wasm have a third, unless they need it unloaded or use another backend too.
  */
 function groupOf(file, source) {
-  const [, unit, folder] = /^(packages\/[^/]+)\/|^(test\/(?:e2e|numerics))\//.exec(file) ?? [];
+  const [, unit, folder] =
+    /^(packages\/[^/]+|test\/(?:house|gate))\/|^(test\/(?:e2e|numerics))\//.exec(file) ?? [];
   const group = unit ?? (/from '\.\/(?:here|setup)\.ts'/.test(source) ? folder : undefined);
   if (group === undefined || /^before\(/m.test(source)) return file;
   if (source.includes('loadWasm'))

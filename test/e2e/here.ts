@@ -25,7 +25,6 @@ import { runWorker } from '../../packages/worker/src/runtime.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { wasm } from '../numerics/setup.ts';
 import { silentLog } from '../simulation/coordinator.ts';
-import '../typescript-recipes.ts';
 import {
   filesOf,
   type Finished,

@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { copyOf } from '@lockstep/models';
-import '../typescript-recipes.ts';
 
 /** Path of the small recipe's file, which exists until the tests of the calling file have ended. */
 export function smallGpt(): string {

@@ -59,11 +59,9 @@ async function plant({ file, find, replace }: PlantedBug, directory: string): Pr
   const place = join(root, file);
   const edit = (path: string, source: string): string =>
     path === place ? source.replace(find, () => replace) : source;
-  const [program] = await bundleTests(
-    { main: join(root, 'test/simulation/main.ts') },
-    directory,
+  const [program] = await bundleTests({ main: join(root, 'test/simulation/main.ts') }, directory, {
     edit,
-  );
+  });
   return program!;
 }
 

@@ -3,13 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { register } from 'tsx/esm/api';
 import { loadRecipe } from './recipe-file.ts';
 import { copyOf } from './built-in-copy.ts';
 import { builtInRecipe, recipeNames } from '../families/index.ts';
-
-// Recipes import Lockstep, which is TypeScript here.
-register();
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-copies-'));
 after(() => rm(directory, { recursive: true, force: true }));

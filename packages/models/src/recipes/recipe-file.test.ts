@@ -5,12 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import test, { after } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { register } from 'tsx/esm/api';
 import { LockstepError, portablePath } from '@lockstep/shared';
 import { loadRecipe, recipeModules } from './recipe-file.ts';
-
-// Recipes import Lockstep, which is TypeScript here.
-register();
 
 const folder = await mkdtemp(path.join(tmpdir(), 'lockstep-recipe-'));
 after(() => rm(folder, { recursive: true }));
