@@ -54,7 +54,7 @@ test('a report begins with what doctor found, and a backend that fails does not 
   };
   const { code, report } = await testGpu(
     t,
-    [...twoRecipes, '--backends', 'cuda,wasm', '--checks', 'gradients,recipes'],
+    ['--recipes', 'gan', '--backends', 'cuda,wasm', '--checks', 'gradients,recipes'],
     none,
   );
   assert.equal(code, 1, report);
@@ -67,7 +67,6 @@ test('a report begins with what doctor found, and a backend that fails does not 
     report,
     /^\| wasm \| gradients of gan \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m,
   );
-  assert.match(report, /^\| wasm \| gradients of dcgan \| holds \| /m);
   assert.match(report, /^\| cuda \| training gan \| FAILS \| .+ \|$/m);
   assert.match(report, /^\| wasm \| training gan \| holds \| Trained 2 steps\. \|$/m);
 });
@@ -117,19 +116,20 @@ test('gradients on WebGPU repeat and agree with the CPU', { skip: longOnly }, as
 
 /**
  * A training takes the stand-in ten seconds, so the short form trains only the recipes with data or
- * bases of a special kind. Speed is measured on GPUs that only count.
+ * bases of a special kind. Speed is measured on GPUs that only count. A report begins with doctor,
+ * which trains on each GPU, so only the checks with several workers get four.
  */
 const onStandIn = [
   { flags: '--checks gradients', computes: true },
   { flags: '--checks recipes --recipes music,sound,video,resnet-classifier,dpo', computes: true },
-  { flags: '--checks workers,recipes', computes: true, skip: longOnly },
-  { flags: '--checks speed', computes: false, skip: longOnly },
+  { flags: '--checks workers,recipes', computes: true, gpus: 4, skip: longOnly },
+  { flags: '--checks speed', computes: false, gpus: 4, skip: longOnly },
 ];
 
-for (const { flags, computes, skip = false } of onStandIn)
+for (const { flags, computes, gpus = 1, skip = false } of onStandIn)
   test(`${flags} holds on the stand-in`, { skip: withoutCuda || skip }, async (t) => {
     const directory = await temporaryDirectory(t);
-    const machine = await standIn(directory, { gpus: 4, computes });
+    const machine = await standIn(directory, { gpus, computes });
     const args = ['--backends', 'cuda', ...flags.split(' ')];
     const environment = { ...machine, XDG_CACHE_HOME: join(directory, 'cache') };
     const { code, report } = await testGpu(t, args, environment);

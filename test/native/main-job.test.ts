@@ -13,7 +13,8 @@ import { skipWithoutPrometheus, startPrometheus } from '../monitoring/prometheus
 import { requireBuild } from './tensorflow.ts';
 
 const patienceMs = 1_200_000;
-const comparedSteps = 250;
+/** The losses are compared with one worker's until so many steps after the replacement has joined. */
+const stepsAfterJoining = 20;
 const recipe = ['--recipe', usualRecipes.mnist];
 
 const startWorker = async (t: TestContext, run: Run): Promise<Program> =>
@@ -30,6 +31,9 @@ test(
     await eventually(run, 'some steps', async () => (await run.losses()).length > 20, patienceMs);
     workers[1]!.child.kill('SIGKILL');
     await startWorker(t, run);
+    const hasJoined = async () => (await eventsNamed(run, 'worker-joined')).length > workers.length;
+    await eventually(run, 'the replacement', hasJoined, patienceMs);
+    const comparedSteps = (await run.losses()).length + stepsAfterJoining;
 
     await prometheus.until(
       'throughput',

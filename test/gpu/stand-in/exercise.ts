@@ -5,7 +5,14 @@
  */
 import { join } from 'node:path';
 import { builtInRecipe, describeBase } from '@lockstep/models';
-import type { Execution, Phase, Precision, Recipe } from '@lockstep/shared';
+import type {
+  Execution,
+  Phase,
+  Precision,
+  Recipe,
+  RecipeFunction,
+  Settings,
+} from '@lockstep/shared';
 import {
   dataInputsOf,
   givenMnist,
@@ -20,6 +27,7 @@ import {
   updatedNetworks,
 } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
+import { builtIn } from '../../../packages/models/src/families/index.ts';
 import { tinyConfig, writeTinyLlama } from '../../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../../packages/models/src/families/resnet/testing.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
@@ -154,9 +162,18 @@ const resnetClassifier = (): Recipe =>
     ...givenMnist({ flip: true }),
     base: { config: { num_features: 64 } },
   });
-const onBases: Readonly<Record<string, () => Recipe>> = {
+
+/** Makes a recipe with smaller sizes, at which it has the same operations. */
+function smaller(name: string, sizes: Settings): Recipe {
+  const { settings } = builtIn(name) as RecipeFunction;
+  return builtInRecipe(name, givenMnist({ ...settings, ...sizes }));
+}
+
+const adapted: Readonly<Record<string, () => Recipe>> = {
   llama,
   'resnet-classifier': resnetClassifier,
+  pictures: () => smaller('pictures', { width: 8, drawingSteps: 2 }),
+  stylegan: () => smaller('stylegan', { width: 4 }),
 };
 
 for (const argument of process.argv.slice(2)) {
@@ -167,7 +184,7 @@ for (const argument of process.argv.slice(2)) {
   ];
   console.log(
     JSON.stringify(
-      await exercise(argument, onBases[name]?.() ?? builtInRecipe(name), execution, precision),
+      await exercise(argument, adapted[name]?.() ?? builtInRecipe(name), execution, precision),
     ),
   );
 }

@@ -35,10 +35,15 @@ const ways = [
   { title: 'under XLA', both: '', gpu: '--precision float32 --execution xla' },
 ];
 
+/** The runs on the CPU, by their flags. */
+const references = new Map<string, ReturnType<typeof train>>();
+
 for (const { title, both, gpu, tolerance = 1e-4 } of ways)
   test(`llama ${title} agrees with the CPU`, { skip: withoutCuda }, async (t) => {
     if (!requireBuild(t)) return;
-    const expected = await train(t, `${both}--backend tensorflow --precision float32`);
+    const onCpu = `${both}--backend tensorflow --precision float32`;
+    if (!references.has(onCpu)) references.set(onCpu, train(t, onCpu));
+    const expected = await references.get(onCpu)!;
     const { losses, counts } = await train(t, `${both}--backend cuda ${gpu}`);
     t.diagnostic(`within ${assertCloseLosses(losses, expected.losses, tolerance)}`);
     const hasHalves = counts.some(({ products16 }) => products16 > 0);
