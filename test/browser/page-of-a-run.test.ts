@@ -6,6 +6,7 @@ import {
   endless,
   eventually,
   needsSignals,
+  pauseVariable,
   start,
   startRun,
   temporaryDirectory,
@@ -15,6 +16,9 @@ import { spawnOne, spawnTwo } from '../e2e/scenarios.ts';
 import { noChromium, openPage, startBrowser } from './browser.ts';
 import { hasPicture, isDrawn, length, patience, shows, stepOf, until } from './live-page.ts';
 
+/** Workers rest between shards, which leaves the cores to the browser. */
+const slowly = { [pauseVariable]: '30' };
+
 test(
   'the live page draws a run, goes on with it, and survives a restart of its coordinator',
   { skip: noChromium },
@@ -22,7 +26,11 @@ test(
     const browser = await startBrowser();
     afterwards(t, () => browser.close());
     const directory = await temporaryDirectory(t).then((place) => `${place}/run`);
-    const run = await startRun(t, { args: [...length, ...spawnTwo, ...endless], directory });
+    const run = await startRun(t, {
+      args: [...length, ...spawnTwo, ...endless],
+      directory,
+      environment: slowly,
+    });
     const url = await run.metricsUrl();
     await eventually(run, 'its link', () => run.output().includes(`Live page at ${url}/\n`));
     const { page, errors } = await openPage(t, browser, url);
@@ -47,7 +55,12 @@ test(
     await shows(page, 'Connection lost, retrying');
     // Without checkpoints, whose events would push those of the first life off the page.
     const again = ['--resume', '--run-dir', directory, ...spawnOne, '--checkpoint-every', '0'];
-    const resumed = start(t, 'coordinator', [...again, '--metrics-port', new URL(url).port]);
+    const resumed = start(
+      t,
+      'coordinator',
+      [...again, '--metrics-port', new URL(url).port],
+      slowly,
+    );
     await shows(page, 'Training');
     await until(page, 'the history of both lives', async () =>
       /term 2[^]*term 1/.test((await page.locator('#events').textContent()) ?? ''),

@@ -27,6 +27,6 @@ test('the hunt finds a bug that is planted, and none where nothing is', async ()
   assert.equal(await huntPlantedBugs({ bugs: [bug, nothing], worlds: 3, say: () => {} }), 1);
 });
 
-test('worlds 41 to 100 keep their rules, as the first 40 do in npm test', async () => {
-  for (let seed = 41; seed <= 100; seed += 1) await simulate(seed);
+test('worlds 21 to 100 keep their rules, as the first 20 do in npm test', async () => {
+  for (let seed = 21; seed <= 100; seed += 1) await simulate(seed);
 });

@@ -59,7 +59,7 @@ export const npmTest: Suite = {
     'test/gate/',
     'test/house/',
     'test/simulation/',
-    ...e2e('same-bits chats-same-bits http'),
+    ...e2e('same-bits'),
     'test/monitoring/dashboards.test.ts',
     'test/browser/page-of-a-run.test.ts',
   ],
@@ -84,7 +84,7 @@ export const suites: readonly Suite[] = [
     name: 'main-job',
     seconds: 245,
     tests: [
-      ...e2e('five-packages'),
+      ...e2e('five-packages http'),
       ...standIn('machines main-job'),
       'test/monitoring/real.test.ts',
       'test/native/main-job.test.ts',
@@ -202,7 +202,7 @@ export const suites: readonly Suite[] = [
     name: 'language-models',
     seconds: 100,
     tests: e2e(
-      'chats export-language-model fine-tuning gguf-base preferences published-weights second-stage',
+      'chats chats-same-bits export-language-model fine-tuning gguf-base preferences published-weights second-stage',
     ),
     covers: [
       ...sources('models', 'bases export families/llama formats hub'),

@@ -47,6 +47,11 @@ const specs: Readonly<Record<string, OptimizerSpec>> = {
 const length = 37;
 const normals = (round: number): Float32Array =>
   inputRows({ shape: [length], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
+const long = partLength * 2 + 13;
+/** Initial weights and two gradients of several parts. Drawing them takes longer than the tests. */
+const longRows = [0, 1, 2].map((round) =>
+  inputRows({ shape: [long], distribution: 'normal' }, 5, streams.inputs, round, 0, 1),
+);
 const bitsOf = (flat: Float32Array): Uint32Array => new Uint32Array(flat.slice().buffer);
 const isResumeInvalid =
   (pattern: RegExp) =>
@@ -116,12 +121,9 @@ for (const [name, spec] of Object.entries(specs)) {
   });
 
   test(`${name}: an update in parts has the bits of one at once`, () => {
-    const long = partLength * 2 + 13;
-    const rows = (round: number): Float32Array =>
-      inputRows({ shape: [long], distribution: 'normal' }, 5, streams.inputs, round, 0, 1);
-    const [parted, whole] = [createTrained(spec, rows(0)), createTrained(spec, rows(0))];
-    for (const round of [1, 2]) {
-      const gradient = rows(round);
+    const [initial, ...gradients] = longRows;
+    const [parted, whole] = [createTrained(spec, initial!), createTrained(spec, initial!)];
+    for (const gradient of gradients) {
       whole.apply(gradient, { scale: 0.5 });
       for (const start of [0, partLength, partLength * 2])
         parted.apply(gradient, { scale: 0.5, start, end: Math.min(long, start + partLength) });

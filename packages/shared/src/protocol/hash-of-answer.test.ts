@@ -8,7 +8,7 @@ const outcomes = [{ shard: 0, loss: 1, metrics: {} }];
 
 test('the hash of an answer is that of its bytes, found in parts that give others their turn', () => {
   const flats = [
-    Float32Array.from({ length: 2 * partLength + 5 }, (_, index) => Math.sin(index)),
+    new Float32Array(2 * partLength + 5).map((_, index) => Math.sin(index)),
     Float32Array.of(1, 2),
   ];
   const expected = createHash('sha256');

@@ -11,7 +11,7 @@ test('of a wheel, the named libraries and what CUDA runs are unpacked: compresse
   const folder = await mkdtemp(join(tmpdir(), 'lockstep-unpack-'));
   t.after(() => rm(folder, { recursive: true }));
   const [wheel, directory] = [join(folder, 'some.whl'), join(folder, 'out')];
-  const library = Uint8Array.from({ length: 3e6 }, (_, index) => index % 251);
+  const library = new Uint8Array(3e6).map((_, index) => index % 251);
   const small = Uint8Array.of(1, 2, 3);
   const zipped = zipSync({
     'tensorflow/library.so': [library, { level: 1 }],

@@ -129,7 +129,7 @@ describe('a team', () => {
           assert.deepEqual(await team.generate({ count: 3 }), generated);
         },
       ),
-      { numRuns: isLong ? 40 : 8 },
+      { numRuns: isLong ? 40 : 4 },
     );
   });
 

@@ -41,7 +41,7 @@ export function exampleCheckpoint(
 
 function exampleNetwork(name: string, version: number, length: number): CheckpointNetwork {
   const flat = (salt: number): Float32Array =>
-    Float32Array.from({ length }, (_, index) => Math.sin(index + salt + version));
+    new Float32Array(length).map((_, index) => Math.sin(index + salt + version));
   return {
     name,
     manifest: {

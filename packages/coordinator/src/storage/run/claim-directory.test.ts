@@ -9,8 +9,8 @@ import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 /** In a process of its own, as coordinators are: the path that it claims in `place/runs`. */
 async function claim(place: string, recipe: string): Promise<{ path: string; firstMade: string }> {
   const program = `import { claimRunDirectory } from ${JSON.stringify(new URL('run-directory.ts', import.meta.url).href)};
-    console.log(JSON.stringify(await claimRunDirectory(${JSON.stringify(recipe)}, new Date(Date.UTC(2026, 0, 2, 3, 4, 5)))));`;
-  const child = spawn(process.execPath, await bundledProgram(program), {
+    console.log(JSON.stringify(await claimRunDirectory(process.argv[1], new Date(Date.UTC(2026, 0, 2, 3, 4, 5)))));`;
+  const child = spawn(process.execPath, [...(await bundledProgram(program)), recipe], {
     cwd: place,
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -14,7 +14,7 @@ test('the hash of a flat covers its little-endian float32 bytes, and nothing els
   assert.equal(await flatSha256(new Float32Array(0)), hash([]));
   assert.notEqual(await flatSha256(Float32Array.of(0)), await flatSha256(Float32Array.of(-0)));
   // More than one of the pieces that it is hashed in.
-  const long = Float32Array.from({ length: 2_200_000 }, (_, index) => index);
+  const long = new Float32Array(2_200_000).map((_, index) => index);
   assert.equal(
     await flatSha256(long),
     createHash('sha256').update(Buffer.from(long.buffer)).digest('hex'),

@@ -163,7 +163,7 @@ test('a squared norm has the bits of the plain loop in eight lanes', () => {
 test('flats of more than one part have the same sums and norms, in an arena and outside', () => {
   const length = partLength * 2 + 13;
   const [first, second] = [1, 2].map((step) =>
-    Float32Array.from({ length }, (_, index) => Math.sin(index * step)),
+    new Float32Array(length).map((_, index) => Math.sin(index * step)),
   ) as [Float32Array, Float32Array];
   const norm = squaredNormReference(first);
   const expected = first.slice();
