@@ -100,3 +100,24 @@ export function readInto(tf: Tf, flat: Float32Array, tensors: readonly Tensor[])
     c.TF_DeleteTensor(resolved);
   }
 }
+
+/** TensorFlow reads an array in place if it begins at a multiple of so many elements. */
+const alignment = 16;
+
+/**
+ * Returns a function that copies float32 tensors on the CPU, one of each of these sizes, to memory
+ * that goes back to the system when the copies are gone. What TensorFlow allocates stays in its
+ * pool for as long as the process lives.
+ */
+export function outsidePool(tf: Tf, sizes: readonly number[]): (tensor: Tensor) => Tensor {
+  const padded = (size: number): number => Math.ceil(size / alignment) * alignment;
+  const memory = new Float32Array(sizes.reduce((sum, size) => sum + padded(size), alignment));
+  const address = bindingOf(tf)!.runtime.addressOf(memory);
+  let start = alignment - Number((address / 4n) % BigInt(alignment));
+  return (tensor) => {
+    const values = memory.subarray(start, start + tensor.size);
+    start += padded(tensor.size);
+    readInto(tf, values, [tensor]);
+    return tf.tensor(values, tensor.shape);
+  };
+}

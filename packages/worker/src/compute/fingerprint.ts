@@ -13,7 +13,9 @@ import { createHash } from 'node:crypto';
 import { formatsOf, type Recipe, type Tf, type WireFormat } from '@lockstep/shared';
 import {
   conditionRows,
+  createArenaFor,
   dataInputs,
+  free,
   gridColumns,
   gridPictures,
   initialFlat,
@@ -147,7 +149,9 @@ function measured(
       const { flat, loss, ...stats } = await (
         clipping?.covers(index) === true ? clipping.sum : evaluator.phase
       )(index, count, weights, rows, drawNoise);
-      return digest([['gradient', flat], ['loss', Float32Array.of(loss)], ...named(stats)]);
+      const hash = digest([['gradient', flat], ['loss', Float32Array.of(loss)], ...named(stats)]);
+      free(flat);
+      return hash;
     },
   }));
   const evaluations = (recipe.evaluations ?? []).map(({ name, inputs }, index): Measured => ({
@@ -269,13 +273,24 @@ function digestOfDevice(tf: Tf, device: Device, wire: WireFormat | undefined): s
   ]);
 }
 
+/**
+ * Moves an array to memory that TensorFlow reads in place. A copy of its own would go back to its
+ * pool, and never to the system.
+ */
+function aligned(flat: Float32Array): Float32Array {
+  const copy = createArenaFor([flat.length])(flat.length);
+  copy.set(flat);
+  free(flat);
+  return copy;
+}
+
 function fixedWeights(networks: Networks): WeightsByNetwork {
   return Object.fromEntries(
     Object.entries(networks).map(([name, network], index) => [
       name,
       [
         ...(network.frozen ?? []).map((tensor) => tensor.clone()),
-        ...network.split(initialFlat(network.manifest, seed, streams.fingerprint + index)),
+        ...network.split(aligned(initialFlat(network.manifest, seed, streams.fingerprint + index))),
         ...(network.manifest.state === undefined
           ? []
           : network.splitState(initialFlat(network.manifest.state, seed, stateStream + index))),

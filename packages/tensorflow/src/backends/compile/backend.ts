@@ -3,11 +3,11 @@
  * instead of some two hundred.
  */
 import { newestArithmetic, type Precision, type Tf, xlaArithmetic } from '@lockstep/shared';
-import { bindingOf, readInto } from '../../binding/binding.ts';
+import { bindingOf, outsidePool, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
 import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backend.ts';
 import { widenedLate } from '../frozen.ts';
-import { compileFunction, compileRecorded } from '../recording/compile.ts';
+import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
 import { arithmeticOf } from '../use-arithmetic.ts';
 import { type MixedPrecision, withMixedPrecision } from './mixed-precision.ts';
 import { openSession } from './session.ts';
@@ -109,6 +109,7 @@ export function compilePhase(
   const backend = nodeBackendOf(tf);
   return compileRecorded(tf, eager, {
     ...recordableOps(backend),
+    stowing: stowing(tf),
     open(recording) {
       const graph = rewritten(graphOf(recording), options);
       // Grappler's new nodes would lack XLA's attribute, and cut the graph into many pieces, each
@@ -139,7 +140,15 @@ function compileUnoptimized(tf: Tf, eager: TensorFunction): Replayed {
     ...recordableOps(backend),
     open: (recording) => openSession(backend, graphOf(recording), false),
     isOptional: true,
+    stowing: stowing(tf),
   });
+}
+
+/** On a CPU, keeps the copy of all weights that a recording needs out of TensorFlow's pool. */
+function stowing(tf: Tf): Recorder<unknown>['stowing'] {
+  const runtime = bindingOf(tf)?.runtime;
+  const isOnCpu = runtime !== undefined && runtime.gpu === undefined;
+  return isOnCpu ? (sizes) => outsidePool(tf, sizes) : undefined;
 }
 
 /** A recorded graph as it is given to TensorFlow. */

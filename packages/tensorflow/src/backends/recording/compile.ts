@@ -24,6 +24,11 @@ export interface Recorder<Call> extends Recordable<Call> {
    * backends refuse it.
    */
   readonly isOptional?: boolean;
+  /**
+   * Returns a function that moves changed inputs of these sizes, which one recording needs, to where
+   * they cost least.
+   */
+  readonly stowing?: ((sizes: readonly number[]) => (tensor: Tensor) => Tensor) | undefined;
 }
 
 /**
@@ -66,6 +71,7 @@ export function compileFunction<Call>(
   recorder: Recorder<Call>,
 ): Replayed {
   const compiled = new Map<string, Replayed>();
+  const isChanged = (tensor: Tensor): boolean => tensor.dtype === 'float32' && !isFrozen(tensor);
 
   const build = (given: PhaseInputs): Replayed => {
     /**
@@ -73,10 +79,10 @@ export function compileFunction<Call>(
      * the operations that it calls.
      */
     const recordOnce = (scale: number, offset: number): Recording<Call> => {
+      const sizes = listInputs(given).flatMap((each) => (isChanged(each) ? each.size : []));
+      const stow = recorder.stowing?.(sizes) ?? ((tensor) => tensor);
       const change = (tensor: Tensor): Tensor =>
-        tensor.dtype === 'float32' && !isFrozen(tensor)
-          ? tf.add(tf.mul(tensor, scale), offset)
-          : tensor;
+        isChanged(tensor) ? tf.tidy(() => stow(tf.add(tf.mul(tensor, scale), offset))) : tensor;
       let recording!: Recording<Call>;
       tf.tidy(() => {
         const inputs = {
