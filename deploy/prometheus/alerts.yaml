@@ -51,6 +51,28 @@ groups:
           summary: A worker of {{ $labels.run_id }} has computed wrong bits. The log and events.jsonl name it.
           runbook_url: docs/reference/runbook.md#lockstepworkerwrong
 
+      - alert: LockstepReplicasDiffer
+        expr: max by (job, run_id) (max_over_time(lockstep_loans_total{outcome="differed"}[5m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Replicas of {{ $labels.run_id }} were not equal, so a machine has changed bits. Their steps were discarded.
+          runbook_url: docs/reference/runbook.md#lockstepreplicasdiffer
+
+      - alert: LockstepLoansLost
+        expr: sum by (job, run_id) (increase(lockstep_loans_total{outcome="lost"}[30m])) > 1.5
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.run_id }} loses all of its replicas again and again, and computes their steps twice.'
+          runbook_url: docs/reference/runbook.md#locksteploanslost
+
+      - alert: LockstepMeshPaused
+        expr: max by (job, run_id) (lockstep_mesh_paused) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The workers of {{ $labels.run_id }} cannot train as replicas, so it goes on in a slower star.
+          runbook_url: docs/reference/runbook.md#lockstepmeshpaused
+
       - alert: LockstepNonFinite
         expr: max by (job, run_id, phase) (max_over_time(lockstep_nonfinite_rounds_total[5m])) > 0
         labels: { severity: critical }

@@ -79,6 +79,7 @@ const { code, reason } = await runWorker({
   connect: (events) => connect(endpoint, peer, events),
   identity: { peer, name, host: hostname(), pid: process.pid, backend: 'none', device: 'none' },
   reconnectTimeoutMs: 60_000,
+  stopTimeoutMs: 25_000,
   sharing: createSharing(),
   openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
   createCompute: async (run) => computeNothing(run, Number(length)),

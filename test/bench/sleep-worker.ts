@@ -97,6 +97,7 @@ async function main(endpoint: string, name: string, milliseconds: number): Promi
       device: backend.device,
     },
     reconnectTimeoutMs: 60_000,
+    stopTimeoutMs: 25_000,
     sharing: createSharing(),
     openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
     createCompute: async (run) => {

@@ -147,6 +147,7 @@ async function work(
       startedMs: performance.timeOrigin,
     },
     reconnectTimeoutMs: 600_000,
+    stopTimeoutMs: 25_000,
     sharing: createSharing(),
     createCompute: async (run) =>
       createCompute({

@@ -794,12 +794,32 @@ export const faults: readonly Fault[] = [
     id: 49,
     fault: 'Workers cannot reach each other (firewall)',
     expected:
-      'The log names them. The run goes on in a star, and tries replicas again later and later.',
+      'The log names them, and the address that failed. The run goes on in a star, and tries replicas again later and later.',
     simulated: true,
     tests: [
       beside(
         'coordinator/src/training/core/loan',
         'gives way to the star among workers that cannot reach each other, although each can train alone',
+      ),
+    ],
+  },
+  {
+    id: 50,
+    fault: 'A bit flips in one of several replicas',
+    expected:
+      'Their checksums differ. The steps of the loan are computed again, and leave no trace in losses or checkpoints.',
+    simulated: true,
+    tests: [beside('coordinator/src/training/core/loan', 'is written off if checksums differ')],
+  },
+  {
+    id: 51,
+    fault: 'The model takes longer to travel than `--worker-timeout`',
+    expected: 'Each segment renews the deadline, and the loan begins when all have the model.',
+    simulated: true,
+    tests: [
+      beside(
+        'coordinator/src/training/core/loan',
+        'hands out no round before every member has the model',
       ),
     ],
   },
@@ -811,5 +831,5 @@ export const notSurvived = [
   'A disk that reports an fsync it has not done.',
   'Workers whose devices compute different bits: refused, unless `--allow-mixed-numerics` gives up the promise.',
   'A worker that computes wrong numbers of the right shape, by a broken device or on purpose, unless `--audit 1` compares every answer.',
-  'A bit that flips in the memory of the coordinator.',
+  'A bit that flips in the memory of the coordinator, or of a replica that has no other to be compared with.',
 ] as const;

@@ -32,12 +32,14 @@ import type { State } from '../../packages/coordinator/src/training/core/state.t
 import { step } from '../../packages/coordinator/src/training/core/step.ts';
 import { createFetches } from '../../packages/coordinator/src/training/wire/fetches.ts';
 import { eventOf } from '../../packages/coordinator/src/training/wire/inbound.ts';
+import { createReturns } from '../../packages/coordinator/src/training/wire/returns.ts';
 import { createState as createWorkerState } from '../../packages/worker/src/core/state.ts';
 import { createInbox } from '../../packages/worker/src/mesh/inbox.ts';
 import { step as workerStep } from '../../packages/worker/src/core/step.ts';
 import { noObserver } from '../../packages/worker/src/metrics/observer.ts';
 import { createAnswers } from '../../packages/worker/src/wire/answers.ts';
 import { receive } from '../../packages/worker/src/wire/inbound.ts';
+import { createModelTransfers } from '../../packages/worker/src/wire/model-transfers.ts';
 import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { chance, type Chance, hostile } from './hostile-frames.ts';
 import {
@@ -100,6 +102,7 @@ function createCoordinator() {
         release: () => {},
       },
       fetches,
+      returns: createReturns({ model: () => undefined, segments: () => [] }),
       shared: () => {},
     };
     const event = atOnce(eventOf(peer, pieces, expected));
@@ -240,16 +243,20 @@ describe('hostile frames', () => {
     });
     const peer = 'w';
     const fence: Fence = { runId, term: 1, peer, round: 0 };
-    const fresh = () => createWorkerState({ endpoint: 'tcp://x:1', reconnectTimeoutMs: 1e12 }, 0);
+    const fresh = () =>
+      createWorkerState({ endpoint: 'tcp://x:1', reconnectTimeoutMs: 1e12, stopTimeoutMs: 1 }, 0);
     let state = fresh();
     let workId = 0;
     let before = 0;
     let ignored = 0;
+    const transfers = createModelTransfers(sharing, () => {});
+    transfers.begin(fence, 1);
     const receiver = {
       peer,
       sharing,
       basePieces: { take() {}, welcomed() {} },
       sendSegment: answers.sendSegment,
+      transfers,
       ignore: () => void (ignored += 1),
     };
     await forEach((by, index) => {

@@ -165,9 +165,12 @@ export function toCoordinator(
         shards: 1,
         seconds,
         sentBytes: 0,
+        waitedSeconds: [0, 1],
       },
       frames: [],
     }),
+    () => modelOf(fence, work.id),
+    () => ({ message: { type: 'received', ...fence, transfer: work.id, segments: 1 }, frames: [] }),
     () => ({
       message: {
         type: 'stopped',
@@ -217,6 +220,7 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
     networks,
     timeoutMs: 1,
     segmentBytes: 8,
+    modelSegmentBytes: 64,
   };
   const round = {
     loan: workId - 1,
@@ -237,9 +241,14 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
       frames: [],
     }),
     () => ({ message: { type: 'welcome', ...fence, run }, frames: [] }),
-    () => ({ message: { type: 'loan', ...fence, ...loan, payload }, frames }),
+    () => ({ message: { type: 'loan', ...fence, ...loan }, frames: [] }),
+    () => modelOf(fence, 1),
+    () => ({ message: { type: 'received', ...fence, transfer: 1, segments: 1 }, frames: [] }),
     () => ({ message: { type: 'round', ...fence, ...round, payload }, frames }),
-    () => ({ message: { type: 'recall', ...fence, loan: workId - 1 }, frames: [] }),
+    () => ({
+      message: { type: 'recall', ...fence, loan: workId - 1, abandonsFrom: 0 },
+      frames: [],
+    }),
     () => ({ message: { type: 'work', ...fence, ...work }, frames }),
     () => ({
       message: { type: 'fetch', ...fence, workId, flat: by.below(2), start: by.below(9), bytes: 4 },
@@ -248,4 +257,10 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
     () => ({ message: { type: 'bye', ...fence, ended: false, reason: 'x' }, frames: [] }),
     () => ({ message: { type: 'refuse', ...fence, code: 'refused', reason: 'x' }, frames: [] }),
   ])();
+}
+
+function modelOf(fence: Fence, transfer: number): Sent {
+  const payload = { carrier: 'inline', lengths: [2], checksums: [0] } as const;
+  const message = { type: 'model', ...fence, transfer, segment: 0, payload } as const;
+  return { message, frames: [new Uint8Array(8)] };
 }

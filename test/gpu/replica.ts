@@ -2,21 +2,25 @@
 import assert from 'node:assert/strict';
 import { atOnce, createOptimizer, initialFlat, type Recipe, streams } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute.ts';
-import type { LentNetwork, Replica } from '../../packages/worker/src/compute/replica/replica.ts';
+import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 
 export async function replicaOf(compute: Compute, recipe: Recipe): Promise<Replica> {
-  const networks = Object.entries(recipe.optimizers).map(([name, optimizer]): LentNetwork => {
+  const arrays: Float32Array[] = [];
+  const networks = Object.entries(recipe.optimizers).map(([name, optimizer]) => {
     const manifest = compute.manifests[name]!;
     const weights = initialFlat(manifest, 1, 0);
-    const { slots } = atOnce(createOptimizer(optimizer, weights)).state();
-    return {
-      name,
-      optimizer,
-      weights,
-      slots,
-      state: manifest.state && initialFlat(manifest.state, 1, streams.initialState),
-    };
+    const { slots, scalars } = atOnce(createOptimizer(optimizer, weights)).state();
+    arrays.push(weights, ...Object.values(slots));
+    if (manifest.state) arrays.push(initialFlat(manifest.state, 1, streams.initialState));
+    return { name, optimizer, slots: Object.keys(slots), scalars };
   });
   assert.deepEqual(await compute.checkReplica!(assert.fail), { hasDeviceReplica: true });
-  return (await compute.createReplica!(networks, { isNormInBlocks: true, warn: assert.fail }))!;
+  const options = { isNormInBlocks: true, warn: assert.fail } as const;
+  const replica = (await compute.createReplica!(networks, options))!;
+  for (const [array, values] of arrays.entries())
+    await replica.write({ array, start: 0, end: values.length }, values);
+  const fence = { runId: 'run', term: 1, peer: 'worker', round: 0 };
+  const sizes = { timeoutMs: 1, segmentBytes: 1, modelSegmentBytes: 64 };
+  await replica.resume({ type: 'loan', ...fence, loan: 1, members: [], networks, ...sizes });
+  return replica;
 }

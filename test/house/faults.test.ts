@@ -15,7 +15,7 @@ const file = join(root, 'test/faults/README.md');
 test('the table has every fault once, each with a test or a reason', () => {
   assert.deepEqual(
     faults.map(({ id }) => id),
-    Array.from({ length: 49 }, (_, index) => index + 1),
+    Array.from({ length: 51 }, (_, index) => index + 1),
   );
   for (const { id, scenarios = {}, tests = [], untested } of faults)
     assert.ok(

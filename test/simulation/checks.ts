@@ -155,6 +155,7 @@ export function checkCheckpoint(disk: Disk, name: string, reference: Reference):
     disk.losses.length >= cursor.step,
     `${name} is on disk before its lines of losses.jsonl, which end after step ${disk.losses.length}`,
   );
+  checkLosses(disk.losses.slice(0, cursor.step), 0, reference);
   assert.ok(
     typeof partial === 'object' && partial !== null,
     `the unfinished step's stats in ${name}`,

@@ -43,6 +43,7 @@ export interface Settings {
 /** Time-outs of a run, as the programs have them when nothing else is said. */
 export const joinTimeoutMs = 600_000;
 export const workerTimeoutMs = 120_000;
+export const stopTimeoutMs = 25_000;
 export const runId = 'simulated-run';
 
 export interface CoordinatorOptions {
@@ -159,6 +160,7 @@ function planOf(
     networks,
     joinTimeoutMs,
     workerTimeoutMs,
+    stopTimeoutMs,
     gridSamples: 4,
     allowMixedNumerics: false,
     lending: {
@@ -168,6 +170,7 @@ function planOf(
       sharesMemory: false,
       // The networks are small: slices have segments all the same.
       segmentBytes: 64,
+      modelSegmentBytes: 256,
     },
     workerCommand: 'worker',
   };

@@ -113,9 +113,12 @@ export async function openDirectory(
   let waiting: string[] = [];
   let evaluations: string[] = [];
   let lastStep = completedSteps;
+  /** How many of the lines on the disk are to be removed before those that wait are added. */
+  let removed = 0;
   const drain = (): Promise<void> =>
     access('losses.jsonl', () => {
-      disk.losses.push(...waiting);
+      disk.losses.splice(disk.losses.length - removed, removed, ...waiting);
+      removed = 0;
       disk.evaluations.push(...evaluations);
       waiting = [];
       evaluations = [];
@@ -134,6 +137,10 @@ export async function openDirectory(
       lastStep = line.step;
       waiting.push(JSON.stringify(line));
       // Handed to the operating system at once; what fails is tried again by `flush`.
+      void drain().catch(() => {});
+    },
+    removeLossesAfter(step) {
+      for (; lastStep > step; lastStep -= 1) if (waiting.pop() === undefined) removed += 1;
       void drain().catch(() => {});
     },
     appendEvaluation(line) {

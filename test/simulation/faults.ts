@@ -14,6 +14,9 @@ const second = 1000;
 /** Longest time that ZeroMQ's heartbeat takes to find a silent peer. */
 const heartbeatMs = 6 * second;
 
+/** A segment arrives well within the time-out for workers, and the whole model does not. */
+const narrowestSegmentMs = 20 * second;
+
 const ofPlaces: Readonly<Record<string, (world: World, place: Place) => void>> = {
   kill: (world, place) => kill(world, place, 0),
   /** Ends a worker together with its host: nobody closes its connection. */
@@ -36,6 +39,11 @@ const ofPlaces: Readonly<Record<string, (world: World, place: Place) => void>> =
     forAWhile(world, place, 'damage', {
       begin: () => (place.link.damagePercent = world.random.pick([5, 50])),
       end: () => (place.link.damagePercent = 0),
+    }),
+  narrow: (world, place) =>
+    forAWhile(world, place, 'narrow', {
+      begin: () => (place.link.segmentMs = world.random.pick([100, narrowestSegmentMs])),
+      end: () => delete place.link.segmentMs,
     }),
   repeat,
   slow: (world, place) =>
@@ -109,7 +117,50 @@ function lie(world: World, place: Place): void {
   });
 }
 
-export function scheduleFaults(world: World): void {
+/** Begins the world's faults. Returns the function to call after each event. */
+export function beginFaults(world: World): () => void {
+  if (world.plight === 'bad memory') return corruptReplicas(world);
+  if (world.plight === 'any') {
+    scheduleFaults(world);
+    return aimAtLoans(world);
+  }
+  // Not counted as a fault: the run is slow, but nothing may go wrong.
+  for (const { link, troubles } of world.places) {
+    link.segmentMs = narrowestSegmentMs;
+    troubles.add('narrow');
+  }
+  return () => {};
+}
+
+/**
+ * Flips a bit of a member's weights or optimizer, in two loans at most. Now and then a stop follows
+ * before any report can show it.
+ */
+function corruptReplicas(world: World): () => void {
+  const { random, trace } = world;
+  const struck: object[] = [];
+  return () => {
+    const { loan, cursor } = world.head.runtime?.state ?? {};
+    if (loan?.stage !== 'open' || loan.members.length < 2 || struck.includes(loan)) return;
+    if (cursor === loan.start.cursor || struck.length === 2 || !random.chance(5)) return;
+    struck.push(loan);
+    const { peer } = random.pick(loan.members);
+    const place = world.places.find(({ process }) => process?.name === peer)!;
+    const array = random.below(5);
+    trace.note(`fault: a bit flips in array ${array} of the replica of ${peer}`);
+    world.faults += 1;
+    place.hasLied = true;
+    // In the host's memory, `read` returns the replica's own array.
+    void place.replica!.read({ array, start: 0, end: 1 }).then(({ buffer, byteOffset }) => {
+      new Uint32Array(buffer, byteOffset, 1)[0]! ^= 1 << 22;
+    });
+    const stopped = random.pick(['the coordinator', 'a worker', 'nobody']);
+    if (stopped === 'the coordinator') ofAll['stop the coordinator']!(world);
+    if (stopped === 'a worker') random.pick(world.places).stop('asked to stop');
+  };
+}
+
+function scheduleFaults(world: World): void {
   const { random, clock, trace } = world;
   let left = random.pick([0, 2, 6, 12]);
   const next = (): void => {
@@ -131,7 +182,7 @@ export function scheduleFaults(world: World): void {
  * Returns the function, to be called after each event, that aims faults at loans. These last a
  * fraction of a second, and would mostly fall between the faults of `scheduleFaults`.
  */
-export function aimAtLoans(world: World): () => void {
+function aimAtLoans(world: World): () => void {
   const { random, clock, trace } = world;
   let [left, aimedAt]: [number, object?] = [8];
   const strike = ([name, fault]: [string, Fault]): void => {
@@ -176,6 +227,7 @@ function ofLoans(world: World, place: Place): [string, Fault] {
     'stick',
     'cut',
     'firewall',
+    'narrow',
     'kill every worker',
   ]);
   const firewall = (): void => {

@@ -34,6 +34,8 @@ export interface Link {
   damagePercent: number;
   /** Longest delay of a message to the worker. */
   delayMs: number;
+  /** Time for which a segment of the model keeps the link busy. Default: none. */
+  segmentMs?: number;
   /** Chance in percent that one of the last messages is sent once more. */
   repeatPercent: number;
 }
@@ -147,7 +149,11 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
           const link = links.get(peer);
           if (isSilent(link, 'to the worker')) return;
           const sender =
-            senders.get(peer) ?? repeating(process, (again) => inner.send(peer, again));
+            senders.get(peer) ??
+            repeating(
+              process,
+              narrowing(process, link, (again) => inner.send(peer, again)),
+            );
           senders.set(peer, sender);
           sender(link, frames);
         },
@@ -177,7 +183,7 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
         heard,
         late(process, () => link.delayMs),
       );
-      const send = repeating(process, inner.send);
+      const send = repeating(process, narrowing(process, link, inner.send));
       return {
         ...inner,
         send(frames) {
@@ -203,6 +209,7 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
         contact: { address },
         server: { ...server, serve: (events) => server.serve(heard(events)) },
         admit() {},
+        addressOf: (contact) => contact.address,
         connect(contact, events) {
           const inner = network.connect(contact.address, process.name, events, clock);
           const send = repeating(process, inner.send);
@@ -215,6 +222,27 @@ export function createSimulatedNetwork(random: Random, trace: Trace): SimulatedN
     },
   };
   return simulated;
+}
+
+/** Wraps a function that sends messages: on a narrow link, they queue up behind the model's. */
+function narrowing(
+  { clock }: Process,
+  link: Link | undefined,
+  send: (frames: Frames) => void,
+): (frames: Frames) => void {
+  const queue: Frames[] = [];
+  const sendNext = (): void => {
+    const [frames] = queue;
+    if (frames === undefined) return;
+    const leave = (): void => {
+      send(queue.shift()!);
+      sendNext();
+    };
+    const isSlow = link?.segmentMs !== undefined && describe(toWorker, frames).startsWith('MODEL');
+    if (isSlow) clock.after(link.segmentMs!, leave);
+    else leave();
+  };
+  return (frames) => void (queue.push(frames) === 1 && sendNext());
 }
 
 function isSilent(link: Link | undefined, way: 'to the worker' | 'to the coordinator'): boolean {
@@ -236,6 +264,7 @@ function describe(schema: Parameters<typeof decode>[0], frames: Frames): string 
     loan,
     stage,
     segment,
+    segments,
     cause,
     absent,
     reason,
@@ -251,6 +280,7 @@ function describe(schema: Parameters<typeof decode>[0], frames: Frames): string 
     loan,
     stage,
     segment,
+    segments,
     cause,
     absent,
     reason,

@@ -14,7 +14,7 @@ import {
   must,
 } from './checks.ts';
 import { joinTimeoutMs, workerTimeoutMs } from './coordinator.ts';
-import { aimAtLoans, scheduleFaults } from './faults.ts';
+import { beginFaults } from './faults.ts';
 import { startHead, startPlace } from './supervisor.ts';
 import { createWorld, type World } from './world.ts';
 
@@ -67,8 +67,7 @@ async function live(world: World): Promise<Lived> {
       () => void (place.process === undefined && !world.isOver && startPlace(world, place)),
     );
   }
-  scheduleFaults(world);
-  const aim = aimAtLoans(world);
+  const aim = beginFaults(world);
   let events = 0;
   for (; clock.runNext(); events += 1) {
     await everythingBegun();
@@ -114,7 +113,9 @@ function checkAll(world: World, examined: Examined): void {
   const { head, disk, reference, clock, working, settings } = world;
   if (head.runtime !== undefined) checkState(head.runtime.state, reference, world.faults > 0);
   checkModel(world, examined);
-  checkLosses(disk.losses, Math.min(examined.losses, disk.losses.length), reference);
+  // The losses of a wrong replica may be there for a while, but not below a checkpoint.
+  if (world.plight !== 'bad memory')
+    checkLosses(disk.losses, Math.min(examined.losses, disk.losses.length), reference);
   examined.losses = disk.losses.length;
   if (disk.evaluations.length !== examined.evaluations)
     checkEvaluations(disk.evaluations, settings, reference, false);

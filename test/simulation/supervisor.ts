@@ -22,6 +22,8 @@ const troubles = [
   'worker-wrong',
   'loan-lost',
   'loan-recalled',
+  'loan-unchecked',
+  'replica-fault',
   'mesh-paused',
 ];
 
@@ -44,6 +46,7 @@ export function startPlace(world: World, place: Place): void {
     random,
     slowness,
     wrongBit: () => wrongBit(world, place),
+    keeps: (replica) => void (place.process === process && (place.replica = replica)),
     stopRequested,
   })
     .then(({ code, reason }) => workerEnded(world, place, { process, workerName }, code, reason))
@@ -89,7 +92,7 @@ function workerEnded(
   );
   // It is started again as it was. Once that was refused, somebody looks at the machine, and starts
   // it under another name.
-  const isRefused = isFoundOut && reason.includes('An audit has found');
+  const isRefused = isFoundOut && reason.includes('were found wrong');
   if (isRefused && place.workerName === workerName)
     place.workerName = `${place.name}-${process.name}`;
   process.kill();

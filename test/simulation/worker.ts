@@ -6,11 +6,13 @@ import assert from 'node:assert/strict';
 import type { RunSettings } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute.ts';
 import { readingSamples } from '../../packages/worker/src/compute/own-samples.ts';
+import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
+import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { type Outcome, runWorker } from '../../packages/worker/src/runtime.ts';
 import { noSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { type Process, sleep } from './clock.ts';
-import { silentLog } from './coordinator.ts';
+import { silentLog, stopTimeoutMs } from './coordinator.ts';
 import { endpoint, type Link, type SimulatedNetwork } from './network.ts';
 import type { Random } from './random.ts';
 import type { Lie } from './world.ts';
@@ -47,6 +49,8 @@ export interface WorkerOptions {
   readonly slowness: () => number;
   /** Which bit of the gradient that the worker computes now must be wrong; undefined if none. */
   readonly wrongBit: () => Lie['bit'] | undefined;
+  /** Called with each replica that the worker creates. */
+  readonly keeps: (replica: Replica) => void;
   readonly stopRequested: Promise<string>;
 }
 
@@ -67,6 +71,7 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
       startedMs,
     },
     reconnectTimeoutMs,
+    stopTimeoutMs,
     sharing: noSharing,
     // Every second life takes its answers for long ones.
     longAnswerBytes: life % 2 === 0 ? Infinity : 1,
@@ -75,7 +80,15 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
     dataSha256: () => (hasData ? datasetInfo.sha256 : undefined),
     async createCompute(run) {
       const compute = await createCompute(run, options);
-      return hasData ? readingSamples(compute, { dataset }, recipe, run) : compute;
+      const reading = hasData ? readingSamples(compute, { dataset }, recipe, run) : compute;
+      return {
+        ...reading,
+        async createReplica(networks) {
+          const replica = await createHostReplica(reading, run, networks, process.clock);
+          options.keeps(replica);
+          return replica;
+        },
+      };
     },
     clock: process.clock,
     log: silentLog,

@@ -4,6 +4,7 @@
  */
 import type { RunSettings } from '@lockstep/shared';
 import type { Runtime } from '../../packages/coordinator/src/training/runtime.ts';
+import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import { createWorldClock, type Process, type WorldClock } from './clock.ts';
 import type { Settings } from './coordinator.ts';
 import { createDisk, type Disk } from './disk.ts';
@@ -47,6 +48,8 @@ export interface Place extends Patient {
   /** The mistake in the worker's next gradient, or in every one; undefined: none. */
   lie: Lie | undefined;
   hasLied: boolean;
+  /** The worker's newest replica. */
+  replica?: Replica;
   /** Asks the worker to stop, as SIGTERM does. */
   stop: (reason: string) => void;
   /** Number of workers started here so far. */
@@ -73,6 +76,11 @@ export interface Head extends Patient {
 
 export interface World {
   readonly settings: Settings;
+  /**
+   * What goes wrong in it. Two faults have worlds of their own, since any other would excuse what
+   * must not happen: that `narrow links` cost a worker, or that `bad memory` reaches the model.
+   */
+  readonly plight: 'any' | 'narrow links' | 'bad memory';
   readonly random: Random;
   readonly clock: WorldClock;
   readonly trace: Trace;
@@ -110,8 +118,12 @@ export function createWorld(seed: number, tell?: (line: string) => void): World 
     wire = 'float32',
   } = settings.run;
   const spares = random.chance(25) ? 1 : 0;
+  const isLent = settings.isMesh && settings.auditRate === 0;
+  const plight =
+    (isLent && (['narrow links', 'bad memory', 'bad memory'] as const)[seed % 10]) || 'any';
   return {
     settings,
+    plight,
     random,
     clock,
     trace,

@@ -15,6 +15,7 @@ import { isItTraining } from './training/is-it-training.ts';
 import { lossesAndHealth } from './training/losses-and-health.ts';
 import { network } from './training/network.ts';
 import { processes } from './training/processes.ts';
+import { replicas } from './training/replicas.ts';
 import { stepAnatomy } from './training/step-anatomy.ts';
 import { stragglers } from './training/stragglers.ts';
 import { coordinator, run } from './training/selectors.ts';
@@ -32,7 +33,16 @@ export const training: Dashboard = dashboard(
     title: 'Lockstep: training',
     description: 'One run: is it training, how well, what takes the time, and who is late.',
   },
-  [isItTraining, lossesAndHealth, stepAnatomy, stragglers, network, checkpoints, processes],
+  [
+    isItTraining,
+    lossesAndHealth,
+    stepAnatomy,
+    stragglers,
+    network,
+    replicas,
+    checkpoints,
+    processes,
+  ],
   (builder) =>
     builder
       .withVariable(datasourceVariable())

@@ -197,6 +197,51 @@ tests:
               summary: A worker of spoilt has computed wrong bits. The log and events.jsonl name it.
               runbook_url: docs/reference/runbook.md#lockstepworkerwrong
 
+  - name: runs whose replicas differ, are lost twice or cannot meet, and one that has lost a single loan
+    interval: 5s
+    input_series:
+      - series: lockstep_loans_total{job="lockstep", run_id="spoilt", outcome="differed"}
+        values: 0x11 1x200
+      - series: lockstep_loans_total{job="lockstep", run_id="preempted", outcome="lost"}
+        values: 0x20 1x20 2x200
+      - series: lockstep_mesh_paused{job="lockstep", run_id="walled"}
+        values: 0x11 1x200
+      - series: lockstep_loans_total{job="lockstep", run_id="fine", outcome="lost"}
+        values: 0x20 1x200
+      - series: lockstep_mesh_paused{job="lockstep", run_id="fine"}
+        values: 0x11 1x12 0x200
+    alert_rule_test:
+      - alertname: LockstepReplicasDiffer
+        eval_time: 45s
+        exp_alerts: []
+      - alertname: LockstepReplicasDiffer
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: lockstep, run_id: spoilt }
+            exp_annotations:
+              summary: Replicas of spoilt were not equal, so a machine has changed bits. Their steps were discarded.
+              runbook_url: docs/reference/runbook.md#lockstepreplicasdiffer
+      - alertname: LockstepLoansLost
+        eval_time: 3m
+        exp_alerts: []
+      - alertname: LockstepLoansLost
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: lockstep, run_id: preempted }
+            exp_annotations:
+              summary: preempted loses all of its replicas again and again, and computes their steps twice.
+              runbook_url: docs/reference/runbook.md#locksteploanslost
+      - alertname: LockstepMeshPaused
+        eval_time: 5m
+        exp_alerts: []
+      - alertname: LockstepMeshPaused
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: lockstep, run_id: walled }
+            exp_annotations:
+              summary: The workers of walled cannot train as replicas, so it goes on in a slower star.
+              runbook_url: docs/reference/runbook.md#lockstepmeshpaused
+
   - name: a run that has just met a number that is not finite, and one that has not
     interval: 5s
     input_series:

@@ -86,7 +86,7 @@ export {
   workerKeyText,
 } from './protocol/keys/key-file.ts';
 export { createArena, createArenaFor } from './numbers/kernels/workspace.ts';
-export { checksumOf, copyWithChecksum } from './numbers/kernels/checksum.ts';
+export { checksumOf, copyWithChecksum, createChecksum } from './numbers/kernels/checksum.ts';
 export {
   quantizedGroupLength,
   type QuantizedRow,
@@ -199,6 +199,7 @@ export {
 } from './machine/gpus.ts';
 export { internalErrorExitCode, runProgram } from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';
+export { meshPort, portRange, stopTimeout } from './program/cluster-options.ts';
 export { tableOptions } from './program/table-options.ts';
 export { shellWord } from './program/shell-word.ts';
 export {
@@ -213,14 +214,24 @@ export { stackOf } from './program/stack.ts';
 export { cacheFolderOfUser, homeFolder } from './program/user-folders.ts';
 export type {
   Loan,
+  ModelMessage,
   Recall,
+  Received,
   RoundMessage,
   RoundReport,
   StopCause,
   Stopped,
 } from './protocol/loan-messages.ts';
-export type { Contact, ExchangeStage, Member, Slices } from './protocol/mesh-messages.ts';
-export { maximumMembers, slices } from './protocol/mesh-messages.ts';
+export type { Contact, ExchangeStage, Member, Slices, Wildcard } from './protocol/mesh-messages.ts';
+export { maximumMembers, slices, wildcards } from './protocol/mesh-messages.ts';
+export {
+  frameModelSegment,
+  type ModelSegment,
+  modelSegmentBytes,
+  modelSegments,
+  modelSegmentsUnderWay,
+  readModelSegment,
+} from './protocol/model-transfer.ts';
 export type { Fence } from './protocol/message-fields.ts';
 export { maximumSentence, splitFence } from './protocol/message-fields.ts';
 export type {
@@ -414,6 +425,7 @@ export {
   maximumParameters,
   roundedPart,
 } from './numbers/tensor/manifest.ts';
+export { maximumWeights } from './numbers/tensor/maximum-weights.ts';
 export { hashOfAnswer } from './protocol/hash-of-answer.ts';
 export {
   type Bounds,

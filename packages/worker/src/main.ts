@@ -59,14 +59,18 @@ async function main(): Promise<number> {
       ...metrics?.identity,
     },
     reconnectTimeoutMs: options.reconnectTimeout * 1000,
+    stopTimeoutMs: options.stopTimeout * 1000,
     sharing: createSharing(),
     async createCompute(run) {
       restart.check(run);
       return createCompute(run);
     },
     dataSha256,
-    openMesh: async () =>
-      createMesh(await openListener(options.connect, peer, key, keyed?.encryption()), systemClock),
+    async openMesh({ wildcard }) {
+      const { meshPort: ports, meshAddress: address } = options;
+      const where = { encryption: keyed?.encryption(), wildcard, ports, address };
+      return createMesh(await openListener(options.connect, peer, key, where), systemClock);
+    },
     clock: systemClock,
     log,
     ...(metrics === undefined ? {} : { observer: metrics.observer }),

@@ -112,6 +112,7 @@ test('a WORK of long tensors is read, and its answer made, in parts: others get 
       },
       identity: { peer: 'w', name: 'w', host: 'h', pid: 1, backend: 'b', device: 'd' },
       reconnectTimeoutMs: 60_000,
+      stopTimeoutMs: 5000,
       sharing: noSharing,
       openMesh: () => assert.fail('the run is no mesh'),
       createCompute: async () => computeOnes(length, (what) => notes.push(what)),

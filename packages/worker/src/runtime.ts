@@ -25,6 +25,7 @@ import { noObserver, type Observer } from './metrics/observer.ts';
 import { createAnswers } from './wire/answers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { receive } from './wire/inbound.ts';
+import { createModelTransfers } from './wire/model-transfers.ts';
 import type { Sharing } from './wire/sharing.ts';
 
 /**
@@ -32,7 +33,7 @@ import type { Sharing } from './wire/sharing.ts';
  * for messages to people.
  */
 export interface RuntimeOptions
-  extends Options, Omit<JobsOptions, 'observer' | 'tell' | 'answerMemory'> {
+  extends Options, Omit<JobsOptions, 'observer' | 'tell' | 'answerMemory' | 'beginTransfer'> {
   readonly connect: (events: ClientEvents) => ClientTransport;
   readonly identity: Omit<Hello, 'type' | 'region'>;
   readonly sharing: Sharing;
@@ -65,11 +66,13 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const { take, close } = createLoop(createState(options, clock.nowMs()), clock, perform);
   const tell = (event: Event): void => take(ready(event));
   const basePieces = createBasePieces(send, clock);
+  const transfers = createModelTransfers(sharing, send);
   const jobs = createJobs({
     ...options,
     observer,
     tell,
     answerMemory: answers.memoryFor,
+    beginTransfer: transfers.begin,
     createCompute: async (run) => options.createCompute(await withBases(run, basePieces, log)),
   });
   const ignore = (reason: string): void => log.warn(`Ignored ${reason} from the coordinator.`);
@@ -78,6 +81,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     sharing,
     sendSegment: answers.sendSegment,
     basePieces,
+    transfers,
     ignore,
   };
   const transport = options.connect({
@@ -112,7 +116,8 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     else if (effect.do === 'compute') jobs.compute(effect.order);
     else if (effect.do === 'borrow') jobs.borrow(effect.order);
     else if (effect.do === 'train') jobs.takeRound(effect.round);
-    else if (effect.do === 'end-loan') jobs.endLoan(effect.why);
+    else if (effect.do === 'recall') jobs.recall(effect.why, effect.abandonsFrom);
+    else if (effect.do === 'end-loan') jobs.endLoan();
     else if (effect.do === 'log') log.info(effect.sentence);
     else {
       const { do: _, ...outcome } = effect;

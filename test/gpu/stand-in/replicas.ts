@@ -204,7 +204,7 @@ test('neither pinned memory nor tensors grow from one run and its replica to the
     const compute = await createCompute({ backend, recipe, run });
     const replica = await replicaOf(compute, recipe);
     (await replica.gradient({ phase: 0, round: 0, shards: [0], samples })).close(false);
-    await replica.save();
+    await replica.read({ array: 0, start: 0, end: 1000 });
     replica.dispose();
     compute.dispose();
     const { pinnedBytes } = countsOf(process.env['STAND_IN_DIRECTORY']!, process.pid);

@@ -5,7 +5,7 @@ import type { TrainOptions } from '../session/run-in-program.ts';
 const names = [
   'workers', 'minWorkers', 'spawn', 'shards', 'seed', 'backend', 'execution', 'precision', 'wire',
   'arithmetic', 'allowMixedNumerics', 'audit', 'carrier', 'topology', 'threads', 'joinTimeout',
-  'workerTimeout', 'bind', 'keys', 'encrypt', 'insecure', 'metricsPort', 'metricsHost',
+  'workerTimeout', 'bind', 'meshPort', 'keys', 'encrypt', 'insecure', 'metricsPort', 'metricsHost',
   'metricsUrl', 'metricsToken', 'runDir', 'tensorboard', 'trace', 'logLevel', 'log', 'signal',
 ] as const satisfies readonly (keyof TrainOptions)[]; // prettier-ignore
 

@@ -50,7 +50,16 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
   {
     title: 'Workers',
     common: ['spawn', 'workers', 'bind', 'keys'],
-    others: ['minWorkers', 'backend', 'joinTimeout', 'workerTimeout', 'encrypt', 'insecure'],
+    others: [
+      'minWorkers',
+      'backend',
+      'joinTimeout',
+      'workerTimeout',
+      'stopTimeout',
+      'meshPort',
+      'encrypt',
+      'insecure',
+    ],
   },
   {
     title: 'Start and continue',

@@ -13,6 +13,8 @@ import {
   filePath,
   listOf,
   logLevels,
+  meshPort,
+  stopTimeout,
   matching,
   newestArithmetic,
   nonfinitePolicies,
@@ -422,6 +424,8 @@ const changeableTable = {
       "Seconds until others compute a late worker's shards; tenfold for texts, and with a base of over 500 MB",
     check: seconds,
   },
+  stopTimeout,
+  meshPort,
   logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
 } as const satisfies OptionTable;
 

@@ -10,6 +10,7 @@ import { sentenceOf } from './live/event-text.ts';
 const levels: Partial<Record<RecordEntry['event'], keyof Log>> = {
   'worker-wrong': 'error',
   'shards-reassigned': 'info',
+  'loan-unchecked': 'info',
   training: 'info',
   topology: 'info',
   'rate-lowered': 'info',

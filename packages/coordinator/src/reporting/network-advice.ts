@@ -70,6 +70,8 @@ export function createNetworkAdvice(
     'move-bytes'({ carrier, direction, bytes }) {
       if (traffic !== undefined && carrier === 'inline') traffic[`${direction}Bytes`] += bytes;
     },
+    // A model that travels is neither samples nor gradients: the stretch begins anew.
+    'time-transfer': () => void (traffic = undefined),
     'exchange-bytes'({ bytes }) {
       if (traffic === undefined) return;
       traffic.sentBytes += bytes;

@@ -72,13 +72,15 @@ export function createRecorder(options: RecorderOptions) {
     },
     'spend-time': ({ part, seconds }) => stats.spent(part, seconds),
     'apply-round': ({ round }) => emit({ do: 'time-round', round, seconds: stats.commit(round) }),
-    'write-off': stats.abandonStep,
+    'write-off'({ cursor: { step }, wasWrong }) {
+      stats.abandonStep();
+      // Nobody has compared the replicas that computed the losses since then.
+      directory.removeLossesAfter(step);
+      if (wasWrong) reportedStep = Math.min(reportedStep, step);
+    },
     skip: (fact) => stats.skip(fact.stats as NotFinite),
     'complete-step'({ cursor: { step } }) {
       const { record, seconds } = stats.completeStep();
-      // It was computed again, since no replica was left to return the model.
-      if (step <= reportedStep) return;
-      reportedStep = step;
       throughput.advance(step);
       const line = {
         step,
@@ -86,6 +88,10 @@ export function createRecorder(options: RecorderOptions) {
         ...record,
         ...(spent && { privacy: { epsilon: spent(step) } }),
       };
+      directory.appendLoss(line);
+      // It was computed again, since no replica was left to return the model.
+      if (step <= reportedStep) return;
+      reportedStep = step;
       emit({
         do: 'report-step',
         line,
@@ -96,7 +102,6 @@ export function createRecorder(options: RecorderOptions) {
     },
     'save-grid': ({ step, generated }) => previews.write(step, generated as Float32Array),
     'write-checkpoint': (fact) => writeCheckpoint(fact, options, stats.record(), roster.backend()),
-    'report-step': ({ line }) => directory.appendLoss(line),
     'complete-evaluation': ({ line }) => directory.appendEvaluation(line),
     record: ({ entry }) => directory.appendEvent(entry),
   });

@@ -50,10 +50,10 @@ export function createThroughput(imagesPerStep: number, nowMs: () => number) {
     begin(step: number): void {
       if (start === undefined) recent = [(start = { step, nowMs: nowMs() })];
     },
-    /** Measures the speed: `step` steps are complete now. */
+    /** Measures the speed: `step` steps are complete now. One that is repeated only takes time. */
     advance(step: number): void {
-      const point = { step, nowMs: nowMs() };
-      if (step - start!.step >= burnInSteps) afterBurnIn ??= point;
+      const point = { step: Math.max(step, recent.at(-1)!.step), nowMs: nowMs() };
+      if (point.step - start!.step >= burnInSteps) afterBurnIn ??= point;
       recent = addPoint(
         endOfWarmUp !== undefined && recent[0]!.nowMs < endOfWarmUp.nowMs ? [endOfWarmUp] : recent,
         point,

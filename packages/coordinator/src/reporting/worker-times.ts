@@ -69,6 +69,7 @@ export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => numbe
         if (task === 'gradient' && isInTime) round.answers.push(answer);
         countLater(() => {
           metrics.workerAnswered(worker, { answer: answerSeconds, compute: computeSeconds });
+          if (answer.sentBytes !== undefined) metrics.workerSent(worker, answer.sentBytes);
           if (task === 'gradient' && !isInTime) counts.late(phase, answer);
         });
       },

@@ -22,6 +22,8 @@ import {
   systemClock,
   threadsBeside,
   leastSegmentBytes,
+  modelSegmentBytes,
+  wildcards,
   version,
   type ZmqServer,
 } from '@lockstep/shared';
@@ -52,6 +54,7 @@ import type { Start, State } from '../training/core/state.ts';
 import type { Driver } from '../training/driver.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
 import type { Runtime } from '../training/runtime.ts';
+import { leavesHost } from '../options/resolve-options.ts';
 import { conclude } from './conclude.ts';
 import { OtherDevices } from './expected-devices.ts';
 import type { RunKeys } from './keys/run-keys.ts';
@@ -358,6 +361,9 @@ async function planOf(
       prefersStar: recipe.topology === 'star',
       sharesMemory: options.carrier !== 'inline',
       segmentBytes: leastSegmentBytes(options.wire),
+      modelSegmentBytes,
+      wildcard: wildcards.find((host) => endpoint.startsWith(`tcp://${host}:`)),
+      isOpen: leavesHost(options.bind),
     },
     guessedDevices,
     allowMixedNumerics: options.allowMixedNumerics,

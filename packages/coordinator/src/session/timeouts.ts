@@ -11,9 +11,13 @@ const largeBaseBytes = 5e8;
 const timesForLargeBases = 10;
 
 export function timeoutsOf(
-  { joinTimeout, workerTimeout }: Pick<Options, 'joinTimeout' | 'workerTimeout'>,
+  {
+    joinTimeout,
+    workerTimeout,
+    stopTimeout,
+  }: Pick<Options, 'joinTimeout' | 'workerTimeout' | 'stopTimeout'>,
   { bases = {} }: Pick<RunSettings, 'bases'>,
-): Pick<Plan, 'joinTimeoutMs' | 'workerTimeoutMs'> {
+): Pick<Plan, 'joinTimeoutMs' | 'workerTimeoutMs' | 'stopTimeoutMs'> {
   const baseBytes = Object.values(bases).reduce(
     (sum, { files }) => files.reduce((all, { bytes }) => all + bytes, sum),
     0,
@@ -22,5 +26,7 @@ export function timeoutsOf(
   return {
     joinTimeoutMs: factor * joinTimeout * 1000,
     workerTimeoutMs: factor * workerTimeout * 1000,
+    // The scheduler does not wait longer for a large base.
+    stopTimeoutMs: stopTimeout * 1000,
   };
 }

@@ -55,6 +55,7 @@ const plan: Plan = {
   minWorkers: 1,
   joinTimeoutMs: 60_000,
   workerTimeoutMs: 60_000,
+  stopTimeoutMs: 25_000,
   checkpointEverySteps: 1,
   checkpointEveryMs: undefined,
   gridEverySteps: 0,

@@ -37,8 +37,9 @@ import type { EvaluationJudge, TimedPart, Trace, TrainingObserver } from './obse
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
 import { eventOf, type Expected } from './wire/inbound.ts';
-import { type Framed, loanMessage, roundMessage } from './wire/loans.ts';
+import { type Framed, loanMessage, modelMessages, roundMessage } from './wire/loans.ts';
 import { load, workMessage } from './wire/outbound.ts';
+import { createReturns, type Returns } from './wire/returns.ts';
 
 export interface RuntimeOptions extends TrainerOptions {
   readonly start: Start;
@@ -83,6 +84,7 @@ export class Runtime {
   private readonly options: RuntimeOptions;
   private readonly trainer: Trainer;
   private readonly fetches: Fetches;
+  private readonly returns: Returns;
   private readonly basePieces: BasePieces;
   /**
    * Events that wait to be handled. Messages are read when their turn comes: they are checked
@@ -104,6 +106,7 @@ export class Runtime {
     this.state = new State(plan, start, clock.nowMs());
     this.trainer = createTrainer(options);
     this.fetches = createFetches({ send: transport.send, release: this.trainer.release });
+    this.returns = createReturns(this.trainer);
     this.basePieces = createBasePieces(plan.run.bases, (frames, to) => this.send(frames, to));
     this.ended = new Promise<Ending>((resolve) => (this.end = resolve)).then((ending) =>
       this.close(ending),
@@ -156,13 +159,14 @@ export class Runtime {
   }
 
   private *read(peer: PeerId, pieces: Pieces, leave: () => void): Chunked<Event | undefined> {
-    const { state, trainer, fetches } = this;
     const { carriers, onToken, onProgress } = this.options;
+    const { state, trainer, fetches, returns } = this;
     leave();
     return yield* eventOf(peer, pieces, {
       state,
       trainer,
       fetches,
+      returns,
       carriers,
       onToken,
       onProgress,
@@ -244,6 +248,7 @@ export class Runtime {
       );
     carriers.retain(state.workers);
     if (fetches.underWay.size > 0) fetches.retain(state.workers);
+    this.returns.retain(state.workers);
     participants?.(state.workers);
     recorder.emit({ do: 'change-state', state });
   }
@@ -294,6 +299,7 @@ export class Runtime {
         this.send(encode(effect.message), effect.message.peer);
         break;
       case 'lend':
+      case 'send-model':
       case 'feed':
       case 'commit-lent':
       case 'take-back':
@@ -399,17 +405,26 @@ export class Runtime {
   }
 
   private *performInLoan(
-    effect: Do<'lend' | 'feed' | 'commit-lent' | 'take-back' | 'write-off'>,
+    effect: Do<'lend' | 'send-model' | 'feed' | 'commit-lent' | 'take-back' | 'write-off'>,
   ): Turns<Event | undefined> {
     const { trainer } = this;
-    const { plan, threads, carriers, recorder } = this.options;
+    const { plan, carriers, recorder } = this.options;
     switch (effect.do) {
       case 'lend':
-        this.sendFramed(
-          yield* loanMessage(effect, plan, trainer.model()!, carriers.of(effect.to), threads),
-          effect.to,
-        );
+        this.send(loanMessage(effect, plan, trainer.model()!), effect.to);
         break;
+      case 'send-model': {
+        const [model, segments] = [trainer.model()!, trainer.segments('lend')];
+        const messages = yield* modelMessages(
+          effect,
+          plan,
+          model,
+          segments,
+          carriers.of(effect.to),
+        );
+        for (const framed of messages) this.sendFramed(framed, effect.to);
+        break;
+      }
       case 'feed':
         yield* this.feed(effect);
         return { type: 'fed' };

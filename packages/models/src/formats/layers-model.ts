@@ -1,15 +1,12 @@
 import { createRequire } from 'node:module';
-import { elementCount, flatFromLittleEndian, type Tf } from '@lockstep/shared';
+import { elementCount, flatFromLittleEndian, maximumWeights, type Tf } from '@lockstep/shared';
 import { z } from 'zod';
 import type { NamedWeight } from './named-weight.ts';
 import { inOrder, isNameless } from './match-names.ts';
 import { besides, invalid, readJsonFile, readPlainFile } from './source-file.ts';
 
 const name = z.string().min(1).max(512);
-const length = z
-  .int()
-  .min(0)
-  .max(2 ** 28);
+const length = z.int().min(0).max(maximumWeights);
 const weight = z.object({
   name,
   shape: z.array(length).max(8),

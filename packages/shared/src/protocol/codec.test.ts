@@ -107,8 +107,10 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     ],
     timeoutMs: 1,
     segmentBytes: 8,
-    payload,
+    modelSegmentBytes: 64,
   },
+  model: { type: 'model', ...fence, transfer: 7, segment: 2, payload },
+  received: { type: 'received', ...fence, transfer: 7, segments: 3, isWhole: true },
   round: {
     type: 'round',
     ...fence,
@@ -120,7 +122,7 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     sampleBytes: 0,
     payload,
   },
-  recall: { type: 'recall', ...fence, loan: 7 },
+  recall: { type: 'recall', ...fence, loan: 7, abandonsFrom: 4 },
   report: {
     type: 'report',
     ...fence,
@@ -131,6 +133,7 @@ const examples: { [T in Message['type']]: Extract<Message, { type: T }> } = {
     shards: 1,
     seconds: { idle: 0, compute: 1, exchange: 1, reduce: 1, apply: 1 },
     sentBytes: 0,
+    waitedSeconds: [0, 0.5],
   },
   stopped: { type: 'stopped', ...fence, loan: 7, cause: 'absent', hasReplica: true, absent: ['b'] },
 };

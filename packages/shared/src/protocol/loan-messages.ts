@@ -1,13 +1,13 @@
 /**
  * The messages of a loan, in which workers keep replicas of the model and update it themselves.
- * LOAN begins it, each ROUND is answered by a REPORT, and a WORK with the task `return` fetches the
- * model back. RECALL and STOPPED end it before its time.
+ * LOAN begins it, and MODEL brings the model. Each ROUND is answered by a REPORT. After the last
+ * one, or a RECALL, each member says STOPPED, and a WORK with the task `return` fetches the model.
  */
 import { z } from 'zod';
 import type { OptimizerSpec } from '../recipe/optimizers.ts';
 import { maximumNetworks } from '../recipe/recipe-rules.ts';
 import { payload } from './carrier/payload.ts';
-import { maximumMembers, member } from './mesh-messages.ts';
+import { contact, maximumMembers, member } from './mesh-messages.ts';
 import {
   anyNumber,
   count,
@@ -35,11 +35,7 @@ const optimizerSpec = z.looseObject({
   learningRate: z.number(),
 }) as unknown as z.ZodType<OptimizerSpec>;
 
-/**
- * LOAN, from the coordinator: train with a replica of the model as it is before this round. The
- * payload holds, network by network, the weights, the optimizer's slots and the state. It is empty
- * for a worker whose replica from the last loan is that model.
- */
+/** LOAN, from the coordinator: train with a replica of the model as it is before this round. */
 export const loan = z.object({
   type: z.literal('loan'),
   ...fence,
@@ -61,9 +57,39 @@ export const loan = z.object({
   /** Whether members of one host may read each other's sums in shared memory. */
   sharesMemory: flag,
   isNormInBlocks: flag,
-  payload,
+  /** Whether the model follows. If not, it is the worker's replica from the last loan. */
+  sendsModel: flag,
+  /** Size of the segments in which the model is lent and returned. */
+  modelSegmentBytes: whole.min(64),
 });
 export type Loan = z.infer<typeof loan>;
+
+/** Number of the LOAN that a model is sent for, or of the WORK that asks for its return. */
+const transfer = count;
+
+/**
+ * MODEL, in either direction: the segment with this index (`model-transfer.ts`). The payload holds
+ * its values, or nothing if all are zero.
+ */
+export const model = z.object({
+  type: z.literal('model'),
+  ...fence,
+  transfer,
+  segment: count,
+  payload,
+});
+export type ModelMessage = z.infer<typeof model>;
+
+/** RECEIVED, the answer to each MODEL: so many segments are in their places. */
+export const received = z.object({
+  type: z.literal('received'),
+  ...fence,
+  transfer,
+  segments: count,
+  /** From a member: whether it has the whole model now, and is ready for the first round. */
+  isWhole: flag,
+});
+export type Received = z.infer<typeof received>;
 
 /**
  * ROUND, from the coordinator, a few rounds ahead: compute these shards, add up with the others,
@@ -84,15 +110,24 @@ export const round = z.object({
   samplePosition: count.exactOptional(),
   /** Whether REPORT is to have the norms of the weights and of their change. */
   isMeasured: flag,
+  /** Whether the loan ends with this round. */
+  isLast: flag,
   timed: flag,
   payload,
 });
 export type RoundMessage = z.infer<typeof round>;
 
 /**
- * RECALL, from the coordinator: train no further. Answered by STOPPED, unless that is on its way.
+ * RECALL, from the coordinator: begin no further round. Answered by STOPPED, unless that is on its
+ * way. A round under way is completed, so that members stop at the same one and can be compared;
+ * but not if it is `abandonsFrom` or later, for which another member will send nothing.
  */
-export const recall = z.object({ type: z.literal('recall'), ...fence, loan: loanId });
+export const recall = z.object({
+  type: z.literal('recall'),
+  ...fence,
+  loan: loanId,
+  abandonsFrom: count,
+});
 export type Recall = z.infer<typeof recall>;
 
 /**
@@ -133,19 +168,30 @@ export const report = z.object({
     reduce: seconds,
     apply: seconds,
   }),
-  /** Bytes of tensors that it sent to other members in messages. */
+  /** Bytes of the messages that it sent to other members. */
   sentBytes: count,
+  /** By member, how long after this one had computed the other's sums were here. Empty if alone. */
+  waitedSeconds: listOf(seconds, maximumMembers),
   times: workTimes.exactOptional(),
 });
 export type RoundReport = z.infer<typeof report>;
 
 /**
- * Why a member has stopped. `recalled`: it was told to, or has had to move its replica.
+ * Why a member has stopped. `complete`: the last round is done. `recalled`: it was told to, or has
+ * had to move its replica. `differs`: the replicas in its own processes do.
  * `not-finite`: the round's loss or gradient. `absent`: others sent nothing usable in time.
  * `damaged`: tensors from the coordinator were, or are no longer there.
  * `no-replica`: it cannot go on with the last loan's, and needs the model.
  */
-export const stopCauses = ['recalled', 'not-finite', 'absent', 'damaged', 'no-replica'] as const;
+export const stopCauses = [
+  'complete',
+  'recalled',
+  'differs',
+  'not-finite',
+  'absent',
+  'damaged',
+  'no-replica',
+] as const;
 export type StopCause = (typeof stopCauses)[number];
 
 /**
@@ -158,6 +204,10 @@ export const stopped = z.object({
   loan: loanId,
   cause: z.enum(stopCauses),
   hasReplica: z.boolean(),
+  /** Of all that it would return, if it has trained in this loan. */
+  checksum: z.uint32().exactOptional(),
   absent: listOf(name, maximumMembers).exactOptional(),
+  /** The address at which it tried in vain to connect to the first of `absent`. */
+  unreachableAt: contact.shape.address.exactOptional(),
 });
 export type Stopped = z.infer<typeof stopped>;

@@ -5,7 +5,14 @@ import { count, fence, flag, listOf, name, nodes, region } from './message-field
 import { maximumShards } from './run-settings.ts';
 import { shardOutcome } from './work-messages.ts';
 
-/** Address and public key with which the other workers of a mesh connect to a worker. */
+/** The hosts of addresses that stand for all interfaces of a machine. */
+export const wildcards = ['0.0.0.0', '[::]'] as const;
+export type Wildcard = (typeof wildcards)[number];
+
+/**
+ * Address and public key with which the other workers of a mesh connect to a worker. A wildcard
+ * stands for the coordinator's host, by whatever name each of them knows it.
+ */
 export const contact = z.object({
   address: z
     .string()

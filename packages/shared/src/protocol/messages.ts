@@ -9,8 +9,8 @@
 import { z } from 'zod';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
 import { carrierNames } from './carrier/payload.ts';
-import { loan, recall, report, round, stopped } from './loan-messages.ts';
-import { contact, type Slices } from './mesh-messages.ts';
+import { loan, model, recall, received, report, round, stopped } from './loan-messages.ts';
+import { contact, type Slices, wildcards } from './mesh-messages.ts';
 import {
   count,
   type Fence,
@@ -28,7 +28,7 @@ import { result, work } from './work-messages.ts';
  * Version of the protocol between coordinator and workers. Rises with any change that an older peer
  * would misread. The codec puts it into every header.
  */
-export const protocolVersion = 13;
+export const protocolVersion = 14;
 
 /** HELLO, from a worker on every connection: I am here. Answered by WELCOME or REFUSE. */
 const hello = z.object({
@@ -130,8 +130,8 @@ const progress = z.object({ type: z.literal('progress'), ...fence, percent: coun
 const read = z.object({ type: z.literal('read'), ...fence, file: sha256, start: count });
 
 /**
- * LEAVE, from a worker: I am leaving, for this reason. With `hasLoan`, it stays until BYE, or a few
- * seconds, to return the model.
+ * LEAVE, from a worker: I am leaving, for this reason. With `hasLoan`, it stays to return the
+ * model: until BYE, or its `--stop-timeout`.
  */
 const leave = z.object({
   type: z.literal('leave'),
@@ -150,6 +150,8 @@ export const toCoordinator = z.discriminatedUnion('type', [
   token,
   progress,
   read,
+  model,
+  received,
   report,
   stopped,
   leave,
@@ -177,6 +179,8 @@ const welcome = z.object({
    * READY where.
    */
   isMesh: flag,
+  /** The address of all interfaces, if the coordinator listens there: other hosts may take part. */
+  wildcard: z.enum(wildcards).exactOptional(),
 });
 
 /** REFUSE, from the coordinator: you cannot take part. The worker prints the sentence and ends. */
@@ -216,6 +220,8 @@ export const toWorker = z.discriminatedUnion('type', [
   refuse,
   work,
   loan,
+  model,
+  received,
   round,
   recall,
   fetch,

@@ -177,8 +177,8 @@ export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
 
 /**
  * RESULT, a worker's answer to WORK. The payload of a `gradient` holds one sum of gradients for
- * each of `nodes`; of a `generate`, the pictures; of an `evaluate`, nothing; of a `return`, the
- * arrays of LOAN without frozen weights.
+ * each of `nodes`; of a `generate`, the pictures; of an `evaluate`, nothing. That of a `return` is
+ * empty too: it follows the last MODEL.
  */
 export const result = z.object({
   type: z.literal('result'),

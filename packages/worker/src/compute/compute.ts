@@ -9,6 +9,7 @@ import {
   evaluationShards,
   gpuArithmetic,
   LockstepError,
+  maximumWeights,
   type Rounded,
   roundedPart,
   shardSizes,
@@ -123,7 +124,7 @@ export interface Compute {
    */
   checkReplica?(warn: (sentence: string) => void): Promise<ReplicaCheck>;
   /**
-   * Creates a replica of the model where it computes: on its GPU, or in the processes of its team.
+   * Creates an empty replica where it computes: on its GPU, or in the processes of its team.
    * Undefined if it cannot.
    */
   createReplica?(
@@ -173,12 +174,6 @@ export interface LocalCompute extends Compute {
  * and the recipe's own line.
  */
 const stackDepth = 100;
-
-/**
- * Most elements that the gradient of a phase may have: a gigabyte of float32, the limit of one
- * message frame.
- */
-const maximumGradient = 2 ** 28;
 
 /** The first arithmetic in which the largest matrices of a base are multiplied in slices. */
 const slicingArithmetic = 6;
@@ -266,9 +261,9 @@ function generatorOf(context: ComputeContext): Compute['generate'] {
 
 function longestGradient(recipe: Recipe, lengths: readonly number[]): number {
   const longest = Math.max(...lengths);
-  if (longest <= maximumGradient) return longest;
+  if (longest <= maximumWeights) return longest;
   const { name } = recipe.phases[lengths.indexOf(longest)]!;
-  const problem = `updates ${longest} parameters together, and at most ${maximumGradient} are possible`;
+  const problem = `updates ${longest} parameters together, and at most ${maximumWeights} are possible`;
   throw new LockstepError(
     'recipe-invalid',
     `Recipe '${recipe.name}', phase '${name}' ${problem}. Make them smaller, or update fewer networks in one phase.`,

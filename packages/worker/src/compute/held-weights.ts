@@ -22,6 +22,12 @@ export function createHeldWeights(networks: Networks, backend: Backend) {
     if (weights === undefined) throw new Error(`network '${network}' has no weights yet`);
     return [...weights.changing, ...(frozen.get(network) ?? [])];
   };
+  /** Replaces a network's frozen weights. `values` must never change. */
+  function setFrozen(network: string, values: Float32Array): void {
+    const { splitState, manifest } = networks[network]!;
+    dispose(frozen.get(network));
+    frozen.set(network, splitState(values, movedLength(manifest.state!)));
+  }
   return {
     set(
       network: string,
@@ -35,11 +41,10 @@ export function createHeldWeights(networks: Networks, backend: Backend) {
       const changing = [...split(flat), ...splitState(state.subarray(0, moved))];
       dispose(held.get(network)?.changing);
       held.set(network, { version, changing });
-      if (state.length === moved) return;
-      dispose(frozen.get(network));
       // A copy, since the array is freed or overwritten with the next version.
-      frozen.set(network, splitState(state.slice(moved), moved));
+      if (state.length > moved) setFrozen(network, state.slice(moved));
     },
+    setFrozen,
     /**
      * The tensors of a network's weights and moving averages, which a replica on a GPU overwrites
      * in place.

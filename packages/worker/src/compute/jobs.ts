@@ -2,7 +2,9 @@
 import { setImmediate } from 'node:timers/promises';
 import {
   type Clock,
+  type Fence,
   free,
+  type Loan,
   LockstepError,
   type Log,
   notRounded,
@@ -11,19 +13,21 @@ import {
   type StopCause,
   type Stopped,
 } from '@lockstep/shared';
-import type { Answer, Event, LoanOrder, Order, RoundOrder, Run } from '../core/events.ts';
+import type { Answer, Event, Order, RoundOrder, Run } from '../core/events.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import type { Observer } from '../metrics/observer.ts';
 import type { Compute } from './compute.ts';
 import { describeNetworks } from './describe-networks.ts';
-import { createReplica } from './replica/create-replica.ts';
+import { createKeptReplica, type KeptReplica } from './replica/kept-replica.ts';
 import { type ActiveLoan, createLoan, type LoanTools } from './replica/loan.ts';
-import type { Replica } from './replica/replica.ts';
+import { type ModelTransfer, ReplicasDiffer } from './replica/replica.ts';
 import type { SumMemory } from './shard-gradients.ts';
 
 export interface JobsOptions {
   readonly createCompute: (run: Run) => Promise<Compute>;
-  readonly openMesh: () => Promise<Mesh>;
+  readonly openMesh: (run: Run) => Promise<Mesh>;
+  /** Begins the transfer of a model for the LOAN or WORK of this number. */
+  readonly beginTransfer: (fence: Fence, number: number) => ModelTransfer;
   readonly dataSha256?: () => string | undefined;
   /**
    * Offers memory for a sum of an answer in a star. `room`: elements of the longest that the run
@@ -40,72 +44,66 @@ export interface JobsOptions {
 interface Prepared {
   readonly run: Run;
   readonly compute: Compute;
-  readonly setWeights: Compute['setWeights'];
+  readonly weights: ReturnType<typeof createOwnedWeights>;
   /**
    * For each network with frozen weights, the run and the term of the coordinator that they came
    * from.
    */
   readonly frozenFrom: Map<string, string>;
-  /**
-   * The model of the last loan, as it is before `round`. It is kept for the next loan, until a
-   * round is computed in a star.
-   */
-  replica?: KeptReplica | undefined;
+  readonly replica: KeptReplica;
 }
 
-interface KeptReplica {
-  model: Replica;
-  round: number;
-  /** Creates the same replica anew, from the arrays that it has saved. */
-  readonly recreate: (flats: readonly Float32Array[]) => Promise<Replica>;
-}
-
-/** Moves a replica to the host if `error` says that its GPU is full, and says whether it did. */
-async function makeRoom(replica: KeptReplica | undefined, error: unknown): Promise<boolean> {
-  const flats = await replica?.model.evict?.(error);
-  if (flats !== undefined) replica!.model = await replica!.recreate(flats);
-  return flats !== undefined;
-}
-
-/** Runs `work`, and once more if it lacked memory that the replica has then given up. */
-function withRoom<T>(replica: KeptReplica | undefined, work: () => Promise<T>): Promise<T> {
-  return work().catch(async (error: unknown) => {
-    if (await makeRoom(replica, error)) return work();
-    throw error;
-  });
-}
-
-async function trainInLoan(
+/** Gets the model, trains it, and says how that has ended. */
+async function takePart(
   loan: ActiveLoan,
-  order: LoanOrder,
-  prepared: Prepared,
-  { log, ...tools }: Omit<LoanTools, 'run' | 'makeRoom'> & Pick<JobsOptions, 'log'>,
+  order: Loan,
+  transfer: ModelTransfer,
+  { replica: kept, run, frozenFrom, weights }: Prepared,
+  tools: Omit<LoanTools, 'run' | 'makeRoom'>,
 ): Promise<Stopped> {
-  const { flats: _, ...terms } = order;
-  const kept = await replicaFor(order, prepared, tools.clock, log);
-  const hasResumed = kept !== undefined && (await withRoom(kept, () => kept.model.resume(terms)));
-  const replica = hasResumed ? kept : undefined;
-  const stopped = await loan.train(replica?.model, {
-    ...tools,
-    run: prepared.run,
-    makeRoom: (error) => makeRoom(replica, error),
-  });
-  if (replica !== undefined) replica.round = stopped.round;
-  return stopped;
+  const stopped = { type: 'stopped', ...splitFence(order).fence, loan: order.loan } as const;
+  const without = (cause: StopCause): Stopped => ({ ...stopped, cause, hasReplica: false });
+  const arrival = order.sendsModel ? await kept.receive(order, transfer) : 'whole';
+  if (arrival !== 'whole') return without(arrival === 'damaged' ? 'damaged' : 'recalled');
+  const replica = await kept.resume(order);
+  if (replica === undefined) return without('no-replica');
+  weights.release();
+  for (const { name } of order.networks) frozenFrom.set(name, originOf(order));
+  if (order.sendsModel) transfer.confirm();
+  const halt = await loan.train(replica, { ...tools, run, makeRoom: kept.makeRoom });
+  kept.stoppedBefore(halt.round);
+  if (halt.cause === 'differs') return without('differs');
+  if (replica.isLost?.() === true) return without('no-replica');
+  if (halt.round === order.round) return { ...stopped, ...halt, hasReplica: true };
+  try {
+    const checksum = await kept.checksum();
+    if (checksum === undefined) return without('no-replica');
+    return { ...stopped, ...halt, hasReplica: true, checksum };
+  } catch (error) {
+    if (error instanceof ReplicasDiffer) return without('differs');
+    throw error;
+  }
 }
 
 type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'tell' | 'answerMemory'> & Prepared;
 
-export function createJobs({ createCompute, openMesh, dataSha256, log, ...options }: JobsOptions) {
+export function createJobs(given: JobsOptions) {
+  const { createCompute, openMesh, beginTransfer, dataSha256, log, ...options } = given;
   const { clock, tell } = options;
   let current: Prepared | undefined;
   let mesh: Mesh | undefined;
   let loan: ActiveLoan | undefined;
+  let [lending, returning]: [ModelTransfer?, ModelTransfer?] = [];
   let queue: Promise<void> = Promise.resolve();
 
-  const endLoan = (why: StopCause = 'recalled'): void => {
-    loan?.end(why);
-    mesh?.abandon();
+  /** Ends the loan after the round under way, or at once if that is `abandonsFrom` or later. */
+  const recall = (why: StopCause, abandonsFrom: number): void => {
+    lending?.cancel();
+    if (loan !== undefined && loan.end(why) >= abandonsFrom) mesh?.abandon();
+  };
+  const endLoan = (): void => {
+    recall('recalled', 0);
+    returning?.cancel();
   };
   const enqueue = (job: () => Promise<void>, run?: Run): void => {
     queue = queue.then(job).catch((error: unknown) => {
@@ -117,17 +115,19 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
     prepare(run: Run): void {
       endLoan();
       enqueue(async () => {
-        current?.replica?.model.dispose();
+        current?.replica.drop();
         current?.compute.dispose();
         current = undefined;
         const compute = await createCompute(run);
-        current = { run, compute, setWeights: owningWeights(compute), frozenFrom: new Map() };
+        const replica = createKeptReplica(compute, run, clock, log.warn);
+        const weights = createOwnedWeights(compute);
+        current = { run, compute, weights, frozenFrom: new Map(), replica };
         const sha256 = dataSha256?.();
         const built = {
           ...(await describeNetworks(compute, run.recipe.name, run.generatesOnly, log.warn)),
           ...(sha256 && { dataSha256: sha256 }),
         };
-        if (run.isMesh) mesh ??= await openMesh();
+        if (run.isMesh) mesh ??= await openMesh(run);
         tell({
           type: 'prepared',
           run,
@@ -138,8 +138,13 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
     compute(order: Order): void {
       const receivedMs = clock.nowMs();
       endLoan();
+      const transfer =
+        order.task === 'return'
+          ? (returning = beginTransfer(splitFence(order).fence, order.workId))
+          : undefined;
       enqueue(async () => {
-        if (order.task === 'gradient') dropReplica(current!);
+        if (order.task === 'gradient') current!.replica.drop();
+        if (transfer !== undefined && !(await current!.replica.send(transfer))) return;
         await carryOut({ ...options, ...current! }, order, receivedMs);
         if (order.task !== 'gradient') return;
         // While the coordinator is busy, draws the inputs of the next round, which usually brings
@@ -151,15 +156,19 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
       });
     },
     /**
-     * Begins a loan. It is one job, which lasts until `endLoan`, the next job, or a round that
-     * cannot be completed.
+     * Begins a loan. It is one job, which lasts until its last round, a recall, the next job, or a
+     * round that cannot be completed.
      */
-    borrow(order: LoanOrder): void {
+    borrow(order: Loan): void {
       endLoan();
       const own = (loan = createLoan(order, clock));
-      enqueue(async () => tell(await trainInLoan(own, order, current!, { ...options, mesh, log })));
+      const transfer = (lending = beginTransfer(splitFence(order).fence, order.loan));
+      enqueue(async () =>
+        tell(await takePart(own, order, transfer, current!, { ...options, mesh })),
+      );
     },
     takeRound: (round: RoundOrder): void => loan?.take(round),
+    recall,
     endLoan,
     async close(): Promise<void> {
       endLoan();
@@ -168,50 +177,25 @@ export function createJobs({ createCompute, openMesh, dataSha256, log, ...option
   };
 }
 
-function dropReplica(prepared: Prepared): void {
-  prepared.replica?.model.dispose();
-  prepared.replica = undefined;
-}
-
 const originOf = ({ runId, term }: Pick<Order, 'runId' | 'term'>): string => `${runId} ${term}`;
 
 /**
- * The replica that a loan trains: a new one of the model that came with it, or the last loan's.
- * Undefined if there is neither.
+ * Sets the weights of WORKs, and frees a network's arrays when others replace them. Arrays in
+ * shared memory are left alone.
  */
-async function replicaFor(
-  order: LoanOrder,
-  prepared: Prepared,
-  clock: Clock,
-  log: Log,
-): Promise<Prepared['replica']> {
-  const { compute, run, frozenFrom } = prepared;
-  if (
-    order.flats === undefined ||
-    (order.flats.length === 0 && prepared.replica?.round !== order.round)
-  )
-    return undefined;
-  for (const { name } of order.networks) frozenFrom.set(name, originOf(order));
-  if (order.flats.length === 0) return prepared.replica;
-  dropReplica(prepared);
-  const { flats: _, ...terms } = order;
-  const recreate: KeptReplica['recreate'] = (flats) =>
-    createReplica(compute, run, { ...terms, flats, warn: log.warn }, clock);
-  const model = await recreate(order.flats);
-  order.flats.forEach(free);
-  return (prepared.replica = { model, round: order.round, recreate });
-}
-
-/**
- * Returns `compute.setWeights`, extended to free a network's arrays when others replace them.
- * Arrays in shared memory are left alone.
- */
-function owningWeights(compute: Compute): Compute['setWeights'] {
+function createOwnedWeights(compute: Compute) {
   const owned = new Map<string, readonly Float32Array[]>();
-  return (network, version, flat, state) => {
-    compute.setWeights(network, version, flat, state);
-    owned.get(network)?.forEach(free);
-    owned.set(network, state === undefined ? [flat] : [flat, state]);
+  return {
+    set(network: string, version: number, flat: Float32Array, state?: Float32Array): void {
+      compute.setWeights(network, version, flat, state);
+      owned.get(network)?.forEach(free);
+      owned.set(network, state === undefined ? [flat] : [flat, state]);
+    },
+    /** Frees all of them: the worker computes with a replica's weights now. */
+    release(): void {
+      [...owned.values()].flat().forEach(free);
+      owned.clear();
+    },
   };
 }
 
@@ -228,7 +212,7 @@ function failure(error: unknown): Extract<Event, { type: 'failed' }> {
 
 /** Carries out one WORK: sets its weights, computes and answers. */
 async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise<void> {
-  const { compute, setWeights, clock, observer, tell } = tools;
+  const { compute, weights, clock, observer, tell } = tools;
   const { workId, task, sends, versions, timed, tensors } = order;
   const { fence } = splitFence(order);
   const origin = originOf(order);
@@ -244,13 +228,13 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
     return tell({ type: 'need', ...fence, workId, networks: [...sends, ...lacking] });
   const startMs = clock.nowMs();
   for (const [index, network] of sends.entries())
-    setWeights(network, versions[network]!, tensors.weights[index]!, tensors.states[network]);
+    weights.set(network, versions[network]!, tensors.weights[index]!, tensors.states[network]);
   for (const network of sends.filter((each) => isWhole(each)))
     tools.frozenFrom.set(network, origin);
   const loadedMs = clock.nowMs();
   observer.spent('load', (loadedMs - startMs) / 1000);
   const shardsMs: number[] = [];
-  const found = await withRoom(tools.replica, () => {
+  const found = await tools.replica.withRoom(() => {
     shardsMs.length = 0;
     return computed(tools, order, timed ? () => void shardsMs.push(clock.nowMs()) : undefined);
   });
@@ -270,7 +254,7 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
     workId,
     task,
     computeSeconds,
-    room: task === 'return' ? 0 : compute.longestGradient,
+    room: compute.longestGradient,
   } as const;
   tell({
     ...result,
@@ -313,7 +297,8 @@ async function computed(
     if (copied !== undefined) observer.copied(copied);
     return { ...found, rounded: compute.rounded[order.phase]! };
   }
-  if (order.task === 'return') return { flats: await tools.replica!.model.save() };
+  // The model has gone ahead of the answer.
+  if (order.task === 'return') return {};
   if (order.task === 'evaluate')
     return {
       outcomes: await compute.evaluate({

@@ -20,15 +20,15 @@ import type {
   ProgressMessage,
   TokenMessage,
   ToWorker,
+  Welcome,
   Work,
   WorkTimes,
 } from '@lockstep/shared';
 
 /**
- * Settings of the run that the worker takes part in. `isMesh`: the workers of the run connect to
- * one another.
+ * Settings of the run that the worker takes part in. `isMesh` and `wildcard`: as in WELCOME.
  */
-export type Run = RunSettings & { readonly isMesh?: true };
+export type Run = RunSettings & Pick<Welcome, 'isMesh' | 'wildcard'>;
 
 /** Facts about the networks that the worker has built for a run, as READY reports them. */
 export type Built = Omit<Body<Ready>, 'carrier'>;
@@ -46,14 +46,6 @@ export interface WorkTensors {
   readonly averages: Readonly<Record<string, Float32Array>>;
   /** Samples of the message's shards as bytes, in ascending shard order (`sampleBlocks`). */
   readonly samples: Uint8Array;
-}
-
-/**
- * A LOAN message with the arrays of the model: none if the worker has them, undefined if they did
- * not arrive whole.
- */
-export interface LoanOrder extends Omit<Loan, 'payload'> {
-  readonly flats: readonly Float32Array[] | undefined;
 }
 
 /** A ROUND message with its samples. */
@@ -77,9 +69,8 @@ export interface Answer extends Omit<Result, 'payload' | 'times'> {
 
 export type Event =
   | { readonly type: 'up' | 'down' | 'tick' }
-  | Exclude<ToWorker, { type: 'work' | 'loan' | 'round' | 'fetch' | 'piece' }>
+  | Exclude<ToWorker, { type: 'work' | 'round' | 'model' | 'received' | 'fetch' | 'piece' }>
   | Order
-  | LoanOrder
   | RoundOrder
   /** The samples of a ROUND did not arrive whole. */
   | ({ readonly type: 'round-damaged' } & Pick<RoundMessage, 'loan' | keyof Fence>)
@@ -115,9 +106,12 @@ export type Effect =
     }
   | { readonly do: 'prepare'; readonly run: Run }
   | { readonly do: 'compute'; readonly order: Order }
-  | { readonly do: 'borrow'; readonly order: LoanOrder }
+  | { readonly do: 'borrow'; readonly order: Loan }
   | { readonly do: 'train'; readonly round: RoundOrder }
-  | { readonly do: 'end-loan'; readonly why: StopCause }
+  /** Train no further round, and abandon the one under way if it is `abandonsFrom` or later. */
+  | { readonly do: 'recall'; readonly why: StopCause; readonly abandonsFrom: number }
+  /** Abandon the loan at once, and its return too. */
+  | { readonly do: 'end-loan' }
   /**
    * Send a RESULT message. `isLast`: the worker ends, so the coordinator cannot fetch anything
    * afterwards.

@@ -1,10 +1,10 @@
 /** Which messages of a loan count. The rounds themselves are in `compute/replica/loan.ts`. */
-import { splitFence } from '@lockstep/shared';
-import type { Effect, Event, LoanOrder } from './events.ts';
+import { type Loan, splitFence } from '@lockstep/shared';
+import type { Effect, Event } from './events.ts';
 import { isCurrent } from './membership.ts';
 import type { State } from './state.ts';
 
-export function takeLoan(state: State, order: LoanOrder): Effect[] {
+export function takeLoan(state: State, order: Loan): Effect[] {
   if (!isCurrent(state, order) || order.loan <= state.newestWorkId) return [];
   state.newestWorkId = order.loan;
   state.loan = { id: order.loan, round: order.round };
@@ -37,9 +37,11 @@ export function inLoan(
     case 'round':
       return [{ do: 'train', round: event }];
     case 'round-damaged':
-      return event.round < loan.round ? [] : [{ do: 'end-loan', why: 'damaged' }];
+      return event.round < loan.round
+        ? []
+        : [{ do: 'recall', why: 'damaged', abandonsFrom: event.round }];
     case 'recall':
-      return [{ do: 'end-loan', why: 'recalled' }];
+      return [{ do: 'recall', why: 'recalled', abandonsFrom: event.abandonsFrom }];
     case 'report':
       loan.round = event.round + 1;
       state.answered = true;

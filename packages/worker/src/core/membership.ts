@@ -24,7 +24,7 @@ export function seek(state: State, nowMs: number, effects: Effect[]): Effect[] {
   if (state.loan === undefined) return effects;
   // The coordinator has forgotten this worker, and its replica.
   state.loan = undefined;
-  return [{ do: 'end-loan', why: 'recalled' }, ...effects];
+  return [{ do: 'end-loan' }, ...effects];
 }
 
 export function seekInVain(state: State): Effect[] {
@@ -72,7 +72,8 @@ export function join(
     const reason = `The run has a setting that Lockstep ${version} does not know (${read.unknown}). Install the coordinator's version on the worker's machine.`;
     return leave(state, reason, 'version-mismatch');
   }
-  const run: Run = welcome.isMesh ? { ...read.settings, isMesh: true } : read.settings;
+  const { isMesh, wildcard } = welcome;
+  const run: Run = { ...read.settings, ...(isMesh && { isMesh }), ...(wildcard && { wildcard }) };
   if (state.fence?.term !== fence.term || state.fence.runId !== fence.runId) {
     state.losses = undefined;
     state.newestWorkId = 0;

@@ -3,6 +3,8 @@ import type { Built, Order, Run } from './events.ts';
 
 export interface Options {
   readonly reconnectTimeoutMs: number;
+  /** How long a worker that is asked to stop may go on computing, and returning the model. */
+  readonly stopTimeoutMs: number;
   readonly endpoint: string;
 }
 
@@ -48,9 +50,12 @@ export interface State {
   holds: Record<string, number>;
 }
 
-export function createState({ endpoint, reconnectTimeoutMs }: Options, nowMs: number): State {
+export function createState(
+  { endpoint, reconnectTimeoutMs, stopTimeoutMs }: Options,
+  nowMs: number,
+): State {
   return {
-    options: { endpoint, reconnectTimeoutMs },
+    options: { endpoint, reconnectTimeoutMs, stopTimeoutMs },
     stage: 'seeking',
     seekDeadlineMs: nowMs + reconnectTimeoutMs,
     losses: undefined,

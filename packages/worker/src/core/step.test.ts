@@ -41,7 +41,8 @@ const answerTo = (workId = 5, work = fence()): Answer => ({
   rounded: notRounded,
   room: 0,
 });
-const create = (): State => createState({ reconnectTimeoutMs: 1000, endpoint: 'tcp://c:1' }, 0);
+const create = (): State =>
+  createState({ reconnectTimeoutMs: 1000, stopTimeoutMs: 5000, endpoint: 'tcp://c:1' }, 0);
 const kinds = (effects: Effect[]): string[] =>
   effects.map((effect) => (effect.do === 'send' ? effect.message.type : effect.do));
 const give = (state: State, ...events: Event[]): string[][] =>
@@ -143,7 +144,7 @@ describe('worker core', () => {
     );
   });
 
-  test('asked to stop while it computes, it answers first and leaves then; not without a coordinator, nor for longer than five seconds', () => {
+  test('asked to stop while it computes, it answers first and leaves then; not without a coordinator, nor for longer than --stop-timeout', () => {
     const working = (): State => {
       const state = create();
       give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared, order);

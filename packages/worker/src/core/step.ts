@@ -19,14 +19,6 @@ import {
 } from './membership.ts';
 import type { State } from './state.ts';
 
-/**
- * How long a worker that is asked to stop may go on computing. Schedulers kill 10 seconds later or
- * more.
- */
-const drainMs = 5000;
-/** How long it stays once it is asked for the model, which takes time to fetch. */
-const returnMs = 25_000;
-
 export function step(state: State, event: Event, nowMs: number): Effect[] {
   if (state.stage === 'ended') return [];
   if (state.stopping !== undefined) return drain(state, state.stopping, event, nowMs);
@@ -132,7 +124,7 @@ function stop(
   const { stage, computing, loan, fence } = state;
   if (stage !== 'member' || (computing === undefined && loan === undefined))
     return leave(state, reason, code);
-  state.stopping = { reason, code, deadlineMs: nowMs + drainMs };
+  state.stopping = { reason, code, deadlineMs: nowMs + state.options.stopTimeoutMs };
   if (loan === undefined) return [];
   const message = {
     type: 'leave',
@@ -166,7 +158,6 @@ function drain(
       return inLoan(state, event);
     case 'work':
       if (event.task !== 'return') return deadlineMs <= nowMs ? leave(state, reason, code) : [];
-      state.stopping = { reason, code, deadlineMs: nowMs + returnMs };
       return takeWork(state, event);
     case 'failed':
       return leave(state, event.reason, event.code);

@@ -40,6 +40,8 @@ export interface Sums {
    * and copies it to `into`.
    */
   reduce(bounds: Bounds, others: readonly NodeSum[], into: Float32Array): void;
+  /** Where `write` keeps a slice, if a message can be unpacked straight to there. */
+  placeOf?(bounds: Bounds): Float32Array;
   /** Keeps a slice of the total that another member has added. */
   write(bounds: Bounds, total: Float32Array): void;
   /** Resolves when the slices that `read` and `reduce` have begun to copy so far are there. */
@@ -52,6 +54,8 @@ export interface Reduced {
   /** Time of this member's additions, and the bytes that it sent in messages. */
   readonly reduceMs: number;
   readonly sentBytes: number;
+  /** By member, how long it took until all of its sums were here. */
+  readonly waitedMs: readonly number[];
 }
 
 interface Round {
@@ -95,6 +99,7 @@ export async function allReduce(
   };
   const outcomes = [...own];
   let reduceMs = 0;
+  const [beganMs, waitedMs] = [nowMs(), Array<number>(size).fill(0)];
 
   const scatter = async (segment: number): Promise<number> => {
     const slices = others.map((member) => {
@@ -115,7 +120,11 @@ export async function allReduce(
     const bounds = boundsOf(place, segment);
     const turn = { round, stage: 'scatter', segment } as const;
     const received = await Promise.all(
-      others.map((member) => group.receive(member, turn, bounds.end - bounds.start)),
+      others.map(async (member) => {
+        const message = await group.receive(member, turn, bounds.end - bounds.start);
+        waitedMs[member] = nowMs() - beganMs;
+        return message;
+      }),
     );
     const parts = received.flatMap(({ nodes, flats }) =>
       nodes.map((node, index) => ({ node, flat: flats[index]! })),
@@ -136,13 +145,15 @@ export async function allReduce(
 
   const gather = async (member: number, segment: number): Promise<void> => {
     const bounds = boundsOf(member, segment);
+    const into = sums.placeOf?.(bounds);
     const { flats, peer } = await group.receive(
       member,
       { round, stage: 'gather', segment },
       bounds.end - bounds.start,
+      into,
     );
     if (flats.length !== 1) throw new MissingSlices([peer]);
-    sums.write(bounds, flats[0]!);
+    if (flats[0] !== into) sums.write(bounds, flats[0]!);
   };
 
   const sent = [...segments.map(scatter), ...segments.map(reduce)];
@@ -156,6 +167,7 @@ export async function allReduce(
   return {
     outcomes,
     reduceMs,
+    waitedMs,
     sentBytes: (await Promise.all(sent)).reduce((sum, bytes) => sum + bytes, 0),
   };
 }

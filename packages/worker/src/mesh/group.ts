@@ -46,7 +46,7 @@ export interface Group {
   readonly others: readonly number[];
   readonly segmentBytes: number;
   readonly box: Boxes['box'];
-  /** Returns the bytes of tensors that left in messages. */
+  /** Returns the bytes of the messages, without those of tensors in shared memory. */
   send(
     members: readonly number[],
     turn: Turn,
@@ -55,12 +55,13 @@ export interface Group {
   ): Promise<number>;
   /**
    * Resolves with a member's message, whose arrays have `length` elements each, and stay until the
-   * next round. Rejects with `MissingSlices`.
+   * next round. Arrays in a message are unpacked `into` this one. Rejects with `MissingSlices`.
    */
   receive(
     member: number,
     turn: Turn,
     length: number,
+    into?: Float32Array,
   ): Promise<Slices & { readonly flats: readonly Float32Array[] }>;
   /**
    * Waits for all of these. If one fails, the others' waits are ended, and it rejects once none of
@@ -87,7 +88,7 @@ interface Means {
  */
 type Carriers = Readonly<Record<'outward' | 'inward', Map<number, Carrier>>>;
 
-export function createGroup(loan: Omit<Loan, 'payload'>, means: Means) {
+export function createGroup(loan: Loan, means: Means) {
   const { inbox, boxes, clock } = means;
   const { peer, members, segmentBytes } = loan;
   const place = members.findIndex((member) => member.peer === peer);
@@ -154,7 +155,7 @@ export function createGroup(loan: Omit<Loan, 'payload'>, means: Means) {
 }
 
 function createPost(
-  loan: Omit<Loan, 'payload'>,
+  loan: Loan,
   { links, inbox, boxes, clock }: Means,
   { outward, inward }: Carriers,
 ): Pick<Group, 'send' | 'receive'> {
@@ -192,18 +193,19 @@ function createPost(
           packed.set(carrier.name, encode({ ...fixed, ...turn, ...said, payload }, frames));
         }
         const frames = packed.get(carrier.name)!;
-        bytes += frames.slice(2).reduce((sum, { byteLength }) => sum + byteLength, 0);
+        bytes += frames.reduce((sum, { byteLength }) => sum + byteLength, 0);
         links.send(members[member]!, frames);
       }
       return bytes;
     },
-    async receive(member, turn, length) {
+    async receive(member, turn, length, into) {
       const sender = members[member]!.peer;
       const { message, frames } = await inbox.expect({ peer: sender, ...turn });
       const { payload, stage, segment } = message;
       let index = 0;
       const memory = {
         take: () =>
+          into ??
           boxes.box(`from ${member}: ${stage} ${segment} ${length} ${(index += 1)}`, length),
         give() {},
       };

@@ -14,8 +14,11 @@ import {
 /** These members of a loan sent nothing usable. With none, the wait was ended from this side. */
 export class MissingSlices extends Error {
   readonly absent: readonly PeerId[];
-  constructor(absent: readonly PeerId[]) {
+  /** The address of the first of them, if no connection came about. */
+  readonly unreachableAt: string | undefined;
+  constructor(absent: readonly PeerId[], unreachableAt?: string) {
     super(`No slices from: ${absent.join()}`);
+    this.unreachableAt = unreachableAt;
     this.absent = absent;
   }
 }
@@ -56,9 +59,9 @@ export function createInbox(server: Pick<ServerTransport, 'serve'>) {
   let arrivals = 0;
 
   const absent = (): PeerId[] => [...new Set([...waiting.values()].map(({ peer }) => peer))];
-  function fail(peers: readonly PeerId[]): void {
+  function fail(peers: readonly PeerId[], unreachableAt?: string): void {
     if (current === undefined) return;
-    current.failure ??= new MissingSlices(peers);
+    current.failure ??= new MissingSlices(peers, unreachableAt);
     for (const wait of waiting.values()) wait.fail(current.failure);
     waiting.clear();
   }

@@ -7,6 +7,7 @@
  */
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
+import { isIPv6 } from 'node:net';
 import {
   type ClientEvents,
   type ClientKeys,
@@ -16,11 +17,15 @@ import {
   type Contact,
   createKeyPair,
   type Encryption,
-  hostAndPort,
+  isLoopback,
   listen,
   listenWithKeys,
+  LockstepError,
   type PeerId,
+  portRange,
   type ServerTransport,
+  type Wildcard,
+  wildcards,
 } from '@lockstep/shared';
 
 export interface MeshListener {
@@ -29,41 +34,104 @@ export interface MeshListener {
   readonly server: ServerTransport;
   /** Sets which workers may connect from now on, in a run with keys. */
   admit(contacts: readonly Contact[]): void;
+  /** The address at which this worker connects to another. */
+  addressOf(contact: Contact): string;
   connect(contact: Contact, events: ClientEvents): ClientTransport;
+}
+
+export interface ListenerOptions {
+  /** What the run encrypts, if it has keys. Default: all. */
+  readonly encryption?: Encryption | undefined;
+  /** The coordinator's, if it listens on all interfaces. */
+  readonly wildcard?: Wildcard | undefined;
+  /** Values of `--mesh-port` and `--mesh-address`. */
+  readonly ports?: string | undefined;
+  readonly address?: string | undefined;
 }
 
 /**
  * Opens the port at which other workers of the mesh connect. `coordinator`: its address. `key`:
- * this worker's key for the run, if it has keys. `encryption`: what that run encrypts.
+ * this worker's key for the run, if it has keys.
  */
 export async function openListener(
   coordinator: string,
   peer: PeerId,
   key: ClientKeys | undefined,
-  encryption: Encryption = 'all',
+  { encryption = 'all', wildcard, ports, address }: ListenerOptions = {},
 ): Promise<MeshListener> {
   const own = key === undefined ? undefined : createKeyPair();
   let admitted = new Set<string | undefined>();
-  const address = `tcp://${hostAndPort(await addressTowards(coordinator), 0)}`;
   const keys = own && {
     secretKey: own.secretKey,
     allows: (publicKey: string) => admitted.has(publicKey),
   };
-  const server = await (keys === undefined
-    ? listen(address)
-    : listenWithKeys(address, { keys, encryption }));
+  const local = await addressTowards(coordinator);
+  const server = await listenAtFirstFree(hostToBind(local, wildcard, address), ports, (endpoint) =>
+    keys === undefined ? listen(endpoint) : listenWithKeys(endpoint, { keys, encryption }),
+  );
+  const port = /:\d+$/.exec(server.endpoint)![0];
+  const announced = address && `tcp://${address}${/:\d+$/.test(address) ? '' : port}`;
+  const addressOf = (contact: Contact): string => withHostOf(coordinator, contact.address);
   return {
     contact: {
-      address: server.endpoint,
+      address: announced ?? server.endpoint,
       ...(own === undefined ? {} : { publicKey: own.publicKey }),
     },
     server,
     admit: (contacts) => void (admitted = new Set(contacts.map(({ publicKey }) => publicKey))),
-    connect: ({ address, publicKey: serverKey }, events) =>
+    addressOf,
+    connect: (contact, events) =>
       own === undefined
-        ? connect(address, peer, events)
-        : connectWithKey(address, peer, events, { ...own, serverKey: serverKey! }),
+        ? connect(addressOf(contact), peer, events)
+        : connectWithKey(addressOf(contact), peer, events, {
+            ...own,
+            serverKey: contact.publicKey!,
+          }),
   };
+}
+
+/**
+ * Where a worker listens. `local`: its address towards the coordinator. If that is loopback, the
+ * worker is on the coordinator's host, and listens as the coordinator does.
+ */
+function hostToBind(
+  local: string,
+  wildcard: Wildcard | undefined,
+  given: string | undefined,
+): string {
+  if (given !== undefined) return given.startsWith('[') || isIPv6(local) ? '[::]' : '0.0.0.0';
+  if (wildcard !== undefined && isLoopback(local)) return wildcard;
+  return isIPv6(local) ? `[${local}]` : local;
+}
+
+/** Replaces a wildcard in a worker's address by the coordinator's host, as this worker knows it. */
+function withHostOf(coordinator: string, address: string): string {
+  const wildcard = wildcards.find((each) => address.startsWith(`tcp://${each}:`));
+  const host = /^tcp:\/\/(.+):\d+$/.exec(coordinator)?.[1] ?? '127.0.0.1';
+  return wildcard === undefined ? address : address.replace(wildcard, host);
+}
+
+async function listenAtFirstFree(
+  host: string,
+  ports: string | undefined,
+  open: (endpoint: string) => Promise<ServerTransport>,
+): Promise<ServerTransport> {
+  if (ports === undefined) return open(`tcp://${host}:0`);
+  const [first, last] = portRange(ports);
+  for (let port = first; port <= last; port += 1) {
+    try {
+      return await open(`tcp://${host}:${port}`);
+    } catch (error) {
+      if (!(error instanceof LockstepError)) throw error;
+      if (error.code === 'address-in-use') continue;
+      const problem = `This worker may not listen at ${host}:${port}. Give another --mesh-port.`;
+      throw new LockstepError(error.code, problem, { cause: error });
+    }
+  }
+  throw new LockstepError(
+    'address-in-use',
+    `No port of --mesh-port ${ports} is free at ${host}. Give a range FIRST-LAST with a port for each worker of this host, or two with --encrypt control.`,
+  );
 }
 
 /**

@@ -29,7 +29,7 @@ export function createMesh(listener: MeshListener, clock: Clock, mayShare = true
   return {
     contact: listener.contact,
     /** Meets the other members of a loan. Rejects with `MissingSlices`. */
-    async join(loan: Omit<Loan, 'payload'>): Promise<Group> {
+    async join(loan: Loan): Promise<Group> {
       const others = loan.members.filter(({ peer }) => peer !== loan.peer);
       listener.admit(others.map(({ contact }) => contact!));
       links.giveUp();
@@ -40,9 +40,11 @@ export function createMesh(listener: MeshListener, clock: Clock, mayShare = true
         kept = { members, boxes: createBoxes(mayShare) };
       }
       const { group, greet } = createGroup(loan, { links, inbox, boxes: kept.boxes, clock });
-      const unreachable = clock.after(Math.min(connectTimeoutMs, loan.timeoutMs), () => {
-        const peers = others.map(({ peer }) => peer).filter((peer) => !links.reaches(peer));
-        if (peers.length > 0) inbox.fail(peers);
+      // Sooner than those give up who wait for this worker, and cannot say why.
+      const unreachable = clock.after(Math.min(connectTimeoutMs, loan.timeoutMs / 2), () => {
+        const missing = others.filter(({ peer }) => !links.reaches(peer));
+        const peers = missing.map(({ peer }) => peer);
+        if (peers.length > 0) inbox.fail(peers, listener.addressOf(missing[0]!.contact!));
       });
       await group.within(loan.round, loan.timeoutMs, greet).finally(() => {
         unreachable.cancel();

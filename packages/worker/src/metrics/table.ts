@@ -11,7 +11,7 @@ import { counter, gauge, type MetricTable, tasks } from '@lockstep/shared';
 /**
  * What a worker spends its time on. These parts add up to the time since its first WORK message.
  */
-export const loopParts = ['load', 'compute', 'serialise', 'send', 'idle'] as const;
+export const loopParts = ['load', 'compute', 'exchange', 'serialise', 'send', 'idle'] as const;
 export type LoopPart = (typeof loopParts)[number];
 
 export const metricTable = {
@@ -29,7 +29,7 @@ export const metricTable = {
   }),
   loopTime: counter(
     'lockstep_loop_seconds_total',
-    "Where the worker's time goes: load (taking over weights), compute (forward and backward), serialise, send, idle (no WORK was here). The parts add up to the time since its first WORK.",
+    "Where the worker's time goes: load (taking over weights), compute (forward and backward), exchange (the all-reduce among replicas, with the wait for them), serialise, send, idle (no WORK was here). The parts add up to the time since its first WORK.",
     { part: loopParts },
   ),
   copiedBytes: counter(

@@ -7,6 +7,8 @@ import {
   filePath,
   logLevels,
   matching,
+  meshPort,
+  stopTimeout,
   type OptionTable,
   real,
   tableOptions,
@@ -103,6 +105,18 @@ export const optionTable = {
     default: 300,
     describe: 'Seconds to look for a coordinator, also after losing it',
     check: real(1, 7 * 24 * 3600),
+  },
+  stopTimeout,
+  meshPort,
+  meshAddress: {
+    defaultDescription: 'the address from which it reaches the coordinator',
+    describe:
+      'Address at which the other workers reach this one, as behind NAT or in a container. It then listens on all interfaces',
+    placeholder: 'HOST[:PORT]',
+    check: matching(
+      /^([\w.-]{1,253}|\[[\da-fA-F:.]+\])(:([1-9]\d{0,3}|[1-5]\d{4}|6[0-4]\d{3}|65[0-4]\d\d|655[0-2]\d|6553[0-5]))?$/,
+      'a name, an IPv4 address or an [IPv6] address, and perhaps :PORT',
+    ),
   },
   logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
 } as const satisfies OptionTable;

@@ -13,7 +13,16 @@ const groups: readonly HelpGroup<keyof Options>[] = [
   {
     title: 'Options',
     common: ['connect', 'key', 'gpu', 'processes', 'backend', 'recipe', 'name'],
-    others: ['reconnectTimeout', 'logLevel', 'metricsPort', 'metricsHost', 'metricsToken'],
+    others: [
+      'meshPort',
+      'meshAddress',
+      'reconnectTimeout',
+      'stopTimeout',
+      'logLevel',
+      'metricsPort',
+      'metricsHost',
+      'metricsToken',
+    ],
   },
   {
     title: 'Reading the data here instead of receiving it',
@@ -56,6 +65,11 @@ const usage = {
 export async function resolveOptions(argv: readonly string[]): Promise<Options> {
   const options = await readOptions(argv, optionTable, usage);
   if (options.gpu !== undefined) checkGpu(options.gpu, options);
+  if (/:\d+$/.test(options.meshAddress ?? '') && !/^\d+$/.test(options.meshPort ?? ''))
+    throw new LockstepError(
+      'usage',
+      `--mesh-address ${options.meshAddress} names a port: give the one port that it leads to as --mesh-port.`,
+    );
   return Object.freeze(options);
 }
 

@@ -12,6 +12,7 @@ import {
   type ErrorCode,
   type Loan,
   type Manifests,
+  type ModelSegment,
   type Payload,
   type RegionOffer,
   type Rounded,
@@ -19,7 +20,7 @@ import {
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
 import type { DescribeJob, GenerateJob, EvaluationJob } from '../compute/compute.ts';
-import type { LoanTerms, ReplicaCheck, Update, Updated } from '../compute/replica/replica.ts';
+import type { ReplicaCheck, Update, Updated } from '../compute/replica/replica.ts';
 import type { GradientAnswer, GradientJob } from '../compute/shard-gradients.ts';
 import type { Run } from '../core/events.ts';
 
@@ -55,14 +56,11 @@ export type TeamRequest =
 
 /** What the processes of a team are asked during a loan (`team-replica.ts`). */
 export type ReplicaQuestion =
-  /**
-   * Keep a replica of the model in these arrays. `peer`: the name by which the other processes know
-   * this one.
-   */
-  | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks' | 'isNormInBlocks'> &
-      Tensors)
+  /** Create a replica. `peer`: the name by which the other processes know this one. */
+  | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks' | 'isNormInBlocks'>)
+  | ({ readonly ask: 'write'; readonly segment: ModelSegment } & Tensors)
   /** Begin a loan. With several `members`, which are processes, they add up among themselves. */
-  | { readonly ask: 'resume'; readonly loan: LoanTerms }
+  | { readonly ask: 'resume'; readonly loan: Loan }
   | ({
       readonly ask: 'round';
       readonly job: JobSettings<GradientJob>;
@@ -73,7 +71,8 @@ export type ReplicaQuestion =
    * Apply the total: the one in this array, or without one, that which the processes have added up.
    */
   | ({ readonly ask: 'update'; readonly update: Update } & Tensors)
-  | { readonly ask: 'save' };
+  | { readonly ask: 'checksum'; readonly segments: readonly ModelSegment[] }
+  | { readonly ask: 'read'; readonly segment: ModelSegment };
 
 export interface Loaded {
   readonly backend: string;
@@ -112,7 +111,9 @@ export interface Answers {
    */
   readonly round: Answers['compute'] & { readonly isBroken: boolean };
   readonly update: { readonly updated: readonly Updated[] | undefined };
-  readonly save: Tensors;
+  readonly write: object;
+  readonly checksum: { readonly checksum: number | undefined };
+  readonly read: Tensors;
 }
 
 /** Answer of a process, or its error. `code` is undefined for a bug. */

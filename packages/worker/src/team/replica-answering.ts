@@ -4,7 +4,7 @@
  */
 import { atOnce, type Clock, type RunSettings } from '@lockstep/shared';
 import type { Compute } from '../compute/compute.ts';
-import { createReplica } from '../compute/replica/create-replica.ts';
+import { checksumOfReplica, createReplica } from '../compute/replica/create-replica.ts';
 import type { Replica, ReplicaRound } from '../compute/replica/replica.ts';
 import { allReduce, type Sums } from '../mesh/all-reduce.ts';
 import { type Boxes, createBoxes } from '../mesh/boxes.ts';
@@ -83,14 +83,11 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
     if (question.ask !== 'update') endRound(true);
     switch (question.ask) {
       case 'borrow':
-        drop();
-        replica = await createReplica(
-          compute,
-          run,
-          { ...question, flats: flatsOf(sharing.carrier(), question), warn },
-          clock,
-        );
+        replica = await createReplica(compute, run, { ...question, warn }, clock, replica);
         return { contact: (mesh ??= await openMesh(question.peer)).contact };
+      case 'write':
+        await replica!.write(question.segment, flatsOf(sharing.carrier(), question)[0]!);
+        return {};
       case 'resume': {
         const { loan } = question;
         await replica!.resume(loan);
@@ -108,8 +105,10 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
         endRound(false);
         return { updated };
       }
-      case 'save':
-        return packed(sharing, 'model', await replica!.save());
+      case 'checksum':
+        return { checksum: await checksumOfReplica(replica!, question.segments) };
+      case 'read':
+        return packed(sharing, 'model segment', [await replica!.read(question.segment)]);
     }
   }
 

@@ -16,12 +16,12 @@ import {
   type Threads,
 } from '@lockstep/shared';
 import { createScratch, sumsOnHost } from '../compute/replica/host-sums.ts';
-import type {
-  LentNetwork,
-  LoanTerms,
-  Replica,
-  ReplicaOptions,
-  Update,
+import {
+  type LentNetwork,
+  type Replica,
+  type ReplicaOptions,
+  ReplicasDiffer,
+  type Update,
 } from '../compute/replica/replica.ts';
 import { ascending } from '../compute/shard-gradients.ts';
 import { MissingSlices } from '../mesh/inbox.ts';
@@ -65,29 +65,14 @@ export async function createTeamReplica(
   const atMost = async (): Promise<readonly Holder[]> =>
     (await team.holders()).slice(0, shardCount);
   const holders = await atMost();
-  const networks = lent.map(({ name, optimizer, slots }) => ({
-    name,
-    optimizer,
-    slots: Object.keys(slots),
-    scalars: {},
-  }));
-  const model = keyed(
-    'lent',
-    lent.flatMap(({ weights, slots, state }) => [
-      weights,
-      ...Object.values(slots),
-      ...(state ? [state] : []),
-    ]),
-  );
+  const networks = lent.map((network) => ({ ...network, scalars: {} }));
   const question = { ask: 'borrow', networks, ...(isNormInBlocks && { isNormInBlocks }) } as const;
-  const borrowed = await together(holders, ({ ask, pack, peer }) =>
-    ask<'borrow'>({ ...question, peer, ...pack(model) }),
-  );
+  const borrowed = await together(holders, ({ ask, peer }) => ask<'borrow'>({ ...question, peer }));
   const scratch = createScratch();
   /** Whether the processes add up among themselves, in the loan under way. */
   let addsUp = false;
   return {
-    async resume(loan: LoanTerms) {
+    async resume(loan) {
       const present = await atMost();
       // A process that was started since has no replica.
       if (
@@ -138,10 +123,26 @@ export async function createTeamReplica(
         close() {},
       };
     },
-    async save() {
+    async write(segment, values) {
+      const flats = keyed('model segment', [values]);
+      await together(holders, ({ ask, pack }) =>
+        ask<'write'>({ ask: 'write', segment, ...pack(flats) }),
+      );
+    },
+    async checksum(segments) {
+      const answers = await together(holders, ({ ask }) =>
+        ask<'checksum'>({ ask: 'checksum', segments }),
+      );
+      const [checksum, other] = new Set(answers.flatMap((each) => each?.checksum ?? []));
+      if (other !== undefined) throw new ReplicasDiffer();
+      return checksum;
+    },
+    async read(segment) {
       for (const holder of holders) {
-        const [saved] = await together([holder], ({ ask }) => ask<'save'>({ ask: 'save' }));
-        if (saved !== undefined) return holder.unpack(saved);
+        const [found] = await together([holder], ({ ask }) =>
+          ask<'read'>({ ask: 'read', segment }),
+        );
+        if (found !== undefined) return holder.unpack(found)[0]!;
       }
       throw new LockstepError(
         'compute-failed',
@@ -192,8 +193,5 @@ async function updateAll(
   const norms = ({ updated }: Answers['update']): string =>
     JSON.stringify(updated?.map((each) => [each.gradientNorm, each.weightNorm]));
   if (others.every((other) => norms(other) === norms(first))) return first.updated;
-  throw new LockstepError(
-    'compute-failed',
-    "The replicas of this worker's processes differ: check the memory of its machine and its GPUs.",
-  );
+  throw new ReplicasDiffer();
 }

@@ -43,7 +43,7 @@ export function createAnswers({ sharing, send, longAnswerBytes, clock, observer 
     const { flats, rounded, room, times, ...result } = answer;
     version += 1;
     const keyed = flats.map((flat, index) => ({
-      key: result.task === 'return' ? `model ${index}` : String(index),
+      key: String(index),
       version,
       room,
       rounded,
@@ -57,8 +57,7 @@ export function createAnswers({ sharing, send, longAnswerBytes, clock, observer 
       },
     }));
     const { payload, frames } = yield* sharing.carrier().pack(keyed);
-    // A replica keeps its arrays.
-    if (result.task !== 'return') flats.forEach(free);
+    flats.forEach(free);
     const message = { ...result, times: times && { ...times, sent: clock.nowMs() } };
     const bytes = frames.reduce((sum, frame) => sum + frame.byteLength, 0);
     const isKept = payload.carrier === 'inline' && bytes >= longAnswerBytes && !isLast;

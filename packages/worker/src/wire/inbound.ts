@@ -16,6 +16,7 @@ import {
 } from '@lockstep/shared';
 import type { Event, WorkTensors } from '../core/events.ts';
 import type { BasePieces } from './base-pieces.ts';
+import type { ModelTransfers } from './model-transfers.ts';
 import type { Sharing } from './sharing.ts';
 
 export interface Receiver {
@@ -23,6 +24,7 @@ export interface Receiver {
   readonly sharing: Sharing;
   readonly sendSegment: (fetch: Fetch) => void;
   readonly basePieces: Pick<BasePieces, 'take' | 'welcomed'>;
+  readonly transfers: Pick<ModelTransfers, 'take'>;
   readonly ignore: (reason: string) => void;
 }
 
@@ -40,12 +42,9 @@ export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | un
   const { message, frames } = decoded;
   if (message.type === 'work') return yield* readWork(message, frames, sharing);
   if (message.type === 'round') return yield* readRound(message, frames, sharing);
-  if (message.type === 'loan') {
-    const { payload, ...loan } = message;
-    const flats = yield* sharing.carrier().unpack(payload, frames);
-    return { ...loan, flats: flats === 'damaged' ? undefined : flats };
-  }
-  if (message.type === 'fetch') sendSegment(message);
+  if (message.type === 'model' || message.type === 'received')
+    receiver.transfers.take(message, frames);
+  else if (message.type === 'fetch') sendSegment(message);
   else if (message.type === 'piece') basePieces.take(message, frames);
   else {
     if (message.type === 'welcome') {

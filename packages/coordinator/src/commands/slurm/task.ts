@@ -97,7 +97,8 @@ export function coordinatorDefaults({ hasRole, tasks, jobId }: SlurmTask): strin
 type SharedOptions = Pick<
   Options,
   'bind' | 'keys' | 'backend' | 'recipe' | 'logLevel' | 'metricsHost' | 'metricsToken'
->;
+> &
+  Partial<Pick<Options, 'meshPort' | 'stopTimeout'>>;
 
 /**
  * The worker's command line in a Slurm job. Throws `usage` for an endpoint that workers on other
@@ -132,6 +133,8 @@ export function workerArguments(
     'metrics-host': servesMetrics ? metricsHost : undefined,
     'metrics-port': servesMetrics ? 0 : undefined,
     'metrics-token': metricsToken,
+    'mesh-port': options.meshPort,
+    'stop-timeout': options.stopTimeout,
   };
   return Object.entries(flags).flatMap(([flag, value]) =>
     value === undefined ? [] : [`--${flag}`, String(value)],

@@ -136,6 +136,8 @@ async function finishedRun(
     minWorkers: workers,
     joinTimeoutMs,
     workerTimeoutMs,
+    // Nothing is lent, so a stop waits for nothing.
+    stopTimeoutMs: 0,
     checkpointEverySteps: 0,
     checkpointEveryMs: undefined,
     gridEverySteps: 0,

@@ -11,6 +11,7 @@ import {
   protocolVersion,
 } from '@lockstep/shared';
 import type { RecordEntry } from '../../training/core/reports.ts';
+import { isMeshPaused } from '../../training/core/loan-end.ts';
 import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
 import { type Standing, stragglerCauses } from '../../training/core/stragglers.ts';
@@ -20,6 +21,7 @@ import {
   type Outcome,
   outcomes,
   phaseParts,
+  topologies,
   type WorkerPart,
   workerParts,
 } from './table.ts';
@@ -145,6 +147,9 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
     'count-reassigned': ({ shards }) => instruments.shardsReassigned.inc(shards),
     'count-copied': ({ shards }) => instruments.shardsCopied.inc(shards),
     'count-audited': ({ shards }) => instruments.shardsAudited.inc(shards),
+    'count-loan': ({ outcome }) => instruments.loans.inc({ outcome }),
+    'time-transfer': ({ direction, seconds }) =>
+      instruments.modelTransferTime.inc({ direction }, seconds),
     'count-dropped': ({ reason }) => instruments.resultsDropped.inc({ reason }),
     'count-damaged': ({ direction }) => instruments.damagedMessages.inc({ direction }),
   });
@@ -153,6 +158,9 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
 function showState(instruments: Instruments, state: State): void {
   instruments.runStage.reset();
   instruments.runStage.set({ stage: state.stage }, 1);
+  for (const way of topologies)
+    instruments.topology.set({ way }, state.choice?.way === way ? 1 : 0);
+  instruments.meshPaused.set(isMeshPaused(state) ? 1 : 0);
   const counts = countWorkers(state);
   for (const each of workerStates) instruments.workers.set({ state: each }, counts[each]);
 }
@@ -194,6 +202,7 @@ function workerMetrics(instruments: Instruments, nowMs: () => number) {
       else if (entry.event === 'worker-quarantined') instruments.workerQuarantines.inc();
       else if (entry.event === 'audit-differs') instruments.auditDifferences.inc();
       else if (entry.event === 'worker-wrong') instruments.workersWrong.inc();
+      else if (entry.event === 'loan-lost') instruments.stepsLost.inc(entry.steps);
       else if (entry.event === 'worker-left') {
         instruments.workerLeaves.inc({ reason: entry.cause });
         series.endStanding(labels.of(entry.worker));
@@ -220,6 +229,9 @@ function workerMetrics(instruments: Instruments, nowMs: () => number) {
       const worker = labels.of(name);
       for (const part of workerParts) workerTime.inc({ worker, part }, seconds[part]);
     },
+    /** Adds the bytes that a worker sent to other replicas. */
+    workerSent: (name: string, bytes: number): void =>
+      instruments.meshSentBytes.inc({ worker: labels.of(name) }, bytes),
     /** Sets by how many seconds a worker is late, and whether it is a straggler. */
     workerStands(name: string, { lateSeconds, cause }: Standing): void {
       const worker = labels.of(name);

@@ -11,7 +11,13 @@ import {
   type MetricTable,
 } from '@lockstep/shared';
 import { workerStates } from '../../training/core/describe.ts';
-import { dropReasons, leaveReasons, refusalCodes } from '../../training/core/reports.ts';
+import {
+  dropReasons,
+  leaveReasons,
+  loanOutcomes,
+  refusalCodes,
+  transferDirections,
+} from '../../training/core/reports.ts';
 import { stages } from '../../training/core/state.ts';
 import { stragglerCauses } from '../../training/core/stragglers.ts';
 
@@ -40,6 +46,8 @@ export type WorkerPart = (typeof workerParts)[number];
 
 export const outcomes = ['completed', 'stopped', 'failed'] as const;
 export type Outcome = (typeof outcomes)[number];
+
+export const topologies = ['star', 'replicas'] as const;
 
 export const directions = ['sent', 'received'] as const;
 
@@ -215,7 +223,7 @@ export const metricTable = {
   ),
   workerTime: counter(
     'lockstep_worker_time_seconds_total',
-    "A worker's time in committed rounds, by part: compute, link (messages under way, in queues or in its process), waiting (for other workers and the coordinator). The parts add up to its rounds; for an answer that came too late, to the time until it came.",
+    "A worker's time in committed rounds, by part: compute, link (messages under way, in queues or in its process; among replicas, until the others have its gradients), waiting (for other workers and the coordinator). The parts add up to its rounds; for an answer that came too late, to the time until it came.",
     { worker: 'open', part: workerParts },
   ),
   workerLate: gauge(
@@ -264,6 +272,34 @@ export const metricTable = {
     'lockstep_transferred_bytes_total',
     "Bytes exchanged with workers: inline, all of the messages without the transport's own framing; shm, tensors in shared memory.",
     { carrier: carrierNames, direction: directions },
+  ),
+  meshSentBytes: counter(
+    'lockstep_mesh_sent_bytes_total',
+    'Bytes that a worker sent to other replicas in committed rounds, without tensors in shared memory.',
+    { worker: 'open' },
+  ),
+  topology: gauge(
+    'lockstep_topology',
+    'Whether (1 or 0) the run has chosen this way to add gradients: in the coordinator (star), or among the workers (replicas).',
+    { way: topologies },
+  ),
+  meshPaused: gauge(
+    'lockstep_mesh_paused',
+    'Whether (1 or 0) loans fail again and again, so that a star takes turns with them. It is 0 again after a successful loan to all workers.',
+  ),
+  loans: counter(
+    'lockstep_loans_total',
+    'Loans of the model to replicas, by their end: complete, recalled (early, with no step lost), fruitless (before the first round), lost (no replica was left), differed (replicas were not equal).',
+    { outcome: loanOutcomes },
+  ),
+  stepsLost: counter(
+    'lockstep_steps_lost_total',
+    'Steps of loans that were lost or differed. They are computed again.',
+  ),
+  modelTransferTime: counter(
+    'lockstep_model_transfer_seconds_total',
+    'Time in which training waited for the model to reach replicas (lend) or to come back (return).',
+    { direction: transferDirections },
   ),
   checkpointDuration: histogram(
     checkpointBuckets,

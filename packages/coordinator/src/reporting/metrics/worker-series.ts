@@ -34,6 +34,7 @@ export function createWorkerSeries(instruments: Instruments<typeof metricTable>)
     if (before === undefined) {
       for (const histogram of [workerCompute, workerAnswer]) histogram.zero({ worker });
       for (const part of workerParts) workerTime.inc({ worker, part }, 0);
+      instruments.meshSentBytes.inc({ worker }, 0);
     } else workerInfo.remove(before);
     if (worker !== overflow) workerInfo.set(info, 1);
   }
@@ -46,6 +47,7 @@ export function createWorkerSeries(instruments: Instruments<typeof metricTable>)
     begun.delete(worker);
     for (const histogram of [workerCompute, workerAnswer]) histogram.remove({ worker });
     for (const part of workerParts) workerTime.remove({ worker, part });
+    instruments.meshSentBytes.remove({ worker });
     endStanding(worker);
   }
   return { begin, endStanding, end };

@@ -106,7 +106,7 @@ function traceLoop(
     case 'lend':
       return file.span(loop, 'lend', startMs, endMs, {
         worker: nameOf(effect.to),
-        sendsModel: effect.sendsModel,
+        sendsModel: effect.message.sendsModel === true,
       });
     case 'feed':
       return file.span(loop, 'hand out', startMs, endMs, { round: effect.cursor.round });

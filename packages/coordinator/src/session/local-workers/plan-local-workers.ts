@@ -49,6 +49,8 @@ export interface LocalWorkerOptions extends Pick<
   readonly endpoint: string;
   readonly recipeFile: string | undefined;
   readonly key?: string | undefined;
+  readonly meshPort?: Options['meshPort'];
+  readonly stopTimeout?: Options['stopTimeout'];
 }
 
 /**
@@ -143,6 +145,8 @@ export function planLocalWorkers(
     'metrics-token': metricsToken,
     key: key && standardInput,
     recipe: recipeFile,
+    'mesh-port': options.meshPort,
+    'stop-timeout': options.stopTimeout?.toString(),
   };
   const common = Object.entries(flags).flatMap(([flag, value]) =>
     value === undefined ? [] : [`--${flag}`, value],

@@ -121,6 +121,22 @@ describe('appending lines', () => {
     assert.equal(readFileSync(path, 'utf8'), 'one\ntwo\nthree\n');
   });
 
+  test('removes its last lines, in order with those that are added', async (t) => {
+    const path = join(scratchDirectory(t), 'x');
+    const file = await openLineFile(path, noGap);
+    const long = 'é'.repeat(400_000);
+    for (const line of ['a', 'b', long, long]) file.append(line);
+    await file.flush();
+    file.append('c');
+    file.removeLast(4);
+    file.append('d');
+    await file.flush();
+    assert.equal(readFileSync(path, 'utf8'), 'a\nd\n');
+    file.removeLast(2);
+    await file.close();
+    assert.equal(readFileSync(path, 'utf8'), '');
+  });
+
   test('cuts a file at a byte', async (t) => {
     const path = join(scratchDirectory(t), 'x');
     writeFileSync(path, 'one\ntwo\n');

@@ -6,6 +6,7 @@ import {
   LockstepError,
   objectIn,
   onDisk,
+  readAt,
   sync,
   systemErrorCode,
   writeAt,
@@ -32,7 +33,8 @@ export async function openLineFile(
   // At explicit places, so that a write that failed half-way (a full disk) is repeated over its own
   // beginning.
   let [file, end] = beforeFirstLine === undefined ? await openAtEnd(path) : [undefined, 0];
-  let waiting: string[] = [];
+  /** Lines to write. A number stands for so many lines to remove from the end of the file. */
+  let waiting: (string | number)[] = [];
   let waitingBytes = 0;
   let droppedLines = 0;
   let failure: unknown;
@@ -44,8 +46,16 @@ export async function openLineFile(
     try {
       while (waiting.length > 0) {
         if (file === undefined) [file, end] = await beforeFirstLine!().then(() => openAtEnd(path));
-        const { length } = waiting;
-        const bytes = Buffer.from(waiting.join(''));
+        const [first] = waiting;
+        if (typeof first === 'number') {
+          const start = await startOfLastLines(file!, end, first);
+          await file!.truncate(start);
+          [end, waiting] = [start, waiting.slice(1)];
+          continue;
+        }
+        const removal = waiting.findIndex((each) => typeof each === 'number');
+        const length = removal === -1 ? waiting.length : removal;
+        const bytes = Buffer.from(waiting.slice(0, length).join(''));
         await writeAt(file!, bytes, end);
         waiting = waiting.slice(length);
         end += bytes.length;
@@ -80,6 +90,15 @@ export async function openLineFile(
       }
       writing ??= write();
     },
+    /** Removes the last lines that were added, in order with `append`. Never throws either. */
+    removeLast(count: number): void {
+      // Those that were dropped are the last, and not in the file.
+      const unwritten = Math.min(count, droppedLines);
+      droppedLines -= unwritten;
+      if (count === unwritten) return;
+      waiting.push(count - unwritten);
+      writing ??= write();
+    },
     /**
      * Writes all lines so far. Resolves when they would survive power loss. Throws `disk`; what is
      * not written is tried again.
@@ -97,6 +116,18 @@ export async function openLineFile(
       }
     },
   };
+}
+
+/** The position at which the last `count` lines of a file of `end` bytes begin. */
+async function startOfLastLines(file: FileHandle, end: number, count: number): Promise<number> {
+  let lineEnds = 0;
+  for (let before = end; before > 0; before -= maximumLineBytes) {
+    const start = Math.max(0, before - maximumLineBytes);
+    const bytes = await readAt(file, start, before);
+    for (let at = bytes.length - 1; at >= 0; at -= 1)
+      if (bytes[at] === 0x0a && (lineEnds += 1) > count) return start + at + 1;
+  }
+  return 0;
 }
 
 async function openAtEnd(path: string): Promise<[file: FileHandle, end: number]> {

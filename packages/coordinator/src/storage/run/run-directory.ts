@@ -63,6 +63,8 @@ export interface RunDirectory {
    */
   rewind(): Promise<void>;
   appendLoss(line: LossLine): void;
+  /** Removes the lines of later steps from losses.jsonl, since they are computed again. */
+  removeLossesAfter(step: number): void;
   /** Adds a line to evaluations.jsonl. Only for a directory that was opened with `evaluates`. */
   appendEvaluation(line: EvaluationLine): void;
   /** Adds a line with the time to events.jsonl. Overlong strings and lists are shortened. */
@@ -259,6 +261,10 @@ async function openRunDirectory(
         throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
       losses.append(JSON.stringify(line));
       lastStep = line.step;
+    },
+    removeLossesAfter(step) {
+      losses.removeLast(lastStep - step);
+      lastStep = step;
     },
     appendEvaluation: (line) => append(evaluations!, JSON.stringify(line)),
     appendEvent,

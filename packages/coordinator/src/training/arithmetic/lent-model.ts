@@ -4,7 +4,9 @@
  */
 import {
   copyWith,
-  movedLength,
+  free,
+  type ModelSegment,
+  modelSegments,
   type Chunked,
   type RoundReport,
   type Threads,
@@ -13,18 +15,29 @@ import type { Model, Network } from './model.ts';
 import type { Committed } from './round.ts';
 import { prepareToChange } from './sent-weights.ts';
 
-/** The arrays of a network that replicas change: all but frozen weights. */
-function changingFlats({ weights, optimizer, manifest, state }: Network): Float32Array[] {
-  const moved = state === undefined ? [] : [state.subarray(0, movedLength(manifest.state!))];
-  return [weights, ...Object.values(optimizer.state().slots), ...moved];
+function arraysOfNetwork({ weights, optimizer, state }: Network): Float32Array[] {
+  return [weights, ...Object.values(optimizer.state().slots), ...(state ? [state] : [])];
 }
 
-/** Lengths of the arrays with which a replica returns the model. */
-export function returnLengths(model: Model): number[] {
-  return [...model.values()].flatMap(changingFlats).map(({ length }) => length);
+/** The model's own arrays, in the order that `ModelSegment.array` counts. */
+export function arraysOf(model: Model): Float32Array[] {
+  return [...model.values()].flatMap(arraysOfNetwork);
+}
+
+export function segmentsOfModel(
+  model: Model,
+  direction: 'lend' | 'return',
+  segmentBytes: number,
+): ModelSegment[] {
+  const networks = [...model.values()].map(({ manifest, optimizer }) => ({
+    manifest,
+    slots: Object.keys(optimizer.state().slots),
+  }));
+  return modelSegments(networks, direction, segmentBytes);
 }
 
 interface Returned {
+  /** As `arraysOf`, without frozen weights. They are freed. */
   readonly flats: readonly Float32Array[];
   /** How often each network was updated during the loan. */
   readonly updates: Readonly<Record<string, number>>;
@@ -43,7 +56,11 @@ export function* takeBack(
   const left = [...flats];
   for (const network of model.values()) {
     yield* prepareToChange(network, isBeingSent, threads);
-    for (const flat of changingFlats(network)) yield* copyWith(threads, left.shift()!, flat);
+    for (const own of arraysOfNetwork(network)) {
+      const returned = left.shift()!;
+      yield* copyWith(threads, returned, own.subarray(0, returned.length));
+      free(returned);
+    }
     for (let update = 0; update < updates[network.name]!; update += 1) network.optimizer.complete();
   }
 }

@@ -10,6 +10,7 @@ import {
   elementCount,
   type FlatPool,
   type Manifests,
+  type ModelSegment,
   oneThread,
   type Chunked,
   type Recipe,
@@ -22,7 +23,7 @@ import type { Plan } from '../core/plan.ts';
 import type { Batches } from '../data/batches.ts';
 import type { HeldOut } from '../data/held-out.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
-import { returnLengths, takeBack } from './lent-model.ts';
+import { segmentsOfModel, takeBack } from './lent-model.ts';
 import type { Model } from './model.ts';
 import { beginRound, type Committed, gatherShards, type NotFinite, type Round } from './round.ts';
 
@@ -66,6 +67,7 @@ export function createTrainer(options: TrainerOptions) {
   /** The training round under way. Undefined for other tasks than `gradient`, and in a loan. */
   let round: Round | undefined;
   let pool: FlatPool | undefined;
+  const segments: { lend?: ModelSegment[]; return?: ModelSegment[] } = {};
   /** The buffer in which the samples of each WORK are gathered in turn. */
   const sampleMemory =
     described?.samples ?? new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
@@ -112,6 +114,9 @@ export function createTrainer(options: TrainerOptions) {
      */
     samplesAt: (cursor: Cursor, shards: readonly number[]): Uint8Array =>
       gatherShards(batches.at(cursor), shards, plan.run, sampleMemory),
+    /** The segments in which the model is lent or returned. */
+    segments: (direction: 'lend' | 'return'): readonly ModelSegment[] =>
+      (segments[direction] ??= segmentsOfModel(model!, direction, plan.lending!.modelSegmentBytes)),
     takeBack: ({ payload, ...effect }: Do<'take-back'>): Chunked<void> =>
       takeBack(model!, { ...effect, flats: payload as readonly Float32Array[] }, threads),
     /**
@@ -127,8 +132,7 @@ export function createTrainer(options: TrainerOptions) {
      */
     answerLengths(task: TaskKind, nodes: number): number[] {
       if (task === 'gradient') return Array<number>(nodes).fill(round!.length);
-      if (task === 'return') return returnLengths(model!);
-      if (task === 'evaluate') return [];
+      if (task === 'evaluate' || task === 'return') return [];
       return [
         plan.gridSamples *
           (described?.width ??

@@ -5,7 +5,7 @@
 import { cover, isNode, nodeKey, type PeerId, shardsUnder } from '@lockstep/shared';
 import { auditOf, unassign } from './audit.ts';
 import type { Event } from './events.ts';
-import { dismiss, refuse } from './membership.ts';
+import { dismiss, fenceOf, refuse } from './membership.ts';
 import { isOwed, learn, supersede } from './pace.ts';
 import { noteInTime } from './quarantine.ts';
 import type { DropReason } from './reports.ts';
@@ -28,6 +28,10 @@ export function dropReasonOf(
   const worker = workers.get(event.from);
   if (event.peer !== worker?.peer) return 'unknown-worker';
   if (event.type === 'ready' || event.type === 'read' || event.type === 'leave') return undefined;
+  if (event.type === 'received')
+    return worker.replica?.isTraining === true && event.transfer === worker.replica.loan
+      ? undefined
+      : 'unasked';
   if (event.type === 'report' || event.type === 'stopped') {
     const { replica } = worker;
     if (replica?.isTraining !== true || event.loan !== replica.loan) return 'unasked';
@@ -39,7 +43,7 @@ export function dropReasonOf(
   if (event.round !== cursor.round) return 'other-round';
   if (event.workId !== worker.work?.id) return 'unasked';
   if (worker.work.shards.length === 0) return 'superseded';
-  if (event.type === 'need') return undefined;
+  if (event.type === 'need' || event.type === 'model') return undefined;
   return event.task === task?.kind ? undefined : 'unasked';
 }
 
@@ -69,6 +73,8 @@ export function takeResult(state: State, event: Result): void {
   worker.needRequests = 0;
   noteInTime(worker);
   const { peer } = worker;
+  if (task.kind === 'return' && event.checksum !== worker.replica!.checksum)
+    return rejectModel(state, worker);
   const audit = auditOf(task, shards);
   if (audit !== undefined) {
     const wrong = confirm(state, audit, worker, event.hash!);
@@ -81,14 +87,45 @@ export function takeResult(state: State, event: Result): void {
   for (const shard of shards) task.shards[shard] = 'done';
   if (task.kind === 'gradient') worker.shardsCommitted += shards.length;
   if (task.kind === 'gradient') state.computeMs = 1000 * event.computeSeconds;
-  if (task.kind === 'return') state.returnMs = state.nowMs - worker.work!.sinceMs;
+  if (task.kind === 'return') {
+    state.returnMs = state.nowMs - worker.work!.sinceMs;
+    state.effects.push({
+      do: 'time-transfer',
+      direction: 'return',
+      seconds: state.returnMs / 1000,
+    });
+  }
   supersede(state, worker);
   measureAndRelease(state, worker, event);
   const { nodes, outcomes, payload } = event;
   if (task.kind === 'generate') task.generated = payload;
   else if (task.kind === 'return')
-    state.loan!.returned = { payload, reports: worker.replica!.reports };
+    state.loan!.returned = { payload, worker, replica: worker.replica! };
   else state.effects.push({ do: 'accept', nodes, outcomes, payload });
+}
+
+/** A worker has returned another model than it had stopped with. Another member may have that. */
+function rejectModel(state: State, worker: Worker): void {
+  const { shards } = worker.work!;
+  if (!isOwed(state, shards, worker.peer)) unassign(state, shards);
+  worker.work = undefined;
+  worker.replica = undefined;
+  const reason = `Worker ${worker.name}: its replica changed after it had stopped training. Check the memory of its machine and GPU.`;
+  const entry = { event: 'replica-fault', reason, round: state.cursor.round } as const;
+  state.effects.push({ do: 'record', entry });
+}
+
+/** A segment of the model has come back, so the wait for the rest begins anew. */
+export function takeSegment(state: State, event: Extract<Event, { type: 'model' }>): void {
+  const late = lateWorker(state, event);
+  // Without an acknowledgement it sends no more, and its next order ends the return.
+  if (late !== undefined) late.work = undefined;
+  const worker = senderOf(state, event);
+  if (worker === undefined) return;
+  worker.deadlineMs = state.nowMs + state.plan.workerTimeoutMs;
+  const { workId: transfer, segments } = event;
+  const message = { type: 'received', ...fenceOf(state, worker.peer), transfer, segments } as const;
+  state.effects.push({ do: 'send', message });
 }
 
 /**

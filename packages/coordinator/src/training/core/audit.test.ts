@@ -95,7 +95,7 @@ describe('audits', () => {
     step(state, { type: 'committed' }, 15);
     const again = step(state, hello('a2', 'a'), 20);
     assert.deepEqual(kinds(again), ['refuse', 'worker-refused']);
-    assert.match(reasonOf(again, 'worker-refused'), /worker 'a' wrong.*another --name/);
+    assert.match(reasonOf(again, 'worker-refused'), /worker 'a' were found wrong.*another --name/);
   });
 
   test('of two workers each computes again: the one that corrects itself is named, and stays', () => {

@@ -17,13 +17,18 @@ export function describe(state: State): string {
   const late = awaitedWorkers(state);
   if (state.task?.kind === 'return' && late.length > 0)
     return `Waiting for the model from ${late.join(', ')}.`;
+  if (state.loan?.stage === 'lending') return `Sending the model to ${late.join(', ')}.`;
   if (late.length > 0) return `Waiting for results of ${what} from ${late.join(', ')}.`;
   return `Between ${evaluation === undefined ? 'rounds at' : 'batches of'} ${what}.`;
 }
 
 export function awaitedWorkers({ workers, loan }: State): string[] {
   const isTraining = ({ replica }: Worker): boolean =>
-    replica?.isTraining === true && replica.loan === loan?.id && replica.reports.length === 0;
+    replica?.isTraining === true &&
+    replica.loan === loan?.id &&
+    (loan.stage === 'lending'
+      ? replica.receivedSegments !== undefined
+      : replica.reports.length === 0);
   return [...workers.values()]
     .filter((worker) => shardsOwed(worker).length > 0 || isTraining(worker))
     .map(({ name }) => name);

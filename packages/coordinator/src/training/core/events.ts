@@ -15,6 +15,7 @@ import type {
   Draft,
   ErrorCode,
   Failure,
+  Fence,
   Hello,
   Leave,
   Loan,
@@ -23,6 +24,7 @@ import type {
   Read,
   Ready,
   Recall,
+  Received,
   Refuse,
   Result,
   RoundReport,
@@ -69,8 +71,20 @@ export type Event =
   | Hello
   /** READY of a worker. `manifestKey`: a text that is equal for equal manifests. */
   | From<Omit<Ready, 'manifests'> & { readonly manifestKey: string; readonly manifests: Payload }>
-  /** RESULT of a worker. `hash`: of its tensors and losses, if the WORK is audited. */
-  | From<Omit<Result, 'payload'> & { readonly payload: Payload; readonly hash?: string }>
+  /**
+   * RESULT of a worker. `hash`: of its tensors and losses, if the WORK is audited. `checksum`: of
+   * the model that it has returned.
+   */
+  | From<
+      Omit<Result, 'payload'> & {
+        readonly payload: Payload;
+        readonly hash?: string;
+        readonly checksum?: number;
+      }
+    >
+  /** MODEL of a worker that returns the model: so many segments are here now. */
+  | From<Fence & { readonly type: 'model'; readonly workId: number; readonly segments: number }>
+  | From<Received>
   /**
    * NEED of a worker. `damaged`: which tensors arrived damaged, those of the WORK (`sent`) or of
    * its RESULT.
@@ -127,11 +141,12 @@ export type Event =
 
 export type Effect =
   /**
-   * Send a worker away, tell it that it takes part no longer, or have it stop training in a loan.
+   * Send a worker away, tell it that it takes part no longer, have it stop training in a loan, or
+   * acknowledge a segment of the model.
    */
   | {
       readonly do: 'send';
-      readonly message: (Refuse & { readonly code: RefusalCode }) | Bye | Recall;
+      readonly message: (Refuse & { readonly code: RefusalCode }) | Bye | Recall | Received;
     }
   /** Let a worker join. `region`: the shared memory that it offers. */
   | {
@@ -156,20 +171,22 @@ export type Effect =
        */
       readonly held: readonly string[];
     } & Pick<Draft<Work>, 'workId' | 'task' | 'shards' | 'versions' | 'sends'>)
-  /**
-   * Make a worker a member of a loan. `sendsModel`: it has no replica of the model as it is now,
-   * with these `versions`.
-   */
+  /** Make a worker a member of a loan. */
   | {
       readonly do: 'lend';
       readonly to: PeerId;
       readonly round: number;
-      readonly versions: Readonly<Record<string, number>>;
-      readonly sendsModel: boolean;
-      readonly message: Pick<
-        Draft<Loan>,
-        'loan' | 'members' | 'timeoutMs' | 'isNormInBlocks' | 'sharesMemory' | 'segmentBytes'
-      >;
+      readonly message: Omit<Draft<Loan>, 'type' | 'networks' | keyof Fence>;
+    }
+  /** Send a member these segments of the model, as far as it has so many. */
+  | {
+      readonly do: 'send-model';
+      readonly to: PeerId;
+      readonly seat: number;
+      readonly loan: number;
+      readonly round: number;
+      readonly from: number;
+      readonly before: number;
     }
   /**
    * Send each member of a loan its shards of a round, with their samples. Answered by `fed` before
@@ -186,6 +203,7 @@ export type Effect =
         readonly hasData: boolean;
       }[];
       readonly isMeasured: boolean;
+      readonly isLast: boolean;
     }
   /** Report a round that replicas have applied. */
   | {
@@ -205,10 +223,10 @@ export type Effect =
       readonly isBeingSent: boolean;
     }
   /**
-   * Go back to this cursor, at which the model was lent. Answered by `loan-ended` before any other
-   * event.
+   * Go back to this cursor, at which the model was lent. `wasWrong`: losses since then may be.
+   * Answered by `loan-ended` before any other event.
    */
-  | { readonly do: 'write-off'; readonly cursor: Cursor }
+  | { readonly do: 'write-off'; readonly cursor: Cursor; readonly wasWrong: boolean }
   /** Answer a worker's READ with a piece of a base. */
   | { readonly do: 'send-piece'; readonly to: PeerId; readonly read: Read }
   /**

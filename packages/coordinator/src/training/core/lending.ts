@@ -88,6 +88,9 @@ function choose(state: State, { topology, prefersStar }: Lending): Choice | unde
     return star('the recipe asks for it; with --topology mesh workers do, to the same weights');
   if (workers.every(({ hasDeviceReplica }) => hasDeviceReplica))
     return replicas('weights and optimizer stay on the GPU');
+  const spansHosts = new Set(workers.map(({ host }) => host)).size > 1;
+  if (spansHosts && workers.every(({ contact }) => contact !== undefined))
+    return replicas("between hosts, gradients need not pass through the coordinator's link");
   if (workers.some(({ backend }) => deviceKindOf(backend) === 'gpu'))
     return star('these GPUs cannot update this model');
   if (workers.length > 1)

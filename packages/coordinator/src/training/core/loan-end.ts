@@ -1,16 +1,24 @@
 /**
  * The end of a loan. A round has one possible sum, so every replica is whole, and any of them can
- * return the model. If none is left, the loan is written off: the run goes back to the
- * coordinator's copy, and computes the same steps again.
+ * return the model. If none is left, or they differ (`replicas.ts`), the loan is written off: the run
+ * goes back to the coordinator's copy, and computes the same steps again.
  */
-import { formatsOf, type PeerId } from '@lockstep/shared';
+import { formatsOf, type Stopped } from '@lockstep/shared';
 import { assign, beginReturn } from './assign.ts';
 import { isStepBoundary } from './cursor.ts';
-import type { Event } from './events.ts';
-import { commitLent, commitReported, feed, isHandedOut } from './loan.ts';
-import { dismiss, fenceOf, removeWorker } from './membership.ts';
+import { commitLent, commitReported, feed, isHandedOut, memberTimeoutMs } from './loan.ts';
+import { dismiss, fenceOf, refuse, removeWorker } from './membership.ts';
+import {
+  awaitsChecksums,
+  canReturn,
+  compareStopped,
+  describeDifference,
+  isConfirmed,
+} from './replicas.ts';
+import type { LoanOutcome } from './reports.ts';
 import { reachBoundary } from './rounds.ts';
-import { canReturn, type Loan, readyWorkers, type State, type Worker } from './state.ts';
+import { type Difference, type Loan, readyWorkers, type State, type Worker } from './state.ts';
+import { judgeReplica } from './verdicts.ts';
 
 /**
  * After loans that gained nothing, the run goes on in a star: for 1, 2, 4, ... times what the last
@@ -20,58 +28,63 @@ const [leastPauseMs, longestPauseMs] = [1000, 600_000];
 
 /** Takes a loan on after every event: commits and hands out rounds, or has the model returned. */
 export function proceedWithLoan(state: State, loan: Loan): void {
-  const isWhole = loan.members.every(
-    (worker) => state.workers.get(worker.peer) === worker && worker.leaving === undefined,
-  );
+  const { workers, stopping, nowMs } = state;
+  const gone = loan.members.filter((worker) => workers.get(worker.peer) !== worker);
+  for (const { replica } of gone) recall(state, loan, replica?.round);
   if (
-    !isWhole ||
-    state.stopping !== undefined ||
+    loan.members.some(({ leaving }) => leaving !== undefined) ||
+    stopping !== undefined ||
     readyWorkers(state).length < state.plan.minWorkers
   )
     recall(state, loan);
-  if (loan.stage === 'open' || loan.stage === 'last-step') {
-    if (!commitReported(state, loan))
-      return writeOff(
-        state,
-        loan,
-        'Replicas of the model differ: check the memory of these machines.',
-      );
+  if (loan.stage === 'lending') return;
+  const isOpen = loan.stage === 'open' || loan.stage === 'last-step';
+  const difference = loan.difference ?? (isOpen ? commitReported(state, loan) : undefined);
+  if (difference !== undefined) return discard(state, loan, difference);
+  if (isOpen) {
     if (!isHandedOut(loan) || state.cursor.round < loan.fed.round) return feed(state, loan);
     loan.stage = 'complete';
-    for (const { replica } of loan.members) replica!.isTraining = false;
   }
+  // All checksums together may show who is wrong.
+  const isWaiting = awaitsChecksums(state, loan);
+  const mismatch = isWaiting ? undefined : compareStopped(loan);
+  if (mismatch !== undefined) return discard(state, loan, mismatch);
   if (loan.returned !== undefined) return takeBack(state, loan);
-  if (state.cursor.round === loan.start.cursor.round) return writeOff(state, loan);
-  const members = loan.members.filter((worker) => state.workers.get(worker.peer) === worker);
-  if (members.some((worker) => canReturn(state, worker))) {
+  if (state.cursor.round === loan.start.cursor.round) return writeOff(state, loan, 'fruitless');
+  if (stopping !== undefined && stopping.deadlineMs <= nowMs) {
+    const why = `No worker has returned the model within ${state.plan.stopTimeoutMs / 1000} s (--stop-timeout).`;
+    return writeOff(state, loan, 'lost', why);
+  }
+  if (isWaiting) return;
+  const present = loan.members.filter((worker) => !gone.includes(worker));
+  if (present.some((worker) => canReturn(state, worker))) {
     if (state.task === undefined) beginReturn(state);
     return assign(state);
   }
-  if (!members.some(({ replica }) => replica?.isTraining))
-    writeOff(state, loan, 'No worker is left that has the model.');
-  else if (state.stopping !== undefined && state.stopping.deadlineMs <= state.nowMs)
-    writeOff(state, loan, 'No worker has returned the model in time.');
+  if (!present.some(({ replica }) => replica?.isTraining))
+    writeOff(state, loan, 'lost', 'No worker is left that has the model.');
 }
 
-/** Has the members stop wherever they are. */
-function recall(state: State, loan: Loan): void {
-  if (loan.stage === 'recalled' || loan.stage === 'complete') return;
+/**
+ * Has the members stop after the round under way. `abandonsFrom`: a round that one of them will not
+ * complete, so that the others need not wait for it.
+ */
+function recall(state: State, loan: Loan, abandonsFrom = loan.fed.round): void {
+  if (loan.stage === 'complete' || abandonsFrom >= loan.abandonsFrom) return;
   loan.stage = 'recalled';
+  loan.abandonsFrom = abandonsFrom;
   for (const worker of loan.members) {
     if (state.workers.get(worker.peer) !== worker || worker.replica?.isTraining !== true) continue;
     worker.deadlineMs = Math.min(worker.deadlineMs, state.nowMs + state.plan.workerTimeoutMs);
     state.effects.push({
       do: 'send',
-      message: { type: 'recall', ...fenceOf(state, worker.peer), loan: loan.id },
+      message: { type: 'recall', ...fenceOf(state, worker.peer), loan: loan.id, abandonsFrom },
     });
   }
 }
 
-export function takeStopped(
-  state: State,
-  worker: Worker,
-  { cause, round, hasReplica, absent = [] }: Extract<Event, { type: 'stopped' }>,
-): void {
+export function takeStopped(state: State, worker: Worker, stopped: Stopped): void {
+  const { cause, round, hasReplica, checksum, absent = [] } = stopped;
   const { loan } = state;
   const replica = worker.replica!;
   const isCurrent = loan?.id === replica.loan;
@@ -79,19 +92,50 @@ export function takeStopped(
   const isSound =
     hasReplica && round === replica.round && (isCurrent || round === replica.firstRound);
   replica.isTraining = false;
+  replica.checksum = checksum;
   if (!isSound) worker.replica = undefined;
   if (cause === 'damaged') state.effects.push({ do: 'count-damaged', direction: 'sent' });
   if (!isCurrent) return;
+  if (isSound && checksum !== undefined) {
+    loan.stopped.push({ worker, round, checksum });
+    loan.comparesUntilMs ??= state.nowMs + checksumWaitMs(state);
+  }
+  if (cause === 'differs') loan.difference ??= { among: [worker], wrong: [worker] };
   // The star repeats such a round, and leaves it out or ends the run.
   if (cause === 'not-finite') state.starUntil = { ...state.starUntil, round: round + 1 };
-  if (cause === 'absent') loan.trouble ??= describeAbsence(state, worker, absent);
+  if (cause === 'absent') loan.trouble ??= describeAbsence(state, worker, stopped);
   if (cause === 'damaged') loan.trouble ??= `Tensors for worker ${worker.name} arrived damaged.`;
-  recall(state, loan);
+  for (const peer of absent) loan.absent.add(peer);
+  const isComplete = isSound && isHandedOut(loan) && round === loan.fed.round;
+  if (!isComplete) recall(state, loan, replica.round);
 }
 
-function describeAbsence(state: State, { name }: Worker, absent: readonly PeerId[]): string {
+/**
+ * How long the other members may take to stop after the first. A frozen one must leave a stop the
+ * time to fetch the model.
+ */
+function checksumWaitMs(state: State): number {
+  return Math.min(memberTimeoutMs(state) + (state.computeMs ?? 0), state.plan.stopTimeoutMs / 2);
+}
+
+function describeAbsence(
+  state: State,
+  { name }: Worker,
+  { absent = [], unreachableAt }: Stopped,
+): string {
   const names = absent.flatMap((peer) => state.workers.get(peer)?.name ?? []).slice(0, 10);
-  return `Worker ${name} got no usable tensors from ${names.length === 0 ? 'others' : `worker ${names.join(', ')}`}.`;
+  const others = names.length === 0 ? 'others' : `worker ${names.join(', ')}`;
+  if (unreachableAt === undefined) return `Worker ${name} got no usable tensors from ${others}.`;
+  const whose = names.length > 1 ? `, the address of ${names[0]}` : '';
+  return `Worker ${name} cannot connect to ${others} at ${unreachableAt}${whose}. Open that port, or start that worker with a --mesh-port that is open, or with the --mesh-address at which others reach it.`;
+}
+
+/** Writes off a loan whose replicas differ, and refuses the workers that are surely wrong. */
+function discard(state: State, loan: Loan, difference: Difference): void {
+  writeOff(state, loan, 'differed', describeDifference(difference));
+  for (const worker of difference.wrong)
+    for (const { peer, reason } of judgeReplica(state, worker))
+      refuse(state, peer, 'numerics-mismatch', reason);
 }
 
 /**
@@ -100,8 +144,8 @@ function describeAbsence(state: State, { name }: Worker, absent: readonly PeerId
  */
 function takeBack(state: State, loan: Loan): void {
   if (state.modelHeldUntilMs !== undefined) return;
-  const { reports, payload } = loan.returned!;
-  for (const [index, report] of reports.entries()) {
+  const { worker, replica, payload } = loan.returned!;
+  for (const [index, report] of replica.reports.entries()) {
     if (index > 0)
       state.effects.push({ do: 'begin', task: 'gradient', cursor: state.cursor, isLent: true });
     commitLent(state, [report]);
@@ -119,6 +163,15 @@ function takeBack(state: State, loan: Loan): void {
   if (loan.members.length >= Math.min(readyWorkers(state).length, state.plan.run.shardCount))
     state.fruitlessLoans = 0;
   reportTrouble(state, loan);
+  if (loan.members.length > 1 && !isConfirmed(loan, worker)) {
+    const reason = `Worker ${worker.name} has returned the model. No other replica was left at the same step to compare it with.`;
+    const entry = { event: 'loan-unchecked', reason, round: state.cursor.round } as const;
+    state.effects.push({ do: 'record', entry });
+  }
+  state.effects.push({
+    do: 'count-loan',
+    outcome: loan.stage === 'complete' ? 'complete' : 'recalled',
+  });
   state.effects.push({ do: 'take-back', cursor: state.cursor, payload, updates, isBeingSent });
 }
 
@@ -135,21 +188,30 @@ function reportTrouble(state: State, { trouble, members }: Loan): void {
  * Goes back to where the loan began. `why`: what people are told, if committed rounds are lost or
  * replicas differ.
  */
-function writeOff(state: State, loan: Loan, why?: string): void {
-  recall(state, loan);
+function writeOff(
+  state: State,
+  loan: Loan,
+  outcome: Exclude<LoanOutcome, 'complete' | 'recalled'>,
+  why?: string,
+): void {
   const { cursor, versions } = loan.start;
+  recall(state, loan, cursor.round);
   const lostSteps = state.cursor.step - cursor.step;
   state.cursor = cursor;
   Object.assign(state.versions, versions);
   if (why !== undefined) {
-    const reason = `${why} Training goes on after step ${cursor.step}, and computes ${lostSteps === 1 ? 'a step' : `${lostSteps} steps`} again.`;
+    const who = state.stopping === undefined ? 'Training' : 'A resumed run';
+    const reason = `${why} ${who} goes on after step ${cursor.step}, and computes ${lostSteps === 1 ? 'a step' : `${lostSteps} steps`} again.`;
     state.effects.push({
       do: 'record',
       entry: { event: 'loan-lost', reason, steps: lostSteps, round: cursor.round },
     });
   } else if (state.fruitlessLoans === 0) reportTrouble(state, loan);
   if (state.stopping === undefined && state.starUntil.round <= cursor.round) pause(state, loan);
-  state.effects.push({ do: 'write-off', cursor });
+  state.effects.push(
+    { do: 'count-loan', outcome },
+    { do: 'write-off', cursor, wasWrong: outcome === 'differed' },
+  );
 }
 
 /**
@@ -162,7 +224,7 @@ function pause(
 ): void {
   const { cursor, nowMs } = state;
   state.fruitlessLoans += 1;
-  if (state.fruitlessLoans < 2) return;
+  if (!isMeshPaused(state)) return;
   const pauseMs = Math.min(
     longestPauseMs,
     Math.max(leastPauseMs, nowMs - sinceMs) * 2 ** (state.fruitlessLoans - 2),
@@ -173,6 +235,10 @@ function pause(
     do: 'record',
     entry: { event: 'mesh-paused', reason, round: cursor.round },
   });
+}
+
+export function isMeshPaused({ fruitlessLoans, choice }: State): boolean {
+  return fruitlessLoans >= 2 && choice?.way === 'replicas';
 }
 
 /**

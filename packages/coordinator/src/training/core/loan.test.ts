@@ -12,22 +12,35 @@ const lending = {
   prefersStar: false,
   sharesMemory: true,
   segmentBytes: 8,
+  modelSegmentBytes: 64,
 } as const;
 
-/** Handles an event, and answers the effects that the runtime answers at once. */
+/**
+ * Handles an event, and answers the effects that the runtime answers at once. So do members that
+ * are sent the model.
+ */
 function emit(state: State, event: Event, nowMs = state.nowMs): Effect[] {
   const effects = step(state, event, nowMs);
-  if (effects.some((effect) => effect.do === 'feed'))
-    return [...effects, ...emit(state, { type: 'fed' })];
-  if (effects.some((effect) => effect.do === 'commit'))
-    return [...effects, ...emit(state, { type: 'committed' })];
-  const hasEnded = effects.some((effect) => effect.do === 'take-back' || effect.do === 'write-off');
-  return hasEnded ? [...effects, ...emit(state, { type: 'loan-ended' })] : effects;
+  const answers = effects.flatMap((effect): Event[] => {
+    if (effect.do === 'feed') return [{ type: 'fed' }];
+    if (effect.do === 'commit') return [{ type: 'committed' }];
+    if (effect.do === 'take-back' || effect.do === 'write-off') return [{ type: 'loan-ended' }];
+    return effect.do === 'send-model' ? [received(state, effect.to, 1, { isWhole: true })] : [];
+  });
+  return [...effects, ...answers.flatMap((answer) => emit(state, answer))];
 }
+
+function received(state: State, peer: string, segments: number, changes = {}): Event {
+  const transfer = state.loan!.id;
+  return { type: 'received', from: peer, ...fence(state, peer), transfer, segments, ...changes };
+}
+
+/** Names with a digit stand for workers on hosts of their own. */
+const hostOf = (peer: string): string => (/\d/.test(peer) ? peer : 'h');
 
 function join(state: State, peers: readonly string[], backend = 'wasm', changes = {}): Effect[] {
   return peers.flatMap((peer) => [
-    ...emit(state, { ...hello(peer), backend } as Event),
+    ...emit(state, { ...hello(peer), backend, host: hostOf(peer) } as Event),
     ...emit(state, ready(state, peer, changes)),
   ]);
 }
@@ -49,7 +62,7 @@ function lent(peers: readonly string[], changes: Partial<Plan> = {}): State {
 function report(
   state: State,
   peer: string,
-  { compute = 0.01, weightNorm = 1, nowMs = state.nowMs } = {},
+  { compute = 0.01, weightNorm = 1, waitedSeconds = [] as number[], nowMs = state.nowMs } = {},
 ): Effect[] {
   const { loan, round } = state.workers.get(peer)!.replica!;
   const seconds = { idle: 0, compute, exchange: 0, reduce: 0, apply: 0 };
@@ -60,6 +73,7 @@ function report(
     shards: 2,
     seconds,
     sentBytes: 0,
+    waitedSeconds,
   };
   return emit(
     state,
@@ -82,16 +96,37 @@ function stop(state: State, peer: string, changes = {}): Effect[] {
     loan,
     cause: 'recalled',
     hasReplica: true,
+    checksum: round,
     ...changes,
   });
 }
 
-const giveBack = (state: State, peer: string): Effect[] =>
-  emit(state, result(state, peer, [0], {}, 'return'));
+/** Has the members that are still training stop. */
+const stopAll = (state: State): Effect[] =>
+  state.loan!.members.flatMap(({ peer, replica }) =>
+    replica?.isTraining ? stop(state, peer) : [],
+  );
+
+function giveBack(state: State, peer: string, changes = {}): Effect[] {
+  if (state.loan!.stage === 'complete') stopAll(state);
+  const { checksum } = state.workers.get(peer)!.replica!;
+  return emit(state, { ...result(state, peer, [0], {}, 'return'), checksum, ...changes } as Event);
+}
+
+const reasonOf = (effects: Effect[], event: string): string | undefined =>
+  only(effects, 'record').flatMap(({ entry }) =>
+    entry.event === event && 'reason' in entry ? [entry.reason] : [],
+  )[0];
+const recalls = (effects: Effect[]): string[] =>
+  only(effects, 'send').flatMap(({ message }) =>
+    message.type === 'recall' ? [`${message.peer} ${message.abandonsFrom}`] : [],
+  );
 const only = <Kind extends Effect['do']>(effects: Effect[], kind: Kind) =>
   effects.filter((effect): effect is Effect & { do: Kind } => effect.do === kind);
 const lentTo = (effects: Effect[]): string[] =>
-  only(effects, 'lend').map(({ to, sendsModel }) => (sendsModel ? `${to} with the model` : to));
+  only(effects, 'lend').map(({ to, message }) =>
+    message.sendsModel ? `${to} with the model` : to,
+  );
 
 describe('a loan', () => {
   test('hands out four rounds ahead, and commits a round when every member has reported it', () => {
@@ -115,7 +150,7 @@ describe('a loan', () => {
       only(effects, 'feed').map(({ cursor, isMeasured }) => [cursor.round, isMeasured]),
       [4, 5].map((round) => [round, true]),
     );
-    assert.deepEqual(assignedIn(effects), { a: [0] });
+    assert.deepEqual(assignedIn(stopAll(state)), { a: [0] });
     const after = giveBack(state, 'a');
     assert.deepEqual(only(after, 'take-back')[0]!.updates, { generator: 3, discriminator: 3 });
     assert.equal(only(after, 'checkpoint')[0]!.cursor.step, 3);
@@ -147,23 +182,23 @@ describe('a loan', () => {
       'recall',
       'recall',
     ]);
-    assert.deepEqual(assignedIn(stop(state, 'b')), { b: [0] });
-    assert.deepEqual(assignedIn(stop(state, 'a')), {});
+    assert.deepEqual(assignedIn(stop(state, 'b')), {});
+    assert.deepEqual(assignedIn(stop(state, 'a')), { b: [0] });
     const effects = giveBack(state, 'b');
-    assert.deepEqual(
-      [state.loan!.start.cursor.round, kinds(effects).slice(0, 4)],
-      [4, ['measure', 'commit-lent', 'complete-step', 'take-back']],
-    );
+    assert.deepEqual([state.loan!.start.cursor.round, only(effects, 'commit-lent').length], [4, 1]);
+    assert.match(reasonOf(effects, 'loan-unchecked')!, /^Worker b has returned/);
     assert.deepEqual(lentTo(effects), ['a with the model', 'b']);
   });
 
   test('is returned by another member if the first dies meanwhile, and written off if all do', () => {
     const state = lent(['a', 'b'], { checkpointEverySteps: 2 });
     train(state, 4);
+    stopAll(state);
     assert.deepEqual(assignedIn(emit(state, { type: 'down', peer: 'a' })), { b: [0] });
     assert.deepEqual(kinds(emit(state, { type: 'down', peer: 'b' })), [
       'worker-left',
       'loan-lost',
+      'count-loan',
       'write-off',
       'waiting',
     ]);
@@ -189,10 +224,91 @@ describe('a loan', () => {
       'recall',
       'recall',
       'loan-lost',
+      'count-loan',
       'write-off',
       'begin',
     ]);
     assert.equal(state.cursor.round, 0);
+  });
+
+  test('is written off if checksums differ, and a worker that a majority contradicts is refused', () => {
+    const [two, three] = [lent(['a', 'b']), lent(['a', 'b', 'c'])];
+    const [ofTwo, ofThree] = [two, three].map((state) => {
+      train(state, 3);
+      emit(state, { type: 'stop', reason: 'asked' });
+      return [...stop(state, 'b', { checksum: 99 }), ...stopAll(state)];
+    }) as [Effect[], Effect[]];
+    assert.match(reasonOf(ofTwo, 'loan-lost')!, /^The replicas of workers b .*, a .* differ/);
+    assert.match(reasonOf(ofThree, 'loan-lost')!, /^The replica of worker b \(host h\) differs/);
+    assert.deepEqual([[...two.wrong], [...three.wrong]], [[], ['b']]);
+    for (const effects of [ofTwo, ofThree]) {
+      assert.equal(only(effects, 'checkpoint')[0]!.cursor.round, 0);
+      assert.ok(only(effects, 'write-off')[0]!.wasWrong);
+    }
+  });
+
+  test('is returned by two that agree, rather than by one that is a round ahead of them', () => {
+    const state = lent(['a', 'b', 'c', 'd']);
+    train(state, 3);
+    report(state, 'a');
+    emit(state, { type: 'down', peer: 'd' });
+    assert.deepEqual(assignedIn(['a', 'b', 'c'].flatMap((peer) => stop(state, peer))), { b: [0] });
+  });
+
+  test('is returned by another member if a model arrives with another checksum', () => {
+    const state = lent(['a', 'b'], { checkpointEverySteps: 2 });
+    train(state, 4);
+    const effects = giveBack(state, 'a', { checksum: 99 });
+    assert.match(reasonOf(effects, 'replica-fault')!, /^Worker a: its replica changed/);
+    assert.deepEqual([only(effects, 'take-back'), assignedIn(effects)], [[], { b: [0] }]);
+  });
+
+  test('lets a recalled member complete its round, until another has stopped before that', () => {
+    const state = lent(['a', 'b']);
+    train(state, 3);
+    assert.deepEqual(recalls(emit(state, { type: 'stop', reason: 'asked' })), ['a 7', 'b 7']);
+    assert.deepEqual(recalls(stop(state, 'a')), ['b 3']);
+    // A frozen member leaves half of --stop-timeout for the return.
+    assert.equal(nextDeadlineMs(state), 12_500);
+    assert.deepEqual(assignedIn(emit(state, { type: 'tick' }, 12_500)), { a: [0] });
+  });
+
+  test('hands out no round before every member has the model, however long that takes', () => {
+    const state = create({ lending });
+    for (const peer of ['a', 'b'])
+      for (const event of [hello(peer), ready(state, peer)]) step(state, event, 0);
+    step(state, received(state, 'a', 3, { isWhole: true }), 0);
+    for (const segments of [1, 2, 3]) {
+      const effects = step(state, received(state, 'b', segments), 90 * segments);
+      assert.deepEqual(
+        [kinds(effects), nextDeadlineMs(state)],
+        [['send-model'], 90 * segments + 100],
+      );
+    }
+    assert.ok(kinds(step(state, received(state, 'b', 3, { isWhole: true }), 300)).includes('feed'));
+  });
+
+  test('names the address at which a member could not be reached', () => {
+    const effects = stop(lent(['a', 'b']), 'a', {
+      cause: 'absent',
+      absent: ['b'],
+      unreachableAt: 'tcp://x:1',
+    });
+    assert.match(
+      reasonOf(effects, 'loan-recalled')!,
+      /^Worker a cannot connect to worker b at tcp:\/\/x:1\./,
+    );
+  });
+
+  test('counts the wait for a slow link for its worker alone', () => {
+    const state = lent(['a', 'b', 'c']);
+    report(state, 'a', { compute: 1, waitedSeconds: [0, 1, 5] });
+    report(state, 'b', { compute: 2, waitedSeconds: [0, 0, 4] });
+    const effects = report(state, 'c', { compute: 1, waitedSeconds: [5, 6, 0] });
+    assert.deepEqual(
+      only(effects, 'measure').map((each) => each.answerSeconds - each.computeSeconds),
+      [0, 0, 4],
+    );
   });
 
   test('leaves a round that is not finite to the star', () => {
@@ -223,7 +339,7 @@ describe('a loan', () => {
     assert.deepEqual(kinds(stop(state, 'a', { cause: 'absent', absent: ['b'] })).slice(0, 3), [
       'recall',
       'loan-recalled',
-      'write-off',
+      'count-loan',
     ]);
     // The first is lent the model before the other has stopped.
     train(state, 1);
@@ -235,12 +351,12 @@ describe('a loan', () => {
       cause: 'recalled',
       hasReplica: true,
     });
-    while (state.task === undefined) train(state, 1);
+    while (state.loan!.stage !== 'complete') train(state, 1);
     assert.deepEqual(lentTo(giveBack(state, 'a')), ['a', 'b with the model']);
     assert.ok(kinds(stop(state, 'a', { cause: 'absent', absent: ['b'] })).includes('mesh-paused'));
   });
 
-  test('is returned before a stop, or given up after five seconds', () => {
+  test('is returned before a stop, or given up after --stop-timeout', () => {
     const [state, frozen] = [lent(['a']), lent(['a'])];
     for (const each of [state, frozen]) {
       train(each, 3);
@@ -252,12 +368,12 @@ describe('a loan', () => {
       only(emit(frozen, { type: 'tick' }, nextDeadlineMs(frozen)), 'checkpoint')[0]!.cursor.round,
       0,
     );
-    assert.deepEqual([state.stage, frozen.stage, frozen.nowMs], ['ended', 'ended', 5000]);
+    assert.deepEqual([state.stage, frozen.stage, frozen.nowMs], ['ended', 'ended', 25_000]);
   });
 
   test('goes on without a member that holds the others up for seconds', () => {
     const state = lent(['a', 'b']);
-    while (state.task === undefined) {
+    while (state.loan!.stage !== 'complete') {
       report(state, 'a');
       report(state, 'b', { compute: 1, nowMs: state.nowMs + 1000 });
     }
@@ -265,7 +381,7 @@ describe('a loan', () => {
   });
 });
 
-test('the default takes replicas on GPUs and for one quick worker, and says why', () => {
+test('the default takes replicas on GPUs, between hosts and for one quick worker, and says why', () => {
   const onGpu = { isNormInBlocks: true, hasDeviceReplica: true };
   const choiceOf = (
     peers: string[],
@@ -294,6 +410,9 @@ test('the default takes replicas on GPUs and for one quick worker, and says why'
   assert.match(choiceOf(['a'], 'cuda', { replicaFault: 'It differs.' }), /^star: worker a cannot/);
   assert.match(choiceOf(['a'], 'cuda', {}), /^star: these GPUs cannot/);
   assert.match(choiceOf(['a', 'b'], 'wasm', {}), /^star: on CPUs/);
+  const listening = { contact: { address: 'tcp://h:1' } };
+  assert.match(choiceOf(['a1', 'a2'], 'wasm', listening), /^replicas: between hosts/);
+  assert.match(choiceOf(['a1', 'a2'], 'wasm', listening, ofGan), /^star: the recipe asks/);
   assert.match(choiceOf(['a'], 'wasm', {}), /^replicas: with one worker/);
   assert.match(choiceOf(['a'], 'wasm', {}, {}, 5), /^star: computing takes/);
   assert.match(choiceOf(['a', 'b'], 'cuda', onGpu, { lending, auditRate: 1 }), /^star: .*--audit/);

@@ -3,7 +3,12 @@
  * applies the same update. The coordinator hands out rounds a few ahead, and commits one when every
  * member has reported it. Its own copy stays as it was lent, until `loan-end.ts`.
  */
-import { assignShards, leastSharedSegmentBytes, type RoundReport } from '@lockstep/shared';
+import {
+  assignShards,
+  leastSharedSegmentBytes,
+  modelSegmentsUnderWay,
+  type RoundReport,
+} from '@lockstep/shared';
 import {
   advance,
   type Cursor,
@@ -17,7 +22,8 @@ import { wantedMembers } from './lending.ts';
 import { learn, median } from './pace.ts';
 import { noteInTime, noteLate } from './quarantine.ts';
 import { advanceRound, countUpdate } from './rounds.ts';
-import type { Loan, State, Worker } from './state.ts';
+import { findDifference } from './replicas.ts';
+import type { Difference, Loan, State, Worker } from './state.ts';
 
 /**
  * How many rounds are handed out and not yet committed, at most: no member should wait for its
@@ -44,43 +50,91 @@ export function beginLoan(state: State): void {
     members,
     start,
     sinceMs: nowMs,
+    lentMs: nowMs,
     measuredMs: -Infinity,
     fed: cursor,
     isFeeding: false,
-    stage: 'open',
+    stage: members.some((worker) => lacksModel(state, worker)) ? 'lending' : 'open',
+    abandonsFrom: Infinity,
+    stopped: [],
+    absent: new Set(),
   };
-  const { sharesMemory, segmentBytes } = plan.lending!;
+  const { sharesMemory, segmentBytes, modelSegmentBytes } = plan.lending!;
   const isOneHost = members.every(({ host }) => host === members[0]!.host);
   const message = {
     loan: id,
     members: members.map(({ peer, contact }) => ({ peer, ...(contact && { contact }) })),
-    // Long before the coordinator gives up on those who wait, they say for whom.
-    timeoutMs: Math.floor(plan.workerTimeoutMs / 6),
+    timeoutMs: memberTimeoutMs(state),
+    modelSegmentBytes,
     isNormInBlocks: state.isNormInBlocks || undefined,
     sharesMemory: sharesMemory || undefined,
     segmentBytes: sharesMemory && isOneHost ? leastSharedSegmentBytes : segmentBytes,
   };
   for (const worker of members) {
-    const sendsModel = worker.replica?.round !== cursor.round;
+    const sendsModel = lacksModel(state, worker);
     worker.replica = {
       loan: id,
       firstRound: cursor.round,
       round: cursor.round,
       reports: [],
       isTraining: true,
+      receivedSegments: sendsModel ? 0 : undefined,
+      checksum: undefined,
     };
-    worker.deadlineMs = nowMs + plan.workerTimeoutMs;
+    worker.deadlineMs = sendsModel ? nowMs + plan.workerTimeoutMs : Infinity;
     for (const network of plan.networks) delete worker.holds[network];
     effects.push({
       do: 'lend',
       to: worker.peer,
       round: cursor.round,
-      versions: start.versions,
-      sendsModel,
-      message,
+      message: { ...message, sendsModel: sendsModel || undefined },
     });
+    if (sendsModel) sendSegments(state, worker, 0, modelSegmentsUnderWay);
   }
   effects.push({ do: 'begin', task: 'gradient', cursor, isLent: true });
+}
+
+/** Long before the coordinator gives up on members that wait for another, they say for whom. */
+export function memberTimeoutMs({ plan }: State): number {
+  return Math.floor(plan.workerTimeoutMs / 6);
+}
+
+function lacksModel({ cursor }: State, { replica }: Worker): boolean {
+  return replica?.round !== cursor.round;
+}
+
+function sendSegments(state: State, worker: Worker, from: number, before: number): void {
+  const { peer: to, seat } = worker;
+  const { loan, firstRound: round } = worker.replica!;
+  state.effects.push({ do: 'send-model', to, seat, loan, round, from, before });
+}
+
+/**
+ * A member has more of the model, so the wait for it begins anew. The first round is handed out
+ * when all have the whole model: only then do they begin to wait for each other.
+ */
+export function takeReceived(
+  state: State,
+  worker: Worker,
+  { segments, isWhole }: Extract<Event, { type: 'received' }>,
+): void {
+  const { loan, nowMs, plan } = state;
+  const replica = worker.replica!;
+  const had = replica.receivedSegments;
+  if (loan?.id !== replica.loan || loan.stage !== 'lending' || had === undefined) return;
+  if (isWhole) {
+    replica.receivedSegments = undefined;
+    worker.deadlineMs = Infinity;
+    if (loan.members.some((each) => each.replica!.receivedSegments !== undefined)) return;
+    loan.stage = 'open';
+    loan.lentMs = nowMs;
+    const seconds = (nowMs - loan.sinceMs) / 1000;
+    state.effects.push({ do: 'time-transfer', direction: 'lend', seconds });
+  } else if (segments === had + 1) {
+    replica.receivedSegments = segments;
+    worker.deadlineMs = nowMs + plan.workerTimeoutMs;
+    sendSegments(state, worker, had + modelSegmentsUnderWay, segments + modelSegmentsUnderWay);
+  }
 }
 
 /**
@@ -94,7 +148,7 @@ export function feed(state: State, loan: Loan): void {
     return;
   if (isStepBoundary(cursor)) {
     if (isLastStep(state, loan)) loan.stage = 'last-step';
-    // In the last step too: replicas that differ must not return the model.
+    // In the last step too: a member may die before it has sent its checksum.
     if (loan.stage === 'last-step' || nowMs >= loan.measuredMs + measureEveryMs)
       Object.assign(loan, { measuredMs: nowMs, measuredStep: cursor.step });
   }
@@ -112,6 +166,7 @@ export function feed(state: State, loan: Loan): void {
     cursor,
     shares,
     isMeasured: loan.measuredStep === cursor.step,
+    isLast: isHandedOut(loan),
   });
 }
 
@@ -124,7 +179,7 @@ export function isHandedOut({ stage, fed }: Loan): boolean {
  * Whether the coordinator needs the model after the step that is handed out next, or other workers
  * should have it.
  */
-function isLastStep(state: State, { fed, sinceMs, members }: Loan): boolean {
+function isLastStep(state: State, { fed, lentMs, members }: Loan): boolean {
   const { plan, nowMs } = state;
   const after: Cursor = { ...fed, step: fed.step + 1 };
   if (
@@ -137,7 +192,7 @@ function isLastStep(state: State, { fed, sinceMs, members }: Loan): boolean {
   const isCheckpointDue =
     state.checkpointDue || nowMs - state.checkpointedMs >= (plan.checkpointEveryMs ?? Infinity);
   if (isCheckpointDue && !state.checkpointUnderway) return true;
-  if (nowMs - sinceMs >= Math.max(longestLoanMs, loanPerReturn * state.returnMs)) return true;
+  if (nowMs - lentMs >= Math.max(longestLoanMs, loanPerReturn * state.returnMs)) return true;
   const wanted = wantedMembers(state);
   return wanted.length !== members.length || wanted.some((worker) => !members.includes(worker));
 }
@@ -166,29 +221,28 @@ export function takeReport(
   if (loan?.id !== replica.loan) return;
   replica.reports.push(report);
   state.computeMs = 1000 * report.seconds.compute;
-  const isOwing = loan.stage === 'recalled' || replica.round < loan.fed.round;
+  const isOwing = loan.stage === 'recalled' || isHandedOut(loan) || replica.round < loan.fed.round;
   worker.deadlineMs = isOwing ? nowMs + plan.workerTimeoutMs : Infinity;
 }
 
-/** Commits the rounds that every member has reported. Returns false if their replicas differ. */
-export function commitReported(state: State, loan: Loan): boolean {
+/** Commits the rounds that every member has reported, until their reports differ. */
+export function commitReported(state: State, loan: Loan): Difference | undefined {
   const { members } = loan;
   while (members.every(({ replica }) => replica!.reports.length > 0)) {
     const reports = members.map(({ replica }) => replica!.reports.shift()!);
-    if (
-      new Set(
-        reports.map(({ loss, networks }) =>
-          JSON.stringify([loss, networks.map((each) => [each.gradientNorm, each.weightNorm])]),
-        ),
-      ).size > 1
-    )
-      return false;
+    const difference = findDifference(
+      reports.map(({ loss, networks }, index) => ({
+        worker: members[index]!,
+        value: JSON.stringify([loss, networks.map((each) => [each.gradientNorm, each.weightNorm])]),
+      })),
+    );
+    if (difference !== undefined) return difference;
     measure(state, members, reports);
     commitLent(state, reports);
     if (!isHandedOut(loan) || state.cursor.round < loan.fed.round)
       state.effects.push({ do: 'begin', task: 'gradient', cursor: state.cursor, isLent: true });
   }
-  return true;
+  return undefined;
 }
 
 /** Commits a round that replicas have applied. */
@@ -205,6 +259,21 @@ export function commitLent(state: State, reports: readonly RoundReport[]): void 
 const [lateFactor, lateFloorMs] = [1.5, 50];
 
 /**
+ * How long a member's sums took to reach the others, beyond the time that it computed longer. A
+ * member with a slow link waits for all, and all wait for it, so the median of the others counts.
+ */
+function linkSeconds(reports: readonly RoundReport[], member: number): number {
+  const { compute } = reports[member]!.seconds;
+  const delays = reports
+    .toSpliced(member, 1)
+    .map(
+      ({ waitedSeconds, seconds }) =>
+        (waitedSeconds[member] ?? 0) - Math.max(0, compute - seconds.compute),
+    );
+  return delays.length === 0 ? 0 : Math.max(0, median(delays));
+}
+
+/**
  * Learns how fast each member computes. One that holds the others up again and again goes into
  * quarantine, which ends the loan.
  */
@@ -212,7 +281,7 @@ function measure(state: State, members: readonly Worker[], reports: readonly Rou
   const { cursor, plan, nowMs } = state;
   const msPerShard = reports.map(({ seconds, shards }) => (1000 * seconds.compute) / shards);
   for (const [index, worker] of members.entries()) {
-    const { shards, seconds } = reports[index]!;
+    const { shards, seconds, sentBytes } = reports[index]!;
     // A kind of its own: in a star, the time of an answer includes its tensors' way.
     learn(state.pace, worker.pace, {
       kind: -1 - cursor.phase,
@@ -220,7 +289,8 @@ function measure(state: State, members: readonly Worker[], reports: readonly Rou
       counts: true,
     });
     worker.shardsCommitted += shards;
-    const times = { answerSeconds: seconds.compute, computeSeconds: seconds.compute };
+    const answerSeconds = seconds.compute + linkSeconds(reports, index);
+    const times = { answerSeconds, computeSeconds: seconds.compute, sentBytes };
     state.effects.push({
       do: 'measure',
       worker: worker.name,

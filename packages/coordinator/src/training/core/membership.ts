@@ -38,7 +38,7 @@ export function greet(state: State, event: Hello): void {
   if (state.workers.size >= maximumWorkers)
     return refuse(state, peer, 'refused', `The run has ${maximumWorkers} workers already.`);
   if (state.wrong.has(name)) {
-    const reason = `An audit has found answers of worker '${name}' wrong. Check its machine before you start it under another --name.`;
+    const reason = `Answers of worker '${name}' were found wrong. Check its machine before you start it under another --name.`;
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   const namesake = [...state.workers.values()].find((worker) => worker.name === name);
@@ -77,8 +77,9 @@ export function greet(state: State, event: Hello): void {
     needRequests: 0,
     shardsCommitted: 0,
   });
+  const wildcard = state.plan.lending?.wildcard;
   const mesh = needsMesh(state.plan, deviceKindOf(identity.backend))
-    ? ({ isMesh: true } as const)
+    ? ({ isMesh: true, ...(wildcard && { wildcard }) } as const)
     : {};
   const message = {
     type: 'welcome',

@@ -8,8 +8,9 @@
  */
 import type { PeerId } from '@lockstep/shared';
 import { mayCompute } from './audit.ts';
+import { canReturn } from './replicas.ts';
 import { noteLate } from './quarantine.ts';
-import { canReturn, isIdle, readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
+import { isIdle, readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
 
 /** How long workers took for a shard in their last answers, in ms, by kind of work. */
 export type Pace = Map<number, number[]>;

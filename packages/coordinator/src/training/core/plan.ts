@@ -1,5 +1,5 @@
 /** The facts of a run that the core needs: numbers and names, fixed before the first event. */
-import type { DeviceKind, Draft, RunSettings, Work } from '@lockstep/shared';
+import type { DeviceKind, Draft, RunSettings, Wildcard, Work } from '@lockstep/shared';
 
 export interface PlannedPhase {
   readonly name: string;
@@ -21,6 +21,11 @@ export interface Lending {
   readonly sharesMemory: boolean;
   /** Least size of a segment of a slice that travels in a message. */
   readonly segmentBytes: number;
+  /** Size of the segments in which the model is lent and returned. */
+  readonly modelSegmentBytes: number;
+  /** The host of `--bind`: `wildcard` if that is all interfaces, and whether other hosts reach it. */
+  readonly wildcard?: Wildcard | undefined;
+  readonly isOpen?: boolean;
 }
 
 export interface Plan extends Pick<
@@ -43,6 +48,8 @@ export interface Plan extends Pick<
   readonly joinTimeoutMs: number;
   /** How long one worker may take to build its networks, or to answer one WORK. */
   readonly workerTimeoutMs: number;
+  /** How long a stop waits for a lent model. */
+  readonly stopTimeoutMs: number;
   /** After how many steps each checkpoint is written. 0: only at the end, or by time. */
   readonly checkpointEverySteps: number;
   /** After how much time each checkpoint is written. Undefined: only by steps. */
@@ -93,8 +100,6 @@ export interface Plan extends Pick<
  */
 export function needsMesh({ lending, run, auditRate }: Plan, kind: DeviceKind): boolean {
   if (lending === undefined || run.privacy !== undefined || auditRate > 0) return false;
-  return (
-    lending.topology === 'mesh' ||
-    (lending.topology === 'auto' && !lending.prefersStar && kind === 'gpu')
-  );
+  const { topology, prefersStar, isOpen = false } = lending;
+  return topology === 'mesh' || (topology === 'auto' && !prefersStar && (kind === 'gpu' || isOpen));
 }

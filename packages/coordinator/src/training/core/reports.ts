@@ -19,12 +19,29 @@ export type Report =
       readonly computeSeconds: number;
       /** Whether the answer counts: false if others had computed its shards before. */
       readonly counts: boolean;
+      /** In a loan: bytes of the messages that the worker has sent to other members. */
+      readonly sentBytes?: number;
+    }
+  | { readonly do: 'count-loan'; readonly outcome: LoanOutcome }
+  | {
+      readonly do: 'time-transfer';
+      readonly direction: (typeof transferDirections)[number];
+      readonly seconds: number;
     }
   | { readonly do: 'count-reassigned' | 'count-copied' | 'count-audited'; readonly shards: number }
   | { readonly do: 'count-nonfinite'; readonly cursor: Cursor }
   | { readonly do: 'count-dropped'; readonly reason: DropReason }
   /** Count tensors that arrived damaged: they did not match their checksums. */
   | { readonly do: 'count-damaged'; readonly direction: 'sent' | 'received' };
+
+/**
+ * How a loan has ended. The model came back from one that is `complete` or was `recalled`. One that
+ * is `fruitless` ended before its first round. The steps of the others are computed again.
+ */
+export const loanOutcomes = ['complete', 'recalled', 'fruitless', 'lost', 'differed'] as const;
+export type LoanOutcome = (typeof loanOutcomes)[number];
+
+export const transferDirections = ['lend', 'return'] as const;
 
 /**
  * Why a worker's message was ignored. `superseded`: another worker answered first for the same
@@ -105,6 +122,7 @@ export type RecordEntry =
       readonly event:
         | 'recipe-remark'
         | 'loan-recalled'
+        | 'loan-unchecked'
         | 'mesh-paused'
         | 'replica-fault'
         | 'round-repeated'

@@ -35,6 +35,10 @@ export interface Replica {
    * ended without it.
    */
   isTraining: boolean;
+  /** How many segments of the model the worker has; undefined once it has the whole model. */
+  receivedSegments: number | undefined;
+  /** Of all that it would return, once it has stopped. */
+  checksum: number | undefined;
 }
 
 /**
@@ -45,12 +49,24 @@ export interface Loan {
   readonly id: number;
   readonly members: readonly Worker[];
   readonly start: Pick<Start, 'cursor' | 'versions'>;
+  /** When the loan began, and when every member had the model. */
   readonly sinceMs: number;
+  lentMs: number;
   /**
-   * `last-step`: no further step is handed out. `complete`: all are committed. `recalled`: members
-   * stop wherever they are.
+   * `lending`: the model is on its way to members. `last-step`: no further step is handed out.
+   * `complete`: all are committed. `recalled`: members stop after the round under way.
    */
-  stage: 'open' | 'last-step' | 'complete' | 'recalled';
+  stage: 'lending' | 'open' | 'last-step' | 'complete' | 'recalled';
+  /** The first round that some member will not complete, as far as the members were told. */
+  abandonsFrom: number;
+  /** Members that have stopped with a whole replica, also those that have left since. */
+  readonly stopped: StoppedReplica[];
+  /** Members that others have waited for in vain. Their checksums are not waited for. */
+  readonly absent: Set<PeerId>;
+  /** Until when the others' checksums are waited for, once the first member has stopped. */
+  comparesUntilMs?: number;
+  /** What a team has found among the replicas of its own processes. */
+  difference?: Difference;
   /** The next round to hand out. */
   fed: Cursor;
   /** Whether the samples of a round are being read and sent. */
@@ -60,8 +76,20 @@ export interface Loan {
   measuredMs: number;
   /** What went wrong between the members, for people. */
   trouble?: string;
-  /** The arrays of a replica, and its reports of rounds that are not committed yet. */
-  returned?: { readonly payload: Payload; readonly reports: readonly RoundReport[] };
+  /** The arrays of a replica, and the worker that has returned them. */
+  returned?: { readonly payload: Payload; readonly worker: Worker; readonly replica: Replica };
+}
+
+export interface StoppedReplica {
+  readonly worker: Worker;
+  readonly round: number;
+  readonly checksum: number;
+}
+
+/** Members whose replicas should be equal and are not, and those of them that are surely wrong. */
+export interface Difference {
+  readonly among: readonly Worker[];
+  readonly wrong: readonly Worker[];
 }
 
 /** A worker process that takes part, from its HELLO until it leaves or connects again. */
@@ -187,7 +215,7 @@ export class State {
    */
   computeMs: number | undefined;
   returnMs = 0;
-  /** A request to stop that waits for the model, and until when a member may still be computing. */
+  /** A request to stop that waits for the model, and until when. */
   stopping: (Pick<Stop, 'reason' | 'isPause'> & { readonly deadlineMs: number }) | undefined;
 
   /** Names of workers that an audit has found wrong, in the whole run. */
@@ -268,19 +296,6 @@ export function readyWorkers({ workers }: Pick<State, 'workers'>): Worker[] {
 
 export function isIdle({ isReady, work, replica }: Worker): boolean {
   return isReady && work === undefined && replica?.isTraining !== true;
-}
-
-/**
- * Whether a worker may return the model: its replica has stopped, and no other that has is ahead of
- * it.
- */
-export function canReturn({ loan, workers }: State, worker: Worker): boolean {
-  const roundOf = ({ replica }: Worker): number =>
-    replica?.loan === loan!.id && !replica.isTraining ? replica.round : -1;
-  return (
-    roundOf(worker) >= 0 &&
-    [...workers.values()].every((other) => roundOf(other) <= roundOf(worker))
-  );
 }
 
 /** Shards whose results are wanted from this worker. */

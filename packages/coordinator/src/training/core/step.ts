@@ -5,7 +5,7 @@
  * chooses replicas, rounds run in `loan.ts` until `loan-end.ts`.
  */
 import { assign, beginTask } from './assign.ts';
-import { senderOf, takeResult } from './answers.ts';
+import { senderOf, takeResult, takeSegment } from './answers.ts';
 import { undecidedAudit } from './audit.ts';
 import { isLastOfEvaluation } from './cursor.ts';
 import { checkpoint, finish, finishToReplan, hasOtherDevices } from './end.ts';
@@ -13,7 +13,7 @@ import type { Effect, Event } from './events.ts';
 import { endWaiting, failForWorkers, startIfComplete, waitForWorkers } from './gathering.ts';
 import { mayLend } from './lending.ts';
 import { closeLoan, proceedWithLoan, takeStopped } from './loan-end.ts';
-import { beginLoan, takeFed, takeReport } from './loan.ts';
+import { beginLoan, takeFed, takeReceived, takeReport } from './loan.ts';
 import {
   admit,
   dismiss,
@@ -32,12 +32,6 @@ import { commitOrWait, commitRound, completeBoundary, continueEvaluation } from 
 import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
 import { describeDisagreement } from './verdicts.ts';
 
-/**
- * How long a stop waits for a member of a loan to finish its round. Schedulers kill 10 seconds
- * after their signal, or later.
- */
-const stopWaitMs = 5000;
-
 export function step(state: State, event: Event, nowMs: number): Effect[] {
   state.nowMs = nowMs;
   state.effects = [];
@@ -55,6 +49,7 @@ function handle(state: State, event: Event): void {
       state.spawnGaveUp = undefined;
       return hasOtherDevices(state, event) ? finishToReplan(state, event) : greet(state, event);
     case 'ready':
+    case 'received':
     case 'report':
     case 'stopped':
     case 'read':
@@ -64,6 +59,8 @@ function handle(state: State, event: Event): void {
     }
     case 'result':
       return takeResult(state, event);
+    case 'model':
+      return takeSegment(state, event);
     case 'need':
       return takeNeed(state, event);
     case 'fed':
@@ -92,7 +89,7 @@ function handle(state: State, event: Event): void {
       // No checkpoint: the effect may have changed a part of the weights.
       return finish(state, { outcome: 'failed', ...event });
     case 'stop':
-      state.stopping ??= { ...event, deadlineMs: state.nowMs + stopWaitMs };
+      state.stopping ??= { ...event, deadlineMs: state.nowMs + state.plan.stopTimeoutMs };
       return;
     case 'spawn-gave-up':
       state.spawnGaveUp = { code: event.code, reason: event.reason };
@@ -107,11 +104,13 @@ function handle(state: State, event: Event): void {
 function hear(
   state: State,
   worker: Worker,
-  event: Extract<Event, { type: 'ready' | 'report' | 'stopped' | 'read' | 'leave' }>,
+  event: Extract<Event, { type: 'ready' | 'received' | 'report' | 'stopped' | 'read' | 'leave' }>,
 ): void {
   switch (event.type) {
     case 'ready':
       return admit(state, worker, event);
+    case 'received':
+      return takeReceived(state, worker, event);
     case 'report':
       return takeReport(state, worker, event);
     case 'stopped':
@@ -140,8 +139,8 @@ export function nextDeadlineMs(state: State): number | undefined {
     .filter((worker) => !isIdle(worker))
     .map((worker) => worker.deadlineMs);
   if (isWaiting(state)) deadlines.push(state.joinDeadlineMs);
-  if (state.stopping !== undefined && state.stopping.deadlineMs > state.nowMs)
-    deadlines.push(state.stopping.deadlineMs);
+  for (const untilMs of [state.stopping?.deadlineMs, state.loan?.comparesUntilMs])
+    if (untilMs !== undefined && untilMs > state.nowMs) deadlines.push(untilMs);
   if (state.stage === 'gathering') deadlines.push(state.regatherDeadlineMs ?? Infinity);
   const earliest = Math.min(
     ...deadlines,

@@ -26,6 +26,7 @@ export const plan: Plan = {
   minWorkers: 1,
   joinTimeoutMs: 1000,
   workerTimeoutMs: 100,
+  stopTimeoutMs: 25_000,
   checkpointEverySteps: 1,
   checkpointEveryMs: undefined,
   gridEverySteps: 0,

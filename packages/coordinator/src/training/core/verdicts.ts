@@ -61,6 +61,9 @@ function noteDifference({ cursor: { round }, effects }: State, { answers, shards
   effects.push({ do: 'record', entry: { event: 'audit-differs', workers, shards, round, reason } });
 }
 
+const leaves =
+  'It gets no work again under this name: check its machine (memory, overclocking, heat) before you start it under another.';
+
 function judge(
   state: State,
   name: string,
@@ -71,14 +74,27 @@ function judge(
   const what = `Its answer to shards ${shards.join(', ')} of round ${round} was wrong: two other answers agree against it.`;
   const stays =
     'Asked again, it gave the right one, and nobody else was there to decide: it stays.';
-  const leaves =
-    'It gets no work again under this name: check its machine (memory, overclocking, heat) before you start it under another.';
   const reason = `${what} ${hasCorrected ? stays : leaves} ${doubtAbout(state, name)}`;
   state.effects.push({
     do: 'record',
     entry: { event: 'worker-wrong', worker: name, quarantined: !hasCorrected, reason, round },
   });
   if (hasCorrected) return [];
+  return ban(state, name, reason);
+}
+
+/** Records that a worker's replica was wrong. Returns those that are to be refused for it. */
+export function judgeReplica(state: State, { name }: Worker): BannedWorker[] {
+  const reason = `Its replica of the model differed from others that should be equal. ${leaves}`;
+  const { round } = state.cursor;
+  state.effects.push({
+    do: 'record',
+    entry: { event: 'worker-wrong', worker: name, quarantined: true, reason, round },
+  });
+  return ban(state, name, reason);
+}
+
+function ban(state: State, name: string, reason: string): BannedWorker[] {
   if (state.wrong.size < maximumNames) state.wrong.add(name);
   return [...state.workers.values()]
     .filter((worker) => worker.name === name)

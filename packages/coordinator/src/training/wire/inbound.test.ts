@@ -25,6 +25,7 @@ import type { State } from '../core/state.ts';
 import { create, fence, join, result } from '../core/testing.ts';
 import { createFetches } from './fetches.ts';
 import { eventOf, type Expected } from './inbound.ts';
+import { createReturns } from './returns.ts';
 
 /** A run of four shards whose only worker has WORK to answer. */
 function begin(length: number, carrier: Carrier = inlineCarrier) {
@@ -47,6 +48,7 @@ function begin(length: number, carrier: Carrier = inlineCarrier) {
       release,
     },
     fetches: createFetches({ send, release, segmentBytes: 8 }),
+    returns: createReturns({ model: () => undefined, segments: () => [] }),
     shared: () => {},
   };
   const hear = (message: Message, frames: Frames = []): Event | undefined =>

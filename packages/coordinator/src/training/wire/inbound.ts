@@ -6,10 +6,12 @@ import {
   type Carriers,
   decode,
   deviceKindOf,
+  type Fence,
   hashOfAnswer,
   isConsistent,
   lengthsOf,
   manifestFault,
+  type ModelMessage,
   type Chunked,
   type PeerId,
   type Pieces,
@@ -17,6 +19,7 @@ import {
   type Ready,
   type Result,
   sharedBytes,
+  splitFence,
   type ToCoordinator,
   toCoordinator,
   unpackInPlace,
@@ -31,6 +34,7 @@ import { needsMesh } from '../core/plan.ts';
 import type { RefusalCode } from '../core/reports.ts';
 import type { State } from '../core/state.ts';
 import type { Fetches } from './fetches.ts';
+import type { Returns } from './returns.ts';
 
 /** What a worker's answer is checked against, and the memory for its tensors. */
 export interface Expected {
@@ -38,6 +42,7 @@ export interface Expected {
   readonly trainer: Pick<Trainer, 'answerLengths' | 'allocate' | 'release'>;
   readonly carriers: Carriers;
   readonly fetches: Fetches;
+  readonly returns: Returns;
   /** Counts the bytes of an answer's tensors that came through shared memory. */
   readonly shared: (bytes: number) => void;
   /** Hears the tokens of a text that is streamed. */
@@ -85,6 +90,8 @@ function* eventOfMessage(
       if (fetched === 'unfit') return malformed(from, 'a SEGMENT that was not asked for.');
       return yield* resultEvent(from, fetched.result, [], expected, fetched.flats);
     }
+    case 'model':
+      return yield* segmentEvent(from, message, frames, expected);
     case 'need': {
       const { damaged, ...need } = message;
       return { ...need, from, ...(damaged ? { damaged: 'sent' } : {}) };
@@ -95,6 +102,7 @@ function* eventOfMessage(
     case 'progress':
       expected.onProgress?.(message.percent);
       return undefined;
+    case 'received':
     case 'report':
     case 'stopped':
     case 'read':
@@ -122,6 +130,46 @@ function readyEvent(from: PeerId, message: Ready, { plan, workers }: State): Eve
   return { ...message, from, manifestKey: manifestKeyOf(message.manifests) };
 }
 
+/** Takes a segment of a model that a worker returns. Undefined if it is not the next one. */
+function* segmentEvent(
+  from: PeerId,
+  message: ModelMessage,
+  frames: readonly Pieces[],
+  { state, returns, carriers, shared }: Expected,
+): Chunked<Event | undefined> {
+  const { fence } = splitFence(message);
+  const event = { type: 'model', from, ...fence, workId: message.transfer, segments: 0 } as const;
+  if (dropReasonOf(state, event) !== undefined) return event;
+  if (state.task?.kind !== 'return') return malformed(from, 'a MODEL that was not asked for.');
+  const segments = yield* returns.take(from, message, frames, carriers.of(from));
+  if (segments === undefined) return undefined;
+  if (segments === 'damaged') return damagedEvent(event);
+  shared(sharedBytes(message.payload));
+  return { ...event, segments };
+}
+
+/** The event that has a WORK sent again, since the tensors of its answer arrived damaged. */
+function damagedEvent({
+  from,
+  runId,
+  term,
+  peer,
+  round,
+  workId,
+}: Fence & { readonly from: PeerId; readonly workId: number }): Event {
+  return {
+    type: 'need',
+    from,
+    runId,
+    term,
+    peer,
+    round,
+    workId,
+    networks: [],
+    damaged: 'received',
+  };
+}
+
 /**
  * Checks a worker's answer, unpacks its tensors and makes it an event. `fetched`: the tensors of a
  * long answer, once they have arrived.
@@ -144,6 +192,10 @@ function* resultEvent(
   }
   const misfit = malformed(from, 'a RESULT whose tensors do not fit the round.');
   if (!fits(result, trainer)) return misfit;
+  if (task === 'return') {
+    const model = expected.returns.finish(from, workId);
+    return model === undefined ? damagedEvent(event) : { ...event, ...model };
+  }
   const isAudited = auditOf(state.task, state.workers.get(from)!.work!.shards) !== undefined;
   // The sum of gradients gives its memory back. An audited answer may only be compared.
   const isSummed = task === 'gradient' && !isAudited;
@@ -161,18 +213,7 @@ function* resultEvent(
     : unpackInPlace(payload, fetched);
   if (flats === 'damaged') {
     fetched?.forEach(memory.give);
-    const { runId, term, peer, round } = result;
-    return {
-      type: 'need',
-      from,
-      runId,
-      term,
-      peer,
-      round,
-      workId,
-      networks: [],
-      damaged: 'received',
-    };
+    return damagedEvent(event);
   }
   if (flats === undefined) return misfit;
   expected.shared(sharedBytes(payload));

@@ -1,19 +1,18 @@
 /**
- * LOAN and ROUND messages: the core's decisions in a loan, and the tensors that members need for
+ * LOAN, MODEL and ROUND messages: the core's decisions in a loan, and the tensors that members need for
  * them.
  */
 import {
   type Carrier,
   encode,
   type Frames,
-  type KeyedFlat,
-  oneThread,
+  frameModelSegment,
+  type ModelSegment,
   type Chunked,
   sharedBytes,
-  type Threads,
 } from '@lockstep/shared';
+import { arraysOf } from '../arithmetic/lent-model.ts';
 import type { Model } from '../arithmetic/model.ts';
-import { weightsToSend } from '../arithmetic/sent-weights.ts';
 import type { Trainer } from '../arithmetic/trainer.ts';
 import type { Do } from '../core/events.ts';
 import { roundsAhead } from '../core/loan.ts';
@@ -26,44 +25,40 @@ export interface Framed {
   readonly sharedBytes: number;
 }
 
-export function* loanMessage(
-  effect: Do<'lend'>,
-  plan: Plan,
-  model: Model,
-  carrier: Carrier,
-  threads: Threads = oneThread,
-): Chunked<Framed> {
-  const { to: peer, round, sendsModel, message } = effect;
-  const flats: KeyedFlat[] = [];
-  const networks = [...model.values()].map((network) => {
-    const { name, weights, optimizer, state } = network;
+export function loanMessage({ to, round, message }: Do<'lend'>, plan: Plan, model: Model): Frames {
+  const networks = [...model.values()].map(({ name, optimizer }) => {
     const { slots, scalars } = optimizer.state();
-    const version = effect.versions[name]!;
-    flats.push(
-      // Versions of WORKs count in twos where `--wire` rounds weights, and both share this array's
-      // place in shared memory.
-      {
-        key: name,
-        version: -1 - version,
-        live: weights,
-        snapshot: () => weightsToSend(network, threads),
-      },
-      ...Object.entries(slots).map(([slot, flat]) =>
-        copied(`slot ${slot} of ${name}`, version, flat),
-      ),
-      ...(state === undefined ? [] : [copied(`lent state of ${name}`, version, state)]),
-    );
     return { name, optimizer: optimizer.spec, slots: Object.keys(slots), scalars };
   });
-  const { payload, frames } = yield* carrier.pack(sendsModel ? flats : []);
   const { runId, term } = plan;
-  const header = { type: 'loan', runId, term, peer, round, ...message, networks, payload } as const;
-  return { frames: encode(header, frames), sharedBytes: sharedBytes(payload) };
+  return encode({ type: 'loan', runId, term, peer: to, round, ...message, networks });
+}
+
+/** The MODEL messages for one member. `segments`: all of the model's. */
+export function* modelMessages(
+  { to: peer, seat, loan: transfer, round, from, before }: Do<'send-model'>,
+  { runId, term }: Plan,
+  model: Model,
+  segments: readonly ModelSegment[],
+  carrier: Carrier,
+): Chunked<Framed[]> {
+  const arrays = arraysOf(model);
+  const messages: Framed[] = [];
+  for (const [index, { array, start, end }] of segments.slice(from, before).entries()) {
+    const { frames, payload } = yield* frameModelSegment(
+      { type: 'model', runId, term, peer, round, transfer, segment: from + index },
+      arrays[array]!.subarray(start, end),
+      carrier,
+      `seat ${seat}`,
+    );
+    messages.push({ frames, sharedBytes: sharedBytes(payload) });
+  }
+  return messages;
 }
 
 /** The ROUND for one member. `timed`: whether it is to say when it did what. */
 export function* roundMessage(
-  { loan, cursor, isMeasured }: Do<'feed'>,
+  { loan, cursor, isMeasured, isLast }: Do<'feed'>,
   { to: peer, seat, shards, hasData }: Do<'feed'>['shares'][number],
   {
     plan,
@@ -100,6 +95,7 @@ export function* roundMessage(
     sampleBytes: samples.length,
     samplePosition: hasData ? samplePosition : undefined,
     isMeasured: isMeasured || undefined,
+    isLast: isLast || undefined,
     timed: timed || undefined,
   };
   return { frames: encode(header, frames), sharedBytes: sharedBytes(payload) };

@@ -1,11 +1,8 @@
 /** What a recipe needs that trains an adapter on a model of the Llama family. */
-import type { RecipeArguments, Needs, Settings } from '@lockstep/shared';
+import { maximumWeights, type Needs, type RecipeArguments, type Settings } from '@lockstep/shared';
 import { adapterFor, bitsFor } from './adapt-llama.ts';
 import { type LlamaConfig, parseLlamaConfig } from './config.ts';
 import { trainedParameters, trainingBytes } from './memory.ts';
-
-/** The most trained parameters: their gradient is one message frame. */
-const maximumTrained = 2 ** 28;
 
 const configOf = ({ base }: Pick<RecipeArguments, 'base'>): LlamaConfig =>
   parseLlamaConfig(base?.config, 'The model of --init-from');
@@ -132,8 +129,8 @@ function checkSettings(settings: Settings, config: LlamaConfig): void {
     lora === false
       ? ['lora=false', 'Leave it out, and LoRA is trained']
       : [`rank=${rank}`, 'Lower it'];
-  if (trained > maximumTrained)
+  if (trained > maximumWeights)
     throw new Error(
-      `${setting} would train ${trained} parameters, and at most ${maximumTrained} are possible. ${advice}`,
+      `${setting} would train ${trained} parameters, and at most ${maximumWeights} are possible. ${advice}`,
     );
 }

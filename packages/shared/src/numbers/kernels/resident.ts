@@ -3,7 +3,7 @@
  * replica keeps weights and gradient in the same memory. The coordinator's lie in memory that it
  * shares with workers (docs/decisions/memory.md), and are copied here block by block.
  *
- * WebAssembly's limit of 4 GiB allows three flats of 2^28 elements, the most that a manifest has.
+ * WebAssembly's limit of 4 GiB allows two flats of `maximumWeights` elements.
  */
 import { type Kernels, wholeLanes } from './module.ts';
 import {

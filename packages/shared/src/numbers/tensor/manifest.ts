@@ -4,6 +4,7 @@
  * and exports from it, without TensorFlow.
  */
 import { z } from 'zod';
+import { maximumWeights } from './maximum-weights.ts';
 import { elementCount } from '../shape.ts';
 import { formatsOf, notRounded, type Rounded, type WireFormat } from '../wire-format.ts';
 
@@ -129,11 +130,6 @@ export const manifestSchema: z.ZodType<Manifest> = manifest;
 export type Manifests = Readonly<Record<string, Manifest>>;
 
 /**
- * Most elements of a network's weights: a gigabyte of float32, the most that one frame may have.
- */
-const maximumLength = 2 ** 28;
-
-/**
  * Length of a worker's answer to a phase that trains these networks: all gradients, then batch
  * statistics for their states.
  */
@@ -195,7 +191,7 @@ function layoutFault(network: string, { parameters, length }: Layout): string | 
       return `parameter ${parameter.name} of ${network} has a constraint along axis ${constraint.axis}, and ${shape.length} axes`;
     offset += elementCount(shape);
   }
-  if (offset !== length || length > maximumLength)
+  if (offset !== length || length > maximumWeights)
     return `${network} has ${length} elements where its parameters have ${offset}`;
   if (new Set(parameters.map(({ name }) => name)).size !== parameters.length)
     return `${network} names a parameter twice`;

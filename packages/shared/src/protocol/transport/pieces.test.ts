@@ -52,9 +52,10 @@ describe('pieces', () => {
     // The same memory again and again.
     const piece = new Uint8Array(pieceBytes);
     const pieces = Array.from({ length: maximumFrameBytes / pieceBytes }, () => piece);
-    const [longest, ...others] = framesOf([...pieces, new Uint8Array(0)]);
+    const restBytes = maximumFrameBytes % pieceBytes;
+    const [longest, ...others] = framesOf([...pieces, new Uint8Array(restBytes)]);
     assert.deepEqual([byteLengthOf(longest!), others], [maximumFrameBytes, []]);
-    assert.deepEqual(framesOf([...pieces, new Uint8Array(1)]), []);
+    assert.deepEqual(framesOf([...pieces, new Uint8Array(restBytes + 1)]), []);
   });
 
   test('are views: nothing is copied to send it, and what fits into one piece is not copied to receive it either', () => {

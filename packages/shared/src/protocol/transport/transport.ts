@@ -2,13 +2,15 @@
  * Moves frames between a coordinator and workers, in order while a connection lasts. `zmq.ts` and
  * `memory.ts` implement it.
  */
+import { maximumWeights } from '../../numbers/tensor/maximum-weights.ts';
+
 export type Frames = readonly Uint8Array[];
 
 /** The frames of a received message, in pieces as they travelled (`pieces.ts`). */
 export type Pieces = readonly Uint8Array[];
 
-/** Greatest length of a frame: an array with 256 million parameters. */
-export const maximumFrameBytes = 1024 * 1024 * 1024;
+/** Greatest length of a frame: the weights of the largest network. */
+export const maximumFrameBytes = maximumWeights * Float32Array.BYTES_PER_ELEMENT;
 
 /** A client's name, the same on each of its connections: 1 to 64 printable characters. */
 export type PeerId = string;

@@ -20,7 +20,7 @@ import {
 } from '@lockstep/shared';
 import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
 import { hardNumbers } from '../check-sums.ts';
-import { changingFlats, updateOnDevice, uploadNetwork } from './device-model.ts';
+import { allocateNetwork, changingFlats, updateOnDevice } from './device-model.ts';
 
 /** Between them: every rule, both kinds of clipping, and the average. */
 const optimizers: readonly OptimizerSpec[] = [
@@ -163,13 +163,12 @@ function* updates(
   const optimizer = atOnce(createOptimizer(spec, weights));
   const host = { name: 'tried', manifest, weights, optimizer, state: numbersOf(4, stateLength) };
   const flats = [weights, ...Object.values(optimizer.state().slots), host.state];
-  const device = uploadNetwork(
-    gpu,
-    { ...host, optimizer: spec, slots: optimizer.state().slots },
-    manifest,
-    allocate,
-  );
-  for (const [index, flat] of changingFlats(device).entries()) flats[index]!.set(read(flat));
+  const lent = { name: host.name, optimizer: spec, slots: Object.keys(optimizer.state().slots) };
+  const device = allocateNetwork(gpu, lent, manifest, allocate);
+  for (const [index, flat] of changingFlats(device).entries()) {
+    gpu.upload(flat, flats[index]!);
+    flats[index]!.set(read(flat));
+  }
   for (const step of [0, 1]) {
     const total = upload(numbersOf(1 + 2 * step, length + stateLength));
     const options = { step, factor: step === 0 ? 1 : 1 / 3, isNormInBlocks: true };

@@ -1,33 +1,45 @@
-/** Creates a replica of the model that a loan has brought, where this worker keeps one. */
-import type { Clock, Loan, RunSettings } from '@lockstep/shared';
+/** Creates a replica where this worker keeps one, and finds the checksum of a replica. */
+import {
+  type Clock,
+  createChecksum,
+  type Loan,
+  type ModelSegment,
+  type RunSettings,
+} from '@lockstep/shared';
 import type { Compute } from '../compute.ts';
 import { createHostReplica } from './host-replica.ts';
-import type { LentNetwork, Replica, ReplicaOptions } from './replica.ts';
+import type { Replica, ReplicaOptions } from './replica.ts';
 
-interface Lent extends Pick<Loan, 'networks'>, ReplicaOptions {
-  /** The arrays of LOAN. */
-  readonly flats: readonly Float32Array[];
-}
-
+/**
+ * Returns a replica that a model can be written to. `last`, the one before, is used again or else
+ * disposed.
+ */
 export async function createReplica(
   compute: Compute,
   run: RunSettings,
-  { networks, flats, ...options }: Lent,
+  { networks, isNormInBlocks, warn }: Pick<Loan, 'networks'> & ReplicaOptions,
   clock: Clock,
+  last?: Replica,
 ): Promise<Replica> {
-  const left = [...flats];
-  const lent = networks.map(({ name, optimizer, slots }): LentNetwork => {
-    const weights = left.shift()!;
-    const named = Object.fromEntries(slots.map((slot) => [slot, left.shift()!]));
-    return {
-      name,
-      optimizer,
-      weights,
-      slots: named,
-      state: compute.manifests[name]!.state && left.shift()!,
-    };
-  });
+  const lent = networks.map(({ name, optimizer, slots }) => ({ name, optimizer, slots }));
+  if (last?.canHold?.(lent) === true) return last;
+  last?.dispose();
+  const options = { warn, ...(isNormInBlocks && { isNormInBlocks }) };
   return (
     (await compute.createReplica?.(lent, options)) ?? createHostReplica(compute, run, lent, clock)
   );
+}
+
+/** The checksum of these segments. Undefined if the replica is lost. Throws `ReplicasDiffer`. */
+export async function checksumOfReplica(
+  replica: Replica,
+  segments: readonly ModelSegment[],
+): Promise<number | undefined> {
+  if (replica.checksum !== undefined) return replica.checksum(segments);
+  const checksum = createChecksum();
+  for (const segment of segments) {
+    const { buffer, byteOffset, byteLength } = await replica.read(segment);
+    checksum.add(new Uint8Array(buffer, byteOffset, byteLength));
+  }
+  return checksum.value();
 }

@@ -26,29 +26,19 @@ export interface DeviceNetwork {
 
 const none = new Float32Array(0);
 
-/**
- * Copies a network to memory that `allocate` gives. Its arrays must stay as they are until
- * `gpu.wait`.
- */
-export function uploadNetwork(
+/** Takes a network's memory from `allocate`. Its arrays are yet to be uploaded. */
+export function allocateNetwork(
   gpu: Gpu,
   lent: LentNetwork,
-  manifest: Pick<Manifest, 'state'>,
+  { length, state: layout }: Pick<Manifest, 'length' | 'state'>,
   allocate: (length: number) => DeviceFlat,
 ): DeviceNetwork {
-  const upload = (values: Float32Array): DeviceFlat => {
-    const flat = allocate(values.length);
-    gpu.upload(flat, values);
-    return flat;
-  };
-  const stateOf = (layout: NonNullable<Manifest['state']>): DeviceNetwork['state'] => {
-    const shares = new Float32Array(movedLength(layout));
-    for (const { momentum, offset, shape } of layout.parameters)
+  const stateOf = (known: NonNullable<Manifest['state']>): DeviceNetwork['state'] => {
+    const shares = new Float32Array(movedLength(known));
+    for (const { momentum, offset, shape } of known.parameters)
       shares.fill(1 - momentum, offset, offset + elementCount(shape));
-    const state = {
-      values: upload(lent.state!.subarray(0, shares.length)),
-      shares: upload(shares),
-    };
+    const state = { values: allocate(shares.length), shares: allocate(shares.length) };
+    gpu.upload(state.shares, shares);
     // Nothing else keeps `shares`.
     gpu.wait();
     return state;
@@ -56,11 +46,9 @@ export function uploadNetwork(
   return {
     name: lent.name,
     optimizer: atOnce(createOptimizer(lent.optimizer, none)),
-    weights: upload(lent.weights),
-    slots: Object.fromEntries(
-      Object.entries(lent.slots).map(([slot, values]) => [slot, upload(values)]),
-    ),
-    state: manifest.state && stateOf(manifest.state),
+    weights: allocate(length),
+    slots: Object.fromEntries(lent.slots.map((slot) => [slot, allocate(length)])),
+    state: layout && stateOf(layout),
   };
 }
 

@@ -9,6 +9,7 @@ import {
   type Bounds,
   foldSums,
   formatsOf,
+  movedLength,
   type Rounded,
   roundedInSlice,
   type Tensor,
@@ -19,10 +20,10 @@ import type { Sums } from '../../mesh/all-reduce.ts';
 import type { ComputeContext } from '../compute.ts';
 import type { GradientJob, KeptAnswer } from '../shard-gradients.ts';
 import {
+  allocateNetwork,
   changingFlats,
   type DeviceNetwork,
   updateOnDevice,
-  uploadNetwork,
 } from './device-model.ts';
 import type { LentNetwork, Replica } from './replica.ts';
 
@@ -47,10 +48,40 @@ export function createDeviceReplica(
     }
   };
   const { networks, scratch, findTensors, publish, dispose } = guarded(() =>
-    uploadModel(context, gpu, lent),
+    allocateModel(context, gpu, lent),
   );
-  const returned = gpu.staging('returned model');
+  const staging = gpu.staging('model segment');
+  const arrays = [...networks.values()].flatMap((network) =>
+    changingFlats(network).map((flat) => ({ network, flat })),
+  );
+  /** The frozen weights of the network whose state is arriving. */
+  let frozen: Float32Array | undefined;
   return {
+    async write({ array, start, end }, values) {
+      const { network, flat } = arrays[array]!;
+      // Only a state is longer than its array here: it ends with frozen weights.
+      const moved = Math.max(start, Math.min(end, flat.length));
+      guarded(() => {
+        const pinned = staging(moved - start).subarray(0, moved - start);
+        pinned.set(values.subarray(0, pinned.length));
+        gpu.upload(sliceOnDevice(flat, start, moved), pinned);
+        gpu.wait();
+      });
+      if (moved === end) return;
+      const { length } = context.networks[network.name]!.manifest.state!;
+      frozen ??= new Float32Array(length - flat.length);
+      frozen.set(values.subarray(moved - start), moved - flat.length);
+      if (end < length) return;
+      context.held.setFrozen(network.name, frozen);
+      frozen = undefined;
+    },
+    read: async ({ array, start, end }) =>
+      guarded(() => {
+        const values = staging(end - start).subarray(0, end - start);
+        gpu.download(values, sliceOnDevice(arrays[array]!.flat, start, end));
+        gpu.wait();
+        return values;
+      }),
     async resume(loan) {
       guarded(() => {
         findTensors();
@@ -84,30 +115,15 @@ export function createDeviceReplica(
         },
       };
     },
-    save: async () =>
-      guarded(() => downloadAll(gpu, [...networks.values()].flatMap(changingFlats), returned)),
     dispose,
   };
 }
 
-function downloadAll(
-  gpu: Gpu,
-  flats: readonly DeviceFlat[],
-  staging: (length: number) => Float32Array,
-): Float32Array[] {
-  const memory = staging(flats.reduce((sum, { length }) => sum + length, 0));
-  let end = 0;
-  const arrays = flats.map(({ length }) => memory.subarray(end, (end += length)));
-  for (const [index, flat] of flats.entries()) gpu.download(arrays[index]!, flat);
-  gpu.wait();
-  return arrays;
-}
-
 /**
- * Copies the lent networks to the GPU, beside the tensors that the recipe computes with. If that
- * fails, it frees what it has taken.
+ * Takes the GPU's memory for the lent networks, beside the tensors that the recipe computes with. If
+ * that fails, it frees what it has taken.
  */
-function uploadModel(
+function allocateModel(
   { backend, held, run, networks: built }: ReplicaContext,
   gpu: Gpu,
   lent: readonly LentNetwork[],
@@ -151,11 +167,10 @@ function uploadModel(
 
   try {
     for (const network of lent) {
-      held.set(network.name, 0, network.weights, network.state);
-      networks.set(
-        network.name,
-        uploadNetwork(gpu, network, built[network.name]!.manifest, allocate),
-      );
+      const { manifest } = built[network.name]!;
+      const moved = manifest.state && new Float32Array(movedLength(manifest.state));
+      held.set(network.name, 0, new Float32Array(manifest.length), moved);
+      networks.set(network.name, allocateNetwork(gpu, network, manifest, allocate));
     }
     findTensors();
     // Takes the memory for an update's most norms now: an update must not fail once it has begun.

@@ -57,16 +57,7 @@ export function gpuReplicas(
         return (isFull = true);
       };
       try {
-        const replica = createDeviceReplica(context, gpu, gradient, lent);
-        return {
-          ...replica,
-          async evict(error) {
-            if (!noticeFullMemory(error)) return undefined;
-            const flats = await replica.save();
-            replica.dispose();
-            return flats;
-          },
-        };
+        return { ...createDeviceReplica(context, gpu, gradient, lent), mustMove: noticeFullMemory };
       } catch (error) {
         if (noticeFullMemory(error)) return undefined;
         throw error;

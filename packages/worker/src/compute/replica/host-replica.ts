@@ -10,7 +10,6 @@ import {
   createOptimizer,
   formatsOf,
   free,
-  inParts,
   inTurns,
   movedLength,
   roundFlat,
@@ -25,6 +24,8 @@ import type { LentNetwork, Replica, Update, Updated } from './replica.ts';
 interface Network extends TrainedNetwork {
   /** The weights that gradients are computed with: a rounded copy, if `--wire` asks for one. */
   readonly used: Float32Array;
+  /** Whether `state` has the frozen weights. A replica from a GPU leaves them where they are. */
+  hasFrozen: boolean;
 }
 
 type Run = Pick<RunSettings, 'shardCount' | 'wire'>;
@@ -40,30 +41,15 @@ export async function createHostReplica(
   const { weight: format } = formatsOf(run.wire);
   const networks = new Map<string, Network>();
   let version = 0;
-  const allocate = arenaFor(lent, format !== undefined, compute.longestGradient);
+  const allocate = arenaFor(compute, lent, format !== undefined);
 
-  function* copy({
-    name,
-    optimizer: spec,
-    slots,
-    state,
-    ...network
-  }: LentNetwork): Chunked<Network> {
-    const weights = allocate(network.weights.length);
-    yield* inParts(weights.length, (start, end) =>
-      weights.set(network.weights.subarray(start, end), start),
-    );
+  function* createNetwork({ name, optimizer: spec }: LentNetwork): Chunked<Network> {
+    const manifest = compute.manifests[name]!;
+    const weights = allocate(manifest.length);
     const optimizer = yield* createOptimizer(spec, weights);
-    optimizer.restore({ ...optimizer.state(), slots });
     const used = format === undefined ? weights : allocate(weights.length);
-    return {
-      name,
-      manifest: compute.manifests[name]!,
-      weights,
-      used,
-      optimizer,
-      state: state?.slice(),
-    };
+    const state = manifest.state && new Float32Array(manifest.state.length);
+    return { name, manifest, weights, used, optimizer, state, hasFrozen: false };
   }
 
   /** Has the worker compute with a network's present weights, and this much of its state. */
@@ -100,15 +86,27 @@ export async function createHostReplica(
     return updated;
   }
 
-  for (const network of lent) networks.set(network.name, await paused(copy(network)));
+  for (const network of lent) networks.set(network.name, await paused(createNetwork(network)));
+  const arrays = lent.flatMap(({ name, slots }) => {
+    const network = networks.get(name)!;
+    const { weights, optimizer, state } = network;
+    const flats = [weights, ...slots.map((slot) => optimizer.state().slots[slot]!)];
+    return [...flats, ...(state ? [state] : [])].map((flat) => ({ network, flat }));
+  });
   const scratch = createScratch();
   const total = allocate(compute.longestGradient);
   return {
+    async write({ array, start, end }, values) {
+      const { network, flat } = arrays[array]!;
+      flat.set(values, start);
+      network.hasFrozen ||= flat === network.state && end === flat.length;
+    },
+    read: async ({ array, start, end }) => arrays[array]!.flat.subarray(start, end),
     async resume(loan) {
       for (const { name, scalars } of loan.networks) {
         const network = networks.get(name)!;
         network.optimizer.restore({ ...network.optimizer.state(), scalars });
-        await paused(publish(network, network.state));
+        await paused(publish(network, network.hasFrozen ? network.state : movedState(network)));
       }
       return true;
     },
@@ -127,15 +125,7 @@ export async function createHostReplica(
           ),
       };
     },
-    save: async () =>
-      [...networks.values()].flatMap((network) => {
-        const state = movedState(network);
-        return [
-          network.weights,
-          ...Object.values(network.optimizer.state().slots),
-          ...(state === undefined ? [] : [state]),
-        ];
-      }),
+    canHold: (others) => JSON.stringify(others) === JSON.stringify(lent),
     // The garbage collector frees it, once the worker computes with other weights.
     dispose: () => networks.clear(),
   };
@@ -146,16 +136,14 @@ export async function createHostReplica(
  * work there without copying.
  */
 function arenaFor(
+  { manifests, longestGradient }: Compute,
   lent: readonly LentNetwork[],
   isRounded: boolean,
-  gradientLength: number,
 ): (length: number) => Float32Array {
-  const arrays = lent.flatMap(({ weights, slots }) => [
-    weights,
-    ...(isRounded ? [weights] : []),
-    ...Object.values(slots),
-  ]);
-  return createArenaFor([...arrays.map(({ length }) => length), gradientLength]);
+  const lengths = lent.flatMap(({ name, slots }) =>
+    Array<number>((isRounded ? 2 : 1) + slots.length).fill(manifests[name]!.length),
+  );
+  return createArenaFor([...lengths, longestGradient]);
 }
 
 function movedState({ manifest, state }: TrainedNetwork): Float32Array | undefined {

@@ -42,6 +42,7 @@ export function sumsOnHost(
       into.set(total);
       if (total !== own[0]!.flat) own[0]!.flat.set(total);
     },
+    placeOf: (bounds) => slice(0, bounds),
     write: (bounds, total) => slice(0, bounds).set(total),
     copied: async () => {},
   };

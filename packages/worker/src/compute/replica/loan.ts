@@ -6,20 +6,21 @@ import {
   batchStats,
   type Clock,
   type Draft,
+  type Loan,
   type RoundReport,
   shardSizes,
   splitFence,
   type StopCause,
   type Stopped,
 } from '@lockstep/shared';
-import type { Event, LoanOrder, RoundOrder, Run } from '../../core/events.ts';
+import type { Event, RoundOrder, Run } from '../../core/events.ts';
 import { allReduce, type Reduced } from '../../mesh/all-reduce.ts';
 import { MissingSlices } from '../../mesh/inbox.ts';
 import type { Group } from '../../mesh/group.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
 import { createPatience } from '../../mesh/patience.ts';
 import type { Observer } from '../../metrics/observer.ts';
-import type { Replica, ReplicaRound } from './replica.ts';
+import { type Replica, type ReplicaRound, ReplicasDiffer } from './replica.ts';
 
 export interface LoanTools {
   readonly run: Pick<Run, 'batchSize' | 'shardCount'>;
@@ -42,10 +43,13 @@ class LoanEnded extends Error {
   }
 }
 
+/** Before which round a member has stopped, and why. */
+export type Halt = Pick<Stopped, 'round' | 'cause' | 'absent' | 'unreachableAt'>;
+
 export type ActiveLoan = ReturnType<typeof createLoan>;
 
 /** Creates a loan, which takes rounds at once, and trains when `train` is called. */
-export function createLoan(order: LoanOrder, clock: Clock) {
+export function createLoan(order: Loan, clock: Clock) {
   const rounds = new Map<number, RoundOrder & { readonly receivedMs: number }>();
   let round = order.round;
   let ended: StopCause | undefined;
@@ -63,24 +67,33 @@ export function createLoan(order: LoanOrder, clock: Clock) {
   }
 
   async function trainUntilEnded(replica: Replica, tools: LoanTools): Promise<never> {
-    if (ended !== undefined) throw new LoanEnded(ended);
-    const group = order.members.length > 1 ? await tools.mesh!.join(order) : undefined;
     const patience = createPatience(order.timeoutMs);
+    let group: Group | undefined;
     for (let idleSinceMs = clock.nowMs(); ; idleSinceMs = clock.nowMs()) {
       const next = await nextRound();
+      const idleMs = clock.nowMs() - idleSinceMs;
+      // Not sooner: a round is handed out when every member has the model.
+      if (order.members.length > 1) group ??= await tools.mesh!.join(order);
       const startMs = clock.nowMs();
-      const report = await trainRound(next, {
-        ...tools,
-        replica,
-        group,
-        order,
-        patience: patience.after,
-        idleMs: startMs - idleSinceMs,
-      });
+      const more = { replica, group, order, patience: patience.after, idleMs };
+      const report = await trainRound(next, { ...tools, ...more });
       round += 1;
       patience.note(clock.nowMs() - startMs);
       tools.tell(report as RoundReport);
+      if (next.isLast) throw new LoanEnded('complete');
     }
+  }
+
+  /** Why the loan has ended with this error. Throws one that ends the worker. */
+  async function causeOf(error: unknown, { makeRoom }: LoanTools): Promise<Halt> {
+    if (error instanceof LoanEnded) return { round, cause: error.why };
+    if (error instanceof ReplicasDiffer) return { round, cause: 'differs' };
+    // The coordinator recalls the others, and the next loan repeats this round.
+    if (await makeRoom(error)) return { round, cause: 'recalled' };
+    if (!(error instanceof MissingSlices)) throw error;
+    const { absent, unreachableAt } = error;
+    if (ended !== undefined && absent.length === 0) return { round, cause: ended };
+    return { round, cause: 'absent', absent, ...(unreachableAt && { unreachableAt }) };
   }
 
   return {
@@ -88,43 +101,22 @@ export function createLoan(order: LoanOrder, clock: Clock) {
       if (next.round >= round) rounds.set(next.round, { ...next, receivedMs: clock.nowMs() });
       wake();
     },
-    /** Has the loan end before its next round. An exchange under way has to be abandoned too. */
-    end(why: StopCause): void {
+    /** Has the loan end before its next round. Returns the round that may be under way. */
+    end(why: StopCause): number {
       ended ??= why;
       wake();
+      return round;
     },
-    /**
-     * Trains until the loan ends, and says why it has. `replica` has resumed; without one it ends
-     * at once.
-     */
-    async train(replica: Replica | undefined, tools: LoanTools): Promise<Stopped> {
-      const stopped = {
-        type: 'stopped',
-        ...splitFence(order).fence,
-        loan: order.loan,
-        hasReplica: replica !== undefined,
-      } as const;
-      if (replica === undefined)
-        return { ...stopped, cause: order.flats === undefined ? 'damaged' : 'no-replica' };
-      return trainUntilEnded(replica, tools).catch(async (error: unknown): Promise<Stopped> => {
-        if (error instanceof LoanEnded) return { ...stopped, round, cause: error.why };
-        // The coordinator recalls the others, and the next loan repeats this round.
-        if (await tools.makeRoom(error)) return { ...stopped, round, cause: 'recalled' };
-        if (!(error instanceof MissingSlices)) throw error;
-        if (replica.isLost?.() === true)
-          return { ...stopped, round, cause: 'no-replica', hasReplica: false };
-        return ended === undefined
-          ? { ...stopped, round, cause: 'absent', absent: error.absent }
-          : { ...stopped, round, cause: ended };
-      });
-    },
+    /** Trains until the loan ends, and says why it has. `replica` has resumed. */
+    train: (replica: Replica, tools: LoanTools): Promise<Halt> =>
+      trainUntilEnded(replica, tools).catch((error: unknown) => causeOf(error, tools)),
   };
 }
 
 interface RoundTools extends LoanTools {
   readonly replica: Replica;
   readonly group: Group | undefined;
-  readonly order: LoanOrder;
+  readonly order: Loan;
   /** How long to wait for other members, after computing for so long. */
   readonly patience: (computeMs: number) => number;
   readonly idleMs: number;
@@ -152,9 +144,15 @@ async function trainRound(
   observer.spent('compute', (computedMs - startMs) / 1000);
   let isSending = true;
   try {
-    const { outcomes, reduceMs, sentBytes } = await addUp(own, round, tools, computedMs - startMs);
+    const { outcomes, reduceMs, sentBytes, waitedMs } = await addUp(
+      own,
+      round,
+      tools,
+      computedMs - startMs,
+    );
     isSending = false;
     const exchangedMs = clock.nowMs();
+    observer.spent('exchange', (exchangedMs - computedMs) / 1000);
     const { factor, loss, metrics } = batchStats(
       outcomes,
       shardSizes(run.batchSize, run.shardCount),
@@ -189,6 +187,7 @@ async function trainRound(
         shards: shards.length,
         sentBytes,
       } as const),
+      waitedSeconds: waitedMs.map((ms) => ms / 1000),
       networks: networks as RoundReport['networks'],
       seconds: {
         idle: tools.idleMs / 1000,
@@ -210,7 +209,8 @@ function addUp(
   { group, run, clock, patience }: RoundTools,
   computeMs: number,
 ): Promise<Reduced> {
-  if (group === undefined) return Promise.resolve({ outcomes, reduceMs: 0, sentBytes: 0 });
+  if (group === undefined)
+    return Promise.resolve({ outcomes, reduceMs: 0, sentBytes: 0, waitedMs: [] });
   const exchange = (): Promise<Reduced> =>
     allReduce(group, sums!, { round, shardCount: run.shardCount, outcomes, nowMs: clock.nowMs });
   return group.within(round, patience(computeMs), exchange);

@@ -5,7 +5,7 @@
 import type {
   ApplyOptions,
   Loan,
-  OptimizerSpec,
+  ModelSegment,
   Ready,
   ShardOutcome,
   UpdatedNetwork,
@@ -13,14 +13,25 @@ import type {
 import type { Sums } from '../../mesh/all-reduce.ts';
 import type { GradientAnswer, GradientJob } from '../shard-gradients.ts';
 
-/** A network as it is lent. Its arrays may be the coordinator's own: a replica copies them. */
-export interface LentNetwork {
-  readonly name: string;
-  readonly optimizer: OptimizerSpec;
-  readonly weights: Float32Array;
-  readonly slots: Readonly<Record<string, Float32Array>>;
-  readonly state: Float32Array | undefined;
+/** A network as it is lent: its optimizer, and the names of that one's arrays. */
+export type LentNetwork = Omit<Loan['networks'][number], 'scalars'>;
+
+/** A model on its way to this worker, or back. */
+export interface ModelTransfer {
+  /** Calls `write` with each segment as it arrives. */
+  receive(
+    segments: readonly ModelSegment[],
+    write: Replica['write'],
+  ): Promise<'whole' | 'damaged' | 'cancelled'>;
+  /** Tells the coordinator that the replica is ready to train. */
+  confirm(): void;
+  /** Sends each segment when the coordinator has room for it. False if that was cancelled. */
+  send(segments: readonly ModelSegment[], read: Replica['read']): Promise<boolean>;
+  cancel(): void;
 }
+
+/** Thrown where the processes of a team find that their replicas are not equal. */
+export class ReplicasDiffer extends Error {}
 
 export interface Update extends ApplyOptions {
   /** The networks that the phase updates. */
@@ -55,26 +66,24 @@ export interface ReplicaOptions extends Pick<Loan, 'isNormInBlocks'> {
   readonly warn: (sentence: string) => void;
 }
 
-export type LoanTerms = Omit<Loan, 'payload'>;
-
 export interface Replica {
+  /** Overwrites a segment of the model. `values` may be the coordinator's own. */
+  readonly write: (segment: ModelSegment, values: Float32Array) => Promise<void>;
+  /** The values of a segment, which stay as they are until the next call of any method. */
+  readonly read: (segment: ModelSegment) => Promise<Float32Array>;
   /**
    * Begins a loan: takes the optimizers' scalars, and has the worker compute with the replica's
    * weights. False if it cannot serve this one.
    */
-  resume(loan: LoanTerms): Promise<boolean>;
+  resume(loan: Loan): Promise<boolean>;
   gradient(job: GradientJob): Promise<ReplicaRound>;
-  /**
-   * The arrays that have changed, network by network: weights, slots, moving averages. They stay as
-   * they are until the next update.
-   */
-  save(): Promise<Float32Array[]>;
+  /** Whether a model of these networks can be written over its own. */
+  canHold?(networks: readonly LentNetwork[]): boolean;
+  /** For a team: `checksumOfReplica` of every process. */
+  checksum?(segments: readonly ModelSegment[]): Promise<number | undefined>;
   /** Whether it is gone: the processes of a team that held it have all ended. */
   isLost?(): boolean;
-  /**
-   * If `error` says that the GPU's memory is full, frees this replica's part of it and returns the
-   * arrays of `save`. Otherwise it changes nothing. Absent for a replica on the host.
-   */
-  evict?(error: unknown): Promise<Float32Array[] | undefined>;
+  /** For one on a GPU: whether `error` says that the GPU's memory is full. */
+  mustMove?(error: unknown): boolean;
   dispose(): void;
 }
