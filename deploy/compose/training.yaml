@@ -12,13 +12,13 @@ x-lockstep: &lockstep
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
-  # Time for a checkpoint.
+  # Time to return a lent model (--stop-timeout), and for a checkpoint.
   stop_grace_period: 2m
   restart: on-failure
 services:
   coordinator:
     <<: *lockstep
-    command: [coordinator, --resume, --run-dir, /runs/run, --workers, '2', --recipe, gan]
+    command: [coordinator, --resume, --run-dir, /runs/run, --workers, '2', --recipe, gan, --stop-timeout, '90']
     volumes: ['runs:/runs']
     healthcheck:
       test: [CMD, node, --eval, "fetch('http://127.0.0.1:9464/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]
@@ -26,9 +26,9 @@ services:
       timeout: 10s
   worker-0:
     <<: *lockstep
-    command: [worker, --name, worker-0, --backend, tensorflow]
+    command: [worker, --name, worker-0, --backend, tensorflow, --stop-timeout, '90']
   worker-1:
     <<: *lockstep
-    command: [worker, --name, worker-1, --backend, tensorflow]
+    command: [worker, --name, worker-1, --backend, tensorflow, --stop-timeout, '90']
 volumes:
   runs: {}

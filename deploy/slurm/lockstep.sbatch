@@ -15,10 +15,12 @@
 set -u
 lockstep=node_modules/.bin/coordinator
 stopped=21
+# Of the 120 seconds above, this many are for replicas to return the model, and the rest for its checkpoint.
+defaults=(--resume --stop-timeout 90)
 # Slurm says the number of tasks only where it was asked for one; else each node has one.
 tasks=${SLURM_NTASKS:-$((SLURM_JOB_NUM_NODES * ${SLURM_NTASKS_PER_NODE:-1}))}
 
-srun --job-name=coordinator --overlap --nodes=1 --ntasks=1 "$lockstep" slurm coordinator --resume --workers "$tasks" "$@" &
+srun --job-name=coordinator --overlap --nodes=1 --ntasks=1 "$lockstep" slurm coordinator "${defaults[@]}" --workers "$tasks" "$@" &
 coordinator=$!
 # srun passes it on. Not SIGTERM, which may come from Slurm as well: the second one would end the coordinator at once.
 trap 'kill -USR2 "$coordinator" 2> /dev/null' USR2 TERM
@@ -26,7 +28,7 @@ trap 'kill -USR2 "$coordinator" 2> /dev/null' USR2 TERM
 # A worker that dies is done without; when all of them have, they are started again for as long as there is a coordinator.
 while kill -0 "$coordinator" 2> /dev/null; do
   # srun does not take over how many processors a task of the job has.
-  srun --job-name=workers --kill-on-bad-exit=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} "$lockstep" slurm worker --resume "$@"
+  srun --job-name=workers --kill-on-bad-exit=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} "$lockstep" slurm worker "${defaults[@]}" "$@"
   sleep 1
 done &
 workers=$!

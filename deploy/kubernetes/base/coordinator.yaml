@@ -84,6 +84,8 @@ spec:
             - '4'
             - --checkpoint-every
             - 5m
+            - --stop-timeout
+            - '90'
             - --bind
             - tcp://[::]:5555
             - --keys

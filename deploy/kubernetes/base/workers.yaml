@@ -50,7 +50,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       restartPolicy: Never
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 120
       containers:
         - image: lockstep:cpu
           imagePullPolicy: IfNotPresent
@@ -72,11 +72,17 @@ spec:
             - worker-$(INDEX)
             - --reconnect-timeout
             - '3600'
+            - --mesh-port
+            - '5600'
+            - --stop-timeout
+            - '90'
             - --metrics-host
             - '::'
             - --metrics-port
             - '9464'
           ports:
+            - name: mesh
+              containerPort: 5600
             - name: metrics
               containerPort: 9464
           env:

@@ -95,6 +95,8 @@ spec:
                     - '4'
                     - --checkpoint-every
                     - 5m
+                    - --stop-timeout
+                    - '90'
                     - --bind
                     - tcp://[::]:5555
                     - --keys
@@ -205,7 +207,7 @@ spec:
                 seccompProfile:
                   type: RuntimeDefault
               restartPolicy: Never
-              terminationGracePeriodSeconds: 30
+              terminationGracePeriodSeconds: 120
               containers:
                 - image: lockstep:cpu
                   imagePullPolicy: IfNotPresent
@@ -227,11 +229,17 @@ spec:
                     - worker-$(INDEX)
                     - --reconnect-timeout
                     - '3600'
+                    - --mesh-port
+                    - '5600'
+                    - --stop-timeout
+                    - '90'
                     - --metrics-host
                     - '::'
                     - --metrics-port
                     - '9464'
                   ports:
+                    - name: mesh
+                      containerPort: 5600
                     - name: metrics
                       containerPort: 9464
                   env:

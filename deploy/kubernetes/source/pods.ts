@@ -9,14 +9,15 @@ import type { IPodTemplateSpec } from 'kubernetes-models/v1/PodTemplateSpec';
 import type { IJobSpec } from 'kubernetes-models/batch/v1/JobSpec';
 
 export const name = 'lockstep';
-export const ports = { workers: 5555, metrics: 9464 } as const;
+export const ports = { workers: 5555, mesh: 5600, metrics: 9464 } as const;
 export const workers = 4;
 /** Exit codes of docs/reference/exit-codes.md that the same command gives again. */
 const cannotHelp = Object.values<ErrorEntry>(errorTable).flatMap(({ exitCode, passing }) =>
   passing ? [] : exitCode,
 );
-/** More than a checkpoint of a large model takes. */
+/** Time for replicas to return a large model, and then half a minute for its checkpoint. */
 const graceSeconds = 120;
+const stopTimeout = `--stop-timeout ${graceSeconds - 30}`;
 
 export function labels(component: 'coordinator' | 'worker'): Record<string, string> {
   return { 'app.kubernetes.io/name': name, 'app.kubernetes.io/component': component };
@@ -66,7 +67,7 @@ const served = `--metrics-host :: --metrics-port ${ports.metrics}`;
 
 /** Waits for `count` workers, or begins with the first and takes those that come. */
 export function coordinatorPod(count: number): IPodTemplateSpec {
-  const options = `--resume --run-dir /runs/run --workers ${count} --checkpoint-every 5m`;
+  const options = `--resume --run-dir /runs/run --workers ${count} --checkpoint-every 5m ${stopTimeout}`;
   const addresses = `--bind tcp://[::]:${ports.workers} --keys /keys ${served}`;
   return {
     metadata: { labels: labels('coordinator') },
@@ -117,22 +118,24 @@ export function coordinatorPod(count: number): IPodTemplateSpec {
 /** `host` may read `$(JOBSET)`. */
 export function workerPod(host: string, containerName = 'worker'): IPodTemplateSpec {
   // A coordinator may be moved to another node, with its volume.
-  const options = `--connect tcp://${host}:${ports.workers} --key /keys/worker.key --name worker-$(INDEX) --reconnect-timeout 3600 ${served}`;
+  const options = `--connect tcp://${host}:${ports.workers} --key /keys/worker.key --name worker-$(INDEX) --reconnect-timeout 3600 --mesh-port ${ports.mesh} ${stopTimeout} ${served}`;
   const field = (fieldPath: string) => ({ valueFrom: { fieldRef: { fieldPath } } });
   return {
     metadata: { labels: labels('worker') },
     spec: {
       ...restrictedPod,
       restartPolicy: 'Never',
-      // It answers what it computes, which others would have to compute again.
-      terminationGracePeriodSeconds: 30,
+      terminationGracePeriodSeconds: graceSeconds,
       containers: [
         {
           ...restrictedContainer,
           name: containerName,
           command: ['worker'],
           args: options.split(' '),
-          ports: [{ name: 'metrics', containerPort: ports.metrics }],
+          ports: [
+            { name: 'mesh', containerPort: ports.mesh },
+            { name: 'metrics', containerPort: ports.metrics },
+          ],
           env: [
             {
               name: 'INDEX',
