@@ -155,6 +155,80 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
     );
   });
 
+  test('keeps the finished steps of teams that are cancelled during a loan', async (t) => {
+    const { environment, run } = await startSlurm(t);
+    const { PATH, ...others } = await machine(t, gpus(2));
+    const variables = {
+      ...environment,
+      ...others,
+      ...library,
+      PATH: `${PATH!.split(':')[0]}:${environment.PATH}`,
+    };
+    const [files, reference] = [await runFiles(t), await runFiles(t)];
+    const coordinator = join(root, 'node_modules/.bin/coordinator');
+    const common = [
+      '--recipe',
+      tinyRecipe,
+      '--shards',
+      '4',
+      '--execution',
+      'eager',
+      '--grid-every',
+      '0',
+      '--checkpoint-every',
+      '0',
+      '--keys',
+      await keys(t),
+    ];
+    const submit = (nodes: number, { directory }: RunFiles, ...more: string[]): Program =>
+      launch(
+        t,
+        [
+          'srun',
+          `--nodes=${nodes}`,
+          '--ntasks-per-node=1',
+          coordinator,
+          'slurm',
+          ...common,
+          '--run-dir',
+          directory,
+          ...more,
+        ],
+        variables,
+      );
+    const steps = async (): Promise<number> =>
+      (await readFile(join(files.directory, 'losses.jsonl'), 'utf8').catch(() => '')).split('\n')
+        .length - 1;
+
+    const cancelled = submit(2, files, '--topology', 'mesh', '--steps', '100000');
+    await eventually(cancelled, 'ten steps', async () => (await steps()) >= 10);
+    const finished = await steps();
+    await run('scancel', await run('squeue', '-h', '-o', '%i'));
+    await within(cancelled, 'the end of the job', cancelled.exited);
+    assert.deepEqual(
+      (await files.named('topology')).map(({ way }) => way),
+      ['replicas'],
+    );
+    assert.deepEqual(await files.named('loan-lost'), []);
+    const saved = Number(
+      /step-(\d+)/.exec(String((await files.named('checkpoint'))[0]!['path']))![1],
+    );
+    assert.ok(saved >= finished, `${saved} of ${finished} steps were saved`);
+
+    const length = ['--steps', String(saved + 3)];
+    for (const job of [
+      () => submit(1, files, '--resume', ...length),
+      () => submit(1, reference, '--topology', 'star', ...length),
+    ]) {
+      const step = job();
+      assert.equal((await within(step, 'its end', step.exited)).code, 0, step.output());
+    }
+    assert.deepEqual(
+      (await files.summary()).weightsSha256,
+      (await reference.summary()).weightsSha256,
+    );
+  });
+
   test(
     'kills the workers of a job, takes it from its nodes and starts it again: the weights are those of an undisturbed run',
     { skip: longOnly },

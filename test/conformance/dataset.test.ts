@@ -263,11 +263,7 @@ const implementations: readonly Implementation[] = [
     files: pictures('train'),
     hasTest: false,
     altered: [`train/${pictureName(count - 1)}`, png(changedImages, count - 1)],
-    damaged: [
-      `train/${pictureName(0)}`,
-      'no picture',
-      /class-0\/0\.png \(it is not PNG, JPEG/,
-    ],
+    damaged: [`train/${pictureName(0)}`, 'no picture', /class-0\/0\.png \(it is not PNG, JPEG/],
   },
   {
     name: 'a module',

@@ -184,7 +184,8 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
     enter = [],
   } = options;
   const runDirectory = directory ?? join(await temporaryDirectory(t), 'run');
-  const places = ['--run-dir', runDirectory, '--bind', bind, '--metrics-port', '0'];
+  const metrics = args.includes('--metrics-port') ? [] : ['--metrics-port', '0'];
+  const places = ['--run-dir', runDirectory, '--bind', bind, ...metrics];
   const command = [
     ...enter,
     process.execPath,
@@ -246,7 +247,8 @@ export async function startWorker(
   enter: readonly string[] = [],
 ): Promise<Program> {
   const recipe = args.includes('--recipe') ? [] : ['--recipe', tinyRecipe];
-  const all = ['--connect', await run.endpoint(), '--backend', 'wasm', ...recipe, ...args];
+  const connect = args.includes('--connect') ? [] : ['--connect', await run.endpoint()];
+  const all = [...connect, '--backend', 'wasm', ...recipe, ...args];
   return launch(
     t,
     [...enter, process.execPath, bins.worker, ...all] as [string, ...string[]],

@@ -7,9 +7,11 @@
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { afterwards } from './harness.ts';
+import { afterwards, root } from './harness.ts';
 
 export interface Host {
   readonly address: string;
@@ -20,6 +22,18 @@ export interface Host {
   readonly enter: readonly [string, ...string[]];
   /** Bytes that have crossed the host's link so far. */
   bytes(): Promise<{ readonly received: number; readonly sent: number }>;
+  /** Gives its link another speed, in megabits a second. */
+  limit(megabits: number): void;
+  /** Connects it to the switch, or not. It does not notice: what it sends is lost. */
+  plug(isPluggedIn: boolean): void;
+}
+
+export interface Links {
+  /** Speed of each link, each way. */
+  readonly megabits: number;
+  /** Time from one host to another. With it, a firewall may leave only `openPorts` of TCP open. */
+  readonly delayMs?: number;
+  readonly openPorts?: readonly number[];
 }
 
 export interface Hosts {
@@ -45,6 +59,13 @@ export const needsHosts =
     ? false
     : 'needs Linux, iproute2, and the right to make namespaces';
 
+/** The same for hosts with a delay between them. */
+export const needsDelays =
+  needsHosts ||
+  (existsSync('/dev/net/tun') && spawnSync('python3', ['--version']).status === 0
+    ? false
+    : 'needs /dev/net/tun and python3');
+
 /**
  * Makes the namespaces of one host. They live as long as their first process, and that one until
  * its input ends: with this process at the latest.
@@ -69,21 +90,19 @@ async function openNamespace(
 export async function startHosts(
   t: TestContext,
   count: number,
-  speed: { readonly megabits: number },
+  links: Links,
 ): Promise<readonly Host[]> {
-  const { hosts, close } = await openHosts(count, speed);
+  const { hosts, close } = await openHosts(count, links);
   afterwards(t, close);
   return hosts;
 }
 
-/** Makes hosts whose links carry `megabits` a second, each way. */
-export async function openHosts(
-  count: number,
-  { megabits }: { readonly megabits: number },
-): Promise<Hosts> {
+export async function openHosts(count: number, links: Links): Promise<Hosts> {
   const names = ['switch', ...Array.from({ length: count }, (_, index) => `host-${index}`)];
   const namespaces = await Promise.all(names.map(openNamespace));
+  let cables: ChildProcess | undefined;
   const close = async (): Promise<void> => {
+    cables?.kill();
     await Promise.all(
       namespaces.map(async ({ holder }) => {
         holder.stdin!.end();
@@ -95,7 +114,8 @@ export async function openHosts(
     const [center, ...places] = namespaces.map(({ pid }) => pid) as [number, ...number[]];
     at(center, 'ip', 'link', 'add', 'name', 'switch', 'type', 'bridge');
     at(center, 'ip', 'link', 'set', 'switch', 'up');
-    const hosts = places.map((pid, index) => plugIn(pid, index, center, megabits));
+    if (links.delayMs !== undefined) cables = await layCables(center, count, links);
+    const hosts = places.map((pid, index) => plugIn(pid, index, center, links));
     return { hosts, close };
   } catch (error) {
     await close();
@@ -103,35 +123,57 @@ export async function openHosts(
   }
 }
 
-function plugIn(pid: number, index: number, center: number, megabits: number): Host {
-  const port = `port-${index}`;
+/** Starts the program that delays frames. On its way to another host, each passes two cables. */
+async function layCables(
+  center: number,
+  count: number,
+  { delayMs, openPorts = [] }: Links,
+): Promise<ChildProcess> {
+  const program = [
+    'python3',
+    join(root, 'test/e2e/delay-line.py'),
+    count,
+    delayMs! / 2,
+    ...openPorts,
+  ];
+  const cables = spawn('nsenter', ['--target', center, '--net', ...program].map(String), {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
+  await once(cables.stdout, 'data');
+  return cables;
+}
+
+function plugIn(pid: number, index: number, center: number, { megabits, delayMs }: Links): Host {
+  const [end, port] = [`end-${index}`, `port-${index}`];
   const address = `10.77.${index >> 8}.${(index & 255) + 1}`;
-  // A burst of some packets as the kernel hands them over (64 KB), and a queue that loses nothing
-  // of what a few senders have in flight.
-  const slow = ['root', 'tbf', 'rate', `${megabits}mbit`, 'burst', '128kb', 'limit', '64mb'];
-  run(
-    'ip',
-    'link',
-    'add',
-    'name',
-    port,
-    'netns',
-    center,
-    'type',
-    'veth',
-    'peer',
-    'name',
-    'eth0',
-    'netns',
-    pid,
-  );
+  if (delayMs === undefined)
+    at(center, 'ip', 'link', 'add', 'name', port, 'type', 'veth', 'peer', 'name', end);
+  at(center, 'ip', 'link', 'set', end, 'netns', pid, 'name', 'eth0');
+  const limit = (rate: number): void => {
+    // A burst of some packets as the kernel hands them over (64 KB), and a queue that loses nothing
+    // of what a few senders have in flight.
+    const slow = ['root', 'tbf', 'rate', `${rate}mbit`, 'burst', '128kb', 'limit', '64mb'];
+    at(pid, 'tc', 'qdisc', 'replace', 'dev', 'eth0', ...slow);
+    at(center, 'tc', 'qdisc', 'replace', 'dev', port, ...slow);
+  };
+  const plug = (isPluggedIn: boolean): void =>
+    at(
+      center,
+      'ip',
+      'link',
+      'set',
+      port,
+      ...(isPluggedIn ? ['master', 'switch'] : ['nomaster']),
+      'up',
+    );
   at(pid, 'ip', 'address', 'add', `${address}/16`, 'dev', 'eth0');
-  at(pid, 'tc', 'qdisc', 'add', 'dev', 'eth0', ...slow);
   at(pid, 'ip', 'link', 'set', 'eth0', 'up');
-  at(center, 'tc', 'qdisc', 'add', 'dev', port, ...slow);
-  at(center, 'ip', 'link', 'set', port, 'master', 'switch', 'up');
+  limit(megabits);
+  plug(true);
   return {
     address,
+    limit,
+    plug,
     enter: [...entering(pid), 'setpriv', '--pdeathsig', 'KILL', 'env', `--chdir=${process.cwd()}`],
     async bytes() {
       const line = (await readFile(`/proc/${pid}/net/dev`, 'utf8'))

@@ -338,10 +338,10 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'clusters',
-    seconds: 30,
+    seconds: 80,
     tests: ['test/clusters/'],
-    covers: ['deploy/', ...sources('coordinator', 'commands/slurm')],
-    needs: ['iproute2', 'slurm'],
+    covers: ['deploy/', ...sources('coordinator', 'commands/slurm'), ...sources('worker', 'mesh')],
+    needs: ['iproute2', 'prometheus', 'slurm'],
   },
   {
     name: 'systems',
