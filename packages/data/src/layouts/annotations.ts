@@ -271,9 +271,10 @@ function keyColumn(
     lettersOf(column) !== '' && usualNames.some((name) => name.test(lettersOf(column)));
   const counts = columns.map((column) => {
     // Any column of small numbers would name 1.png and 2.png.
+    const hasUsualName = isNaming(column);
     const cells = rows
       .map((row) => row[column])
-      .filter((cell) => isNaming(column) || /[^\d.]/.test(textsOf(cell)[0] ?? ''));
+      .filter((cell) => hasUsualName || /[^\d.]/.test(textsOf(cell)[0] ?? ''));
     const named = new Set(cells.map(sampleIn).filter((each) => each !== undefined)).size;
     // `file_name` is surer than `id`, which may merely count the rows.
     return named === 0

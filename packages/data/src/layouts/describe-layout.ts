@@ -116,6 +116,7 @@ export function onUnused(
   unused: readonly Annotation[],
   damaged: Annotations['damaged'],
   { hasCaptions }: SampleKind,
+  hasTestSplit: boolean,
 ): Decision[] {
   const named = unused.map(
     ({ name, columns }) =>
@@ -123,7 +124,8 @@ export function onUnused(
   );
   const hasColumns = unused.some(({ columns }) => columns.length > 0);
   const parts = new Set(unused.map(({ name }) => partOfList(name)));
-  const areSplits = !hasColumns || parts.has('test') || parts.has('validation');
+  const areSplits =
+    !hasColumns || (!hasTestSplit && (parts.has('test') || parts.has('validation')));
   const holdsBoxes = ({ rows }: Annotation): boolean =>
     rows.slice(0, 100).some(([, row]) => areBoxes(textsOf(row['text']).join(' ')));
   const advice = unused.every(holdsBoxes)

@@ -204,7 +204,7 @@ export function layoutOf(
       onLabels(labels, trained, classes, training.samples, areAlbums),
       ...(holdOut === undefined ? [] : [onGroups(grouping, labelled)]),
       ...(kind.hasCaptions ? [onCaptions(captions, train.set, readsCaptions)] : []),
-      ...onUnused(unused, annotations.damaged, kind),
+      ...onUnused(unused, annotations.damaged, kind, test !== undefined),
       ...(isBare ? onOtherFormats(list) : []),
     ],
   };

@@ -7,7 +7,6 @@ import { baseOf, grouped, type ListedFile, withoutEnding } from '../common/file-
 import { decisionOnGroups, fewestGuessedGroups, groupByOf, noGroups } from '../common/groups.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
-import { counted } from '../common/wording.ts';
 import { valuesIn } from './annotations.ts';
 import { allColumns, columnsNamed, describeColumns } from './columns.ts';
 import { areShards, type LabelMap, labelsOf } from './labels.ts';
@@ -76,9 +75,12 @@ function named(split: Samples, groupBy: string): Grouping {
   return byColumn(split, groupBy);
 }
 
+const first = (count: number, noun: string): string =>
+  count === 1 ? `first ${noun}` : `first ${count} ${noun}s`;
+
 const byFolders = ({ samples, foldersOf }: Samples, depth: number | undefined): Grouping => ({
   groupBy: depth === undefined ? 'folder' : `folder:${depth}`,
-  shared: depth === undefined ? 'folder' : `first ${counted(depth, 'folder')} in their paths`,
+  shared: depth === undefined ? 'folder' : `${first(depth, 'folder')} of their paths`,
   keys: samples.map((file) => foldersOf(file).slice(0, depth).join('/')),
   tables: [],
 });
@@ -91,7 +93,7 @@ const partsOf = (file: ListedFile): string[] =>
 
 const byNames = ({ samples }: Samples, count: number): Grouping => ({
   groupBy: `name:${count}`,
-  shared: `first ${counted(count, 'part')} in their names`,
+  shared: `${first(count, 'part')} of their names`,
   keys: samples.map((file) => partsOf(file).slice(0, count).join('_')),
   tables: [],
 });
@@ -122,11 +124,12 @@ function guessGroups(split: Samples, labels: LabelMap): Grouping | undefined {
   const depths = Array.from({ length: mostParts }, (_, index) => index + 1);
   const stems = new Set(samples.map(stemOf)).size;
   // Folders whose files have the same names, such as `vocals.wav`, hold the parts of one thing.
+  const areParts = 2 * stems <= samples.length && samples.every((file) => !/\d/.test(stemOf(file)));
   const folder = (): Grouping | undefined =>
     depths
       .map((depth) => byFolders(split, depth))
       .filter(isSplittable)
-      .find((each) => countOf(each) >= fewestGuessedGroups || 2 * stems <= samples.length);
+      .find((each) => countOf(each) >= fewestGuessedGroups || areParts);
   const name = (): Grouping | undefined => {
     const all = depths
       .map((count) => byNames(split, count))
@@ -147,18 +150,19 @@ function guessGroups(split: Samples, labels: LabelMap): Grouping | undefined {
 const slice = /[ ._-](part|slice|seg(ment)?|chunk|clip|crop|patch|take|v(ersion)?)[ ._-]?\d+$/i;
 
 /**
- * Whether keys make groups of which a share can be held out: some samples share one, none has most
- * of the samples, and they are not merely the classes.
+ * Whether keys make groups of which a share can be held out: none has most of the samples, and more
+ * samples are in groups within classes than in classes that are a single group.
  */
 function canBeHeldOut(keys: readonly string[], classes: readonly unknown[]): boolean {
-  const sizes = [...grouped(keys, (key) => key).values()].map(({ length }) => length);
-  const divided = [...grouped(keys.keys(), (index) => classes[index]).values()].filter((members) =>
-    members.some((index) => keys[index] !== keys[members[0]!]),
+  const groups = grouped(keys, (key) => key);
+  const keysByClass = [...grouped(keys.keys(), (index) => classes[index]).values()].map((members) =>
+    members.map((index) => keys[index]!),
   );
+  const divided = keysByClass.filter((own) => new Set(own).size > 1).flat();
+  const related = divided.filter((key) => groups.get(key)!.length > 1);
   return (
-    sizes.length >= fewestGroups &&
-    sizes.length < keys.length &&
-    sizes.every((size) => 2 * size <= keys.length) &&
-    2 * divided.flat().length > keys.length
+    groups.size >= fewestGroups &&
+    [...groups.values()].every(({ length }) => 2 * length <= keys.length) &&
+    related.length > keys.length - divided.length
   );
 }

@@ -39,12 +39,12 @@ const parquet = (cells: readonly (Uint8Array | null)[]): Uint8Array =>
 
 /** Layouts with groups: the name of a file in a group, and what the log says of the groups. */
 const groupLayouts: Record<string, [(group: number, part: number) => string, RegExp]> = {
-  'slices of a recording': [(group, part) => `${1000 + 7 * group}-0-${part}`, /first 1 part in/],
-  'clips of a scene': [(group, part) => `v_g${group}_c${part}`, /first 2 parts in/],
+  'slices of a recording': [(group, part) => `${1000 + 7 * group}-0-${part}`, /first part of/],
+  'clips of a scene': [(group, part) => `v_g${group}_c${part}`, /first 2 parts of/],
   'slices in shards': [(group, part) => `shard_${(group + part) % 10}/r${group}_${part}`, /part/],
   'versions in a folder of the song': [
     (group, part) => `s${group}/${part === 0 ? 'song' : `versions/v${part}`}`,
-    /first 1 folder in/,
+    /first folder of/,
   ],
   'a column of speakers': [(group, part) => `f${part}x${group}`, /column 'speaker_id'/],
 };
@@ -223,6 +223,27 @@ test('recordings in formats that are not read are refused until they are convert
   await assert.rejects(open(), refused(/'ffmpeg -i FILE NEW\.wav' may convert it/));
   await writeFiles(path, filesFor(sound!, ['rain/1', 'rain/2']));
   assert.deepEqual(warnings(await open()), []);
+});
+
+test('names of classes with several words, and numbers in a few albums, make no groups', async () => {
+  const breeds = ['pug', 'collie', 'beagle', 'great_dane'];
+  for (const [stems, labels] of [
+    [numbered(5, (at) => breeds.map((breed) => `${breed}_${at}`)), 'names'],
+    [numbered(5, (at) => breeds.map((breed) => `${breed}/${at}`)), 'none'],
+  ] as const) {
+    const path = await folder(filesFor(images!, stems));
+    const dataset = await openDataset({ path, split: 'train', holdOut: 0.2, labels });
+    assert.match(said(dataset), /Groups: none/);
+  }
+});
+
+test('a Parquet file of recordings stays a table for a recipe that reads no media', async () => {
+  const path = await folder({
+    'train.parquet': parquet([0, 1, 2].map((seed) => sound!.file(seed))),
+  });
+  assert.equal((await describeData(path)).usualRecipe, 'sound');
+  const { fields } = await openDataset({ path, split: 'train' });
+  assert.deepEqual(fields.map(({ name }) => name).toSorted(), ['label', 'size']);
 });
 
 test('few short recordings in each class still give a test split', async () => {

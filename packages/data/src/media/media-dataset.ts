@@ -186,7 +186,7 @@ function recordsOf(
   const isTooFew = held !== undefined && heldOut === 0;
   const rest = isTooFew
     ? `, too few to hold any out: add ${noun}s to evaluate the model`
-    : `, of which ${heldOut.toLocaleString('en')} are held out: ${which}`;
+    : `, of which ${counted(heldOut, 'is', 'are')} held out: ${which}`;
   const summary = `${counted(first, 'sample')}${held === undefined ? '' : rest}`;
   return {
     ids: Uint32Array.from(ids),
