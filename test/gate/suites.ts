@@ -121,6 +121,7 @@ export const suites: readonly Suite[] = [
         'colour data-advice data-fields data-formats groups large-inputs media own-data tables tables-as-they-are text understood-data',
       ),
       'packages/coordinator/src/training/data/open-data.test.ts',
+      'packages/data/src/loading/sample-files.test.ts',
       'packages/data/src/media/video/film.test.ts',
     ],
     covers: [

@@ -299,7 +299,9 @@ export function valuesIn(
   { tables, columns }: Columns,
 ): Map<ListedFile, string[]> {
   const values = new Map<ListedFile, string[]>();
-  for (const { rows } of annotations.filter(({ name }) => tables.includes(name)))
+  // Each folder may have a table of its own.
+  const names = new Set(tables);
+  for (const { rows } of annotations.filter(({ name }) => names.has(name)))
     for (const [sample, row] of rows)
       for (const text of columns.flatMap((column) => textsOf(row[column]))) {
         const known = values.get(sample);

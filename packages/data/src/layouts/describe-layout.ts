@@ -69,7 +69,7 @@ export function onLabels(
   areAlbums: boolean,
 ): Decision {
   const decision = { topic: 'labels', option: '--labels', value: source };
-  const why = areAlbums ? ', since the splits have no folder in common' : '';
+  const why = areAlbums ? ', since each split has folders of its own' : '';
   if (source === 'none') return { ...decision, summary: `Classes: none${why}.` };
   const counts = new Map<string, number>();
   for (const label of labels.values()) counts.set(label, (counts.get(label) ?? 0) + 1);

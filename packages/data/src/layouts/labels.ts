@@ -123,15 +123,18 @@ export function areShards(folders: LabelMap): boolean {
 }
 
 /**
- * Whether the held-out splits have folders of their own, and none of the training split's. Such
+ * Whether the held-out splits and the training split have mostly folders of their own. Such
  * folders are songs or speakers, and no classes.
  */
-export function shareNoFolder(training: Samples, heldOut: readonly Samples[]): boolean {
+export function shareFewFolders(training: Samples, heldOut: readonly Samples[]): boolean {
   if (heldOut.length === 0) return false;
   const trained = classesOf(labelsOf(training, 'folders'), 'folders');
   const indexOf = createClassIndex(trained);
-  const found = heldOut.flatMap((split) => [...labelsOf(split, 'folders', trained).values()]);
-  return trained.length > 1 && found.length > 0 && found.every((name) => indexOf(name) < 0);
+  const found = new Set(
+    heldOut.flatMap((split) => [...labelsOf(split, 'folders', trained).values()]),
+  );
+  const shared = [...found].filter((name) => indexOf(name) >= 0).length;
+  return trained.length > 1 && 2 * shared < Math.min(found.size, trained.length);
 }
 
 /** The only column of all tables, whatever its name, if it has few and short values. */

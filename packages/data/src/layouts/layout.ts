@@ -38,7 +38,7 @@ import {
   labelSourceSchema,
   labelsNamed,
   labelsOf,
-  shareNoFolder,
+  shareFewFolders,
   withoutFolders,
 } from './labels.ts';
 import { groupingOf, onGroups } from './sample-groups.ts';
@@ -139,7 +139,7 @@ export function layoutOf(
   const areAlbums =
     given === undefined &&
     choices.labels === undefined &&
-    shareNoFolder(
+    shareFewFolders(
       training,
       splits.heldOut.map((source) => splitOf(all, source)),
     );
@@ -180,7 +180,8 @@ export function layoutOf(
   const tables = [labels, captions, splits.train, test?.source, ...(splits.setAside ?? [])]
     .flatMap(tablesOf)
     .concat(test?.tables ?? [], grouping?.tables ?? []);
-  const used = all.annotations.filter(({ name }) => tables.includes(name));
+  const names = new Set(tables);
+  const used = all.annotations.filter(({ name }) => names.has(name));
   const isBare = classes.length < 2 && captions === 'none' && choices.labels === undefined;
   // Where no captions are read, a text for each sample is its transcript.
   const isTranscripts = ({ isSidecars, columns }: Annotation): boolean =>

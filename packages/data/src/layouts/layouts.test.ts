@@ -528,6 +528,10 @@ const cases: Readonly<Record<string, Case>> = {
     train: ['train/Amber/bass.png', 'train/Birch/bass.png'],
     test: ['test/Cedar/bass.png', 'test/Dune/bass.png'],
   },
+  'a folder for each speaker, one of whom is in both splits': {
+    train: ['train/ann/1.png', 'train/bob/2.png', 'train/cy/3.png'],
+    test: ['test/cy/4.png', 'test/di/5.png', 'test/ed/6.png'],
+  },
   'LibriSpeech, with speakers and their chapters': {
     train: ['train-clean/19/198/1.png', 'train-clean/26/495/2.png'],
     test: ['test-clean/121/127/4.png', 'test-clean/61/709/3.png'],
