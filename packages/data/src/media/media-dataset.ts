@@ -48,7 +48,7 @@ export async function openMedia(
       source: `${noun}s in ${set.directory}${labels === undefined ? '' : ` (${labels.classes.length} classes: ${shortList(labels.classes)})`}`,
       count: chosen.ids.length,
       fields: [field],
-      decisions: [...decisions, ...onUnusable, onCutting(records, set, chosen, noun)],
+      decisions: [...decisions, ...onUnusable, onCutting(records, set, chosen.summary, noun)],
       notes: set.notes,
       hasTestSplit: share === undefined || chosen.heldOut > 0,
       isResident: records.file.isResident,
@@ -188,32 +188,18 @@ function recordsOf(
     ? `, too few to hold any out: add ${noun}s to evaluate the model`
     : `, of which ${counted(heldOut, 'is', 'are')} held out: ${which}`;
   const summary = `${counted(first, 'sample')}${held === undefined ? '' : rest}`;
-  return {
-    ids: Uint32Array.from(ids),
-    sources: Uint32Array.from(sources),
-    heldOut,
-    summary,
-    isTooFew,
-  };
+  return { ids: Uint32Array.from(ids), sources: Uint32Array.from(sources), heldOut, summary };
 }
 
 /** Says what the sources became. */
-function onCutting(
-  records: Records,
-  set: SampleSet,
-  samples: { readonly summary: string; readonly isTooFew: boolean },
-  noun: string,
-): Decision {
+function onCutting(records: Records, set: SampleSet, samples: string, noun: string): Decision {
   const read = set.files.length - records.damaged.length;
-  const summary = [
-    `Read: ${counted(read, noun)} as ${samples.summary}.`,
-    ...remarksOf(records, set),
-  ];
+  const summary = [`Read: ${counted(read, noun)} as ${samples}.`, ...remarksOf(records, set)];
   return {
     topic: 'samples',
     summary: summary.join(' '),
     details: emptyOf(records, set),
-    isWarning: samples.isTooFew || 2 * records.counts.filter(Boolean).length < read,
+    isWarning: 2 * records.counts.filter(Boolean).length < read,
   };
 }
 
