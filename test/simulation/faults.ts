@@ -125,8 +125,8 @@ export function beginFaults(world: World): () => void {
     return aimAtLoans(world);
   }
   // Not counted as a fault: the run is slow, but nothing may go wrong.
-  for (const { link, troubles } of world.places) {
-    link.segmentMs = narrowestSegmentMs;
+  for (const [index, { link, troubles }] of world.places.entries()) {
+    link.segmentMs = narrowestSegmentMs / (1 + index);
     troubles.add('narrow');
   }
   return () => {};
