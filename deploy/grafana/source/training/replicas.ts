@@ -17,10 +17,10 @@ export const replicas: Row = {
         { name: 'paused', color: colors.trouble, expr: `lockstep_mesh_paused{${run}} == 1` },
         {
           name: 'replicas',
-          color: colors.neutral,
+          color: 'text',
           expr: `lockstep_topology{${run}, way="replicas"} == 1`,
         },
-        { name: 'star', color: colors.neutral, expr: `lockstep_topology{${run}, way="star"} == 1` },
+        { name: 'star', color: 'text', expr: `lockstep_topology{${run}, way="star"} == 1` },
       ],
     ),
     lines(
