@@ -320,8 +320,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'steps that are computed again are written again',
-    file: 'packages/coordinator/src/reporting/recorder.ts',
-    find: 'directory.removeLossesAfter(step);',
+    file: 'packages/coordinator/src/reporting/loss-lines.ts',
+    find: 'if (step <= writtenStep) return false;',
     replace: '',
     world: 54,
   },

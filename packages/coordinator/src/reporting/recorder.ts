@@ -14,6 +14,7 @@ import type { State } from '../training/core/state.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
 import { type Fact, type RunSink, sinkOf } from './fact.ts';
 import { createLogSink } from './log-sink.ts';
+import { createLossLines } from './loss-lines.ts';
 import type { Metrics } from './metrics/metrics.ts';
 import { createProgressSink } from './progress-sink.ts';
 import type { Progress } from './progress.ts';
@@ -60,10 +61,12 @@ export function createRecorder(options: RecorderOptions) {
     for (const sink of sinks) sink.emit(fact);
   };
   const previews = createPreviewWriter(options, emit);
-  let reportedStep = 0;
+  const losses = createLossLines(directory);
+  let isLent = false;
   const own = sinkOf({
-    begin({ task, cursor }) {
+    begin({ task, cursor, ...fact }) {
       if (task !== 'gradient') return;
+      isLent = fact.isLent === true;
       stats.beginRound();
       throughput.begin(cursor.step);
     },
@@ -74,9 +77,10 @@ export function createRecorder(options: RecorderOptions) {
     'apply-round': ({ round }) => emit({ do: 'time-round', round, seconds: stats.commit(round) }),
     'write-off'({ cursor: { step }, wasWrong }) {
       stats.abandonStep();
-      // Nobody has compared the replicas that computed the losses since then.
-      directory.removeLossesAfter(step);
-      if (wasWrong) reportedStep = Math.min(reportedStep, step);
+      if (wasWrong) losses.retractAfter(step);
+    },
+    'count-loan'({ outcome }) {
+      if (outcome === 'complete' || outcome === 'recalled') losses.confirm();
     },
     skip: (fact) => stats.skip(fact.stats as NotFinite),
     'complete-step'({ cursor: { step } }) {
@@ -88,10 +92,7 @@ export function createRecorder(options: RecorderOptions) {
         ...record,
         ...(spent && { privacy: { epsilon: spent(step) } }),
       };
-      directory.appendLoss(line);
-      // It was computed again, since no replica was left to return the model.
-      if (step <= reportedStep) return;
-      reportedStep = step;
+      if (!losses.add(line, isLent)) return;
       emit({
         do: 'report-step',
         line,

@@ -63,7 +63,7 @@ export interface RunDirectory {
    */
   rewind(): Promise<void>;
   appendLoss(line: LossLine): void;
-  /** Removes the lines of later steps from losses.jsonl, since they are computed again. */
+  /** Removes the lines of later steps from losses.jsonl: a wrong replica has computed them. */
   removeLossesAfter(step: number): void;
   /** Adds a line to evaluations.jsonl. Only for a directory that was opened with `evaluates`. */
   appendEvaluation(line: EvaluationLine): void;
