@@ -53,7 +53,7 @@ const sources = (name: string, folders: string): string[] =>
 
 export const npmTest: Suite = {
   name: 'npm-test',
-  seconds: 140,
+  seconds: 90,
   tests: [
     'packages/',
     'test/gate/',
@@ -82,7 +82,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'main-job',
-    seconds: 245,
+    seconds: 260,
     tests: [
       ...e2e('five-packages http'),
       ...standIn('machines main-job'),
@@ -94,7 +94,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'readme',
-    seconds: 210,
+    seconds: 130,
     tests: e2e('readme'),
     covers: ['README.md', 'docs/reference/cli.md', 'examples/'],
     needs: [],
@@ -115,7 +115,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'data',
-    seconds: 115,
+    seconds: 100,
     tests: [
       ...e2e(
         'colour data-advice data-fields data-formats groups large-inputs media own-data tables tables-as-they-are text understood-data',
@@ -143,7 +143,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'fit',
-    seconds: 30,
+    seconds: 20,
     tests: ['test/fit/'],
     covers: [
       ...sources('coordinator', 'fit training'),
@@ -154,7 +154,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'network',
-    seconds: 125,
+    seconds: 130,
     tests: e2e('damaged-link keys mesh other-host proxy slow-link team wire'),
     covers: [
       ...sources('shared', 'protocol protocol/transport'),
@@ -165,7 +165,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'commands',
-    seconds: 95,
+    seconds: 60,
     tests: e2e(
       'chosen-run export sample sample-numbers sample-text state-export tensorboard trace',
     ),
@@ -174,7 +174,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'numerics',
-    seconds: 80,
+    seconds: 75,
     tests: ['test/numerics/', 'test/layers/', 'packages/worker/src/compute/built-in-means.test.ts'],
     covers: [
       'packages/models/',
@@ -201,7 +201,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'language-models',
-    seconds: 100,
+    seconds: 75,
     tests: e2e(
       'chats chats-same-bits export-language-model fine-tuning gguf-base preferences published-weights second-stage',
     ),
@@ -215,7 +215,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'options',
-    seconds: 45,
+    seconds: 35,
     tests: e2e('bad-input config recipe-errors searched-once'),
     covers: [
       ...sources('coordinator', 'options setup'),
@@ -226,7 +226,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'stand-in',
-    seconds: 180,
+    seconds: 95,
     tests: ['test/gpu/'],
     covers: [
       'examples/gpus.ipynb',
@@ -238,14 +238,14 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'test-gpu',
-    seconds: 250,
+    seconds: 165,
     tests: ['test/gpu/gpu.test.ts'],
     covers: ['test/gpu/checks.ts', 'test/gpu/main.ts', ...sources('models', 'families')],
     needs: ['cuda', 'native'],
   },
   {
     name: 'cuda-numbers',
-    seconds: 120,
+    seconds: 85,
     tests: standIn('conformance kernels llama replicas'),
     covers: [
       'packages/tensorflow/cuda/',
@@ -257,7 +257,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'recipes',
-    seconds: 150,
+    seconds: 120,
     tests: ['test/e2e/'],
     covers: [
       'packages/coordinator/',
@@ -269,7 +269,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'conformance',
-    seconds: 70,
+    seconds: 60,
     tests: ['test/conformance/', 'test/webgpu/'],
     covers: [
       'packages/data/',
@@ -282,7 +282,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'installation',
-    seconds: 120,
+    seconds: 95,
     tests: e2e('one-package packages public-examples tutorial'),
     covers: [
       'package.json',
@@ -310,7 +310,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'browser',
-    seconds: 130,
+    seconds: 95,
     tests: ['test/browser/'],
     covers: [
       ...sources('coordinator', 'reporting/live reporting/page'),
@@ -332,21 +332,21 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'onnx',
-    seconds: 80,
+    seconds: 75,
     tests: ['test/onnx/'],
     covers: [...sources('tensorflow', 'onnx'), ...sources('coordinator', 'commands/exporting')],
     needs: ['chromium', 'native', 'onnxruntime'],
   },
   {
     name: 'clusters',
-    seconds: 80,
+    seconds: 60,
     tests: ['test/clusters/'],
     covers: ['deploy/', ...sources('coordinator', 'commands/slurm'), ...sources('worker', 'mesh')],
     needs: ['iproute2', 'prometheus', 'slurm'],
   },
   {
     name: 'systems',
-    seconds: 105,
+    seconds: 85,
     tests: ['test/systems/'],
     covers: [
       'packages/shared/src/program/system.ts',
@@ -359,7 +359,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'learning',
-    seconds: 35,
+    seconds: 40,
     tests: ['test/long/', 'test/bench/', 'test/quality/'],
     covers: ['examples/', ...sources('models', 'families')],
     needs: ['native', 'prometheus'],
