@@ -127,6 +127,15 @@ test('the conclusions about links, slow workers and large networks hold', () => 
     readGains('links-1000').every((gain, index) => (index < 2 ? gain > 1 : gain < 1)),
   );
 
+  const [slow, fast] = readResults('links-100-1000').map(
+    (times) =>
+      readNumber(times, /fp8-int8$/, '4 workers') / readNumber(times, /16-bit/, '4 workers'),
+  ) as [number, number];
+  checkQuote('README.md', "# times as long as DDP's in 16 bits at 1 Gbit/s, and # times", [
+    fast.toFixed(1),
+    slow.toFixed(1),
+  ]);
+
   // Without one of four workers, a step takes 4 / 3 as long.
   const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
   checkConclusion(benchmarks, 'little more than its own share', Math.max(...slowed) < 1.55);
