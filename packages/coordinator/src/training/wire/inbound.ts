@@ -6,7 +6,6 @@ import {
   type Carriers,
   decode,
   deviceKindOf,
-  type Fence,
   hashOfAnswer,
   isConsistent,
   lengthsOf,
@@ -149,25 +148,10 @@ function* segmentEvent(
 }
 
 /** The event that has a WORK sent again, since the tensors of its answer arrived damaged. */
-function damagedEvent({
-  from,
-  runId,
-  term,
-  peer,
-  round,
-  workId,
-}: Fence & { readonly from: PeerId; readonly workId: number }): Event {
-  return {
-    type: 'need',
-    from,
-    runId,
-    term,
-    peer,
-    round,
-    workId,
-    networks: [],
-    damaged: 'received',
-  };
+function damagedEvent(answer: Extract<Event, { type: 'model' | 'result' }>): Event {
+  const { fence, rest } = splitFence(answer);
+  const { from, workId } = rest;
+  return { type: 'need', from, ...fence, workId, networks: [], damaged: 'received' };
 }
 
 /**
