@@ -1,6 +1,6 @@
 /**
- * What a program or a recipe imports from @lockstep/coordinator. The `coordinator` program itself
- * is `main.ts`.
+ * The public interface of @lockstep/coordinator, for programs and recipes. The `coordinator`
+ * program itself is `main.ts`.
  */
 export type {
   Apply,

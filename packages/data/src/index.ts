@@ -1,5 +1,5 @@
 /**
- * What the coordinator and the workers import of this package. Workers load it only if they read
+ * This package's exports to the coordinator and the workers. Workers load it only if they read
  * data: decoders take time to load.
  */
 export { isCaption } from './images/caption-field.ts';

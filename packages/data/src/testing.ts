@@ -109,7 +109,7 @@ export function refused(says: RegExp): (error: unknown) => boolean {
   };
 }
 
-/** What the log says of a data set. */
+/** Returns the log's lines about a data set. */
 export const said = ({ decisions = [], notes = [] }: Dataset): string =>
   [...decisions.map(sentenceOf), ...notes].join('\n');
 

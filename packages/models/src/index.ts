@@ -1,5 +1,5 @@
 /**
- * What the coordinator and the workers import of this package. All of it is internal
+ * This package's exports to the coordinator and the workers. All of it is internal
  * (docs/reference/upgrading.md).
  */
 export { type Dtype, dtypes } from './export/dtypes.ts';

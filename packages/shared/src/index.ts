@@ -1,5 +1,5 @@
 /**
- * What the coordinator and the workers import of this package. `defineRecipe` and the types of
+ * This package's exports to the coordinator and the workers. `defineRecipe` and the types of
  * recipes are public (docs/reference/upgrading.md); all other names are internal, and stay for as
  * long as what they name.
  */

@@ -1,6 +1,6 @@
 /**
- * What computes with tensors, for the worker and for programs: TensorFlow.js on the devices that it
- * knows, with its kernels repaired.
+ * The backends, for the worker and for programs: TensorFlow.js on the devices that it knows, with
+ * its kernels repaired.
  */
 export { type DeviceFlat, type Gpu, sliceOnDevice } from './backends/accelerator/gpu.ts';
 export { createRestart } from './backends/arithmetic.ts';

@@ -83,7 +83,7 @@ async function main(): Promise<number> {
   return outcome.code === undefined ? 0 : errorTable[outcome.code].exitCode;
 }
 
-/** What a worker says if something at --connect ends every connection before it begins. */
+/** Returns the warning for when something at --connect ends every connection before it begins. */
 function cutOffBy({ connect }: Pick<Options, 'connect'>, hasKey: boolean): string {
   const other = hasKey
     ? 'or its keys are others. Give --key a copy of a worker key from the folder that it has as --keys'

@@ -1,4 +1,4 @@
-/** What surrounds every call of a script: its checks, and the life of its workers afterwards. */
+/** Checks every call of a script, and looks after its workers afterwards. */
 import { type LayersModel, LockstepError, type Tf } from '@lockstep/shared';
 import { type Journal, openJournal } from './journal.ts';
 import { type Call, ModelTrainer } from './model-trainer.ts';

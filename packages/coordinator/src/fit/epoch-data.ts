@@ -7,7 +7,7 @@ import { readBatch, readTensors, type Rows, sampleBytesOf, sliceRows } from './r
 export type Batches = Iterable<Rows> | AsyncIterable<Rows>;
 
 export interface EpochData {
-  /** What callbacks are told, in TF.js's terms: null where it is not known. */
+  /** The `params` that callbacks get, in TF.js's terms: null where it is not known. */
   readonly params: Readonly<Record<'samples' | 'batchSize' | 'steps', number | null>>;
   /** The number of batches after which an epoch is complete; undefined if the data decides. */
   readonly batchCount: number | undefined;

@@ -34,7 +34,7 @@ interface Entry {
   readonly model: number;
   /** The epoch with its results. Absent at the end of a call. */
   readonly epoch?: EpochRecord & { readonly number: number };
-  /** What the callbacks have left behind, and the positions of those that used the weights. */
+  /** The state after the callbacks have run, and the positions of those that used the weights. */
   readonly learningRate: number;
   readonly stopsTraining: boolean;
   readonly usingWeights: readonly number[];
@@ -95,7 +95,7 @@ export class Journal {
   /** The positions of the models that `restoreWeights` has been called for. */
   private readonly withWeights = new Set<number>();
   private unsaved: Entry[] = [];
-  /** What the weights of all models were at the last entry. */
+  /** The identities of all models' weights at the last entry. */
   private lastData: readonly object[] = [];
   private saveDueMs = 0;
   private hasFailed = false;

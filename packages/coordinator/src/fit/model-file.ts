@@ -15,7 +15,7 @@ import {
 } from './script-optimizer.ts';
 import { compiledOf } from './script-tf.ts';
 
-/** What the file does not hold. */
+/** Facts about the model that its file does not hold. */
 export interface ModelFacts {
   readonly iterations: number;
   readonly learningRate: number;

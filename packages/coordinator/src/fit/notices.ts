@@ -1,4 +1,4 @@
-/** What `fit` tells the script's user, in the terms of the script. */
+/** The messages of `fit` to the script's user, in the terms of the script. */
 
 const told = new Set<string>();
 

@@ -12,7 +12,7 @@ interface Remote {
   readonly objectId: string;
 }
 
-/** What is read of the answers to `Runtime.evaluate` and `Runtime.getProperties`. */
+/** The fields that are read of the answers to `Runtime.evaluate` and `Runtime.getProperties`. */
 interface Answer {
   readonly result: Remote;
   readonly internalProperties: readonly { readonly name: string; readonly value: Remote }[];

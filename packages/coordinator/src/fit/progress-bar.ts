@@ -1,4 +1,4 @@
-/** What `verbose` shows: a line for each epoch and, on a terminal, a bar while it is trained. */
+/** The output of `verbose`: a line for each epoch and, on a terminal, a bar while it is trained. */
 import { formatDuration } from '../reporting/progress-line.ts';
 import { isInteractive, type ProgressStream } from '../reporting/progress.ts';
 import type { Logs } from './callbacks.ts';

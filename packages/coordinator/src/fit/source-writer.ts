@@ -8,7 +8,10 @@ import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import { outerVariables } from './outer-variables.ts';
 import { refuse } from './script-tf.ts';
 
-/** What the text calls TensorFlow.js. No script is expected to have a name with this prefix. */
+/**
+ * The name of TensorFlow.js in the generated source. No script is expected to have a name with this
+ * prefix.
+ */
 export const tfName = '$lockstep';
 /** Most functions that travel: a loss that needs more has drawn in a whole library. */
 const mostFunctions = 500;

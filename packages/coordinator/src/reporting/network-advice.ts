@@ -6,7 +6,7 @@ import { type Log, meshRoundSeconds, wireBytes, type WireFormat } from '@lockste
 import type { Plan } from '../training/core/plan.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 
-/** What a stretch of training took. */
+/** The traffic of a stretch of training. */
 export interface Traffic {
   rounds: number;
   seconds: number;
@@ -96,8 +96,8 @@ export function createNetworkAdvice(
 }
 
 /**
- * What the advice depends on. `isMesh`: whether workers have replicas, so that only gradients
- * travel.
+ * The settings that the advice depends on. `isMesh`: whether workers have replicas, so that only
+ * gradients travel.
  */
 type Setting = Pick<Plan, 'run' | 'auditRate'> & { readonly isMesh: boolean };
 

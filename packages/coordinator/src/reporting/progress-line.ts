@@ -17,7 +17,7 @@ export interface ProgressView extends Rate {
   readonly learningRates?: Readonly<Record<string, number>>;
   /** The newest results of each evaluation, by the names of the evaluation and the metric. */
   readonly evaluations?: Readonly<Record<string, Readonly<Record<string, number>>>>;
-  /** What a private run has spent so far. */
+  /** The privacy budget that a private run has spent so far. */
   readonly epsilon?: number | undefined;
   readonly workersLive: number;
   readonly workersWanted: number;

@@ -33,8 +33,8 @@ export interface RecorderOptions extends PreviewWriterOptions {
   /** Further reporters: the live page, TensorBoard, a program that trains. */
   readonly sinks: readonly RunSink[];
   /**
-   * What a resumed run takes from its checkpoint: the metrics of an incomplete step, and the
-   * backend. Undefined for a new run.
+   * The parts of its checkpoint that a resumed run records: the metrics of an incomplete step, and
+   * the backend. Undefined for a new run.
    */
   readonly resumed: Pick<Checkpoint, 'partial' | 'backend'> | undefined;
   /**

@@ -1,4 +1,4 @@
-/** What to type after a run: the commands that use its model. */
+/** Suggests, after a run, the commands that use its model. */
 import { adapterOf } from '@lockstep/models';
 import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Manifest, type Recipe, shellWord } from '@lockstep/shared';

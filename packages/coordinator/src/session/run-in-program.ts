@@ -30,7 +30,7 @@ export interface TrainOptions extends Partial<Options>, Partial<ValuesOf<typeof 
   readonly log?: (line: string) => void;
 }
 
-/** What summary.json says, and the run directory that it is in. */
+/** The content of summary.json, and the run directory that it is in. */
 export interface TrainingResult extends Summary {
   readonly directory: string;
 }

@@ -145,7 +145,7 @@ export interface MemoryBudget {
   /** The number of workers that share these bytes. */
   readonly sharers: number;
   readonly isGpu?: true;
-  /** What to do for more. */
+  /** Advice on how to get more memory. */
   readonly advice: string;
 }
 

@@ -1,4 +1,7 @@
-/** What the rest of the coordinator learns of training, and what it may decide about it. */
+/**
+ * The interface by which the rest of the coordinator observes training, and makes decisions about
+ * it.
+ */
 import type { CarrierName } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { SavedNetwork } from './arithmetic/model.ts';
@@ -11,8 +14,7 @@ import type { State } from './core/state.ts';
 export type TimedPart = 'checkpoint' | 'data' | 'serialise' | 'send';
 
 /**
- * What observers are told of training: effects of the core, as they are carried out, and what the
- * runtime finds out on the way.
+ * An event for observers: an effect of the core, as it is carried out, or a finding of the runtime.
  */
 export type TrainingFact =
   | Report

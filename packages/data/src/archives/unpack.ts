@@ -30,8 +30,8 @@ import type { Target } from './target.ts';
 import { unpackZip } from './zip.ts';
 
 /**
- * What each file counts towards the limit beside its content, so that the number of files is
- * bounded too.
+ * The bytes that each file counts towards the limit beside its content, so that the number of files
+ * is bounded too.
  */
 const entryBytes = 512;
 /**

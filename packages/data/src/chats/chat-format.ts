@@ -71,8 +71,8 @@ export interface ChatFormat {
    */
   readonly end: number | undefined;
   /**
-   * What the template writes after that token in the last turn, if it ends the chat with a token of
-   * its own, as Phi's does. Else empty.
+   * The text that the template writes after that token in the last turn, if it ends the chat with a
+   * token of its own, as Phi's does. Else empty.
    */
   readonly chatEnding: string;
   /** All tokens at which generation stops. */

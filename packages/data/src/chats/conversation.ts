@@ -37,8 +37,8 @@ export interface Conversation {
 }
 
 /**
- * What a record holds. `preference`: it has a rejected answer too, which is not read. `disliked`:
- * its only answer is marked as bad.
+ * The content of a record. `preference`: it has a rejected answer too, which is not read.
+ * `disliked`: its only answer is marked as bad.
  */
 export type Example = ({ readonly text: string } | Conversation) & {
   readonly remark?: 'preference' | 'disliked';
@@ -311,8 +311,8 @@ const hasChosen = ({ chosen, rejected }: Json): boolean =>
   chosen !== undefined && typeof chosen !== 'boolean' && (chosen !== '' || rejected !== undefined);
 
 /**
- * What an answer follows: the record's chat without its own last answer, or else the `parts` of its
- * task. A chat that has an answer, and lacks the task, is another chat.
+ * Returns the prompt of an answer: the record's chat without its own last answer, or else the
+ * `parts` of its task. A chat that has an answer, and lacks the task, is another chat.
  */
 function promptOf(
   chat: Message[] | undefined,

@@ -12,7 +12,7 @@ export interface Piece {
   readonly isAnswer: boolean;
 }
 
-/** What begins a turn in the templates of well-known models. */
+/** Matches the beginning of a turn in the templates of well-known models. */
 const turnOfOthers =
   /<\|im_start\|>|<\|start_header_id\|>|\[\/INST\]|<start_of_turn>|<\|assistant\|>|<｜Assistant｜>/;
 

@@ -51,7 +51,7 @@ export interface Examples {
 const maximumTokens = 2 ** 28;
 const recordsPerReport = 20_000;
 
-/** What was read last, for each split: a run opens its data three times. */
+/** The examples that were read last, for each split: a run opens its data three times. */
 const latest = new Map<string, Promise<Examples>>();
 
 /**

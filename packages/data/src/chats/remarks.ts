@@ -1,6 +1,6 @@
 /**
- * What the log says about chats that are not learned just as the file has them: what happens, to
- * how many, where first, and what to do.
+ * Writes the log's remarks on chats that are not learned just as the file has them: what happens,
+ * to how many, where first, and what to do.
  */
 import { nameFirst } from '@lockstep/shared';
 import type { Decision, DataDecisions } from '../common/understanding.ts';

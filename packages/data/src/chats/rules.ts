@@ -116,7 +116,7 @@ export const newRules: ChatRules = {
   keepsContext: true,
 };
 
-/** What a run stores of its chats. */
+/** The facts about its chats that a run stores. */
 const storedSchema = z.object({
   /** The system prompt that all of them have. */
   system: z.string().optional(),

@@ -182,8 +182,8 @@ function writtenTurn(
 }
 
 /**
- * What the template writes for an answer after this prompt. Undefined if it begins the answer
- * otherwise than the prompt does.
+ * Returns the text that the template writes for an answer after this prompt. Undefined if it begins
+ * the answer otherwise than the prompt does.
  */
 function answerAfter(
   format: ChatFormat,

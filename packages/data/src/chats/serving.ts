@@ -1,4 +1,4 @@
-/** What other programs need to write prompts as training did. */
+/** The facts that other programs need to write prompts as training did. */
 import type { DataDecisions } from '../common/understanding.ts';
 import type { ChatFormat, TokenizerConfig } from './chat-format.ts';
 import type { Conversation } from './conversation.ts';

@@ -214,7 +214,7 @@ function usualCall(call: unknown, tools: readonly Json[]): unknown {
   };
 }
 
-/** What a part of a message holds. */
+/** The content of a part of a message. */
 type Part =
   | { readonly text: string }
   | { readonly thought: string }

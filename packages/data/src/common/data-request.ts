@@ -1,4 +1,4 @@
-/** What `--data` and the options beside it ask for. */
+/** The request for data that `--data` and the options beside it make. */
 import type {
   DataSpecs,
   MediumFormat,
@@ -42,8 +42,8 @@ export interface TableChoices {
 }
 
 /**
- * What overrides guesses about the files of the data. Patterns and sources are described in
- * docs/reference/data.md.
+ * The options that override guesses about the files of the data. Patterns and sources are described
+ * in docs/reference/data.md.
  */
 export interface DataChoices {
   /**
@@ -74,11 +74,13 @@ export interface DataChoices {
    * packed, and the recipe numbers categories.
    */
   readonly isPrivate?: boolean | undefined;
-  /** What a stored run understood of its data. Readers follow it instead of guessing again. */
+  /**
+   * The decisions of a stored run about its data. Readers follow them instead of guessing again.
+   */
   readonly understood?: DataDecisions | undefined;
 }
 
-/** What a recipe function that has yet to be called needs of music, sound or video. */
+/** The choices about music, sound or video for a recipe function that has yet to be called. */
 export interface MediumChoices {
   /** Undefined while there is no recipe: the files may be of any medium. */
   readonly kind: string | undefined;

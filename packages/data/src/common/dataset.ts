@@ -1,4 +1,4 @@
-/** What a data set is: samples with named fields, read by their ids. */
+/** The interface of a data set: samples with named fields, read by their ids. */
 import {
   type DataType,
   dataTypes,
@@ -47,7 +47,7 @@ export interface Field {
 /** The two parts of a data set: runs train on `train`, and can be evaluated on `test`. */
 export type Split = 'train' | 'test';
 
-/** What a run stores about its data. */
+/** The facts about its data that a run stores. */
 export interface DatasetInfo {
   /** Format and place of the data, for people: 'IDX files in /data'. */
   readonly source: string;
@@ -63,7 +63,7 @@ export interface DatasetInfo {
   readonly sha256: string;
 }
 
-/** What a run that fine-tunes a language model needs to know of its chats or texts. */
+/** The facts about its chats or texts that a run needs to fine-tune a language model. */
 export interface ChatFacts {
   readonly hasTestSplit: boolean;
   /**
@@ -88,7 +88,7 @@ export interface UnusableField {
 
 /** One split of a data set, whose samples are read by their ids. */
 export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
-  /** What was decided about the data. The run stores it. */
+  /** The decisions about the data. The run stores them. */
   readonly decisions?: readonly Decision[];
   readonly chats?: ChatFacts;
   /** For media: whether samples are held out, on which a run is evaluated at its end. */
@@ -174,8 +174,8 @@ export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>
 }
 
 /**
- * What the coordinator and a worker with `--data` compare: the SHA-256 of the data, and how it is
- * read.
+ * Returns the value that the coordinator and a worker with `--data` compare: the SHA-256 of the
+ * data, and how it is read.
  */
 export const sha256ToCompare = (
   { formerReading }: Pick<Dataset, 'formerReading'>,

@@ -1,4 +1,4 @@
-/** What the name of a file says of its format, and what to do about formats that are not read. */
+/** Tells a file's format by its name, and gives advice on formats that are not read. */
 import { basename } from 'node:path';
 
 /**
@@ -84,7 +84,7 @@ const notRead: readonly (readonly [RegExp, string])[] = [
   [/\.(zip|tar|tgz)$/i, 'Give --data the archive itself'],
 ];
 
-/** What to do about a file that is not read. */
+/** Returns advice on a file that is not read. */
 export const adviceOn = (name: string): string =>
   notRead.find(([pattern]) => pattern.test(name))?.[1] ?? `--data takes ${formatsRead}`;
 

@@ -89,7 +89,7 @@ export function keeps(understood: DataDecisions | undefined, rule: FormerRule): 
   return understood !== undefined && understood.reading <= lastReleases.indexOf(rules[rule][0]);
 }
 
-/** What the former rules of a run do, for people. */
+/** Describes the former rules of a run, for people. */
 export function formerRulesOf(understood: DataDecisions | undefined): string[] {
   return (Object.keys(rules) as FormerRule[])
     .filter((rule) => keeps(understood, rule))
@@ -103,7 +103,7 @@ const storedSchema = z.object({
   ),
 });
 
-/** What a run's config.json keeps of the value. */
+/** Returns the part of the decisions that a run's config.json keeps. */
 export const toStored = (understood: DataDecisions): DataDecisions =>
   storedSchema.parse(understood);
 

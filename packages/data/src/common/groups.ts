@@ -19,8 +19,8 @@ export const fewestGuessedGroups = 10;
 export const groupsTopic = 'groups';
 
 /**
- * What the groups are, as a value of `--group-by`: what the run has stored, or else the option.
- * Undefined if the reader is to guess.
+ * Returns the grouping as a value of `--group-by`: the one that the run has stored, or else the
+ * option. Undefined if the reader is to guess.
  */
 export function groupByOf({ groupBy, understood }: DataChoices): string | undefined {
   if (keeps(understood, 'splitsGroups')) return noGroups;

@@ -1,4 +1,4 @@
-/** What is in the folders of the data. Each is read once, however many guesses look at it. */
+/** Lists the folders of the data. Each is read once, however many guesses look at it. */
 import { resolve } from 'node:path';
 import { type FileList, listFiles } from './file-list.ts';
 import { type ReadFolder, readFolder } from './folder.ts';

@@ -1,5 +1,5 @@
 /**
- * What was understood of the data: one value, which the log and `coordinator inspect` show, the run
+ * The decisions about the data: one value, which the log and `coordinator inspect` show, the run
  * stores, and a resume follows.
  */
 import { LockstepError } from '@lockstep/shared';
@@ -7,7 +7,10 @@ import type { z } from 'zod';
 
 /** One thing that was decided about the data, by a guess or by an option. */
 export interface Decision {
-  /** What was decided: `files`, `splits`, `labels`. A data set has one decision on each topic. */
+  /**
+   * The subject of the decision: `files`, `splits`, `labels`. A data set has one decision on each
+   * topic.
+   */
   readonly topic: string;
   /** A sentence for the log. */
   readonly summary: string;
@@ -18,7 +21,7 @@ export interface Decision {
   readonly isWarning?: boolean | undefined;
   /** Whether there was nothing to choose from, so that the log leaves the decision out. */
   readonly isObvious?: boolean | undefined;
-  /** What a resume needs to read the data in the same way, as JSON. */
+  /** The value that a resume needs to read the data in the same way, as JSON. */
   readonly value?: unknown;
 }
 

@@ -32,7 +32,7 @@ interface SplitFiles {
   readonly labels?: { readonly numbers: readonly number[] } | undefined;
 }
 
-/** What is wrong with each unusable file, by its path. */
+/** The problem of each unusable file, by its path. */
 export type Problems = ReadonlyMap<string, string>;
 
 /** The share of the files that is left out without `--skip-unusable`. It is rounded up. */

@@ -1,6 +1,6 @@
 /**
- * What is left of how earlier versions read tables. Their runs, and recipes written for them, get
- * the fields that they got then.
+ * Reads tables as earlier versions did. Their runs, and recipes written for them, get the fields
+ * that they got then.
  */
 import { type Dataset, distinguished } from '../common/dataset.ts';
 import { keeps } from '../common/former-rules.ts';

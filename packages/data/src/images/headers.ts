@@ -14,7 +14,7 @@ import {
 } from './pictures.ts';
 import { collecting, refuseUnusable } from '../common/unusable-files.ts';
 
-/** What a reader must know of all images before it decodes one. Plain JSON. */
+/** The facts about all images that a reader needs before it decodes one. Plain JSON. */
 export interface HeaderSummary {
   /** Each size that occurs, with the number of its images, and the first of them. */
   readonly sizes: readonly {

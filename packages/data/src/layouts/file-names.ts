@@ -1,4 +1,4 @@
-/** What the names of files say about their images. */
+/** Infers facts about images from the names of their files. */
 import { baseOf, withoutEnding } from '../common/file-list.ts';
 
 /**

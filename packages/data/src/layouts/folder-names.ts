@@ -1,6 +1,6 @@
 /**
- * What the folders above a sample say: without shards, endings of archives, and folders that repeat
- * the name of the one above.
+ * Reads the names of the folders above a sample: without shards, endings of archives, and folders
+ * that repeat the name of the one above.
  */
 import { archiveEnding, isParquet } from '../common/file-kinds.ts';
 import { folderOf, type ListedFile } from '../common/file-list.ts';

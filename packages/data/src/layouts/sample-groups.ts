@@ -15,7 +15,7 @@ import type { Samples } from './splits.ts';
 export interface Grouping {
   /** The value of `--group-by` that gives these groups. */
   readonly groupBy: string;
-  /** What the samples of a group share, in words. */
+  /** The property that the samples of a group share, in words. */
   readonly shared: string;
   /** The key of each sample's group. It depends on that sample alone. */
   readonly keys: readonly string[];

@@ -43,8 +43,8 @@ export const splitsSchema = z.object({
 export interface SplitChoice {
   readonly train: SplitSource;
   /**
-   * What may be the test split, the best first. That of a contest has no labels, and its validation
-   * split is taken instead.
+   * The candidates for the test split, the best first. That of a contest has no labels, and its
+   * validation split is taken instead.
    */
   readonly heldOut: readonly SplitSource[];
   /** In a stored run: the others of these, which are neither trained on nor tested on. */
@@ -269,8 +269,8 @@ function inLists(all: Samples): SplitChoice | undefined {
 }
 
 /**
- * What the values of a column stand for, by the name of the column or of its list: in CelebA, in
- * CUB, and for fastai.
+ * The splits that the values of a column stand for, by the name of the column or of its list: in
+ * CelebA, in CUB, and for fastai.
  */
 const codes: readonly (readonly [RegExp, Readonly<Record<string, Part>>])[] = [
   [/:partition$|partition\.txt:column2$/i, { 0: 'train', 1: 'validation', 2: 'test' }],

@@ -13,7 +13,7 @@ export interface DataDescription {
   readonly kind: DataKind | 'media';
   /** For media: the recipe for their kind. */
   readonly usualRecipe?: string;
-  /** What the kind of data was recognised by, in words: '312 images in 4 folders'. */
+  /** The evidence for the kind of data, in words: '312 images in 4 folders'. */
   readonly why: string;
 }
 

@@ -52,8 +52,8 @@ function mediumWanted({ recipe, medium }: DataRequest): MediumChoices | undefine
 }
 
 /**
- * What the recipe reads of the data; media are searched as images are. Undefined for a recipe
- * function that has not been called yet, which may read anything.
+ * Returns the kind of data that the recipe reads; media are searched as images are. Undefined for a
+ * recipe function that has not been called yet, which may read anything.
  */
 const kindWanted = (request: DataRequest): DataSearch['wanted'] =>
   isPacked(request)

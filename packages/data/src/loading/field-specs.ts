@@ -1,5 +1,5 @@
 /**
- * What a recipe function gets of a data set: the specification of each field, and the number of
+ * Describes a data set for a recipe function: the specification of each field, and the number of
  * samples.
  */
 import {

@@ -1,6 +1,6 @@
 /**
- * What an input of a trained model was made of, for an export that takes the user's data as it is.
- * `new-samples.ts` reads it so.
+ * Describes the origin of a trained model's input in the data, for an export that takes the user's
+ * data as it is. `new-samples.ts` reads it so.
  */
 import { type DataInput, LockstepError } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';

@@ -38,9 +38,7 @@ import { tableSchema } from '../tables/table-schema.ts';
 export interface NewSample {
   /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
   readonly place: string;
-  /**
-   * What stands for the sample beside its answer: the cells of its row, or the name of its file.
-   */
+  /** Identifies the sample beside its answer: the cells of its row, or the name of its file. */
   readonly cells: readonly string[];
   /** The sample as the model gets it, or why its image cannot be read. */
   readonly sample: ModelSample | LockstepError;
@@ -51,7 +49,7 @@ export interface NewSamples extends Pick<
   'names' | 'separator' | 'isFromSpreadsheet' | 'notes'
 > {
   readonly hasDecimalComma: boolean;
-  /** What had to be guessed about the cells. */
+  /** Warnings about cells whose meaning had to be guessed. */
   readonly warnings?: readonly string[];
   readonly samples: AsyncIterable<NewSample>;
 }

@@ -19,7 +19,7 @@ export interface TestedKind {
   readonly ending: string;
   /** The usual name of a folder that holds such files. */
   readonly container: string;
-  /** What a recipe of this kind asks for. */
+  /** The request that a recipe of this kind makes. */
   readonly request: Partial<DataRequest>;
   /** A small file that gives one sample. Different seeds give different samples. */
   file(seed: number): Uint8Array;

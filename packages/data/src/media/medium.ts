@@ -46,7 +46,7 @@ export interface Medium<Format extends MediumFormat = MediumFormat> {
   /** `kind` of its formats, and `needs.medium` of its recipes. */
   readonly kind: Format['kind'];
   /**
-   * What one of its files and one generated sample are called, in the singular: 'MIDI file',
+   * The nouns for one of its files and for one generated sample, in the singular: 'MIDI file',
    * 'piece'.
    */
   readonly nouns: { readonly source: string; readonly sample: string };

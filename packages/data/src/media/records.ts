@@ -39,7 +39,7 @@ const indexing = 'index 2';
 export interface Decoding {
   readonly reader: MediumReader;
   readonly format: MediumFormat;
-  /** What a source is called. */
+  /** The noun for a source. */
   readonly noun: string;
   /** Whether to decode again what the cache has. */
   readonly recompute?: boolean | undefined;

@@ -136,8 +136,8 @@ function aboutColumn(schema: ColumnSchema, column: TableColumn | undefined): str
 const rowsOf = (count: number): string => `${count} ${count === 1 ? 'row' : 'rows'}`;
 
 /**
- * What a column holds: its classes with their shares, the commonest first, or the range of its
- * values.
+ * Describes the content of a column: its classes with their shares, the commonest first, or the
+ * range of its values.
  */
 function contentOf({ schema, field: { names }, values }: TableColumn): string {
   if (names !== undefined) {

@@ -155,7 +155,7 @@ const classLabel = z.object({ _type: z.literal('ClassLabel'), names: z.array(z.s
 const huggingFace = z.object({ info: z.object({ features: z.record(z.string(), z.unknown()) }) });
 
 /**
- * What Hugging Face's library `datasets` has noted about each column. Other files have no such
+ * Returns the notes of Hugging Face's library `datasets` on each column. Other files have no such
  * notes.
  */
 function featuresOf({

@@ -27,7 +27,7 @@ import {
 import type { ColumnSchema } from './table-schema.ts';
 
 /**
- * What a cell holds. `serial` is a date as Excel counts days; a number with a unit is `number kg`.
+ * The type of a cell. `serial` is a date as Excel counts days; a number with a unit is `number kg`.
  */
 type Vote = 'category' | 'date' | 'serial' | 'number' | `number ${string}`;
 

@@ -7,8 +7,8 @@
 export type DateOrder = 'dmy' | 'mdy';
 
 /**
- * What a model gets of a date, in this order: a trend can follow the first, and seasons, weekends
- * and hours the others.
+ * The features of a date that a model gets, in this order: a trend can follow the first, and
+ * seasons, weekends and hours the others.
  */
 export const dateFeatures = [
   'days since 1970',

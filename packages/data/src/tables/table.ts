@@ -1,4 +1,4 @@
-/** What a table is, whatever its format: named columns, and rows of cells as text. */
+/** The interface of a table, whatever its format: named columns, and rows of cells as text. */
 import { openByPosition, sha256Of } from '../common/data-file.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { refuseData } from '../common/refuse-data.ts';

@@ -21,7 +21,7 @@ export interface BaseTensor extends StoredTensor {
    * llama.cpp's RoPE wants them.
    */
   readonly pairedHeadSize?: number | undefined;
-  /** What the file has added to each value. */
+  /** The offset that the file has added to each value. */
   readonly added?: number | undefined;
 }
 

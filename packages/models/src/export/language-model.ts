@@ -41,7 +41,7 @@ import { safetensorsDtypes, safetensorsFile } from './safetensors-file.ts';
 import type { OutputTensor, TensorFile } from './tensor-file.ts';
 
 export interface FineTuned {
-  /** What tools call the model. */
+  /** The model's name in other tools. */
   readonly name: string;
   readonly base: {
     /** Its config.json. */
@@ -78,7 +78,7 @@ export interface FineTuned {
   readonly chat: (ChatTemplate & { readonly template: string }) | undefined;
 }
 
-/** What an export consists of. Nothing has been read of the weights yet. */
+/** The files of an export. No weights have been read yet. */
 export interface ModelFiles {
   readonly weightsName: string;
   readonly weights: TensorFile;

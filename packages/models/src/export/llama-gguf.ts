@@ -173,7 +173,7 @@ export function llamaTensors(
   return [...divisors, ...tensors];
 }
 
-/** What the frequency of each pair is divided by, for the scalings that GGUF holds as tensors. */
+/** Returns the divisor of each pair's frequency, for the scalings that GGUF holds as tensors. */
 function ropeDivisors(config: LlamaConfig): Record<string, readonly number[]> {
   const { ropeScaling: scaling } = config;
   if (scaling?.type === 'longrope')

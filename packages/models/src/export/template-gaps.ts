@@ -19,12 +19,12 @@ export type Message = {
 /** Writes a chat as training did, up to the beginning of the answer. It may throw. */
 export type RenderPrompt = (messages: readonly Message[], tools?: readonly object[]) => string;
 
-/** What follows a gap: a part of a message, or the end of the prompt. */
+/** The content that follows a gap: a part of a message, or the end of the prompt. */
 export type Slot = 'question' | 'answer' | 'name' | 'arguments' | 'result' | 'end';
 
 /**
- * What may decide the text of a gap. `current`: the message is the last question, or follows it.
- * `thought`: it has reasoning. `results`: a tool has answered earlier in the chat.
+ * A condition on which the text of a gap may depend. `current`: the message is the last question,
+ * or follows it. `thought`: it has reasoning. `results`: a tool has answered earlier in the chat.
  */
 export type Fact =
   | 'system'

@@ -1,4 +1,4 @@
-/** What a family of models tells Lockstep about itself. `index.ts` lists the families. */
+/** The interface of a family of models. `index.ts` lists the families. */
 import type { Recipe, RecipeFunction } from '@lockstep/shared';
 
 export interface Family {

@@ -47,7 +47,7 @@ const splitBy = (Regex: string): object => ({
   ],
 });
 
-/** What llama.cpp has built in for a value of `tokenizer.ggml.pre`. */
+/** The pre-tokenizer that llama.cpp has built in for a value of `tokenizer.ggml.pre`. */
 interface PreTokenizer {
   readonly pre_tokenizer: object;
   readonly normalizer?: object;

@@ -12,7 +12,7 @@ const weight = z.object({
   shape: z.array(length).max(8),
   dtype: z.enum(['float32', 'int32', 'bool']),
   quantization: z.looseObject({ dtype: z.enum(['uint8', 'uint16', 'float16']) }).optional(),
-  /** What the array belongs to: `optimizer` marks the optimizer's state, which is not read. */
+  /** The owner of the array: `optimizer` marks the optimizer's state, which is not read. */
   group: z.string().optional(),
 });
 type Spec = z.infer<typeof weight>;

@@ -9,8 +9,8 @@ import type { Settings } from './settings.ts';
 import { cannotFetch, isCommit } from './source.ts';
 
 /**
- * What the hub says about a file without sending it. A mirror that is a plain file server knows
- * neither commit nor hash.
+ * A file's metadata, which the hub sends without the file. A mirror that is a plain file server
+ * knows neither commit nor hash.
  */
 export interface Metadata {
   /**

@@ -36,13 +36,13 @@ export interface Repository {
   refuseMissing(files: readonly string[], problem: string): never;
 }
 
-/** What is known of a model while it is open. */
+/** The state of a model's repository while it is open. */
 interface State {
   readonly settings: Settings;
   readonly hub: Hub;
   readonly cache: ReturnType<typeof openCache>;
   readonly revision: string;
-  /** What the hub has said, by file. */
+  /** The hub's answers, by file. */
   readonly answers: Map<string, Metadata>;
   commit?: string | undefined;
   /** Why the hub is no longer asked. */
@@ -52,8 +52,8 @@ interface State {
 export const configFile = 'config.json';
 
 /**
- * What this process has opened. A branch may move at any time: all files must come from the commit
- * that it had first.
+ * The repositories that this process has opened. A branch may move at any time: all files must come
+ * from the commit that it had first.
  */
 const opened = new Map<string, Repository>();
 
@@ -149,7 +149,10 @@ function goOffline(state: State, error: unknown, folder: string, say: Logger): v
   );
 }
 
-/** What the hub says about a file that is not cached; undefined if it has none, or is not asked. */
+/**
+ * Asks the hub for the metadata of a file that is not cached; undefined if it has none, or is not
+ * asked.
+ */
 async function ask(state: State, file: string, say: Logger): Promise<Metadata | undefined> {
   const { settings, hub, cache, revision, commit, answers, failure } = state;
   if (

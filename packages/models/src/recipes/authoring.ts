@@ -1,4 +1,4 @@
-/** What a recipe file gets when it imports `lockstep`, in Node and in browsers. */
+/** The exports of `lockstep` to a recipe file, in Node and in browsers. */
 export {
   augment,
   augmentationDice,

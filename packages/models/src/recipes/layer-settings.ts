@@ -1,5 +1,5 @@
 /**
- * What a model's layers are, in a form that is equal for a script's model and for the copy that a
+ * Describes a model's layers in a form that is equal for a script's model and for the copy that a
  * worker builds. `fit` compares the two, since a layer's `getConfig` may leave settings out.
  */
 import type { LayersModel, Tensor } from '@lockstep/shared';

@@ -38,8 +38,8 @@ export interface LoadedRecipe {
    */
   readonly hash: string;
   /**
-   * What stored runs of the same recipe may have instead of `hash`, if a file had other line ends
-   * or another encoding.
+   * The hashes that stored runs of the same recipe may have instead of `hash`, if a file had other
+   * line ends or another encoding.
    */
   readonly formerHashes?: readonly string[];
   /** SHA-256 of the recipe's own file, if it has several: Lockstep 0.1.0 stored only this one. */

@@ -1,6 +1,6 @@
 export interface BackendTraits {
   /**
-   * What each worker computes on. `cpu`: one core. `nvidia-gpu`: one GPU, chosen by index or UUID.
+   * The device of each worker. `cpu`: one core. `nvidia-gpu`: one GPU, chosen by index or UUID.
    * `any-gpu`: one of any vendor, chosen by index, which local workers share, since equal GPUs
    * cannot be told apart.
    */
@@ -44,8 +44,8 @@ export function backendsWhere(has: (traits: BackendTraits) => boolean): string {
 }
 
 /**
- * What the defaults of a run depend on. `webgpu` has those of CPUs: it has not been measured on
- * GPUs.
+ * The kind of device, on which the defaults of a run depend. `webgpu` has those of CPUs: it has not
+ * been measured on GPUs.
  */
 export type DeviceKind = 'cpu' | 'gpu';
 

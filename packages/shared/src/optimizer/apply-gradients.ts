@@ -44,7 +44,7 @@ export interface ApplyOptions {
   /** Completed training steps, which the learning rate depends on. */
   readonly step: number;
   /**
-   * What the gradient is multiplied by first, but not the batch statistics behind it
+   * A factor that is applied first to the gradient, but not to the batch statistics behind it
    * (`BatchStats.factor`). Default: 1.
    */
   readonly factor?: number | undefined;

@@ -11,7 +11,7 @@ interface ShardStats {
 
 export interface BatchStats extends Omit<ShardStats, 'weight'> {
   /**
-   * What the sum of the shards' gradients is still to be multiplied by: 1, unless the recipe weighs
+   * The factor that the sum of the shards' gradients still lacks: 1, unless the recipe weighs
    * samples.
    */
   readonly factor: number;

@@ -11,7 +11,8 @@ import { createPlateau, type Plateau } from './plateau.ts';
 import { scheduleFactor } from './schedule.ts';
 
 /**
- * What an optimizer remembers from one update to the next. Names are part of the checkpoint format.
+ * The state that an optimizer keeps from one update to the next. Names are part of the checkpoint
+ * format.
  */
 export interface OptimizerState {
   readonly slots: Readonly<Record<string, Float32Array>>;

@@ -11,16 +11,16 @@ export type Check<Value = unknown> = ((flag: string, value: unknown) => Value) &
    * repeated.
    */
   readonly type?: 'number' | 'boolean' | 'list';
-  /** What --help shows as the value, such as N in `--workers N`. */
+  /** The placeholder for the value in --help, such as N in `--workers N`. */
   readonly placeholder?: string;
 };
 
 export interface OptionSpec {
   readonly describe: string;
   readonly default?: string | number;
-  /** What --help shows as the default, if that is no plain value. */
+  /** The description of the default in --help, if that is no plain value. */
   readonly defaultDescription?: string;
-  /** What --help shows as the value, instead of the check's placeholder. */
+  /** The placeholder for the value in --help, instead of the check's. */
   readonly placeholder?: string;
   /** Hides a former name, or an option for programs, from --help. */
   readonly isHidden?: true;

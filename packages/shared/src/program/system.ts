@@ -1,5 +1,5 @@
 /**
- * What differs between Linux, macOS and Windows. No other source asks which system it runs on (a
+ * The differences between Linux, macOS and Windows. No other source asks which system it runs on (a
  * lint rule enforces this): it asks `system` for the trait that it depends on, or calls a function
  * of this file.
  */
@@ -31,7 +31,7 @@ export interface System {
   readonly api: 'posix' | 'win32';
   /** The command that starts Python 3. */
   readonly python: string;
-  /** What a process holds as a lock, which the kernel frees however the process ends. */
+  /** The kind of lock that a process holds, which the kernel frees however the process ends. */
   readonly lock: 'abstract-socket' | 'flock' | 'named-pipe';
   /** Whether, on the usual file system, names that differ only in case are one file. */
   readonly ignoresCase: boolean;
@@ -42,7 +42,7 @@ export interface System {
    * the file or one below it open.
    */
   readonly renameWaitsMs: readonly number[];
-  /** What `--backend webgpu` needs to find a GPU. */
+  /** The software that `--backend webgpu` needs to find a GPU. */
   readonly webgpuNeeds: string;
 }
 

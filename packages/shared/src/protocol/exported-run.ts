@@ -25,7 +25,7 @@ export interface ExportedRun {
     /** The numbers that stand for black and for white. */
     readonly range: readonly [number, number];
   };
-  /** What the page needs to classify images, for a recipe with `describe`. */
+  /** The settings with which the page classifies images, for a recipe with `describe`. */
   readonly classifies?: {
     /** Height, width and channels of the images that the model reads. */
     readonly shape: readonly number[];

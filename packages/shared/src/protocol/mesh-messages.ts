@@ -1,4 +1,4 @@
-/** What the members of a loan say to one another, over connections of their own (a mesh). */
+/** The messages between the members of a loan, over connections of their own (a mesh). */
 import { z } from 'zod';
 import { payload } from './carrier/payload.ts';
 import { count, fence, flag, listOf, name, nodes, region } from './message-fields.ts';
@@ -34,9 +34,9 @@ export const member = z.object({ peer: name, contact: contact.exactOptional() })
 export type Member = Readonly<z.infer<typeof member>>;
 
 /**
- * What members send each other, in this order. Once a loan: `offer`, their shared memory, and
- * `accept`, whether they could open the receiver's. In each round, segment by segment: `scatter`,
- * the receiver's slice of their sums, and `gather`, their own slice of the total.
+ * The stages of an exchange between members, in order. Once a loan: `offer`, their shared memory,
+ * and `accept`, whether they could open the receiver's. In each round, segment by segment:
+ * `scatter`, the receiver's slice of their sums, and `gather`, their own slice of the total.
  */
 export const exchangeStages = ['offer', 'accept', 'scatter', 'gather'] as const;
 export type ExchangeStage = (typeof exchangeStages)[number];

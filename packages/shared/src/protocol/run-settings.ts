@@ -1,6 +1,6 @@
 /**
- * What decides a run's numbers besides its data: part of the coordinator's plan, and sent to every
- * worker unchanged.
+ * The settings that decide a run's numbers besides its data: part of the coordinator's plan, and
+ * sent to every worker unchanged.
  */
 import { z } from 'zod';
 import { runBasesSchema } from '../recipe/base.ts';
@@ -16,7 +16,7 @@ export const executions = ['eager', 'graph', 'xla'] as const;
 export type Execution = (typeof executions)[number];
 
 /**
- * What happens to a training round whose loss or gradient is not finite, even when repeated: end
+ * The policies for a training round whose loss or gradient is not finite, even when repeated: end
  * the run, or leave the round out.
  */
 export const nonfinitePolicies = ['stop', 'skip'] as const;
@@ -108,7 +108,7 @@ const runSettings = z
     batchSize: whole.max(2 ** 20),
     shardCount: whole.max(maximumShards),
     execution: z.enum(executions),
-    /** What happens to a round whose loss or gradient is not finite. Absent: `stop`. */
+    /** The policy for a round whose loss or gradient is not finite. Absent: `stop`. */
     onNonfinite: z.enum(nonfinitePolicies).exactOptional(),
     /**
      * Number format that gradients, their sums and perhaps weights travel in (`wireFormats`).

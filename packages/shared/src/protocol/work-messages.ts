@@ -25,7 +25,9 @@ export const maximumPictures = 2 ** 16;
 /** Most tokens of one generated text. */
 export const maximumWritten = 2 ** 16;
 
-/** What a worker can be asked for. `return`: its replica of the model, at the end of a loan. */
+/**
+ * The tasks that a worker can be given. `return`: its replica of the model, at the end of a loan.
+ */
 export const tasks = ['gradient', 'generate', 'evaluate', 'return'] as const;
 
 /**
@@ -34,7 +36,7 @@ export const tasks = ['gradient', 'generate', 'evaluate', 'return'] as const;
  */
 const workId = count;
 
-/** What is done with the styles of generated images (see `Styling`). */
+/** The operations on the styles of generated images (see `Styling`). */
 const styling = z
   .object({
     truncation: z.number().min(-2).max(2),
@@ -152,7 +154,7 @@ export const shardOutcome = z.object({
   loss: anyNumber,
   /** Each metric's mean over the shard's samples, by name. */
   metrics: z.record(name, anyNumber),
-  /** What the means of loss and metrics divide by. Absent: the number of samples. */
+  /** The denominator of the means of loss and metrics. Absent: the number of samples. */
   weight: anyNumber.exactOptional(),
 });
 export type ShardOutcome = z.infer<typeof shardOutcome>;

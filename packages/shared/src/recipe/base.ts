@@ -66,7 +66,7 @@ export interface Base {
   readonly shapes: Readonly<Record<string, readonly number[]>>;
 }
 
-/** What a recipe function is told of the base that `--init-from` names. */
+/** The base that `--init-from` names, as a recipe function gets it. */
 export interface GivenBase {
   /** Its config.json, without the names of classes. */
   readonly config: Readonly<Record<string, unknown>>;

@@ -10,7 +10,7 @@ const mostRows = 16;
 
 type Drawn = Pick<Recipe, 'gridRows' | 'conditionedOn' | 'data'>;
 
-/** What an image is to show: a class, or the tokens of a caption. */
+/** The condition of an image: a class, or the tokens of a caption. */
 export type Wanted = number | readonly number[];
 
 interface Condition {

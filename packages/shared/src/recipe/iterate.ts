@@ -4,7 +4,7 @@
  */
 import type { Tensor, Tf } from './recipe.ts';
 
-/** What one step of a loop hands to the next: a tensor, or several by name. */
+/** The state that one step of a loop hands to the next: a tensor, or several by name. */
 export type LoopState = Tensor | Readonly<Record<string, Tensor>>;
 
 /** Hears the state of a loop before each step, and after the last, where `step` is `steps`. */

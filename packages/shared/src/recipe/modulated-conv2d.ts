@@ -20,8 +20,8 @@ interface ModulatedConv2dSettings {
 }
 
 /**
- * What the weights beside the kernel are multiplied by when they are used: they learn more slowly
- * by these factors.
+ * The weights beside the kernel are multiplied by these gains when they are used, and so learn more
+ * slowly.
  */
 const gains = { style: 0.5, bias: 0.2, noise: 0.1 };
 

@@ -1,6 +1,6 @@
 /**
- * What a recipe function declares of itself, so that the coordinator can prepare its data before it
- * is called.
+ * The declarations of a recipe function, by which the coordinator prepares its data before it is
+ * called.
  */
 import type { GivenBase } from './base.ts';
 import type { RecipeArguments, Settings } from './recipe.ts';
@@ -77,7 +77,7 @@ export interface RowLengths {
  */
 export const largestWholeMatrix = 2 ** 26;
 
-/** What a worker computes at a time. */
+/** The shape of the shard that a worker computes at a time. */
 export interface ShardShape {
   readonly rows: number;
   /** Bytes of a number of a frozen base: 2 where bfloat16 stays so, else 4. */
@@ -91,7 +91,7 @@ export interface ShardShape {
 export interface MemoryNeed {
   /** The estimated peak of a worker's memory. */
   readonly bytes: (given: RecipeArguments, shard: ShardShape) => number;
-  /** What is trained, as a sentence for the log. */
+  /** Describes the trained weights, as a sentence for the log. */
   readonly summary?: (given: RecipeArguments) => string;
   /**
    * The setting for gradient checkpointing: 'true' or 'false', or 'auto', which becomes 'true' if

@@ -134,8 +134,8 @@ type Context<N extends string, Inputs extends string, B extends string> = {
 } & Readonly<Record<Inputs, Tensor>>;
 
 /**
- * What a loss gets: the inputs that its phase names, with the samples on the first axis, and the
- * number of completed steps.
+ * The argument of a loss: the inputs that its phase names, with the samples on the first axis, and
+ * the number of completed steps.
  */
 export type PhaseContext<
   N extends string,
@@ -151,8 +151,8 @@ export type GenerateContext<N extends string, I extends string, B extends string
   B
 >;
 /**
- * What the metrics of an evaluation are computed from. Layers behave as in inference: dropout does
- * nothing.
+ * The argument from which the metrics of an evaluation are computed. Layers behave as in inference:
+ * dropout does nothing.
  */
 export type EvaluationContext<
   N extends string,
@@ -172,8 +172,8 @@ export interface PhaseResult {
   /** Further metrics to be logged, each a mean over the samples. */
   readonly metrics?: Readonly<Record<string, Tensor>>;
   /**
-   * What the loss was divided by, if not by the number of samples, such as `tf.sum(mask)`. With 0,
-   * loss and metrics are ignored.
+   * The denominator of the loss, if that is not the number of samples, such as `tf.sum(mask)`. With
+   * 0, loss and metrics are ignored.
    */
   readonly weight?: Tensor;
 }
@@ -194,7 +194,7 @@ export interface Phase<
    * Workers then do not warn that it depends on `--shards`.
    */
   readonly isPerShard?: boolean;
-  /** What the loss reads: 'real', 'step', and names from the recipe's `data` and `inputs`. */
+  /** The inputs of the loss: 'real', 'step', and names from the recipe's `data` and `inputs`. */
   readonly inputs: readonly (I | D | 'real' | 'step')[];
   /**
    * Computes the loss. Must give the same bits for the same inputs: random numbers come from
@@ -217,13 +217,13 @@ export interface EvaluationSpec<
   /** The split of the data that is evaluated. Default `test`. */
   readonly split?: 'train' | 'test';
   /**
-   * What `metrics` reads: 'real' or names from the recipe's `data`, one at least, and names from
+   * The inputs of `metrics`: 'real' or names from the recipe's `data`, one at least, and names from
    * its `inputs`.
    */
   readonly inputs: readonly (I | D | 'real')[];
   /** Computes the metrics: means over the samples that it gets, which are a part of the split. */
   readonly metrics: (context: EvaluationContext<N, I, D, B>) => Readonly<Record<string, Tensor>>;
-  /** What the metrics were divided by, if not by the number of samples. */
+  /** The denominator of the metrics, if that is not the number of samples. */
   readonly weight?: (context: EvaluationContext<N, I, D, B>) => Tensor;
   /**
    * Computes the metrics to report from the means over the whole split, for those that are no

@@ -1,6 +1,6 @@
 /**
- * What can be done with the styles of a recipe that has `styles`: truncation, style mixing, and
- * paths between images.
+ * Operations on the styles of a recipe that has `styles`: truncation, style mixing, and paths
+ * between images.
  */
 
 /** The most images whose styles are mixed, or that a path visits. */

@@ -57,8 +57,8 @@ export type Terms =
   | { readonly left: Terms; readonly right: Terms };
 
 /**
- * What calls on a device have computed: tensors that stay there, and float32 tensors whose values
- * the host needs.
+ * The results of calls on a device: tensors that stay there, and float32 tensors whose values the
+ * host needs.
  */
 export interface CallResults {
   readonly kept: readonly Tensor[];
@@ -83,8 +83,8 @@ export type Combine = (
 ) => Promise<CombinedCalls>;
 
 /**
- * What a device with memory of its own offers, so that the host waits for it seldom. Tensors stay
- * there until they are downloaded.
+ * The interface of a device with memory of its own, made so that the host waits for it seldom.
+ * Tensors stay there until they are downloaded.
  */
 export interface Accelerator {
   /**

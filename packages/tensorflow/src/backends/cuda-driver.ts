@@ -1,6 +1,6 @@
 /**
- * What Lockstep asks of NVIDIA's driver itself, past TensorFlow: whether it starts, its version,
- * pinned memory, and the calls of `accelerator/gpu.ts`.
+ * Lockstep's own calls to NVIDIA's driver, past TensorFlow: whether it starts, its version, pinned
+ * memory, and the calls of `accelerator/gpu.ts`.
  */
 import { loadKoffi, LockstepError } from '@lockstep/shared';
 import type { Staging } from './accelerator/transfers.ts';

@@ -150,8 +150,8 @@ function operation(
 }
 
 /**
- * What lies between a packed matrix and its product, along each operation's first input. ConcatV2
- * also pads rows (padded-products.ts).
+ * The operations between a packed matrix and its product, along each operation's first input.
+ * ConcatV2 also pads rows (padded-products.ts).
  */
 const widening = new Set(['Reshape', 'Cast', 'ConcatV2', 'BitwiseAnd', 'Mul', 'Sub']);
 

@@ -1,4 +1,4 @@
-/** What installs an optional dependency that is missing. */
+/** Gives the command that installs a missing optional dependency. */
 import { createRequire } from 'node:module';
 
 /** Without install scripts: where one fails, npm leaves the package out without a word. */

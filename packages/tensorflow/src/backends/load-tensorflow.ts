@@ -6,8 +6,8 @@ import { useArithmetic } from './use-arithmetic.ts';
 
 export interface TensorFlowOptions {
   /**
-   * What TF.js computes with. Default: `auto`, the first that works of an NVIDIA GPU, TensorFlow on
-   * the CPU, and WebAssembly.
+   * The backend that TF.js computes with. Default: `auto`, the first that works of an NVIDIA GPU,
+   * TensorFlow on the CPU, and WebAssembly.
    */
   readonly backend?: BackendChoice;
   readonly gpu?: number;

@@ -4,7 +4,7 @@
  */
 
 /**
- * What in a recipe uses the refused operation, if anything, by TensorFlow's message. A test
+ * The feature of a recipe that uses the refused operation, if any, by TensorFlow's message. A test
  * compares the messages with its library.
  */
 export const refusals: Readonly<Record<string, string | undefined>> = {

@@ -1,6 +1,6 @@
 /**
- * What tfjs-node expects of its addon, on TensorFlow's C interface through koffi: nothing is
- * compiled.
+ * Implements the interface of tfjs-node's addon on TensorFlow's C interface through koffi: nothing
+ * is compiled.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { attributeTypes, dataTypes, type Pointer } from './c-api.ts';

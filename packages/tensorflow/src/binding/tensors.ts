@@ -24,7 +24,7 @@ export interface Held {
   readonly borrowed: Borrowed | undefined;
 }
 
-/** What tfjs-node makes a tensor of TF.js from. */
+/** The description from which tfjs-node makes a tensor of TF.js. */
 export interface Description {
   readonly id: number;
   readonly shape: number[];

@@ -2,8 +2,8 @@
 import { LockstepError, stackOf } from '@lockstep/shared';
 
 /**
- * What is wrong and what to do about it, in one sentence. Exit code 2: the command line; 1:
- * everything else.
+ * An error that says in one sentence what is wrong and what to do. Exit code 2: the command line;
+ * 1: everything else.
  */
 export class Failure extends Error {
   readonly exitCode: number;

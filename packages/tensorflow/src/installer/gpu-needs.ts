@@ -1,5 +1,5 @@
 /**
- * What the GPUs of this machine ask for: a cuDNN that has code for them, time for the driver to
+ * The requirements of this machine's GPUs: a cuDNN that has code for them, time for the driver to
  * compile TensorFlow's, a driver that can.
  */
 import {
@@ -18,7 +18,7 @@ export interface Needs {
   readonly older?: string | undefined;
   /** A GPU whose driver has to compile TensorFlow's code first. */
   readonly compiled?: string | undefined;
-  /** What to do about a driver that is too old for a GPU. */
+  /** Advice on a driver that is too old for a GPU. */
   readonly outdated?: string;
   /** Of the process that tries the libraries. */
   readonly environment?: Readonly<Record<string, string>>;

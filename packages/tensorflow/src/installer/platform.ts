@@ -7,8 +7,8 @@ import { type Pin, pins } from './pins.ts';
 /** The glibc that the wheels were linked against: their tag is manylinux_2_27. */
 const oldestGlibc = [2, 27] as const;
 /**
- * What TensorFlow's DLL imports from Microsoft's Visual C++ runtime, which Windows does not come
- * with.
+ * The libraries that TensorFlow's DLL imports from Microsoft's Visual C++ runtime, which Windows
+ * does not come with.
  */
 const visualCppRuntime = [
   'vcruntime140.dll',

@@ -49,7 +49,7 @@ const arraysOf = {
   bool: (values) => Uint8Array.from(values),
 } satisfies Readonly<Record<string, (values: ArrayLike<number>) => ArrayBufferView>>;
 
-/** What a graph shares with the bodies of its loops. */
+/** The state that a graph shares with the bodies of its loops. */
 interface Shared {
   readonly initializers: Map<string, Initializer>;
   /** For each free axis, a tensor that has it, and where. */

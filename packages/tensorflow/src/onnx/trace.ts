@@ -114,7 +114,7 @@ function mergedConstant(versions: readonly Constant[]): Constant {
   return merge(fills, freeSizeOf, fail);
 }
 
-/** What a recording keeps of a call, beside its inputs. */
+/** The attributes of a call that a recording keeps, beside its inputs. */
 interface Call {
   readonly names: readonly string[] | undefined;
   readonly attributes: Operation['attributes'];

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 export const cudnnWheel = 'nvidia-cudnn-cu12';
 
-/** What TensorFlow opens, and cuDNN after it: each below those that it needs. */
+/** The libraries that TensorFlow opens, and cuDNN after it: each below those that it needs. */
 const libraries = [
   'cuda_runtime/lib/libcudart.so.12',
   'nvjitlink/lib/libnvJitLink.so.12',
@@ -21,8 +21,8 @@ const libraries = [
   ),
 ];
 /**
- * What TensorFlow compiles kernels with when a worker starts, even ReLU. Another version may give
- * other bits.
+ * The files with which TensorFlow compiles kernels when a worker starts, even ReLU. Another version
+ * may give other bits.
  */
 const compilers = ['cuda_nvcc/bin/ptxas', 'cuda_nvcc/nvvm/libdevice/libdevice.10.bc'];
 

@@ -90,8 +90,8 @@ export function findInstallation(kind: NativeKind): Installation | undefined {
 export const packagesFolder = (kind: NativeKind): string => `npm.${kind}`;
 
 /**
- * What to require for a package: its name if npm has installed it, else the path of the store's
- * copy. Undefined if there is neither.
+ * Returns the specifier by which to require a package: its name if npm has installed it, else the
+ * path of the store's copy. Undefined if there is neither.
  */
 export function findPackage(
   kind: NativeKind,

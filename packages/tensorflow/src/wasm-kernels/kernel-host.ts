@@ -8,8 +8,8 @@ const backendName = 'wasm';
 export type Inputs<Name extends string = string> = Readonly<Record<Name, TensorInfo>>;
 
 /**
- * What a replaced kernel computes with. TF.js does not track tensors made inside a kernel: it
- * returns or frees each of them.
+ * The operations that a replaced kernel computes with. TF.js does not track tensors made inside a
+ * kernel: it returns or frees each of them.
  */
 export interface KernelHost {
   /** Runs the TF.js kernel of this name, and returns its first result. */

@@ -1,5 +1,5 @@
 /**
- * What a worker computes: gradients of shards, pictures, and metrics of evaluations. A pure
+ * A worker's computations: gradients of shards, pictures, and metrics of evaluations. A pure
  * function of (weights, samples, noise key).
  */
 import type { Manifests, Recipe, RunSettings, ShardOutcome, Work } from '@lockstep/shared';
@@ -61,7 +61,7 @@ export interface ComputeContext extends ComputeOptions {
    * it.
    */
   readonly device: Device | undefined;
-  /** What computes the phases of a private run that read data. */
+  /** The clipping that computes the phases of a private run that read data. */
   readonly clipping?: Clipping | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** What a worker reports of the networks that it has built for a run. */
+/** Describes the networks that a worker has built for a run, for its READY. */
 import {
   LockstepError,
   type Manifests,

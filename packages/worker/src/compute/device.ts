@@ -1,4 +1,4 @@
-/** What a worker keeps on its GPU for the rounds of one run. */
+/** Holds a worker's memory on its GPU for the rounds of one run. */
 import type { Recipe, Tf } from '@lockstep/shared';
 import type { Accelerator, CombinedCalls } from '@lockstep/tensorflow';
 import { createDeviceNoise, type DeviceNoise } from './device-noise.ts';

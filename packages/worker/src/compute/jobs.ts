@@ -40,7 +40,7 @@ export interface JobsOptions {
   readonly tell: (event: Event) => void;
 }
 
-/** What the worker has built for a run. */
+/** The objects that the worker has built for a run. */
 interface Prepared {
   readonly run: Run;
   readonly compute: Compute;

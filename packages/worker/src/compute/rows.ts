@@ -79,7 +79,9 @@ export function createDeclaredInputs(
    * each step asks for the same.
    */
   const layerNoise = Array.from({ length: roundsPerStep }, (): InputSpec[] => []);
-  /** What was drawn ahead for the round that may come next, by shard and random stream. */
+  /**
+   * The noise that was drawn ahead for the round that may come next, by shard and random stream.
+   */
   let ahead = { round: -1, rows: new Map<string, Float32Array>() };
   const taken = (round: number, key: string): Float32Array | undefined => {
     if (ahead.round !== round) return undefined;

@@ -97,7 +97,9 @@ export async function ready({
   return compute;
 }
 
-/** What a loss function of these tests gets: the general types do not know one recipe's names. */
+/**
+ * The argument of a loss function in these tests: the general types do not know one recipe's names.
+ */
 export type Context = {
   readonly tf: Tf;
   readonly networks: Record<string, Apply>;

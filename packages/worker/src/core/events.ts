@@ -1,6 +1,6 @@
 /**
- * What can happen to the worker's core, and what it asks the runtime to do. Messages are those of
- * the protocol.
+ * The events of the worker's core, and the effects that it asks of the runtime. Messages are those
+ * of the protocol.
  */
 import type {
   Body,

@@ -40,7 +40,7 @@ export interface MeshListener {
 }
 
 export interface ListenerOptions {
-  /** What the run encrypts, if it has keys. Default: all. */
+  /** The messages that the run encrypts, if it has keys. Default: all. */
   readonly encryption?: Encryption | undefined;
   /** The coordinator's, if it listens on all interfaces. */
   readonly wildcard?: Wildcard | undefined;

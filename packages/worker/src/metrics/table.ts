@@ -8,9 +8,7 @@
  */
 import { counter, gauge, type MetricTable, tasks } from '@lockstep/shared';
 
-/**
- * What a worker spends its time on. These parts add up to the time since its first WORK message.
- */
+/** The parts of a worker's time. They add up to the time since its first WORK message. */
 export const loopParts = ['load', 'compute', 'exchange', 'serialise', 'send', 'idle'] as const;
 export type LoopPart = (typeof loopParts)[number];
 

@@ -1,6 +1,6 @@
 /**
- * What a recipe computes with a frozen base. A packed matrix is float32 only for the length of a
- * product.
+ * The operations that a recipe has on a frozen base. A packed matrix is float32 only for the length
+ * of a product.
  */
 import type { Base, Tensor, Tf } from '@lockstep/shared';
 

@@ -1,5 +1,6 @@
 /**
- * What recipes give to their networks, checked: errors of TF.js's layers speak of single layers.
+ * Checks the inputs that recipes give to their networks: errors of TF.js's layers speak of single
+ * layers.
  */
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import type { Pass } from './pass.ts';

@@ -54,7 +54,7 @@ export type TeamRequest =
   | ({ readonly ask: 'compute'; readonly task: Task; readonly cargo: PayloadLayout } & Tensors)
   | ReplicaQuestion;
 
-/** What the processes of a team are asked during a loan (`team-replica.ts`). */
+/** The requests to the processes of a team during a loan (`team-replica.ts`). */
 export type ReplicaQuestion =
   /** Create a replica. `peer`: the name by which the other processes know this one. */
   | ({ readonly ask: 'borrow'; readonly peer: string } & Pick<Loan, 'networks' | 'isNormInBlocks'>)

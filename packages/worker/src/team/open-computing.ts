@@ -1,4 +1,4 @@
-/** What computes for a worker: a backend in its own process, or a team of processes. */
+/** Opens the backend of a worker: in its own process, or in a team of processes. */
 import { findLauncher, type Log, type Recipe, systemClock } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { type Compute, createCompute } from '../compute/compute.ts';

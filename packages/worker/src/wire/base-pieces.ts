@@ -66,7 +66,7 @@ export function createBasePieces(send: (frames: Frames) => void, clock: Clock) {
         request = { file, start, timer, resolve, reject, damaged: 0 };
         ask();
       }),
-    /** What was asked before a WELCOME may be lost. */
+    /** Requests from before a WELCOME may be lost. */
     welcomed(now: Fence): void {
       fence = now;
       ask();

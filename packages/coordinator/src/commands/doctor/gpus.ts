@@ -90,7 +90,8 @@ function gpuFinding(
 }
 
 /**
- * What to do if TensorFlow or cuDNN has no code for a GPU; undefined if they have, or nobody knows.
+ * Returns advice if TensorFlow or cuDNN has no code for a GPU; undefined if they have, or nobody
+ * knows.
  */
 function codeAdvice(
   computeCapability: string | undefined,

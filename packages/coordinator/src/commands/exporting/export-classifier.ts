@@ -1,4 +1,4 @@
-/** What the exported page needs to classify images. */
+/** Collects the settings with which the exported page classifies images. */
 import { join } from 'node:path';
 import { readBaseWeights } from '@lockstep/models';
 import { classNames } from '@lockstep/outputs';

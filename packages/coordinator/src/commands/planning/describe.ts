@@ -149,7 +149,7 @@ function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonl
   return [...arrangement, wait, remedy, ...fewer].join(' ');
 }
 
-/** What takes longest in a training step, apart from computing gradients. */
+/** Names the slowest part of a training step, apart from computing gradients. */
 function limitOf(option: Estimate): string {
   const { tripSeconds, linkSeconds, coordinatorSeconds, exchangeSeconds, workerSeconds } = option;
   const isCopiedByGpus = option.topology === 'mesh' && !option.isHostOneWorker;

@@ -78,7 +78,7 @@ export async function loadPredictor(
   };
 }
 
-/** What a run predicts, and from what. */
+/** A run's prediction task: its inputs and its target. */
 export interface Task {
   readonly run: TrainedRun;
   /** The name of what is predicted, as the data has it. */
@@ -117,7 +117,8 @@ export async function readTask(request: TrainedRunRequest, say: Logger): Promise
 }
 
 /**
- * What a recipe predicts: by its `predict`, or else by the `describe` of a classifier of images.
+ * Returns a recipe's prediction function: its `predict`, or else the `describe` of a classifier of
+ * images.
  */
 export function predictionOf({
   name,

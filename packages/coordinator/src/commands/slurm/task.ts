@@ -9,8 +9,8 @@ import type { Options } from '../../options/option-table.ts';
 
 export const roles = ['coordinator', 'worker'] as const;
 /**
- * What all tasks of a Slurm job step are in the run. Without a role, all are workers, and the first
- * is the coordinator as well.
+ * The role in the run of all tasks of a Slurm job step. Without a role, all are workers, and the
+ * first is the coordinator as well.
  */
 type Role = (typeof roles)[number];
 

@@ -1,4 +1,4 @@
-/** What the coordinator serves over HTTP, except for the live page (`live/page-routes.ts`). */
+/** The coordinator's HTTP routes, except for those of the live page (`live/page-routes.ts`). */
 import type { ServerResponse } from 'node:http';
 import { createMetricsText, createRateLimit, scrapesPerSecond } from '@lockstep/shared';
 import type { Registry } from 'prom-client';
@@ -16,7 +16,9 @@ export interface Answer {
 }
 
 export interface Route {
-  /** What the path serves. The server answers a request for an unknown path with these texts. */
+  /**
+   * A description of the route. The server answers a request for an unknown path with these texts.
+   */
   readonly about: string;
   /** Answers a request. `asked` is the HOST:PORT by which the client knows this server. */
   readonly answer?: (

@@ -1,4 +1,4 @@
-/** What the files of a run directory say, read as they grow. Damaged lines are ignored. */
+/** Reads the files of a run directory as they grow. Damaged lines are ignored. */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { z } from 'zod';

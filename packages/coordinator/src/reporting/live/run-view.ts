@@ -9,8 +9,8 @@ import { openRunFiles } from './run-files.ts';
 export type RunView = ReturnType<typeof createRunView>;
 
 /**
- * What a coordinator knows of its run beyond the files: its state and workers now, and the speed of
- * each step.
+ * A coordinator's knowledge of its run beyond the files: its state and workers now, and the speed
+ * of each step.
  */
 export interface Coordinated {
   readonly head: () => Partial<Head>;

@@ -121,8 +121,7 @@ function showRun(
 }
 
 /**
- * What somebody listens to is not cut off by the sound of a newer step: that follows when it has
- * ended.
+ * A sound that is playing is not cut off by that of a newer step: that follows when it has ended.
  */
 function showSound(audio: HTMLAudioElement, address: string | undefined): void {
   audio.hidden = address === undefined;

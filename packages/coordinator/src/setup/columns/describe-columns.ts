@@ -13,7 +13,7 @@ export interface DescribedColumns extends Pick<RecipeArguments, 'target'> {
 }
 
 /**
- * What may be said of a field without looking at a row. `writing` is only there in a run without
+ * The facts about a field that need no look at a row. `writing` is only there in a run without
  * privacy.
  */
 export type Heading = Pick<

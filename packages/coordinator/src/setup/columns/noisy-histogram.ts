@@ -334,7 +334,7 @@ function updated(group: readonly Estimate[], count: number, { deviation }: Noise
   }));
 }
 
-/** What is left of a bin of whole steps on both sides of a value. */
+/** Removes a value from a bin of whole steps, and returns the parts on both sides of it. */
 function without(bin: Bin, step: number): Bin[] {
   if (step < bin.low || step > bin.high) return [bin];
   const sides = [

@@ -31,7 +31,7 @@ import {
 import { copyNameOf } from '../../storage/mirror/mirror.ts';
 import { adapterAt, partsOf, runAt } from './read.ts';
 
-/** What decides the bases of a new run. */
+/** The inputs that decide the bases of a new run. */
 export interface BaseSources {
   readonly recipe: Pick<Recipe, 'name' | 'bases'>;
   readonly recipeFile: string | undefined;
@@ -61,7 +61,9 @@ export async function givenBase(
     : givenSchema.safeParse(run['given']).data?.base;
 }
 
-/** What config.json says about a run; undefined if there is no run directory at `place`. */
+/**
+ * Reads a run's metadata from its config.json; undefined if there is no run directory at `place`.
+ */
 async function aboutRun(place: string): Promise<Readonly<Record<string, unknown>> | undefined> {
   const directory = await runAt(place);
   if (directory === undefined) return undefined;

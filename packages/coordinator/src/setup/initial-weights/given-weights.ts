@@ -21,7 +21,7 @@ const maximumNamed = 24;
 
 export interface GivenOptimizer {
   readonly kind: string;
-  /** What the optimizer remembers of each weight, by name of the slot (`m` and `v` of Adam). */
+  /** The optimizer's state for each weight, by name of the slot (`m` and `v` of Adam). */
   readonly slots: Readonly<Record<string, readonly NamedWeight[]>>;
   readonly scalars: Readonly<Record<string, number>>;
 }
@@ -33,9 +33,7 @@ export interface GivenWeights {
   readonly networks: ReadonlyMap<string, readonly NamedWeight[]>;
   readonly architecture?: Architecture;
   readonly axes?: readonly Axis[] | undefined;
-  /**
-   * What the optimizer of each network remembers, by the network's name; only with --init-optimizer.
-   */
+  /** The state of each network's optimizer, by the network's name; only with --init-optimizer. */
   readonly optimizers?: ReadonlyMap<string, GivenOptimizer>;
 }
 

@@ -63,7 +63,7 @@ export async function runAt(place: string): Promise<string | undefined> {
   return (await isDirectory(join(directory, 'checkpoints'))) ? directory : undefined;
 }
 
-/** What follows --init-from, with the path made absolute, as config.json holds it. */
+/** Returns the value of --init-from with an absolute path, as config.json holds it. */
 export function absoluteSource(source: string): string {
   const { named, place } = partsOf(source);
   const absolute = isRemote(place) ? place : resolve(place);
@@ -71,8 +71,8 @@ export function absoluteSource(source: string): string {
 }
 
 /**
- * What follows --init-from, with the commit of a model from the hub. `recorded`: what a resumed run
- * began with, which its command still means when the branch has moved.
+ * Returns the value of --init-from, with the commit of a model from the hub. `recorded`: the value
+ * that a resumed run began with, which its command still means when the branch has moved.
  */
 export async function pinnedSource(
   source: string,

@@ -1,6 +1,6 @@
 /**
- * What a new run inherits of the run or adapter that `--init-from` names, unless flags say
- * otherwise: recipe, options and settings.
+ * A new run inherits recipe, options and settings from the run or adapter that `--init-from` names,
+ * unless flags say otherwise.
  */
 import { isAbsolute, resolve } from 'node:path';
 import { z } from 'zod';
@@ -42,7 +42,7 @@ export interface EarlierStage {
 }
 
 /**
- * What config.json says of the run that `--init-from` names. Undefined for other sources, and for
+ * Reads the config.json of the run that `--init-from` names. Undefined for other sources, and for
  * bare checkpoints.
  */
 export async function readEarlierRun(

@@ -17,7 +17,7 @@ export interface InheritedData {
   readonly given: RecipeArguments;
   /** The fields whose classes are not in the data's own order. */
   readonly classOrder: ClassOrder;
-  /** What was taken over, as parts of a sentence. */
+  /** The things that were inherited, as parts of a sentence. */
   readonly taken: readonly string[];
   /** A sentence for each thing that is new, or could not be taken over. */
   readonly warnings: readonly string[];

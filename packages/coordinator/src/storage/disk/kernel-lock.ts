@@ -100,7 +100,7 @@ async function listenAt(address: string, note: string): Promise<Attempt> {
   return { release: () => new Promise((done) => void server.close(() => done())) };
 }
 
-/** What the holder of a lock says; undefined if there is no such pipe. */
+/** Returns the answer of a lock's holder; undefined if there is no such pipe. */
 async function answerAt(address: string): Promise<string | undefined> {
   const connection = connect(address).setEncoding('utf8');
   const timer = setTimeout(() => connection.destroy(), answerTimeoutMs);

@@ -183,8 +183,8 @@ export async function resumeRunDirectory(
 }
 
 /**
- * What config.json holds, unchecked. Throws `resume-invalid` if it is missing, `config-invalid` if
- * it is not JSON.
+ * Reads config.json, unchecked. Throws `resume-invalid` if it is missing, `config-invalid` if it is
+ * not JSON.
  */
 export async function readRunConfig(path: string): Promise<unknown> {
   const file = join(path, configName);
@@ -209,7 +209,7 @@ export async function readRunConfig(path: string): Promise<unknown> {
   return value;
 }
 
-/** What summary.json holds, unchecked; undefined if it is missing or not JSON. */
+/** Reads summary.json, unchecked; undefined if it is missing or not JSON. */
 export async function readSummary(path: string): Promise<unknown> {
   return valueIn(await readFile(join(path, summaryName), 'utf8').catch(() => ''));
 }

@@ -90,7 +90,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
     length,
     /** The number of samples in the batch, if it is not the usual one. */
     batchSize: batch?.size,
-    /** What workers are told of the batch of a private run. */
+    /** The facts about a private run's batch that workers get. */
     poisson: poisson && { samples: poisson.ids.length, seed: poisson.seed },
     /**
      * Returns what the phase reads of these shards' samples, in shard order. The next call may

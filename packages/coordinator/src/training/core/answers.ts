@@ -1,6 +1,6 @@
 /**
- * What follows from a RESULT. Messages that do not match the state of the core are dropped and
- * counted here (invariant I3).
+ * Handles a RESULT. Messages that do not match the state of the core are dropped and counted here
+ * (invariant I3).
  */
 import { cover, isNode, nodeKey, type PeerId, shardsUnder } from '@lockstep/shared';
 import { auditOf, unassign } from './audit.ts';
@@ -162,8 +162,8 @@ function measureAndRelease(state: State, worker: Worker, { task, computeSeconds 
 }
 
 /**
- * What is wrong with a worker's result; undefined if it is sound. It must cover exactly the shards
- * that were assigned, each once.
+ * Describes the fault of a worker's result; undefined if it is sound. It must cover exactly the
+ * shards that were assigned, each once.
  */
 function faultOf(
   { task, nodes, outcomes }: Result,

@@ -1,5 +1,5 @@
 /**
- * What a run waits for, and what each worker is doing: for /status, metrics, the log and error
+ * Describes the state of a run and of each worker: for /status, metrics, the log and error
  * messages.
  */
 import type { PeerId } from '@lockstep/shared';
@@ -56,7 +56,7 @@ function waitingFor(state: State): string {
   return `Waiting for ${missingWorkers(state)}.${workerCommand === undefined ? '' : ` Start one with: ${workerCommand}`}`;
 }
 
-/** What a worker may be doing. `spare`: ready, and there are more workers than shards. */
+/** The states of a worker. `spare`: ready, and there are more workers than shards. */
 export const workerStates = ['joining', 'ready', 'computing', 'spare'] as const;
 export type WorkerState = (typeof workerStates)[number];
 

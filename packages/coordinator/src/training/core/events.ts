@@ -49,7 +49,7 @@ export type TaskKind = Result['task'];
  */
 type From<M> = M & { readonly from: PeerId };
 
-/** What the results of an evaluation mean for the run. */
+/** The consequences of an evaluation's results for the run. */
 export interface Verdict {
   /** Whether to keep this step's checkpoint as the best. */
   readonly isBest?: true;
@@ -59,11 +59,14 @@ export interface Verdict {
   readonly refusal?: Failure;
 }
 
-/** What a program wants next of the run that it drives: steps, or an evaluation. */
+/** A program's next request to the run that it drives: steps, or an evaluation. */
 export interface Order {
   readonly steps: number;
   readonly evaluatedSamples: number;
-  /** What the program has changed while the run rested. `weights`: perhaps the optimizer too. */
+  /**
+   * The part of the model that the program has changed while the run rested. `weights`: perhaps the
+   * optimizer too.
+   */
   readonly changed: 'nothing' | 'optimizer' | 'weights';
 }
 

@@ -10,8 +10,8 @@ export interface PlannedPhase {
 }
 
 /**
- * What decides whether the model is lent to workers (`lending.ts`), and how they exchange their
- * sums then.
+ * The settings that decide whether the model is lent to workers (`lending.ts`), and how they
+ * exchange their sums then.
  */
 export interface Lending {
   readonly topology: 'auto' | 'star' | 'mesh';

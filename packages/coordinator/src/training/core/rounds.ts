@@ -1,6 +1,6 @@
 /**
- * What comes after a round: its commit, the next round, an evaluation, a grid, a checkpoint, the
- * end of the run.
+ * Commits a round, and decides what follows: the next round, an evaluation, a grid, a checkpoint,
+ * the end of the run.
  */
 import {
   advance,

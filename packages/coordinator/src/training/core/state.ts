@@ -65,7 +65,7 @@ export interface Loan {
   readonly absent: Set<PeerId>;
   /** Until when the others' checksums are waited for, once the first member has stopped. */
   comparesUntilMs?: number;
-  /** What a team has found among the replicas of its own processes. */
+  /** A difference that a team has found among the replicas of its own processes. */
   difference?: Difference;
   /** The next round to hand out. */
   fed: Cursor;
@@ -74,7 +74,7 @@ export interface Loan {
   /** The last step whose rounds measure the weights, and when it was handed out. */
   measuredStep?: number;
   measuredMs: number;
-  /** What went wrong between the members, for people. */
+  /** A description of a failure between the members, for people. */
   trouble?: string;
   /** The arrays of a replica, and the worker that has returned them. */
   returned?: { readonly payload: Payload; readonly worker: Worker; readonly replica: Replica };

@@ -1,4 +1,4 @@
-/** What tests of the core have in common: a plan of four shards, and the events of its workers. */
+/** Fixtures for tests of the core: a plan of four shards, and the events of its workers. */
 import { cover, type Refuse } from '@lockstep/shared';
 import { startOfRun } from './cursor.ts';
 import type { Effect, Event, TaskKind } from './events.ts';

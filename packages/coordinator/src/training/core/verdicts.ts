@@ -1,6 +1,6 @@
 /**
- * What audits find: which answers were wrong, which workers are refused for it, and since when the
- * run is in doubt.
+ * The findings of audits: which answers were wrong, which workers are refused for it, and since
+ * when the run is in doubt.
  */
 import type { PeerId } from '@lockstep/shared';
 import type { Audit } from './audit.ts';

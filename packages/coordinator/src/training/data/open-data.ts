@@ -46,7 +46,7 @@ export interface OpenData extends DatasetInfo {
   readonly filesSha256: string;
   /** By these, a private run knows that its `--init-from` has learned the same files. */
   readonly fileMarks?: readonly string[];
-  /** What was decided about the data when it was opened. */
+  /** The decisions that were made when the data was opened. */
   readonly decisions?: readonly Decision[] | undefined;
   readonly chats?: ChatFacts | undefined;
   readonly hasTestSplit?: boolean | undefined;
@@ -86,8 +86,8 @@ export type DataFlags = TableFlags &
   >;
 
 /**
- * What to open for a run with these options. `understood`: what a stored run understood of its
- * data.
+ * Builds the request that opens the data of a run with these options. `understood`: the decisions
+ * of a stored run.
  */
 export function requestOf(
   options: DataFlags,

@@ -7,7 +7,10 @@ import { largestBatch, type Privacy } from '@lockstep/shared';
 import { composeLosses } from './loss-distribution.ts';
 import { composeRenyi, type Composition } from './renyi.ts';
 
-/** What a run releases: noisy sums of gradients, and perhaps noisy statistics before them. */
+/**
+ * The values that a run releases: noisy sums of gradients, and perhaps noisy statistics before
+ * them.
+ */
 export interface Releases extends Pick<
   Privacy,
   'epsilon' | 'delta' | 'noiseMultiplier' | 'samples' | 'statisticsNoise'

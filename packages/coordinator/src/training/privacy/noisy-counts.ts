@@ -19,8 +19,8 @@ export interface StatisticsPrivacy {
 export interface Noise {
   readonly deviation: number;
   /**
-   * What one sample alone hardly ever reaches. A cell that is not known beforehand may only be
-   * named above it (Korolova et al. 2009; Wilson et al. 2020, arXiv:1909.01917).
+   * A noisy count that one sample alone hardly ever reaches. A cell that is not known beforehand
+   * may only be named above it (Korolova et al. 2009; Wilson et al. 2020, arXiv:1909.01917).
    */
   readonly threshold: number;
   add(count: number): number;

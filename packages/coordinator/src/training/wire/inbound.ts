@@ -35,7 +35,7 @@ import type { State } from '../core/state.ts';
 import type { Fetches } from './fetches.ts';
 import type { Returns } from './returns.ts';
 
-/** What a worker's answer is checked against, and the memory for its tensors. */
+/** The state that a worker's answer is checked against, and the memory for its tensors. */
 export interface Expected {
   readonly state: State;
   readonly trainer: Pick<Trainer, 'answerLengths' | 'allocate' | 'release'>;

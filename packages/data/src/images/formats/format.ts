@@ -1,5 +1,5 @@
 /**
- * What each format of images provides. All decoders are WebAssembly or JavaScript: native ones give
+ * The interface of an image format. All decoders are WebAssembly or JavaScript: native ones give
  * other bits on other machines.
  */
 import { readFile } from 'node:fs/promises';
@@ -44,7 +44,7 @@ export interface PictureFormat {
   load(): Promise<Decode>;
 }
 
-/** What the codecs of @jsquash return. */
+/** The result of a codec of @jsquash. */
 export type ImageData =
   | { readonly width: number; readonly height: number; readonly data: Uint8ClampedArray }
   | null

@@ -51,7 +51,7 @@ export const performedStepMs = 10;
 /** The longest note, and the longest time from one note to the next, beside the rest of a bar. */
 export const [longestNoteBeats, longestRestBeats] = [16, 32];
 
-/** What the data decides of a format. */
+/** The parts of a format that depend on the data. */
 export interface Choices extends Pick<MusicFormat, 'context' | 'transpositions'> {
   /** Steps a beat, or undefined for music that is timed in seconds. */
   readonly grid: number | undefined;

@@ -114,8 +114,8 @@ export async function* piecesOf(
 ): AsyncGenerator<Float32Array> {
   const duration = shownSeconds(secondsOf(format));
   /**
-   * What is not cut yet, and in it the end of the last piece, which is negative if that lies before
-   * it.
+   * The stretch that is not cut yet, and in it the end of the last piece, which is negative if that
+   * lies before it.
    */
   let [rest, cutAt] = [undefined as Stretch | undefined, -Infinity];
   let [count, hasLostEnd] = [0, false];

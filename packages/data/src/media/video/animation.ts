@@ -14,8 +14,8 @@ export interface Patch extends Extent {
   readonly top: number;
   readonly delayMs: number;
   /**
-   * What the next patch finds in this one's place: this one, transparent pixels, or what was there
-   * before.
+   * The pixels that the next patch finds in this one's place: this one's, transparent ones, or the
+   * earlier ones.
    */
   readonly disposal: 'keep' | 'clear' | 'restore';
   /** Paints the patch on the canvas. Throws an Error that says what is wrong with the file. */

@@ -1,6 +1,6 @@
 /**
- * What animations, films, rows of sprite sheets and folders of frames have in common, and how their
- * frames become those of clips.
+ * One interface for animations, films, rows of sprite sheets and folders of frames, and the way
+ * from their frames to those of clips.
  */
 import type { Picture } from '../../images/formats/format.ts';
 import { scaleInto } from '../../images/resize.ts';

@@ -1,4 +1,4 @@
-/** What the name of a file says of video. */
+/** Tells video by the name of a file. */
 
 /**
  * Whether a file is read by ffmpeg. `.ts` and `.mts` are left out: most such files are TypeScript.

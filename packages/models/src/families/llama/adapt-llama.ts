@@ -1,4 +1,4 @@
-/** What a recipe needs to train an adapter on a model of the Llama family. */
+/** Gives a recipe the parts for training an adapter on a model of the Llama family. */
 import type { Apply, Base, BaseSpec, LayersModel, Recipe, TextSpec, Tf } from '@lockstep/shared';
 import {
   type Adapter,
@@ -18,7 +18,7 @@ export interface LlamaOptions {
   readonly lora?: boolean;
   /** LoRA's rank. Default 8. */
   readonly rank?: number;
-  /** What LoRA adds is scaled by alpha / rank. Default 16. */
+  /** LoRA's update is scaled by alpha / rank. Default 16. */
   readonly alpha?: number;
   /**
    * The linear layers that LoRA adapts, as PEFT's `target_modules`: 'q_proj,v_proj'. Default 'all'.

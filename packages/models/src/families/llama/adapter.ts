@@ -1,9 +1,9 @@
 /**
- * What is trained on top of the frozen weights W, and how it is named and merged. LoRA (Hu et al.
- * 2021) trains two thin matrices for a linear layer, in PEFT's layout: W + alpha / rank * B A. Full
- * fine-tuning trains a difference of W's shape: W + delta. With all trained weights at zero, both
- * are the base model. Beside LoRA, differences may be trained for single tokens' rows of the
- * embeddings and the output matrix.
+ * Defines, names and merges the weights that are trained on top of the frozen weights W. LoRA (Hu
+ * et al. 2021) trains two thin matrices for a linear layer, in PEFT's layout: W + alpha / rank * B
+ * A. Full fine-tuning trains a difference of W's shape: W + delta. With all trained weights at
+ * zero, both are the base model. Beside LoRA, differences may be trained for single tokens' rows of
+ * the embeddings and the output matrix.
  */
 import {
   elementCount,

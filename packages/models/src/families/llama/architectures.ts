@@ -1,17 +1,17 @@
 /**
- * What differs between the architectures of the Llama family, by their `model_type` in config.json.
- * Data alone.
+ * The differences between the architectures of the Llama family, by their `model_type` in
+ * config.json. Data alone.
  */
 
 export type Json = Readonly<Record<string, unknown>>;
 
-/** What an architecture computes otherwise than Llama, whatever its config.json says. */
+/** An architecture's differences from Llama, whatever its config.json says. */
 export interface Traits {
   /** Whether each head's queries and keys are normalized, as in Qwen 3. */
   readonly queryKeyNorm: boolean;
   /** Whether the outputs of attention and the MLP are normalized too, as in Gemma. */
   readonly outputNorms: boolean;
-  /** What norms add to their weights. */
+  /** The offset that norms add to their weights. */
   readonly normOffset: 0 | 1;
   /** Whether embeddings are multiplied by the root of `hiddenSize`. */
   readonly scalesEmbeddings: boolean;
@@ -43,7 +43,7 @@ export interface Architecture {
    * halves.
    */
   readonly ggufPairsNeighbours?: true;
-  /** What transformers assumes for settings that a config.json leaves out. */
+  /** The defaults of transformers for settings that a config.json leaves out. */
   readonly defaults: Json;
   /** Settings that only some architectures read. Others ignore them, as in transformers. */
   readonly reads: readonly string[];

@@ -33,7 +33,7 @@ export interface Sequences {
   readonly prompts?: Tensor | undefined;
 }
 
-/** What is to be predicted, int32 [rows, predictions]. */
+/** The targets of prediction, int32 [rows, predictions]. */
 export interface Targets {
   /**
    * The indices in the row of the tokens that `targets` follow. Without it, every token has a
@@ -266,7 +266,7 @@ function rowsOf(model: Model, name: string, tokens: Tensor): Tensor {
   return deltas === undefined ? rows : tf.add(rows, tf.matMul(trainedAmong(model, ids), deltas));
 }
 
-/** What was trained for single tokens' rows of a matrix, if any are. */
+/** Returns the trained differences of single tokens' rows of a matrix, if there are any. */
 function tokenDeltas({ trained }: Model, name: string): Tensor | undefined {
   return trained(tokenDeltaName(name))[tokenDeltaName(name)];
 }

@@ -16,7 +16,7 @@ export interface LayerContext {
   /** The names of the model's weights, which tell whether a layer has a bias. */
   readonly names: ReadonlySet<string>;
   readonly normEpsilon: number;
-  /** What norms add to their weights. */
+  /** The offset that norms add to their weights. */
   readonly normOffset: number;
   /** LoRA's alpha / rank. */
   readonly loraScale: number;

@@ -25,7 +25,7 @@ const programBytes = 0.8e9;
  * Adam, and their gradients, which are summed.
  */
 const trainedCopies = 10;
-/** What an allocator loses between tensors. */
+/** The factor by which an allocator needs more memory than the tensors hold. */
 const slack = { gpu: 1.04, cpu: 1.1 };
 /** Bytes of a quantized number, with its share of a scale and an offset. */
 const bytesOfBits = { 8: 1.125, 4: 0.75 } as const;

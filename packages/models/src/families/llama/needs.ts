@@ -1,4 +1,4 @@
-/** What a recipe needs that trains an adapter on a model of the Llama family. */
+/** The `needs` of a recipe that trains an adapter on a model of the Llama family. */
 import { maximumWeights, type Needs, type RecipeArguments, type Settings } from '@lockstep/shared';
 import { adapterFor, bitsFor } from './adapt-llama.ts';
 import { type LlamaConfig, parseLlamaConfig } from './config.ts';

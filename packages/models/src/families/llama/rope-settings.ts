@@ -32,8 +32,8 @@ export type RopeScaling =
       readonly factor: number;
       readonly originalMaxPositions: number;
       /**
-       * What each pair's frequency is divided by, in texts up to `originalMaxPositions` and in
-       * longer ones. Only exports use the latter.
+       * The divisors of each pair's frequency, in texts up to `originalMaxPositions` and in longer
+       * ones. Only exports use the latter.
        */
       readonly shortFactors: readonly number[];
       readonly longFactors: readonly number[];
@@ -45,7 +45,7 @@ interface Sizes {
   readonly rotarySize: number;
 }
 
-/** What YaRN multiplies queries and keys by, if its settings name nothing else. */
+/** Returns YaRN's factor for queries and keys, if its settings name no other. */
 export function yarnAttentionFactor(factor: number, weight = 1): number {
   return factor > 1 ? 0.1 * weight * portableLog(factor) + 1 : 1;
 }

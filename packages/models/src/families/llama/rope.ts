@@ -93,7 +93,7 @@ export function rotate(
 }
 
 /**
- * What queries are multiplied by, for positions [tokens] below `limit`: a number, or a column
+ * Returns the factor for queries, for positions [tokens] below `limit`: a number, or a column
  * [tokens, 1].
  */
 export function queryScaleAt(

@@ -40,7 +40,9 @@ export interface LlamaWeight {
    * neighbours, not halves.
    */
   readonly rotaryHeads?: number;
-  /** What GGUF files have added to each value: their norms add nothing to their weights. */
+  /**
+   * The offset that GGUF files have added to each value: their norms add nothing to their weights.
+   */
   readonly ggufOffset?: number;
 }
 
@@ -52,7 +54,7 @@ export function outputName({ tiedEmbeddings }: LlamaConfig): string {
   return tiedEmbeddings ? embeddingsName : 'lm_head.weight';
 }
 
-/** What the names of a block's weights begin with. */
+/** Returns the prefix of the names of a block's weights. */
 export function blockPrefix(block: number): string {
   return `model.layers.${block}.`;
 }

@@ -1,5 +1,5 @@
 /**
- * What holds in a piece after each of its tokens, computed from these and earlier ones alone. Times
+ * Computes the state of a piece after each of its tokens, from these and earlier ones alone. Times
  * are whole steps, exact in float32.
  */
 import type { MediumFormat, Tensor, Tf } from '@lockstep/shared';
@@ -11,7 +11,8 @@ interface TokenRange {
 }
 
 /**
- * What the recipe reads of the format of music. Waits are 1, 2, 3 and so on steps, and pitches 0 to 127.
+ * The fields of the format of music that the recipe reads. Waits are 1, 2, 3 and so on steps, and
+ * pitches 0 to 127.
  */
 export interface NoteTokens extends MediumFormat {
   readonly context: number;

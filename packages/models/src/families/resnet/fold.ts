@@ -1,7 +1,7 @@
 /** Prepares the published weights of a ResNet for inference. Pure. */
 import type { BaseWeight, BaseWeights } from '@lockstep/shared';
 
-/** What PyTorch's batch normalization adds to the variance. */
+/** The epsilon that PyTorch's batch normalization adds to the variance. */
 const normEpsilon = 1e-5;
 const convolutionName = /^(conv1|layer[1-4]\.\d+\.(?:conv[1-3]|downsample\.0))\.weight$/;
 const supportedResNets = 'such as hf:timm/resnet18.a1_in1k or hf:timm/resnet50.a1_in1k';

@@ -9,7 +9,7 @@ import type { GivenColumn } from '@lockstep/shared';
 const highestDegree = 8;
 
 export interface Feature {
-  /** What follows the column's name: `=east` for a cell, `^2` for a polynomial. */
+  /** The suffix of the column's name: `=east` for a cell, `^2` for a polynomial. */
   readonly name: string;
   /** A number for every cell: the column's bins or categories, and then the missing value. */
   readonly values: readonly number[];

@@ -11,7 +11,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 
-/** What the recipe reads in place of a missing number. */
+/** The value that the recipe reads in place of a missing number. */
 const missingNumber = -3e38;
 const trainingSteps = 500;
 

@@ -19,7 +19,7 @@ import {
 import { featuresOf } from './column-features.ts';
 import { dicePerValue, valueIn } from './values.ts';
 
-/** What the recipe reads in place of a missing number. */
+/** The value that the recipe reads in place of a missing number. */
 const missingNumber = -3e38;
 const trainingSteps = 500;
 /** The most features of all columns with which each has a weight for every other. */

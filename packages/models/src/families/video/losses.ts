@@ -1,4 +1,4 @@
-/** What the autoencoder and the flow minimize, and how predictions are scored. */
+/** The losses of the autoencoder and the flow, and the scores of predictions. */
 import type { PhaseResult, Tensor, Tf } from '@lockstep/shared';
 import { blend, type Model } from './model.ts';
 import { filledIn } from './sampling.ts';

@@ -4,7 +4,7 @@
  */
 import type { LayersModel, Tf } from '@lockstep/shared';
 
-/** What the data and the settings have decided. */
+/** The sizes that the data and the settings have decided. */
 export interface Sizes {
   readonly frames: number;
   /** The pixels of one frame. */

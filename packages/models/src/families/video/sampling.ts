@@ -13,7 +13,7 @@ const editingNoise = 0.5;
  */
 const stillWithin = 0.002;
 
-/** What sampling starts from, if not from noise alone. */
+/** The starting point of sampling, if that is not noise alone. */
 interface Guide {
   readonly states: Tensor;
   /** [n, frames, 1]: 1 for the frames that keep their states. */

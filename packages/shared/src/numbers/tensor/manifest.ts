@@ -85,8 +85,8 @@ const stateParameter = parameter.extend({
   frozen: z.literal(true).exactOptional(),
 });
 /**
- * What a network keeps beside its parameters and does not train, such as a moving average of batch
- * normalization.
+ * A tensor that a network keeps beside its parameters and does not train, such as a moving average
+ * of batch normalization.
  */
 export type StateParameter = Immutable<z.infer<typeof stateParameter>>;
 
@@ -110,10 +110,7 @@ const details = z.record(z.string(), z.unknown()).refine(isShallow, 'is nested t
 const manifest = z.object({
   parameters: z.array(parameter).max(maximumParameters),
   length: count,
-  /**
-   * What the network keeps beside its parameters, in an array of its own. Absent for a network
-   * without state.
-   */
+  /** The network's untrained state, in an array of its own. Absent for a network without state. */
   state: z
     .object({ parameters: z.array(stateParameter).min(1).max(maximumParameters), length: count })
     .exactOptional(),

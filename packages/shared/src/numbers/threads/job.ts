@@ -1,6 +1,6 @@
 /**
- * What the threads of one process share: who takes which part of a job, and which threads are
- * working.
+ * The state that the threads of one process share: who takes which part of a job, and which threads
+ * are working.
  */
 import type { Place } from './memory.ts';
 import type { Task } from '../share.ts';

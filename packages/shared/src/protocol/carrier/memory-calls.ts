@@ -1,6 +1,6 @@
 /**
- * What another process needs to open a region of shared memory: whose it is, and a token that only
- * that region holds.
+ * The handle by which another process opens a region of shared memory: whose it is, and a token
+ * that only that region holds.
  */
 export interface RegionOffer {
   readonly pid: number;
@@ -8,7 +8,7 @@ export interface RegionOffer {
   readonly token: string;
 }
 
-/** What a system has for files in memory that processes share. */
+/** A system's calls for files in memory that processes share. */
 export interface MemoryCalls {
   /**
    * Returns the descriptor of an empty file that ends with its last user. May throw, as node:fs

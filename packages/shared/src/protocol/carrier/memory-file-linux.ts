@@ -32,7 +32,7 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
     ...numbers: number[]
   ) => bigint;
   const munmap = library.func('int munmap(void *, size_t)');
-  /** What mmap returns on failure: (void *) -1. */
+  /** The result of mmap on failure: (void *) -1. */
   const mapFailed = 2n ** BigInt(8 * ffi.sizeof('void *')) - 1n;
   return {
     create() {

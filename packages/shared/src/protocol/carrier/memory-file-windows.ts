@@ -1,6 +1,6 @@
 /**
- * What `memory-file.ts` has in place of memfd_create and mmap on Windows: a temporary file, and
- * views of it.
+ * Replaces memfd_create and mmap for `memory-file.ts` on Windows: a temporary file, and views of
+ * it.
  *
  * Windows keeps such a file in its cache for as long as there is memory, and deletes it with its
  * last handle, however processes end. It lies in the user's own folder for temporary files. A file

@@ -75,7 +75,7 @@ export function tfjsNodeBackend(
  */
 const [withFloat16, withBfloat16] = [7, 8];
 
-/** What a device computes in 16 bits, if anything. A CPU does as a recent GPU. */
+/** Returns the mixed precision in which a device computes, if any. A CPU does as a recent GPU. */
 export function mixedPrecisionOf(
   precision: Precision,
   computeCapability = Infinity,

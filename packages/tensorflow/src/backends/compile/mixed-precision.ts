@@ -9,7 +9,7 @@ import type { Graph } from './trace.ts';
 const { float32, int32, bfloat16, float16 } = allTypes;
 
 /**
- * What is computed in 16 bits.
+ * The operations that are computed in 16 bits.
  *
  * - `bf16`: products of matrices and convolutions, in bfloat16.
  * - `bf16 activations`: also the element-wise operations that follow them, as in a PyTorch model of

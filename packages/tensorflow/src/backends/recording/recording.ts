@@ -30,8 +30,8 @@ export interface Constant extends Use {
 export interface Operation<Call> {
   readonly name: string;
   /**
-   * What the backend needs to run the operation again, beside its inputs. Equal calls compute the
-   * same.
+   * The arguments that the backend needs to run the operation again, beside its inputs. Equal calls
+   * compute the same.
    */
   readonly call: Call;
   readonly inputs: readonly (Use | undefined)[];

@@ -1,4 +1,4 @@
-/** What kernels for tfjs-node are made of: TensorFlow's own ops. */
+/** Runs TensorFlow's own ops, of which the kernels for tfjs-node are made. */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import { type Compute, replaceKernelOn, type Result } from '../../wasm-kernels/replace-kernel.ts';

@@ -1,4 +1,4 @@
-/** What a translation gets and returns, and what several of them share. */
+/** The arguments and results of a translation, and helpers that several of them share. */
 import type { Tf } from '@lockstep/shared';
 import type { Graph, Value } from '../graph.ts';
 import type { Size } from '../sizes.ts';

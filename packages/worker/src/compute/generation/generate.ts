@@ -1,5 +1,5 @@
 /**
- * What a worker draws, writes or describes: functions of a recipe outside of training, on plain
+ * Generates images, texts and descriptions: functions of a recipe outside of training, on plain
  * arrays.
  */
 import type { DescribeContext, InputSpec, Recipe, Tensor } from '@lockstep/shared';

@@ -1,4 +1,4 @@
-/** What functions of a recipe return, checked: `logits`, in the worker and in browsers. */
+/** Checks the result of a recipe's `logits`, in the worker and in browsers. */
 import {
   type Apply,
   type DescribeContext,

@@ -52,7 +52,9 @@ export function allocateNetwork(
   };
 }
 
-/** What an update changes of a network, in the order in which it is returned. */
+/**
+ * Returns the flats of a network that an update changes, in the order in which they are sent back.
+ */
 export function changingFlats({ weights, slots, state }: DeviceNetwork): DeviceFlat[] {
   return [weights, ...Object.values(slots), ...(state === undefined ? [] : [state.values])];
 }

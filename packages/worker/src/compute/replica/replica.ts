@@ -61,7 +61,7 @@ export interface ReplicaRound {
 /** Whether a worker can keep a replica on its GPU, as READY says it. */
 export type ReplicaCheck = Pick<Ready, 'hasDeviceReplica' | 'replicaFault'>;
 
-/** What a replica is created for. `warn` takes a sentence for people. */
+/** The options of a new replica. `warn` takes a sentence for people. */
 export interface ReplicaOptions extends Pick<Loan, 'isNormInBlocks'> {
   readonly warn: (sentence: string) => void;
 }

@@ -1,6 +1,6 @@
 /**
- * What of a run is exported: what its recipe predicts and generates, or else its networks. Each
- * becomes a model of its own.
+ * Selects the functions of a run that are exported: what its recipe predicts and generates, or else
+ * its networks. Each becomes a model of its own.
  */
 import { type InputOrigin, originOfInput } from '@lockstep/data';
 import { imageLayout } from '@lockstep/outputs';
@@ -43,7 +43,7 @@ export interface ExportedFunction {
   readonly outputs?: readonly Output[];
   /** The kind of file that a model which predicts can be asked about. */
   readonly reads?: 'table' | 'images' | undefined;
-  /** What each input of such a model is made of, in their order. */
+  /** The origin in the data of each input of such a model, in their order. */
   readonly origins?: readonly InputOrigin[];
 }
 

@@ -37,8 +37,8 @@ export interface Input extends ModelInput {
     readonly elements: Elements;
   };
   /**
-   * What the recipe gets of these elements, and its shape behind the batch axis, if that is not the
-   * example's.
+   * Converts these elements to the recipe's input. `shape` is its shape behind the batch axis, if
+   * that is not the example's.
    */
   readonly read: (elements: never) => Float32Array | Int32Array;
   readonly shape?: readonly number[];

@@ -24,7 +24,7 @@ for (name, t), found in zip(example["outputs"].items(), outputs):
         sys.exit(1)
 `;
 
-/** What Node and a browser share. `show` prints a line. */
+/** The part of the example program that Node and a browser share. `show` prints a line. */
 const javascript = (
   model: string,
   show: string,

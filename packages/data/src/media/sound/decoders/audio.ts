@@ -1,4 +1,4 @@
-/** What the decoders of sound files share. */
+/** Types and helpers that the decoders of sound files share. */
 import type { Remark } from '../../medium.ts';
 
 /** A part of a recording: the samples of each channel, from -1 to 1, and how many make a second. */

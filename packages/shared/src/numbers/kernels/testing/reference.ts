@@ -1,7 +1,7 @@
 /**
- * What the kernels compute, as plain JavaScript: the definition that tests hold them to, bit for
- * bit, and that the benchmark compares with. Not used by Lockstep itself. Every operation is
- * rounded to float32 by `f` or by the store.
+ * The kernels in plain JavaScript: the definition that tests hold them to, bit for bit, and that
+ * the benchmark compares with. Not used by Lockstep itself. Every operation is rounded to float32
+ * by `f` or by the store.
  */
 import type { Rounded } from '../../wire-format.ts';
 
