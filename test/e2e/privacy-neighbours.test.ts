@@ -12,7 +12,7 @@ import { dataInputs, type RecipeArguments } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
-import type { Prepared } from '../../packages/coordinator/src/setup/plan.ts';
+import type { PreparedRun } from '../../packages/coordinator/src/setup/plan.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { temporaryDirectory } from './harness.ts';
@@ -26,7 +26,7 @@ async function folderOf(t: TestContext): Promise<string> {
   return folder;
 }
 
-async function prepared(args: readonly string[]): Promise<Prepared> {
+async function prepared(args: readonly string[]): Promise<PreparedRun> {
   const found = await planRun(resolveOptions(await parseCommandLine(args), undefined), {
     devices: 'cpu',
     secret,
@@ -319,7 +319,7 @@ test('weights that have learned the same file are refused, however it was read, 
   ]);
   const short = ['--steps', '1', '--grid-every', '0', '--recipe', 'llama', '--batch-size', '1'];
   const first = await trainHere(t, { args: ['--init-from', model, '--data', chats, ...short] });
-  const privately = (from: string, data: string): Promise<Prepared> =>
+  const privately = (from: string, data: string): Promise<PreparedRun> =>
     prepared(['--init-from', from, '--data', data, '--epsilon', '8', ...short]);
   await assert.rejects(privately(first.directory, moved), {
     message: /trained on the same data, without privacy/,
@@ -354,7 +354,7 @@ test('so are weights of the same table: read in another way, in a folder, grown,
   const { directory } = await trainHere(t, {
     args: ['--data', data, '--hold-out', '0.1', ...short],
   });
-  const privately = (from: string, ...args: string[]): Promise<Prepared> =>
+  const privately = (from: string, ...args: string[]): Promise<PreparedRun> =>
     prepared(['--init-from', join(directory, from), '--epsilon', '10', ...short, ...args]);
   const refused = (from: string, ...args: string[]) =>
     assert.rejects(privately(from, ...args), { message: /trained on the same data/ });

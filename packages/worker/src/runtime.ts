@@ -26,7 +26,7 @@ import { createAnswers } from './wire/answers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { receive } from './wire/inbound.ts';
 import { createModelTransfers } from './wire/model-transfers.ts';
-import type { Sharing } from './wire/sharing.ts';
+import type { MemorySharing } from './wire/sharing.ts';
 
 /**
  * Settings of a worker, and the functions with which it connects and computes. `endpoint` is only
@@ -36,7 +36,7 @@ export interface RuntimeOptions
   extends Options, Omit<JobsOptions, 'observer' | 'tell' | 'answerMemory' | 'beginTransfer'> {
   readonly connect: (events: ClientEvents) => ClientTransport;
   readonly identity: Omit<Hello, 'type' | 'region'>;
-  readonly sharing: Sharing;
+  readonly sharing: MemorySharing;
   readonly observer?: Observer;
   /**
    * Size from which an answer that is sent in messages waits until the coordinator fetches it.

@@ -4,7 +4,7 @@ import { type CallbackArgs, type Callbacks, createCallbacks, type Logs } from '.
 import type { Context } from './calls.ts';
 import type { Results } from './driven-run.ts';
 import { type EpochData, inGroups } from './epoch-data.ts';
-import type { EpochRecord, JournalCall, Weighted } from './journal.ts';
+import type { EpochRecord, JournalCall, WeightedResults } from './journal.ts';
 import { warnOnce } from './notices.ts';
 import { createProgressBar, type ProgressBar } from './progress-bar.ts';
 import type { Rows } from './rows.ts';
@@ -20,7 +20,7 @@ export interface EpochArgs extends CallbackArgs {
   readonly shuffle?: boolean | undefined;
 }
 
-function meansOf(parts: readonly Weighted[]): Results {
+function meansOf(parts: readonly WeightedResults[]): Results {
   const samples = parts.reduce((sum, [, count]) => sum + count, 0);
   const totalOf = (index: number): number =>
     parts.reduce((sum, [results, count]) => sum + results[index]! * count, 0);
@@ -137,8 +137,8 @@ class EpochLoop {
   private async train(): Promise<EpochRecord> {
     const { call, trainer } = this.context;
     const { callbacks, data, bar } = this;
-    const batches: Weighted[] = [];
-    let validation: Weighted[] | undefined;
+    const batches: WeightedResults[] = [];
+    let validation: WeightedResults[] | undefined;
     for await (const group of this.groups()) {
       const [batch, size] = [batches.length, group[0]!.ids.length];
       call.samples = data.params.samples ?? size * (data.batchCount ?? data.params.steps ?? 1);
@@ -195,9 +195,9 @@ class EpochLoop {
     }
   }
 
-  private async validate(): Promise<Weighted[]> {
+  private async validate(): Promise<WeightedResults[]> {
     const { call, trainer } = this.context;
-    const parts: Weighted[] = [];
+    const parts: WeightedResults[] = [];
     if (this.data.validation !== undefined && call.model.outputs.length > 1)
       warnOnce(
         'With several outputs, model.fit reports the results of validation under wrong names. These have the right ones.',

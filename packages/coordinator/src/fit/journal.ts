@@ -19,11 +19,11 @@ import type { Rows } from './rows.ts';
 import { learningRateOf, setLearningRate } from './script-optimizer.ts';
 
 /** Means, and the number of samples that they are of. */
-export type Weighted = readonly [Results, number];
+export type WeightedResults = readonly [Results, number];
 
 export interface EpochRecord {
-  readonly batches: readonly Weighted[];
-  readonly validation: readonly Weighted[];
+  readonly batches: readonly WeightedResults[];
+  readonly validation: readonly WeightedResults[];
 }
 
 interface Entry {

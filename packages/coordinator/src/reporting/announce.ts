@@ -8,7 +8,7 @@ import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { leavesHost } from '../options/resolve-options.ts';
 import type { OpenRun } from '../setup/open-run.ts';
-import type { Prepared } from '../setup/plan.ts';
+import type { PreparedRun } from '../setup/plan.ts';
 
 export interface Announcement {
   /** Address at which workers connect. */
@@ -20,7 +20,7 @@ export interface Announcement {
   readonly isOpenToRead: boolean;
   readonly hasKeys: boolean;
   readonly options: Pick<Options, 'bind' | 'data' | 'learningRate' | 'metricsPort' | 'spawn'>;
-  readonly prepared: Prepared;
+  readonly prepared: PreparedRun;
   readonly run: Pick<OpenRun, 'checkpoint'>;
   readonly log: Log;
 }
@@ -81,7 +81,7 @@ const fewImages = 1000;
  * Whether a run of the usual recipe for images has few, and no captions, which that for few images
  * does not read.
  */
-function hasFewImages({ recipe, plan: { recipeFile }, dataset }: Prepared): boolean {
+function hasFewImages({ recipe, plan: { recipeFile }, dataset }: PreparedRun): boolean {
   return (
     recipeFile === undefined &&
     recipe.name === usualRecipes.images &&

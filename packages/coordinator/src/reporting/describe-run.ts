@@ -1,7 +1,7 @@
 import type { RunDescription } from '@lockstep/outputs';
-import type { Prepared } from '../setup/plan.ts';
+import type { PreparedRun } from '../setup/plan.ts';
 
 /** Describes the run in the directory `path` to a kind of output. */
-export function describeRun({ recipe, dataset, plan }: Prepared, path: string): RunDescription {
+export function describeRun({ recipe, dataset, plan }: PreparedRun, path: string): RunDescription {
   return { path, recipe, dataset, dataRequest: plan.request, dataDecisions: plan.dataDecisions };
 }

@@ -1,7 +1,7 @@
 /** Everything that happens in a run, as one stream of facts for all reporters. */
 import type { Previewer } from '@lockstep/outputs';
 import type { LossLine } from '../storage/run/line-files.ts';
-import type { Committed } from '../training/arithmetic/round.ts';
+import type { CommittedRound } from '../training/arithmetic/round.ts';
 import type { TrainingFact } from '../training/observers.ts';
 import type { RoundSeconds, StepRecord } from './step-stats.ts';
 
@@ -25,7 +25,7 @@ export interface Rate {
 export type Fact =
   | TrainingFact
   /** The weights were updated once (a round). `seconds`: time of each part of the round. */
-  | { readonly do: 'time-round'; readonly round: Committed; readonly seconds: RoundSeconds }
+  | { readonly do: 'time-round'; readonly round: CommittedRound; readonly seconds: RoundSeconds }
   /** A step was completed. `images`: number of its samples. */
   | {
       readonly do: 'report-step';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Committed } from '../training/arithmetic/round.ts';
+import type { CommittedRound } from '../training/arithmetic/round.ts';
 import { createStepStats, type RoundSeconds } from './step-stats.ts';
 
-const committed: Committed = {
+const committed: CommittedRound = {
   phase: 'p',
   loss: 1,
   networks: [{ name: 'n', gradientNorm: 1, updateNorm: undefined }],

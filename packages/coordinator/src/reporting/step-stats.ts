@@ -3,7 +3,7 @@
  * rounds.
  */
 import type { PhasePart } from './metrics/table.ts';
-import type { Committed, NotFinite } from '../training/arithmetic/round.ts';
+import type { CommittedRound, NotFinite } from '../training/arithmetic/round.ts';
 import type { TimedPart } from '../training/observers.ts';
 
 /**
@@ -63,7 +63,7 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
     workerComputed(computeSeconds: number): void {
       slowestSeconds = Math.max(slowestSeconds, computeSeconds);
     },
-    commit(round: Committed): RoundSeconds {
+    commit(round: CommittedRound): RoundSeconds {
       const { reduceSeconds, applySeconds } = round;
       record = withRound(record, round);
       const now = nowMs();
@@ -107,7 +107,7 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
 
 function withRound(
   record: PartialRecord,
-  { phase, loss, networks, metrics }: Committed | NotFinite,
+  { phase, loss, networks, metrics }: CommittedRound | NotFinite,
 ): PartialRecord {
   const owners = new Map(Object.entries(record.metricPhases ?? {}));
   for (const name of Object.keys(metrics)) if (!owners.has(name)) owners.set(name, phase);

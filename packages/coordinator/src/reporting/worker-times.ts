@@ -8,9 +8,9 @@
 import { type Log, onScrape } from '@lockstep/shared';
 import type { State } from '../training/core/state.ts';
 import {
-  type Answered,
+  type AnswerTiming,
   createStragglers,
-  type Standing,
+  type WorkerLateness,
   type StragglerCause,
 } from '../training/core/stragglers.ts';
 import type { Metrics } from './metrics/metrics.ts';
@@ -38,7 +38,7 @@ export const causeWords: Readonly<Record<StragglerCause, string>> = {
 export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => number) {
   const counts = createCounts(metrics, log, nowMs);
   let workers: State['workers'] = new Map();
-  let round = { phase: 0, startMs: 0, answers: [] as Answered[] };
+  let round = { phase: 0, startMs: 0, answers: [] as AnswerTiming[] };
   const uncounted: (() => void)[] = [];
   let countedMs = nowMs();
 
@@ -91,7 +91,7 @@ export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => numbe
      * Whether a worker is repeatedly late, by how much and why. Undefined until enough of its
      * results were compared.
      */
-    standing(worker: string): Standing | undefined {
+    standing(worker: string): WorkerLateness | undefined {
       countAll();
       return counts.standing(worker);
     },
@@ -109,7 +109,7 @@ function createCounts(metrics: Metrics, log: Log, nowMs: () => number) {
   const warnings = new Map<string, { readonly sinceMs: number; cause?: StragglerCause }>();
 
   function count(
-    { worker, answerSeconds, computeSeconds }: Answered,
+    { worker, answerSeconds, computeSeconds }: AnswerTiming,
     waiting: number,
     isLast?: boolean,
   ): void {
@@ -149,7 +149,7 @@ function createCounts(metrics: Metrics, log: Log, nowMs: () => number) {
     round(
       phase: number,
       seconds: number,
-      answers: readonly Answered[],
+      answers: readonly AnswerTiming[],
       busy: readonly string[],
     ): void {
       const last = answers.at(-1)?.worker;
@@ -163,7 +163,7 @@ function createCounts(metrics: Metrics, log: Log, nowMs: () => number) {
         );
       busy.forEach(warnIfLate);
     },
-    late(phase: number, answer: Answered): void {
+    late(phase: number, answer: AnswerTiming): void {
       stragglers.late(phase, answer);
       count(answer, 0);
     },
@@ -187,8 +187,8 @@ export function runningMean(before: number | undefined, value: number): number {
  * Adds up the results of each worker in a round: it may have computed the shards of a lost or late
  * worker as well.
  */
-function byWorker(answers: readonly Answered[]): Answered[] {
-  const sums = new Map<string, Answered>();
+function byWorker(answers: readonly AnswerTiming[]): AnswerTiming[] {
+  const sums = new Map<string, AnswerTiming>();
   for (const { worker, shards, answerSeconds, computeSeconds } of answers) {
     const before = sums.get(worker) ?? { shards: 0, answerSeconds: 0, computeSeconds: 0 };
     sums.set(worker, {

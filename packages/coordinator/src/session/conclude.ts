@@ -13,7 +13,7 @@ import type { Options } from '../options/option-table.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { Best } from '../storage/run/best.ts';
-import type { Prepared } from '../setup/plan.ts';
+import type { PreparedRun } from '../setup/plan.ts';
 import {
   areExported,
   type FinishedRun,
@@ -27,13 +27,13 @@ import type { Summary } from '../storage/run/summary.ts';
 import type { Ending } from '../training/runtime.ts';
 import { nextCommands } from './next-commands.ts';
 import { overfittingOf } from './overfitting.ts';
-import type { Served } from './serve.ts';
+import type { RunServices } from './serve.ts';
 
-export interface Conclusion extends Served {
+export interface Conclusion extends RunServices {
   readonly ending: Ending;
   readonly best: Best | undefined;
   readonly directory: RunDirectory;
-  readonly prepared: Prepared;
+  readonly prepared: PreparedRun;
   readonly options: Options;
   readonly log: Log;
 }

@@ -16,7 +16,7 @@ import { openRun, type OpenRun } from '../setup/open-run.ts';
 import { type Origin, runsNear } from '../setup/origin.ts';
 import { checkEvaluated } from '../setup/evaluations.ts';
 import { planRun } from '../setup/plan-run.ts';
-import type { Prepared, RunPlan } from '../setup/plan.ts';
+import type { PreparedRun, RunPlan } from '../setup/plan.ts';
 import { describePrivacy } from '../setup/privacy.ts';
 import { inheritOptions } from '../setup/second-stage/earlier-stage.ts';
 import { openSecret, type Secret } from '../storage/run/privacy-secret.ts';
@@ -48,7 +48,7 @@ export interface Coordination extends Pick<
   readonly confirm?: Confirm | undefined;
 }
 
-export interface Coordinated {
+export interface SessionResult {
   readonly directory: string;
   readonly summary: Summary | undefined;
 }
@@ -57,7 +57,7 @@ export interface Coordinated {
  * Prepares a run and trains it to its end. Resolves with undefined if it was stopped before it
  * began.
  */
-export async function coordinate(asked: Coordination): Promise<Coordinated | undefined> {
+export async function coordinate(asked: Coordination): Promise<SessionResult | undefined> {
   const { commandLine, origin, log, driver } = asked;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
   const resolved =
@@ -97,10 +97,10 @@ export async function coordinate(asked: Coordination): Promise<Coordinated | und
  * ends the program at once.
  */
 async function withDownload(
-  prepared: Prepared,
+  prepared: PreparedRun,
   { initFrom }: Options,
   say: Logger,
-): Promise<Prepared> {
+): Promise<PreparedRun> {
   try {
     if (initFrom !== undefined) await localPath(initFrom, say);
     return prepared;
@@ -125,10 +125,10 @@ type Access = Pick<SessionOptions, 'keys' | 'metricsToken'>;
 
 async function trainIn(
   coordination: Coordination,
-  prepared: Prepared,
+  prepared: PreparedRun,
   expected: ExpectedDevices,
   secret?: Secret,
-): Promise<Coordinated> {
+): Promise<SessionResult> {
   checkEvaluated(prepared);
   const { origin, resolved, logFile, log } = coordination;
   const openAccess = async (): Promise<Access> => ({
@@ -182,7 +182,7 @@ async function trainIn(
 
 async function trainOrFinish(
   { origin, resolved, log, startProgress, stop, isOneJob, onStep, driver }: Coordination,
-  wanted: Prepared,
+  wanted: PreparedRun,
   run: OpenRun,
   access: Access,
   expected: ExpectedDevices,
@@ -250,7 +250,7 @@ async function trainOrFinish(
  * Says what a private run guarantees. Throws `resume-invalid` if it has steps to train, and its
  * secret is gone.
  */
-function announcePrivacy(prepared: Prepared, options: Options, step: number, log: Log): void {
+function announcePrivacy(prepared: PreparedRun, options: Options, step: number, log: Log): void {
   if (prepared.key?.sampler === undefined && step < prepared.plan.totalSteps)
     throw new LockstepError(
       'resume-invalid',
@@ -263,7 +263,7 @@ function announcePrivacy(prepared: Prepared, options: Options, step: number, log
 
 async function openBest(
   { keepBest: metric, patience }: Options,
-  { recipe, plan: { totalSteps } }: Prepared,
+  { recipe, plan: { totalSteps } }: PreparedRun,
   { directory, checkpoint, goneBack }: OpenRun,
   log: Log,
 ): Promise<Best | undefined> {

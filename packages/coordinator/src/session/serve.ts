@@ -34,7 +34,7 @@ export interface ServeOptions
   readonly best?: Best | undefined;
 }
 
-export type Served = ReturnType<typeof serve>;
+export type RunServices = ReturnType<typeof serve>;
 
 export function serve(options: ServeOptions) {
   const { plan, dataset, checkpoint } = options;

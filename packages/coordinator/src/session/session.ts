@@ -46,7 +46,7 @@ import { createTrainingSteps, type TrainingStep } from '../reporting/training-st
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { OpenRun } from '../setup/open-run.ts';
-import type { Prepared } from '../setup/plan.ts';
+import type { PreparedRun } from '../setup/plan.ts';
 import { previewPath } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
@@ -64,12 +64,12 @@ import {
   reachableLocally,
 } from './local-workers/plan-local-workers.ts';
 import { type LocalWorkers, startLocalWorkers } from './local-workers/processes.ts';
-import { serve, type Served, startOf } from './serve.ts';
+import { serve, type RunServices, startOf } from './serve.ts';
 import { timeoutsOf } from './timeouts.ts';
 
 export interface SessionOptions extends Console {
   readonly options: Options;
-  readonly prepared: Prepared;
+  readonly prepared: PreparedRun;
   readonly run: OpenRun;
   readonly devices: Devices;
   readonly best?: Best | undefined;
@@ -103,7 +103,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
   const endpointLock = await acquireLock('endpoint', options.bind);
   const ends: Ends = [endpointLock.release];
   let reporting: Reporting | undefined;
-  let served: Served | undefined;
+  let served: RunServices | undefined;
   let localWorkers: LocalWorkers | undefined;
   try {
     const transport = await bind(session, (reason) =>
@@ -202,7 +202,7 @@ async function startReporting(
   session: SessionOptions,
   plan: Plan,
   step: number,
-  served: () => Served | undefined,
+  served: () => RunServices | undefined,
   ends: Ends,
 ) {
   const { options, prepared, run, onStep, log } = session;

@@ -8,7 +8,7 @@ import {
   usualShardSamples,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { Prepared, RunPlan } from '../setup/plan.ts';
+import type { PreparedRun, RunPlan } from '../setup/plan.ts';
 import type { Devices } from './local-workers/plan-local-workers.ts';
 
 /**
@@ -16,13 +16,13 @@ import type { Devices } from './local-workers/plan-local-workers.ts';
  * run. Networks with the same problem share one.
  */
 export function unsuitableSchedules(
-  { recipe, run, totalSteps }: Pick<Prepared, 'recipe'> & Pick<RunPlan, 'run' | 'totalSteps'>,
+  { recipe, run, totalSteps }: Pick<PreparedRun, 'recipe'> & Pick<RunPlan, 'run' | 'totalSteps'>,
   learningRate: number | undefined,
 ): string[] {
   const problemOf = ({
     schedule,
     learningRate: own,
-  }: Prepared['recipe']['optimizers'][string]): string | undefined => {
+  }: PreparedRun['recipe']['optimizers'][string]): string | undefined => {
     if (schedule === undefined) return undefined;
     const { warmupSteps = 0 } = schedule;
     if (warmupSteps >= totalSteps)
@@ -71,7 +71,7 @@ export function unsuitableShards(
   ];
 }
 
-interface Sharing
+interface ShardSettings
   extends
     Pick<RunSettings, 'batchSize' | 'shardCount'>,
     Pick<Options, 'spawn' | 'backend' | 'shards'> {
@@ -93,7 +93,7 @@ const fewestGpuSamples = usualShardSamples / 2;
  * Warns if workers would have no shards, or GPUs too small ones. `isResumed`: the run keeps its
  * batch and its shards.
  */
-export function workNote(sharing: Sharing, isResumed: boolean): string | undefined {
+export function workNote(sharing: ShardSettings, isResumed: boolean): string | undefined {
   const { workers, batchSize, shardCount, gpus } = sharing;
   const idle = workers - shardCount;
   const samples = Math.floor(batchSize / shardCount);
@@ -110,7 +110,15 @@ export function workNote(sharing: Sharing, isResumed: boolean): string | undefin
     : undefined;
 }
 
-function remedy({ workers, batchSize, shards, spawn, backend, gpus, bases }: Sharing): string {
+function remedy({
+  workers,
+  batchSize,
+  shards,
+  spawn,
+  backend,
+  gpus,
+  bases,
+}: ShardSettings): string {
   if (bases !== undefined && batchSize < workers)
     return `--batch-size ${workers} --shards ${workers}`;
   const isOnCpu = spawn && gpus.length === 0 && backend !== 'webgpu';

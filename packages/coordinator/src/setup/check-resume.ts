@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { formerPrecision, LockstepError, shellWord } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
-import type { Prepared } from './plan.ts';
+import type { PreparedRun } from './plan.ts';
 import type { RunMetadata } from './run-metadata.ts';
 
 /**
@@ -23,7 +23,7 @@ const fixedSettings = [
 export function checkCheckpoint(
   { run: was, ...checkpoint }: Checkpoint,
   path: string,
-  prepared: Prepared,
+  prepared: PreparedRun,
 ): void {
   const { run, totalSteps } = prepared.plan;
   const refuse = (what: string): never => {
@@ -66,7 +66,7 @@ export function checkCheckpoint(
 export function checkSources(
   was: Pick<RunMetadata, 'recipeHash' | 'datasetSha256'>,
   path: string,
-  { plan: { run, recipeFile, formerRecipe }, dataset }: Prepared,
+  { plan: { run, recipeFile, formerRecipe }, dataset }: PreparedRun,
 ): void {
   const { ownHash, formerHashes = [] } = formerRecipe;
   const refuse = (what: string, remedy: string, remark = ''): never => {

@@ -8,7 +8,7 @@ import { rowNames, version } from '@lockstep/shared';
 import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, fileOptions } from '../options/resolve-options.ts';
 import { absoluteSource } from './initial-weights/read.ts';
-import type { Prepared } from './plan.ts';
+import type { PreparedRun } from './plan.ts';
 import { readRunMetadata } from './run-metadata.ts';
 
 /**
@@ -31,7 +31,7 @@ interface RunIdentity extends Partial<Numerics> {
 
 export function buildConfigFile(
   options: Options,
-  { plan, recipe, dataset, tokenizer, key }: Prepared,
+  { plan, recipe, dataset, tokenizer, key }: PreparedRun,
   { runId, initialSha256, backend, fingerprint }: RunIdentity,
 ): object {
   const { recipeFile, run, totalSteps } = plan;
@@ -79,7 +79,7 @@ export function buildConfigFile(
  */
 export function changedSources(
   { path, file }: Base,
-  { plan: { run, formerRecipe }, dataset }: Prepared,
+  { plan: { run, formerRecipe }, dataset }: PreparedRun,
   initialSha256?: string,
 ): string[] {
   const about = readRunMetadata(file);
@@ -106,7 +106,7 @@ export function changedSources(
 export function changedNumerics(
   base: Base,
   options: Options,
-  prepared: Prepared,
+  prepared: PreparedRun,
   now: Numerics & { readonly initialSha256?: string | undefined },
 ): string | undefined {
   const { backend, fingerprint } = readRunMetadata(base.file);

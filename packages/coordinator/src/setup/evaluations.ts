@@ -1,7 +1,7 @@
 /** Refuses flags for evaluations that do not suit the recipe. */
 import { judgedMetric, LockstepError, type Recipe } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { Prepared } from './plan.ts';
+import type { PreparedRun } from './plan.ts';
 
 /** Returns the name of a network whose learning rate follows evaluations (`reduceOnPlateau`). */
 export function findPlateauNetwork({ optimizers }: Recipe): string | undefined {
@@ -12,7 +12,7 @@ export function findPlateauNetwork({ optimizers }: Recipe): string | undefined {
  * Refuses to train if a learning rate depends on evaluations (`reduceOnPlateau`) and the run has
  * none.
  */
-export function checkEvaluated({ recipe, plan: { run } }: Prepared): void {
+export function checkEvaluated({ recipe, plan: { run } }: PreparedRun): void {
   const reduced = findPlateauNetwork(recipe);
   if (reduced === undefined || run.evaluateEvery !== undefined) return;
   throw new LockstepError(

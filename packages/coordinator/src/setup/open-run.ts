@@ -32,7 +32,7 @@ import { readRunMetadata } from './run-metadata.ts';
 import { hadCheckpoint } from '../storage/run/line-files.ts';
 import type { Origin } from './origin.ts';
 import { checkCheckpoint, checkSources } from './check-resume.ts';
-import type { Prepared } from './plan.ts';
+import type { PreparedRun } from './plan.ts';
 import {
   claimRunDirectory,
   createRunDirectory,
@@ -41,7 +41,7 @@ import {
   type RunDirectoryOptions,
 } from '../storage/run/run-directory.ts';
 
-interface Opened {
+interface OpenedDirectory {
   readonly runId: string;
   readonly directory: RunDirectory;
   readonly store: CheckpointStore;
@@ -59,16 +59,16 @@ interface Opened {
 
 export type OpenRun = Awaited<ReturnType<typeof openLocked>>;
 
-interface Opening extends Pick<Origin, 'resumes' | 'step' | 'base'> {
+interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly options: Options;
-  readonly prepared: Prepared;
+  readonly prepared: PreparedRun;
   readonly log: Log;
 }
 
 export async function openRun(
   { resumes, step, base }: Origin,
   asked: Options,
-  prepared: Prepared,
+  prepared: PreparedRun,
   log: Log,
 ): Promise<OpenRun> {
   const recorded = resumes === undefined ? undefined : base!.file.initFrom;
@@ -111,9 +111,9 @@ export async function openRun(
  */
 async function openLocked(
   path: string,
-  { resumes, base, options, prepared: first, log }: Opening,
+  { resumes, base, options, prepared: first, log }: OpenRunOptions,
   initialSha256: string | undefined,
-  open: (firstMade: string | undefined) => Promise<Opened>,
+  open: (firstMade: string | undefined) => Promise<OpenedDirectory>,
 ) {
   const releases: (() => Promise<void>)[] = [];
   const release = async (): Promise<void> => {
@@ -145,7 +145,7 @@ async function openLocked(
         await run.noteOptions?.();
       },
       /** Gives a run that has not trained yet the defaults of another kind of device. */
-      async replan(other: Prepared): Promise<void> {
+      async replan(other: PreparedRun): Promise<void> {
         prepared = other;
         await directory.writeConfig(buildConfigFile(options, prepared, { runId, initialSha256 }));
       },
@@ -196,9 +196,9 @@ async function openLocked(
 async function openNew(
   path: string,
   firstMade: string | undefined,
-  { options, prepared, log }: Opening,
+  { options, prepared, log }: OpenRunOptions,
   initialWeights: GivenWeights | undefined,
-): Promise<Opened> {
+): Promise<OpenedDirectory> {
   const runId = `${prepared.recipe.name}-${randomBytes(4).toString('hex')}`;
   const config = buildConfigFile(options, prepared, {
     runId,
@@ -212,7 +212,7 @@ async function openNew(
   return { runId, directory, store, checkpoint: undefined, initialWeights };
 }
 
-async function openResumed(path: string, opening: Opening): Promise<Opened> {
+async function openResumed(path: string, opening: OpenRunOptions): Promise<OpenedDirectory> {
   const { step, options, prepared, log } = opening;
   const { file, path: configPath } = opening.base!;
   const { initialSha256, ...about } = readRunMetadata(file);
@@ -294,7 +294,7 @@ async function openResumed(path: string, opening: Opening): Promise<Opened> {
 }
 
 function directoryOptions(
-  { heldOut, tokenizer, tokenizerConfig }: Prepared,
+  { heldOut, tokenizer, tokenizerConfig }: PreparedRun,
   log: Log,
 ): RunDirectoryOptions {
   return {
@@ -309,7 +309,7 @@ async function weightsOf({
   options: { initFrom, initOptimizer },
   prepared,
   log,
-}: Opening): Promise<GivenWeights | undefined> {
+}: OpenRunOptions): Promise<GivenWeights | undefined> {
   if (
     initFrom === undefined ||
     (await baseNamedBy({ ...prepared.plan, recipe: prepared.recipe, initFrom })) !== undefined
@@ -335,7 +335,7 @@ async function weightsOf({
  */
 async function axesOf(
   initFrom: string,
-  { recipe, plan: { recipeFile, run, dataDecisions } }: Prepared,
+  { recipe, plan: { recipeFile, run, dataDecisions } }: PreparedRun,
 ): Promise<Axis[]> {
   const [before, given] = [(await readEarlierRun(initFrom))?.about.given, run.recipe.given];
   if (before === undefined || given === undefined) return [];

@@ -116,14 +116,14 @@ async function readConfigOption(path: string): Promise<unknown> {
   }
 }
 
-type Found = Pick<Origin, 'resumes' | 'choice'>;
-const noRun: Found = { resumes: undefined };
+type RunLookup = Pick<Origin, 'resumes' | 'choice'>;
+const noRun: RunLookup = { resumes: undefined };
 
 /**
  * The run to resume: `--run-dir`, from its mirror if it is gone, or the newest in runs/, preferably
  * one with a checkpoint.
  */
-async function resumedDirectory({ typed: { runDir, mirrorTo } }: CommandLine): Promise<Found> {
+async function resumedDirectory({ typed: { runDir, mirrorTo } }: CommandLine): Promise<RunLookup> {
   if (runDir !== undefined) {
     const directory = resolve(optionTable.runDir.check(flagOf('runDir'), runDir));
     const isThere =

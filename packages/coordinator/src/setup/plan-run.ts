@@ -14,7 +14,7 @@ import type {
   LocatedData,
   NumericsPlan,
   PlanContext,
-  Prepared,
+  PreparedRun,
   RunPlan,
   Schedule,
   TrainingData,
@@ -33,7 +33,7 @@ import { selectRecipe } from './stages/select-recipe.ts';
 import { createTrainingSplit, type TrainingSplit } from './training-split.ts';
 
 /** Plans a run, and opens its data. If it throws, nothing stays open. */
-export async function planRun(flags: Options, context: PlanContext): Promise<Prepared> {
+export async function planRun(flags: Options, context: PlanContext): Promise<PreparedRun> {
   const { model, located } = await planModel(flags, context);
   const { recipe, file: recipeFile } = model;
   checkEvaluationFlags(recipe, flags, context.stored === undefined);

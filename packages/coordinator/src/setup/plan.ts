@@ -137,7 +137,7 @@ export interface PrivacyKey {
 }
 
 /** A plan, with the objects and open files that carry it out. */
-export interface Prepared {
+export interface PreparedRun {
   readonly plan: RunPlan;
   readonly recipe: Recipe;
   readonly dataset: OpenData;

@@ -3,7 +3,7 @@ import { readsIndependently } from '@lockstep/data';
 import { LockstepError, manualPage } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
-import type { Prepared } from './plan.ts';
+import type { PreparedRun } from './plan.ts';
 
 /** Returns `--delta`, or else a power of ten below one over the number of samples. */
 export function chooseDelta({ delta }: Pick<Options, 'delta'>, samples: number): number {
@@ -18,7 +18,7 @@ export function chooseDelta({ delta }: Pick<Options, 'delta'>, samples: number):
 
 /** Returns two sentences for the log: the guarantee, and what it does not cover. */
 export function describePrivacy(
-  prepared: Prepared,
+  prepared: PreparedRun,
   { initFrom }: Pick<Options, 'initFrom'>,
 ): { readonly guarantee: string; readonly gaps: string } {
   const { plan } = prepared;
@@ -47,7 +47,7 @@ const gapsOfFormerRuns = [
 ];
 
 /** Lists what was read from the data without noise, and reaches the model or its exports. */
-function listExactFacts({ plan, recipe, dataset }: Prepared): string[] {
+function listExactFacts({ plan, recipe, dataset }: PreparedRun): string[] {
   const {
     privacy,
     recipe: { given },

@@ -4,12 +4,12 @@ import type { Options } from '../options/option-table.ts';
 import { type ConfigFile, resolveOptions } from '../options/resolve-options.ts';
 import { changedNumerics, changedSources } from './config-file.ts';
 import type { Base } from '../options/resolve-options.ts';
-import type { Prepared } from './plan.ts';
+import type { PreparedRun } from './plan.ts';
 
 const prepared = {
   plan: { run: { recipe: { name: 'gan', hash: 'r' } }, formerRecipe: {} },
   dataset: { sha256: 'd' },
-} as Prepared;
+} as PreparedRun;
 const baseOf = (file: ConfigFile): Base => ({ path: 'config.json', file });
 const optionsOf = (base: Base, typed: Partial<Options> = {}): Options =>
   resolveOptions({ typed, resume: false, step: undefined, config: base.path }, base);

@@ -5,7 +5,7 @@
  */
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
-import type { Committed } from './arithmetic/round.ts';
+import type { CommittedRound } from './arithmetic/round.ts';
 import type { Order } from './core/events.ts';
 import type { HeldOut } from './data/held-out.ts';
 import type { OpenData } from './data/open-data.ts';
@@ -27,7 +27,7 @@ export interface Driver {
    */
   rest(model: Model, carryOut: (order: Order) => void): void;
   /** Called with each step, from 0, and again if a loan is written off and it is computed again. */
-  trained(step: number, round: Committed): void;
+  trained(step: number, round: CommittedRound): void;
   /** Called with the results of an evaluation. Returns whether the run is to report them. */
   evaluated(line: EvaluationLine): boolean;
 }

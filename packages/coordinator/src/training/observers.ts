@@ -5,7 +5,7 @@
 import type { CarrierName } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { SavedNetwork } from './arithmetic/model.ts';
-import type { Committed } from './arithmetic/round.ts';
+import type { CommittedRound } from './arithmetic/round.ts';
 import type { Do, Effect, Event, Verdict } from './core/events.ts';
 import type { RefusalCode, Report } from './core/reports.ts';
 import type { State } from './core/state.ts';
@@ -20,7 +20,7 @@ export type TrainingFact =
   | Report
   | Do<'begin' | 'skip' | 'complete-step' | 'save-grid' | 'write-off'>
   | { readonly do: 'refuse'; readonly code: RefusalCode }
-  | { readonly do: 'apply-round'; readonly round: Committed }
+  | { readonly do: 'apply-round'; readonly round: CommittedRound }
   /**
    * The coordinator has spent time on a part of its own work, in the round under way or before the
    * next.

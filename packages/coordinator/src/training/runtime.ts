@@ -36,8 +36,8 @@ import type { Driver } from './driver.ts';
 import type { EvaluationJudge, TimedPart, Trace, TrainingObserver } from './observers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
-import { eventOf, type Expected } from './wire/inbound.ts';
-import { type Framed, loanMessage, modelMessages, roundMessage } from './wire/loans.ts';
+import { eventOf, type InboundContext } from './wire/inbound.ts';
+import { type FramedMessage, loanMessage, modelMessages, roundMessage } from './wire/loans.ts';
 import { load, workMessage } from './wire/outbound.ts';
 import { createReturns, type Returns } from './wire/returns.ts';
 
@@ -48,8 +48,8 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly carriers: Carriers;
   readonly threads?: OwnThreads | undefined;
   readonly recorder: TrainingObserver;
-  readonly onToken?: Expected['onToken'];
-  readonly onProgress?: Expected['onProgress'];
+  readonly onToken?: InboundContext['onToken'];
+  readonly onProgress?: InboundContext['onProgress'];
   readonly giveUpCheckpoint?: () => void;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   readonly trace?: Trace | undefined;
@@ -454,7 +454,7 @@ export class Runtime {
     driver?.trained(cursor.step, round);
   }
 
-  private sendFramed({ frames, sharedBytes }: Framed, to: PeerId): void {
+  private sendFramed({ frames, sharedBytes }: FramedMessage, to: PeerId): void {
     this.moved('shm', 'sent', sharedBytes);
     this.send(frames, to);
   }

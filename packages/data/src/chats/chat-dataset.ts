@@ -19,7 +19,7 @@ import {
   fieldsOfRow,
   isOfTokens,
   pack,
-  type Packed,
+  type PackedRow,
   type PackedField,
   packedFields,
   pairFields,
@@ -184,7 +184,7 @@ function commonSystemPrompt(chats: readonly Chat[]): { readonly system: string }
  * A row for each chat. Of one whose answers each have a prompt of their own, it holds the last
  * answers, as far as they fit.
  */
-function unpacked(chats: readonly Chat[], { length, predictions }: RowSize): Packed {
+function unpacked(chats: readonly Chat[], { length, predictions }: RowSize): PackedRow {
   const rows = chats.map(({ sequences }) => {
     let [tokens, counted] = [0, 0];
     const fits = (sequence: Sequence): boolean =>
@@ -275,7 +275,7 @@ function summaryOf(
   { chats }: Examples,
   own: readonly Chat[],
   heldOut: readonly Chat[],
-  { rows, shared }: Packed,
+  { rows, shared }: PackedRow,
   length: number,
 ): string {
   const sequences = own.flatMap(sequencesIn);
@@ -294,7 +294,7 @@ function summaryOf(
 }
 
 function rowsOf(
-  { rows, shared }: Packed,
+  { rows, shared }: PackedRow,
   size: RowSize,
   predictsAll: boolean,
   vocabulary: number,

@@ -44,7 +44,7 @@ export type Example = ({ readonly text: string } | Conversation) & {
   readonly remark?: 'preference' | 'disliked';
 };
 
-export interface Reading {
+export interface RecordOptions {
   /** `--fields`, such as `prompt=review,completion=stars`. */
   readonly renames?: string | undefined;
   readonly rules?: ChatRules;
@@ -71,7 +71,11 @@ const speakers: Readonly<Record<Message['role'], readonly string[]>> = {
 const isTurn = (value: unknown): boolean => isObject(value) && ('role' in value || 'from' in value);
 
 /** The fields of a record by their usual names, in lower case, without those that have no value. */
-function fieldsOf(value: unknown, place: string, { renames, rules = newRules }: Reading): Json {
+function fieldsOf(
+  value: unknown,
+  place: string,
+  { renames, rules = newRules }: RecordOptions,
+): Json {
   if (Array.isArray(value)) return fieldsOf({ messages: value }, place, { rules });
   if (!isObject(value))
     refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
@@ -86,7 +90,7 @@ function fieldsOf(value: unknown, place: string, { renames, rules = newRules }: 
 }
 
 /** Reads one record. `place` names its file and line. Throws `data-invalid`. */
-export function exampleOf(value: unknown, place: string, reading: Reading = {}): Example {
+export function exampleOf(value: unknown, place: string, reading: RecordOptions = {}): Example {
   return (
     exampleIn(fieldsOf(value, place, reading), place, reading) ??
     refuseData(`${place} has no chat. ${adviceFor(value as Json)}`)
@@ -97,7 +101,7 @@ export function exampleOf(value: unknown, place: string, reading: Reading = {}):
  * Reads a record of preferences. Without `chosen`, the last answer of its chat is the chosen one.
  * Throws `data-invalid`.
  */
-export function pairOf(value: unknown, place: string, reading: Reading = {}): Pair {
+export function pairOf(value: unknown, place: string, reading: RecordOptions = {}): Pair {
   const { rules = newRules } = reading;
   const record = fieldsOf(value, place, reading);
   const chatIn = (fields: Json): Conversation => {
@@ -122,7 +126,7 @@ const isAnswered = (turns: unknown): boolean =>
   Array.isArray(turns) && isObject(turns.at(-1)) && turns.at(-1).role === 'assistant';
 
 /** Undefined if the record has neither a chat nor a text. */
-function exampleIn(record: Json, place: string, reading: Reading): Example | undefined {
+function exampleIn(record: Json, place: string, reading: RecordOptions): Example | undefined {
   const { rules = newRules, learnsDisliked = false } = reading;
   const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
   const isRated =
@@ -160,7 +164,7 @@ function exampleIn(record: Json, place: string, reading: Reading): Example | und
  * The fields of a record that are not learned: it is read in the same way without them, and they do
  * not merely repeat what another field holds.
  */
-export function unreadFields(value: unknown, reading: Reading = {}): string[] {
+export function unreadFields(value: unknown, reading: RecordOptions = {}): string[] {
   const read = (record: unknown): unknown => {
     try {
       return (reading.hasPairs ? pairOf : exampleOf)(record, '', reading);

@@ -19,16 +19,18 @@ const fixedDate: Readonly<Record<string, string>> = {
 };
 
 /** The library hands a function the items of lists and objects in its own wrappers. */
-interface Wrapped {
+interface JinjaValue {
   readonly type: string;
   readonly value: unknown;
   toString(): string;
 }
 
 function unwrapped(value: unknown): unknown {
-  const inner = (each: Wrapped): unknown => unwrapped(each.value);
+  const inner = (each: JinjaValue): unknown => unwrapped(each.value);
   if (value instanceof Map)
-    return new Map([...(value as Map<string, Wrapped>)].map(([name, each]) => [name, inner(each)]));
+    return new Map(
+      [...(value as Map<string, JinjaValue>)].map(([name, each]) => [name, inner(each)]),
+    );
   return Array.isArray(value) ? value.map(inner) : value;
 }
 
@@ -46,14 +48,14 @@ function quoted(text: string): string {
 }
 
 /** A value as Python prints it. `isItem`: within a list or a dictionary. */
-function printed(wrapped: Wrapped, isItem = true): string {
+function printed(wrapped: JinjaValue, isItem = true): string {
   const { type, value } = wrapped;
   if (typeof value === 'string') return isItem ? quoted(value) : value;
   if (typeof value === 'boolean') return value ? 'True' : 'False';
   if (value === undefined || value === null) return type === 'NullValue' ? 'None' : '';
-  if (Array.isArray(value)) return `[${value.map((each: Wrapped) => printed(each)).join(', ')}]`;
+  if (Array.isArray(value)) return `[${value.map((each: JinjaValue) => printed(each)).join(', ')}]`;
   if (!(value instanceof Map)) return wrapped.toString();
-  return `{${[...(value as Map<string, Wrapped>)].map(([name, each]) => `${quoted(name)}: ${printed(each)}`).join(', ')}}`;
+  return `{${[...(value as Map<string, JinjaValue>)].map(([name, each]) => `${quoted(name)}: ${printed(each)}`).join(', ')}}`;
 }
 
 const functions = {
@@ -80,7 +82,7 @@ const functions = {
    * The library prints lists, objects, booleans and null as JSON or JavaScript does. In a list, the
    * values keep their wrappers.
    */
-  python_text: (values: readonly Wrapped[]): string =>
+  python_text: (values: readonly JinjaValue[]): string =>
     values.map((each) => printed(each, false)).join(''),
 };
 

@@ -33,7 +33,7 @@ export type PackedField = (typeof packedFields)[number] | (typeof pairFields)[nu
 export const isOfTokens = (name: PackedField): boolean =>
   ['tokens', 'positions', 'segments', 'prompts'].includes(name);
 
-export interface Packed {
+export interface PackedRow {
   /** The number of tokens that all sequences begin with. */
   readonly shared: number;
   readonly rows: readonly (readonly Sequence[])[];
@@ -108,7 +108,7 @@ export function predictionsFor(sequences: readonly Sequence[], length: number): 
 }
 
 /** Best fit, longest first. Each sequence must fit a row by itself. */
-export function pack(sequences: readonly Sequence[], { length, predictions }: RowSize): Packed {
+export function pack(sequences: readonly Sequence[], { length, predictions }: RowSize): PackedRow {
   const shared = sharedLength(sequences);
   const rows: Sequence[][] = [];
   type OpenRow = { readonly row: Sequence[]; predictionsLeft: number };

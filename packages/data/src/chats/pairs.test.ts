@@ -13,7 +13,7 @@ import {
   type Conversation,
   exampleOf,
   pairOf,
-  type Reading,
+  type RecordOptions,
   unreadFields,
 } from './conversation.ts';
 import { type Chat, readExamples } from './read-examples.ts';
@@ -27,7 +27,7 @@ const turns = (...texts: string[]): object[] =>
   texts.map((content, index) => ({ role: index % 2 === 0 ? 'user' : 'assistant', content }));
 const textOf = ({ messages }: Conversation): string =>
   messages.map(({ content }) => content).join(' ');
-function read(record: object, reading?: Reading): string[] {
+function read(record: object, reading?: RecordOptions): string[] {
   const { chosen, rejected } = pairOf(record, 'line 1', reading);
   return [chosen, ...rejected].map(textOf);
 }

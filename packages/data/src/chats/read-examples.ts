@@ -16,7 +16,7 @@ import {
   type Message,
   pairAdviceFor,
   pairOf,
-  type Reading,
+  type RecordOptions,
   unreadFields,
 } from './conversation.ts';
 import { exactParquetValue, isObject, jsonText, parseExactly } from './exact-json.ts';
@@ -60,7 +60,7 @@ const latest = new Map<string, Promise<Examples>>();
  */
 const mostShapes = 100;
 
-interface FileReading extends Reading {
+interface FileReading extends RecordOptions {
   /** The field of the records that names their group. */
   readonly groupField?: string | undefined;
 }
@@ -192,7 +192,7 @@ function readRecord(
   format: ChatFormat,
   value: unknown,
   place: string,
-  reading: Reading,
+  reading: RecordOptions,
   remark: Remark,
 ): Chat | string | undefined {
   const given = exampleOf(value, place, reading);
@@ -207,7 +207,7 @@ function readPair(
   format: ChatFormat,
   value: unknown,
   place: string,
-  reading: Reading,
+  reading: RecordOptions,
   remark: Remark,
 ): Chat | undefined {
   const { chosen, rejected } = pairOf(value, place, reading);

@@ -23,7 +23,7 @@ export function taggedThought(thought: string, [start, end]: ThoughtTags = usual
   return start === thinkStart ? `${start}\n${thought}\n${end}\n\n` : start + thought + end;
 }
 
-export interface Reasoned {
+export interface AnswerWithReasoning {
   /** Empty if the answer has no reasoning. */
   readonly thought: string;
   /** The answer without its reasoning. */
@@ -38,7 +38,7 @@ const withoutOuterBreaks = (text: string): string =>
 export function reasoningOf(
   message: Message,
   { reasoningFields, reasoningTags }: ChatRules,
-): Reasoned {
+): AnswerWithReasoning {
   const { content } = message;
   const inField = reasoningFields
     .map((name) => message[name])

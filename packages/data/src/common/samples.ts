@@ -206,7 +206,7 @@ function orderAdvice(found: readonly number[], wanted: readonly number[], place:
 /** The most samples, and the most bytes, whose values are read and checked at once. */
 const [maxSamples, maxBytes] = [65_536, 2 ** 24];
 
-type Checked = Pick<Dataset, 'source' | 'count' | 'fields' | 'read' | 'isResident'>;
+type SampleSource = Pick<Dataset, 'source' | 'count' | 'fields' | 'read' | 'isResident'>;
 
 /**
  * Checks values that a recipe reads: all classes, and other numbers if they are in memory. Throws
@@ -216,7 +216,7 @@ type Checked = Pick<Dataset, 'source' | 'count' | 'fields' | 'read' | 'isResiden
 export function checkValues(
   recipe: string,
   inputs: readonly DataInput[],
-  dataset: Checked,
+  dataset: SampleSource,
   warn?: (sentence: string) => void,
 ): string[] {
   const notes: string[] = [];
@@ -263,7 +263,10 @@ function distinct(inputs: readonly DataInput[]): DataInput[] {
  * Returns a warning if images are nearly black: their pixels may go from 0 to 1, or have 12 of 16
  * bits. Looks at 16 of them.
  */
-export function darkPictures(inputs: readonly DataInput[], dataset: Checked): string | undefined {
+export function darkPictures(
+  inputs: readonly DataInput[],
+  dataset: SampleSource,
+): string | undefined {
   const count = Math.min(16, dataset.count);
   const ids = Uint32Array.from({ length: count }, (_, index) =>
     Math.floor((index * dataset.count) / count),

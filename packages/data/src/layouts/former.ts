@@ -18,7 +18,7 @@ import { createClassIndex, type SampleSet, type SampleSets } from './sample-set.
 const holdsPictures = ({ files }: Folder): boolean => files.some(isPicture);
 const withoutEnding = (name: string): string => name.slice(0, name.length - extname(name).length);
 
-interface Reading {
+interface FormerLayoutOptions {
   readonly readsCaptions: boolean;
   readonly understood?: DataDecisions | undefined;
 }
@@ -30,7 +30,7 @@ interface Reading {
 export async function formerPictures(
   root: Folder,
   meaning: FolderMeaning,
-  reading: Reading,
+  reading: FormerLayoutOptions,
   isOther: (folder: Folder) => boolean,
 ): Promise<SampleSets | undefined> {
   if (meaning === 'none' && (await foldersBelow(root)).some(holdsPictures))
@@ -88,7 +88,7 @@ async function setOf(
   { path: directory }: Folder,
   folders: readonly (Folder & { readonly prefix: string })[],
   trained: readonly string[] | undefined,
-  { readsCaptions, understood }: Reading,
+  { readsCaptions, understood }: FormerLayoutOptions,
 ): Promise<SampleSet> {
   const names = folders.flatMap(({ files, prefix }) => files.map((name) => prefix + name));
   const pictures = names.filter(

@@ -32,11 +32,11 @@ export interface DataPlan extends DataRequest {
   readonly found: Readonly<Record<Split, UnderstoodData | Refusal>> | undefined;
 }
 
-type Located = DataRequest & { readonly path: string };
+type RequestWithPath = DataRequest & { readonly path: string };
 
 export interface Detector {
   /** Finds the files of the request's split. Throws `data-invalid` or `disk`. */
-  find(request: Located): Promise<UnderstoodData>;
+  find(request: RequestWithPath): Promise<UnderstoodData>;
   /**
    * Finds both splits, and checks their images. Throws if the training split cannot be read.
    */
@@ -78,7 +78,7 @@ export function createDetector(say?: Logger): Detector {
   const sets = new Map<string, UnderstoodData>();
   const checked = new Map<UnderstoodData, UnderstoodData>();
 
-  async function find(request: Located): Promise<UnderstoodData> {
+  async function find(request: RequestWithPath): Promise<UnderstoodData> {
     const { path, folders, include, exclude, splits, labels, captions, groupBy, holdOut } = request;
     const search = {
       ...request,

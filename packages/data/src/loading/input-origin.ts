@@ -26,11 +26,11 @@ export type InputOrigin =
   | { readonly kind: 'number' | 'date'; readonly column: ExportedColumn }
   | { readonly kind: 'array' };
 
-type Training = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
+type TrainingRequest = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
 
 export function originOfInput(
   input: DataInput,
-  { understood, fields, pictureSize }: Training,
+  { understood, fields, pictureSize }: TrainingRequest,
 ): InputOrigin {
   const { spec } = input;
   if ('range' in spec) {

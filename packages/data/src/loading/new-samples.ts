@@ -67,13 +67,16 @@ export interface SampleSource {
   of(value: unknown, place: string): Promise<ModelSample>;
 }
 
-type Training = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
+type TrainingRequest = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
 
 /**
  * Reads samples for a model with these inputs, as its run read the data. Throws `usage` if they are
  * neither columns nor an image.
  */
-export function sampleSourceFor(inputs: readonly DataInput[], training: Training): SampleSource {
+export function sampleSourceFor(
+  inputs: readonly DataInput[],
+  training: TrainingRequest,
+): SampleSource {
   const { spec } = inputs[0]!;
   return inputs.length === 1 && 'range' in spec
     ? pictureSource(spec, training)
@@ -88,7 +91,10 @@ async function isTableFile(path: string): Promise<boolean> {
   );
 }
 
-function rowSource(inputs: readonly DataInput[], { understood, fields }: Training): SampleSource {
+function rowSource(
+  inputs: readonly DataInput[],
+  { understood, fields }: TrainingRequest,
+): SampleSource {
   const schema = storedValue(understood, 'columns', tableSchema);
   const { separator } = layoutOfRun(understood ?? {}) ?? {};
   const stored = modelColumns(inputs, schema, fields);
@@ -153,7 +159,7 @@ async function* samplesOf(
       };
 }
 
-function pictureSource(spec: RealSpec, { pictureSize, understood }: Training): SampleSource {
+function pictureSource(spec: RealSpec, { pictureSize, understood }: TrainingRequest): SampleSource {
   const size = sizeGiven(pictureSize, { real: spec });
   if (size?.channels === undefined)
     throw new LockstepError(

@@ -10,7 +10,7 @@ import {
   emptyQuantized,
   fillRows,
   ownLayouts,
-  type Quantized,
+  type QuantizedMatrix,
   type QuantizedLayout,
 } from '../formats/quantized.ts';
 import { float32Of, readRange, type StoredTensor } from '../formats/safetensors.ts';
@@ -76,7 +76,7 @@ export async function readQuantized(
   tensor: BaseTensor,
   bits?: Bits,
   { first, count }: RowRange = allRows(tensor),
-): Promise<Quantized> {
+): Promise<QuantizedMatrix> {
   const { dtype, shape, pairedHeadSize = 1 } = tensor;
   const [columns, type] = [shape.at(-1)!, blockTypes[dtype]];
   const matrix = emptyQuantized(quantizationOf(tensor, bits)!, count, columns);

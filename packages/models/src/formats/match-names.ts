@@ -111,9 +111,9 @@ function namesFor(name: string): string[] {
   });
 }
 
-type Named = Pick<NamedWeight, 'name'>;
+type WeightName = Pick<NamedWeight, 'name'>;
 
-function byLayer<T extends Named>(weights: readonly T[]): T[][] {
+function byLayer<T extends WeightName>(weights: readonly T[]): T[][] {
   const layers = new Map<string, T[]>();
   for (const weight of weights) {
     const layer = layerOf(weight.name);
@@ -123,7 +123,7 @@ function byLayer<T extends Named>(weights: readonly T[]): T[][] {
 }
 
 /** Whether the name of a weight's layer is one that TF.js has made up: `dense_Dense3`. */
-export function isNameless({ name }: Named): boolean {
+export function isNameless({ name }: WeightName): boolean {
   return /_[A-Z][A-Za-z\d]*\d$/.test(layerOf(name));
 }
 
@@ -131,7 +131,7 @@ export function isNameless({ name }: Named): boolean {
  * Sorts weights by their layers' order in a topology. In manifests and files, those that are not
  * trained come last.
  */
-export function inOrder<T extends Named>(weights: readonly T[], topology: unknown): T[] {
+export function inOrder<T extends WeightName>(weights: readonly T[], topology: unknown): T[] {
   const layers = layersOf(topology);
   return weights.toSorted(
     (one, other) => layers.indexOf(layerOf(one.name)) - layers.indexOf(layerOf(other.name)),

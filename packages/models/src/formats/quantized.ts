@@ -21,7 +21,7 @@ export interface QuantizedLayout {
  * Rows of a matrix. Each number is `code * scale - offset`, with both operations rounded to
  * float32.
  */
-export interface Quantized extends QuantizedLayout {
+export interface QuantizedMatrix extends QuantizedLayout {
   readonly columns: number;
   readonly codes: Uint8Array;
   readonly scales: Float32Array;
@@ -47,7 +47,7 @@ export function emptyQuantized(
   { bits, groupLength, hasOffsets }: QuantizedLayout,
   rows: number,
   columns: number,
-): Quantized {
+): QuantizedMatrix {
   const groups = (rows * columns) / groupLength;
   const [scales, offsets] = [new Float32Array(groups), new Float32Array(hasOffsets ? groups : 0)];
   return {
@@ -66,7 +66,7 @@ export function emptyQuantized(
  * writes it into `row`.
  */
 export function fillRows(
-  matrix: Quantized,
+  matrix: QuantizedMatrix,
   first: number,
   count: number,
   fill: (index: number, row: QuantizedRow) => void,
@@ -97,7 +97,7 @@ export function dequantized({
   codes,
   scales,
   offsets,
-}: Quantized): Float32Array {
+}: QuantizedMatrix): Float32Array {
   const values = new Float32Array(scales.length * groupLength);
   const half = columns / 2;
   if (bits === 8) values.set(new Int8Array(codes.buffer, codes.byteOffset, codes.length));

@@ -8,7 +8,7 @@ import { EigenvalueDecomposition, Matrix } from 'ml-matrix';
 import type { Rows } from './distances.ts';
 
 /** The means of a table's columns, and its rows without them. */
-interface Centred {
+interface CentredTable {
   readonly mean: readonly number[];
   readonly centred: Matrix;
 }
@@ -30,7 +30,10 @@ export function frechetDistance(a: Rows, b: Rows): number {
  */
 export function wideFrechetDistance(a: Rows, b: Rows): number {
   if (Math.min(a.count, b.count) >= a.width) return frechetDistance(a, b);
-  const [fewer, more] = (a.count <= b.count ? [a, b] : [b, a]).map(centre) as [Centred, Centred];
+  const [fewer, more] = (a.count <= b.count ? [a, b] : [b, a]).map(centre) as [
+    CentredTable,
+    CentredTable,
+  ];
   const [x, y] = [fewer.centred, more.centred];
   const products = y.mmul(x.transpose()).div(Math.sqrt((x.rows - 1) * (y.rows - 1)));
   const variance = (centred: Matrix): number => centred.norm('frobenius') ** 2 / (centred.rows - 1);
@@ -42,7 +45,7 @@ export function wideFrechetDistance(a: Rows, b: Rows): number {
   );
 }
 
-function betweenMeans(first: Centred, second: Centred): number {
+function betweenMeans(first: CentredTable, second: CentredTable): number {
   return first.mean.reduce((sum, value, index) => sum + (value - second.mean[index]!) ** 2, 0);
 }
 
@@ -51,7 +54,7 @@ function covarianceOf(centred: Matrix): Matrix {
   return centred.transposeMultiply(centred).div(centred.rows - 1);
 }
 
-function centre({ values, count, width }: Rows): Centred {
+function centre({ values, count, width }: Rows): CentredTable {
   const rows = Matrix.from1DArray(count, width, values);
   const mean = rows.mean('column');
   return { mean, centred: rows.center('column', { center: mean }) };

@@ -4,7 +4,7 @@ import type { OptimizerSpec } from '../recipe/optimizers.ts';
 import type { Optimizer, UpdateOptions } from './optimizer.ts';
 import { createOptimizer } from './update-rules.ts';
 
-export interface Trained extends Optimizer {
+export interface OptimizerWithWeights extends Optimizer {
   readonly weights: Float32Array;
   /**
    * Updates the weights from element `start` to `end` along a gradient. The part that reaches the
@@ -21,7 +21,7 @@ export function createTrained(
   spec: OptimizerSpec,
   initial: Float32Array,
   learningRateOverride?: number,
-): Trained {
+): OptimizerWithWeights {
   const weights = initial.slice();
   const optimizer = atOnce(createOptimizer(spec, weights, learningRateOverride));
   return {

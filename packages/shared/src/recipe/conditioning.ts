@@ -8,7 +8,7 @@ const usualRows = 8;
 /** The most rows that a grid has by default, for models with many classes. */
 const mostRows = 16;
 
-type Drawn = Pick<Recipe, 'gridRows' | 'conditionedOn' | 'data'>;
+type ConditionedRecipe = Pick<Recipe, 'gridRows' | 'conditionedOn' | 'data'>;
 
 /** The condition of an image: a class, or the tokens of a caption. */
 export type Wanted = number | readonly number[];
@@ -37,7 +37,7 @@ export function conditionOf({
  * The number of images in a grid: by default, each class or example caption has the same number of
  * rows.
  */
-export function gridPictures(recipe: Drawn): number {
+export function gridPictures(recipe: ConditionedRecipe): number {
   const { classes, captions } = conditionOf(recipe);
   const kinds = classes?.classes ?? Math.max(1, captions?.examples?.length ?? 0);
   const rows =
@@ -56,7 +56,7 @@ function wantedInRow({ classes, captions }: Condition, row: number): Wanted {
  * `wanted`, or that of the image's row.
  */
 export function conditionRows(
-  recipe: Drawn,
+  recipe: ConditionedRecipe,
   start: number,
   count: number,
   wanted?: Wanted,
@@ -74,7 +74,7 @@ export function conditionRows(
 }
 
 /** Names of the rows of a grid: their classes or captions. Undefined if all rows show the same. */
-export function rowNames(recipe: Drawn): readonly string[] | undefined {
+export function rowNames(recipe: ConditionedRecipe): readonly string[] | undefined {
   const condition = conditionOf(recipe);
   const { classes, captions } = condition;
   if ((classes === undefined || classes.classes < 2) && captions?.examples === undefined)

@@ -12,16 +12,16 @@ import { dataTypes, type Pointer } from './c-api.ts';
 import { execute } from './operations.ts';
 import type { Runtime } from './runtime.ts';
 
-interface Borrowed {
+interface BorrowedValues {
   readonly values: ArrayBufferView;
   readonly start: Pointer;
   readonly end: Pointer;
 }
 
-export interface Held {
+export interface HeldTensor {
   /** The TFE_TensorHandle. */
   readonly handle: Pointer;
-  readonly borrowed: Borrowed | undefined;
+  readonly borrowed: BorrowedValues | undefined;
 }
 
 /** The description from which tfjs-node makes a tensor of TF.js. */
@@ -42,8 +42,8 @@ export interface Tensors {
     values: ArrayBufferView | readonly Uint8Array[],
   ) => number;
   /** Takes over the handle of a result, which may lie in the memory of `inputs`. */
-  readonly adopt: (handle: Pointer, inputs?: readonly Held[]) => Description;
-  readonly get: (id: number) => Held;
+  readonly adopt: (handle: Pointer, inputs?: readonly HeldTensor[]) => Description;
+  readonly get: (id: number) => HeldTensor;
   /** Returns a copy of the elements. */
   readonly read: (id: number) => ArrayBufferView | Uint8Array[];
   readonly remove: (id: number) => void;
@@ -86,13 +86,13 @@ const stringBytes = 24;
 
 export function createTensors(runtime: Runtime): Tensors {
   const { c, status, checked } = runtime;
-  const tensors = new Map<number, Held>();
+  const tensors = new Map<number, HeldTensor>();
   let lastId = -1;
-  const hold = (held: Held): number => {
+  const hold = (held: HeldTensor): number => {
     tensors.set((lastId += 1), held);
     return lastId;
   };
-  const get = (id: number): Held => {
+  const get = (id: number): HeldTensor => {
     const held = tensors.get(id);
     if (held === undefined) throw new Error(`Tensor not referenced (tensor_id: ${id})`);
     return held;
@@ -129,7 +129,7 @@ function fromArray(
   shape: readonly number[],
   type: number,
   values: ArrayBufferView,
-): Held {
+): HeldTensor {
   const { c, status, checked, gpu } = runtime;
   const bytes = checkedBytes(shape, type, values);
   // Kernels for GPUs want int32 on the host. It is copied there: asking whether a result lies in it
@@ -162,7 +162,7 @@ function fromStrings(
   runtime: Runtime,
   shape: readonly number[],
   values: readonly Uint8Array[],
-): Held {
+): HeldTensor {
   const { c } = runtime;
   if (values.length !== sizeOf(shape))
     throw new Error(
@@ -231,8 +231,8 @@ function readCopy(runtime: Runtime, handle: Pointer): ArrayBufferView | Uint8Arr
 function borrowedBy(
   { c, status, checked }: Runtime,
   result: Pointer,
-  inputs: readonly Held[],
-): Borrowed | undefined {
+  inputs: readonly HeldTensor[],
+): BorrowedValues | undefined {
   let start: Pointer | undefined;
   for (const { borrowed } of inputs) {
     if (borrowed === undefined) continue;

@@ -50,7 +50,7 @@ const arraysOf = {
 } satisfies Readonly<Record<string, (values: ArrayLike<number>) => ArrayBufferView>>;
 
 /** The state that a graph shares with the bodies of its loops. */
-interface Shared {
+interface SharedGraphState {
   readonly initializers: Map<string, Initializer>;
   /** For each free axis, a tensor that has it, and where. */
   readonly axes: Map<Axis, readonly [Value, number]>;
@@ -58,13 +58,13 @@ interface Shared {
 }
 
 export class Graph {
-  readonly #shared: Shared;
+  readonly #shared: SharedGraphState;
   /** The number of the step, in the body of a loop. */
   readonly #step: Value | undefined;
   readonly #nodes = new Map<string, NodeData>();
 
   constructor(
-    shared: Shared = { initializers: new Map(), axes: new Map(), names: 0 },
+    shared: SharedGraphState = { initializers: new Map(), axes: new Map(), names: 0 },
     step?: Value,
   ) {
     [this.#shared, this.#step] = [shared, step];

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { refuse } from './refuse.ts';
 import { merge, StepNumber } from './sizes.ts';
-import { type Constant, loopMark, type Operation, type Trace, type Traced } from './trace.ts';
+import { type Constant, loopMark, type Operation, type Trace, type TracedTensor } from './trace.ts';
 
 export interface Loop {
   readonly steps: number;
@@ -13,7 +13,7 @@ export interface Loop {
    * Each tensor of the state: before the loop, as a step gets it, as a step returns it, and after
    * the loop.
    */
-  readonly state: readonly Readonly<Record<'first' | 'given' | 'next' | 'last', Traced>>[];
+  readonly state: readonly Readonly<Record<'first' | 'given' | 'next' | 'last', TracedTensor>>[];
   readonly body: readonly Operation[];
   /**
    * The constants that differ from step to step. The `values` of one are those of all steps, one
@@ -107,7 +107,9 @@ function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
 
 const givenId = (name: string): string => `state ${name}`;
 
-const hasOneType = (tensors: readonly (Traced | undefined)[]): tensors is readonly Traced[] =>
+const hasOneType = (
+  tensors: readonly (TracedTensor | undefined)[],
+): tensors is readonly TracedTensor[] =>
   tensors.every(
     (each) =>
       each !== undefined &&
@@ -126,7 +128,7 @@ function bodyNames(steps: readonly Step[], constants: Trace['constants']) {
     ({ operations }) =>
       new Map(operations.flatMap(({ results }) => results).map(({ id }, at) => [id, at])),
   );
-  const inBody = (uses: readonly (Traced | undefined)[]): Traced => {
+  const inBody = (uses: readonly (TracedTensor | undefined)[]): TracedTensor => {
     if (!hasOneType(uses)) return unlike('compute with tensors of different shapes or types');
     const first = uses[0]!;
     const position = positions[0]!.get(first.id);

@@ -26,7 +26,7 @@ export interface TensorType {
  * A tensor of a trace. `id` stands for its data, which may be used under several shapes: a trace
  * has no Reshape.
  */
-export interface Traced extends TensorType {
+export interface TracedTensor extends TensorType {
   readonly id: string;
 }
 
@@ -34,23 +34,23 @@ export interface Operation {
   /** The name of a kernel of TF.js, or `loopMark`. */
   readonly kernel: string;
   /** By name, or by position for a kernel that takes a list. */
-  readonly inputs: Readonly<Record<string, Traced>>;
+  readonly inputs: Readonly<Record<string, TracedTensor>>;
   readonly attributes: Readonly<Record<string, unknown>>;
-  readonly results: readonly Traced[];
+  readonly results: readonly TracedTensor[];
 }
 
 /**
  * TF.js makes `tf.ones([count, 1])` without a kernel: such a constant has a `fill` in place of
  * `values`, and may have free axes.
  */
-export type Constant = Traced & ({ readonly values: Values } | { readonly fill: Size });
+export type Constant = TracedTensor & ({ readonly values: Values } | { readonly fill: Size });
 
 export interface Trace {
   /** Those that the outputs depend on, as with `operations`. */
-  readonly inputs: Readonly<Record<string, Traced>>;
+  readonly inputs: Readonly<Record<string, TracedTensor>>;
   readonly constants: ReadonlyMap<string, Constant>;
   readonly operations: readonly Operation[];
-  readonly outputs: Readonly<Record<string, Traced>>;
+  readonly outputs: Readonly<Record<string, TracedTensor>>;
 }
 
 /**
@@ -154,7 +154,7 @@ function recordable(tf: Tf): Recordable<Call> {
 
 function traceOnce(tf: Tf, inputs: Tensors, run: (inputs: Tensors) => Tensors): Trace {
   let results!: Tensors;
-  const traced = ({ slot, dtype, shape }: Use): Traced => ({
+  const traced = ({ slot, dtype, shape }: Use): TracedTensor => ({
     id: String(slot),
     dtype: dtype as Tensor['dtype'],
     shape: [...shape],

@@ -9,7 +9,7 @@ import { type Loop, rollLoops } from './loops.ts';
 import type { ElementType } from './model-file.ts';
 import { refuse } from './refuse.ts';
 import { FreeSize, type Size } from './sizes.ts';
-import { type Constant, loopMark, type Operation, type Trace, type Traced } from './trace.ts';
+import { type Constant, loopMark, type Operation, type Trace, type TracedTensor } from './trace.ts';
 import type { Operand } from './translations/call.ts';
 import { translations } from './translations/index.ts';
 
@@ -61,7 +61,7 @@ export function translate(
 }
 
 /** A translation may compute in another type than TF.js returns. */
-function define({ graph, known }: Scope, { id, dtype, shape }: Traced, value: Value): void {
+function define({ graph, known }: Scope, { id, dtype, shape }: TracedTensor, value: Value): void {
   known.set(id, { ...graph.cast(value, dtype as ElementType), shape });
 }
 
@@ -79,7 +79,7 @@ function defineConstant(scope: Scope, constant: Constant, steps?: number): void 
   define(scope, constant, steps === undefined ? value : graph.ofStep(value));
 }
 
-function operandOf(scope: Scope, { id, shape }: Traced): Operand {
+function operandOf(scope: Scope, { id, shape }: TracedTensor): Operand {
   const { graph, known, constants } = scope;
   if (constants.has(id) && !known.has(id)) defineConstant(scope, constants.get(id)!);
   const held =

@@ -6,7 +6,7 @@ import {
   maximumManifestsBytes,
   maximumSentence,
 } from '@lockstep/shared';
-import type { Built } from '../core/events.ts';
+import type { NetworkFacts } from '../core/events.ts';
 import type { Compute } from './compute.ts';
 
 export async function describeNetworks(
@@ -14,7 +14,7 @@ export async function describeNetworks(
   recipe: string,
   generatesOnly = false,
   warn: (sentence: string) => void = () => {},
-): Promise<Built> {
+): Promise<NetworkFacts> {
   checkSize(compute.manifests, recipe);
   if (generatesOnly) return { manifests: compute.manifests, fingerprint: '0'.repeat(64) };
   let remark: string | undefined;

@@ -163,10 +163,10 @@ const bytesOf = (tensors: readonly Tensor[]): number =>
  */
 const waitingBytes = 2 ** 25;
 
-type Kept = (tensor: Tensor) => Tensor;
+type KeepTensor = (tensor: Tensor) => Tensor;
 
 /** Adds small gradients all at once, and large ones as they come, which frees their memory. */
-function createLateSums(accelerator: Accelerator, rounded: Rounded, kept: Kept) {
+function createLateSums(accelerator: Accelerator, rounded: Rounded, kept: KeepTensor) {
   const leavesOf = (terms: Terms): Tensor[] =>
     'left' in terms
       ? [terms.left, terms.right].flatMap(leavesOf)
@@ -184,17 +184,17 @@ function createLateSums(accelerator: Accelerator, rounded: Rounded, kept: Kept) 
   };
 }
 
-type Prepared = ReadonlyMap<number, ReturnType<typeof prepareShard>>;
+type PreparedShards = ReadonlyMap<number, ReturnType<typeof prepareShard>>;
 
 /** The memory that the images of all shards take as numbers. */
-const pixelBytesOf = (prepared: Prepared): number =>
+const pixelBytesOf = (prepared: PreparedShards): number =>
   4 * bytesOf([...prepared.values()].flatMap(({ images }) => images.map(({ packed }) => packed)));
 
 /**
  * Returns the function that gives a shard's images as numbers, by input. Small ones are converted
  * for all shards at once.
  */
-function createPixels(accelerator: Accelerator, prepared: Prepared, kept: Kept) {
+function createPixels(accelerator: Accelerator, prepared: PreparedShards, kept: KeepTensor) {
   const all = [...prepared.values()].flatMap(({ images }) => images);
   const early =
     pixelBytesOf(prepared) <= waitingBytes ? accelerator.lookUp(all).map(kept) : undefined;

@@ -50,7 +50,7 @@ const noiseStream = streams.fingerprint + 0x300;
 const stateStream = streams.fingerprint + 0x800;
 const tokenStream = streams.fingerprint + 0x900;
 
-interface Measured {
+interface MeasuredFunction {
   readonly what: string;
   readonly inputs: readonly string[];
   readonly meansOf: MeansOf;
@@ -136,8 +136,8 @@ async function fingerprintOf(
 function measured(
   { recipe, evaluator, clipping }: ComputeContext,
   weights: WeightsByNetwork,
-): Measured[] {
-  const phases = recipe.phases.map(({ name, inputs, isPerShard }, index): Measured => ({
+): MeasuredFunction[] {
+  const phases = recipe.phases.map(({ name, inputs, isPerShard }, index): MeasuredFunction => ({
     isPerShard,
     what: `phase '${name}'`,
     inputs,
@@ -154,13 +154,15 @@ function measured(
       return hash;
     },
   }));
-  const evaluations = (recipe.evaluations ?? []).map(({ name, inputs }, index): Measured => ({
-    what: `evaluation '${name}'`,
-    inputs,
-    meansOf: evaluator.evaluation(index, weights),
-    digestOf: async (count, rows) =>
-      digest(named(await evaluator.evaluation(index, weights)(count, rows))),
-  }));
+  const evaluations = (recipe.evaluations ?? []).map(
+    ({ name, inputs }, index): MeasuredFunction => ({
+      what: `evaluation '${name}'`,
+      inputs,
+      meansOf: evaluator.evaluation(index, weights),
+      digestOf: async (count, rows) =>
+        digest(named(await evaluator.evaluation(index, weights)(count, rows))),
+    }),
+  );
   return [...phases, ...evaluations];
 }
 
@@ -171,7 +173,7 @@ function measured(
 async function tryFunctions(
   context: ComputeContext,
   weights: WeightsByNetwork,
-  all: readonly Measured[],
+  all: readonly MeasuredFunction[],
   shardSize: number,
   samplesOf: typeof fixedSamples,
 ): Promise<void> {

@@ -41,7 +41,7 @@ export interface JobsOptions {
 }
 
 /** The objects that the worker has built for a run. */
-interface Prepared {
+interface PreparedRun {
   readonly run: Run;
   readonly compute: Compute;
   readonly weights: ReturnType<typeof createOwnedWeights>;
@@ -58,7 +58,7 @@ async function takePart(
   loan: ActiveLoan,
   order: Loan,
   transfer: ModelTransfer,
-  { replica: kept, run, frozenFrom, weights }: Prepared,
+  { replica: kept, run, frozenFrom, weights }: PreparedRun,
   tools: Omit<LoanTools, 'run' | 'makeRoom'>,
 ): Promise<Stopped> {
   const stopped = { type: 'stopped', ...splitFence(order).fence, loan: order.loan } as const;
@@ -85,12 +85,12 @@ async function takePart(
   }
 }
 
-type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'tell' | 'answerMemory'> & Prepared;
+type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'tell' | 'answerMemory'> & PreparedRun;
 
 export function createJobs(given: JobsOptions) {
   const { createCompute, openMesh, beginTransfer, dataSha256, log, ...options } = given;
   const { clock, tell } = options;
-  let current: Prepared | undefined;
+  let current: PreparedRun | undefined;
   let mesh: Mesh | undefined;
   let loan: ActiveLoan | undefined;
   let [lending, returning]: [ModelTransfer?, ModelTransfer?] = [];
@@ -267,7 +267,7 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
   });
 }
 
-type Found = Partial<Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded'>>;
+type AnswerContent = Partial<Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded'>>;
 
 /** Returns the function that tells the coordinator of each further percent of a WORK. */
 function progressTeller({ tell }: Tools, order: Order): (share: number) => Promise<void> {
@@ -286,7 +286,7 @@ async function computed(
   tools: Tools,
   order: Order,
   shardDone: (() => void) | undefined,
-): Promise<Found> {
+): Promise<AnswerContent> {
   const { compute, observer } = tools;
   const { tensors, ...job } = order;
   const { samples, averages } = tensors;

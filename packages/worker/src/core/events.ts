@@ -31,7 +31,7 @@ import type {
 export type Run = RunSettings & Pick<Welcome, 'isMesh' | 'wildcard'>;
 
 /** Facts about the networks that the worker has built for a run, as READY reports them. */
-export type Built = Omit<Body<Ready>, 'carrier'>;
+export type NetworkFacts = Omit<Body<Ready>, 'carrier'>;
 
 /** A WORK message with its tensors. */
 export interface Order extends Omit<Work, 'payload'> {
@@ -80,7 +80,7 @@ export type Event =
   | Need
   | TokenMessage
   | ProgressMessage
-  | { readonly type: 'prepared'; readonly run: Run; readonly built: Built }
+  | { readonly type: 'prepared'; readonly run: Run; readonly built: NetworkFacts }
   | Answer
   /**
    * The backend or the recipe failed; with `run`, it failed while that run's networks were built.

@@ -1,5 +1,5 @@
 import type { ErrorCode, Fence } from '@lockstep/shared';
-import type { Built, Order, Run } from './events.ts';
+import type { NetworkFacts, Order, Run } from './events.ts';
 
 export interface Options {
   readonly reconnectTimeoutMs: number;
@@ -26,7 +26,7 @@ export interface State {
   answered: boolean;
   /** Run, term and worker that the last WELCOME named: later messages must have the same. */
   fence: Fence | undefined;
-  prepared: { readonly run: Run; readonly built: Built } | undefined;
+  prepared: { readonly run: Run; readonly built: NetworkFacts } | undefined;
   preparing: Run | undefined;
   /** Highest number of a WORK or a loan in this term of the coordinator; 0 before the first. */
   newestWorkId: number;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { notRounded, type RunSettings } from '@lockstep/shared';
-import type { Answer, Built, Effect, Event, Order } from './events.ts';
+import type { Answer, NetworkFacts, Effect, Event, Order } from './events.ts';
 import { createState, nextDeadlineMs, type State } from './state.ts';
 import { step } from './step.ts';
 
@@ -13,8 +13,8 @@ const run: RunSettings = {
   execution: 'graph',
 };
 const fence = (term = 1, round = 0) => ({ runId: 'r', term, peer: 'i', round });
-const built: Built = { manifests: {}, fingerprint: 'the networks' };
-const others: Built = { manifests: {}, fingerprint: 'others' };
+const built: NetworkFacts = { manifests: {}, fingerprint: 'the networks' };
+const others: NetworkFacts = { manifests: {}, fingerprint: 'others' };
 const prepared: Event = { type: 'prepared', run, built };
 const order: Order = {
   type: 'work',

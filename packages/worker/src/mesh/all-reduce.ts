@@ -48,7 +48,7 @@ export interface Sums {
   copied(): Promise<void>;
 }
 
-export interface Reduced {
+export interface AllReduceResult {
   /** Of every shard of the batch, in shard order. */
   readonly outcomes: readonly ShardOutcome[];
   /** Time of this member's additions, and the bytes that it sent in messages. */
@@ -76,7 +76,7 @@ export async function allReduce(
   group: Group,
   sums: Sums,
   { round, shardCount, outcomes: own, nowMs }: Round,
-): Promise<Reduced> {
+): Promise<AllReduceResult> {
   const { size, place, others } = group;
   const { length, nodes } = sums;
   const segments = Array.from(

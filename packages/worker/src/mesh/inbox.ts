@@ -23,7 +23,7 @@ export class MissingSlices extends Error {
   }
 }
 
-export interface Arrived {
+export interface ReceivedSlices {
   readonly message: Slices;
   readonly frames: readonly Pieces[];
 }
@@ -40,12 +40,12 @@ const keyOf = ({ runId, term, loan, peer, round, stage, segment }: LoanId & Plac
   `${runId} ${term} ${loan} ${round} ${stage} ${segment} ${peer}`;
 
 export function createInbox(server: Pick<ServerTransport, 'serve'>) {
-  const early = new Map<string, Arrived>();
+  const early = new Map<string, ReceivedSlices>();
   const waiting = new Map<
     string,
     {
       readonly peer: PeerId;
-      readonly take: (arrived: Arrived) => void;
+      readonly take: (arrived: ReceivedSlices) => void;
       readonly fail: (error: Error) => void;
     }
   >();
@@ -109,7 +109,7 @@ export function createInbox(server: Pick<ServerTransport, 'serve'>) {
       }
     },
     /** Resolves with a member's message. Rejects with `MissingSlices`. */
-    expect(place: Place): Promise<Arrived> {
+    expect(place: Place): Promise<ReceivedSlices> {
       const { id, lost } = current!;
       const key = keyOf({ ...id, ...place });
       const arrived = early.get(key);

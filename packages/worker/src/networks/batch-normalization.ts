@@ -13,7 +13,7 @@ export type LayerVariable = Omit<LayersModel['weights'][number], 'val'> & { val:
  * A moving average of batch normalization: a weight that is not trained, but updated with each
  * commit.
  */
-export interface Moved {
+export interface MovingStatistic {
   readonly variable: LayerVariable;
   /** Share of the old value that the moving average keeps in a commit. */
   readonly momentum: number;
@@ -42,7 +42,7 @@ export function reportMoments(
   layer: BatchNormalization,
   currentPass: () => Pass,
   isFrozen: boolean,
-): Moved[] {
+): MovingStatistic[] {
   const infer = layer.call.bind(layer);
   layer.call = (inputs, kwargs) => {
     const pass = currentPass();

@@ -20,7 +20,7 @@ import { whereIn } from '@lockstep/models';
 import {
   isBatchNormalization,
   type LayerVariable,
-  type Moved,
+  type MovingStatistic,
   reportMoments,
 } from './batch-normalization.ts';
 import {
@@ -283,7 +283,7 @@ function checkWeights(model: LayersModel, where: string): void {
  * normalization, then frozen weights.
  */
 function stateOf(
-  moved: readonly Moved[],
+  moved: readonly MovingStatistic[],
   kernels: readonly Parameter[],
   frozen: readonly LayerVariable[],
   where: string,

@@ -20,8 +20,8 @@ import type { Run } from '../core/events.ts';
 import {
   type PayloadLayout,
   flatsOf,
-  type Loaded,
-  type Prepared,
+  type BackendFacts,
+  type ComputeFacts,
   type TeamRequest,
   type Task,
   type Tensors,
@@ -177,7 +177,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
   let last: { readonly run: Run; readonly fingerprint: string } | undefined;
   let restarted: Promise<unknown> = Promise.resolve();
 
-  async function open(): Promise<Loaded> {
+  async function open(): Promise<BackendFacts> {
     const begun = lifeOf(start());
     life = begun;
     void begun.process.ended.then((how) => follow(begun, how));
@@ -186,7 +186,7 @@ function createLives({ index, load, recipeFile, start, carriers, log }: MemberOp
     return loaded;
   }
 
-  async function prepare(run: Run): Promise<Prepared> {
+  async function prepare(run: Run): Promise<ComputeFacts> {
     isReady = false;
     life.holds.clear();
     const prepared = await life.process.ask<'prepare'>({ ask: 'prepare', run, recipeFile, region });

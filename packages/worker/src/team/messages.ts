@@ -20,7 +20,7 @@ import {
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
 import type { DescribeJob, GenerateJob, EvaluationJob } from '../compute/compute.ts';
-import type { ReplicaCheck, Update, Updated } from '../compute/replica/replica.ts';
+import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica/replica.ts';
 import type { GradientAnswer, GradientJob } from '../compute/shard-gradients.ts';
 import type { Run } from '../core/events.ts';
 
@@ -74,7 +74,7 @@ export type ReplicaQuestion =
   | { readonly ask: 'checksum'; readonly segments: readonly ModelSegment[] }
   | { readonly ask: 'read'; readonly segment: ModelSegment };
 
-export interface Loaded {
+export interface BackendFacts {
   readonly backend: string;
   readonly device: string;
   readonly remark: string | undefined;
@@ -82,7 +82,7 @@ export interface Loaded {
   readonly region: RegionOffer | undefined;
 }
 
-export interface Prepared {
+export interface ComputeFacts {
   readonly manifests: Manifests;
   readonly longestGradient: number;
   /** The part of the gradient that is rounded, by phase (`Compute.rounded`). */
@@ -96,8 +96,8 @@ export interface Prepared {
 }
 
 export interface Answers {
-  readonly load: Loaded;
-  readonly prepare: Prepared;
+  readonly load: BackendFacts;
+  readonly prepare: ComputeFacts;
   /**
    * Answer to a job: one array for each node of the summation tree, or a single one with all
    * pictures or descriptions.
@@ -110,7 +110,7 @@ export interface Answers {
    * After adding up, the outcomes of all shards. Else its own, and an array for each of its nodes.
    */
   readonly round: Answers['compute'] & { readonly isBroken: boolean };
-  readonly update: { readonly updated: readonly Updated[] | undefined };
+  readonly update: { readonly updated: readonly NetworkUpdate[] | undefined };
   readonly write: object;
   readonly checksum: { readonly checksum: number | undefined };
   readonly read: Tensors;

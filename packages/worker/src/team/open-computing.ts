@@ -9,7 +9,7 @@ import { findDevices, processesFor } from './devices.ts';
 import { openTeam } from './team.ts';
 import { startTeamProcess } from './team-process.ts';
 
-export interface Computing {
+export interface WorkerBackend {
   readonly backend: string;
   readonly device: string;
   /**
@@ -24,7 +24,7 @@ export interface Computing {
  * Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or
  * `data-invalid`.
  */
-export async function openComputing(given: Options, log: Log): Promise<Computing> {
+export async function openComputing(given: Options, log: Log): Promise<WorkerBackend> {
   const processes =
     given.processes === 0 ? await processesFor(given.backend, process.env) : given.processes;
   const {

@@ -13,13 +13,13 @@ import type { Group } from '../mesh/group.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import { createPatience } from '../mesh/patience.ts';
 import { tensorsOf } from '../wire/inbound.ts';
-import type { Sharing } from '../wire/sharing.ts';
+import type { MemorySharing } from '../wire/sharing.ts';
 import { type Answers, flatsOf, type ReplicaQuestion, type Tensors } from './messages.ts';
 
 type RequestOfKind<Kind> = Extract<ReplicaQuestion, { ask: Kind }>;
 
 export interface ReplicaMeans {
-  readonly sharing: Sharing;
+  readonly sharing: MemorySharing;
   /** Opens the port at which the other processes of the team connect, under this name. */
   readonly openMesh: (peer: string) => Promise<Mesh>;
   readonly clock: Clock;
@@ -130,7 +130,7 @@ async function onHost(sums: Sums, boxes: Boxes): Promise<Float32Array[]> {
   return flats;
 }
 
-function packed(sharing: Sharing, name: string, flats: readonly Float32Array[]): Tensors {
+function packed(sharing: MemorySharing, name: string, flats: readonly Float32Array[]): Tensors {
   // A version of NaN equals none that shared memory holds, and a new view has no checksum
   // remembered.
   return atOnce(

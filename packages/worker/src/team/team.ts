@@ -25,7 +25,7 @@ import { ascending, type GradientAnswer } from '../compute/shard-gradients.ts';
 import type { Compute } from '../compute/compute.ts';
 import type { Run } from '../core/events.ts';
 import type { Devices } from './devices.ts';
-import type { Prepared, Task } from './messages.ts';
+import type { ComputeFacts, Task } from './messages.ts';
 import { createMember, type Inputs, type Member, nextWeights, type Weights } from './member.ts';
 import { ProcessEnded, type TeamProcess } from './team-process.ts';
 import { createTeamReplica, type Team } from './team-replica.ts';
@@ -79,7 +79,7 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
 
 interface PreparedTeam extends Pick<TeamOptions, 'clock' | 'log'> {
   readonly run: Run;
-  readonly prepared: Prepared;
+  readonly prepared: ComputeFacts;
   readonly members: readonly Member[];
   /** Threads that add the processes' gradients. */
   readonly threads: Threads;

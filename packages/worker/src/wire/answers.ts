@@ -15,10 +15,10 @@ import {
 } from '@lockstep/shared';
 import type { Answer } from '../core/events.ts';
 import type { Observer } from '../metrics/observer.ts';
-import type { Sharing } from './sharing.ts';
+import type { MemorySharing } from './sharing.ts';
 
 export interface AnswersOptions {
-  readonly sharing: Sharing;
+  readonly sharing: MemorySharing;
   readonly send: (frames: Frames) => void;
   /**
    * Size from which an answer that is sent in messages is kept until the coordinator fetches it.

@@ -17,11 +17,11 @@ import {
 import type { Event, WorkTensors } from '../core/events.ts';
 import type { BasePieces } from './base-pieces.ts';
 import type { ModelTransfers } from './model-transfers.ts';
-import type { Sharing } from './sharing.ts';
+import type { MemorySharing } from './sharing.ts';
 
 export interface Receiver {
   readonly peer: PeerId;
-  readonly sharing: Sharing;
+  readonly sharing: MemorySharing;
   readonly sendSegment: (fetch: Fetch) => void;
   readonly basePieces: Pick<BasePieces, 'take' | 'welcomed'>;
   readonly transfers: Pick<ModelTransfers, 'take'>;
@@ -64,7 +64,7 @@ export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | un
 function* readWork(
   { payload, ...work }: Work,
   frames: readonly Pieces[],
-  sharing: Sharing,
+  sharing: MemorySharing,
 ): Chunked<Event> {
   const flats = yield* sharing.carrier().unpack(payload, frames);
   const need = {
@@ -93,7 +93,7 @@ function* readWork(
 function* readRound(
   { payload, ...round }: RoundMessage,
   frames: readonly Pieces[],
-  sharing: Sharing,
+  sharing: MemorySharing,
 ): Chunked<Event> {
   const flats = yield* sharing.carrier().unpack(payload, frames);
   const tensors =

@@ -17,11 +17,11 @@ import {
   type Received,
 } from '@lockstep/shared';
 import type { ModelTransfer } from '../compute/replica/replica.ts';
-import type { Sharing } from './sharing.ts';
+import type { MemorySharing } from './sharing.ts';
 
 export type ModelTransfers = ReturnType<typeof createModelTransfers>;
 
-export function createModelTransfers(sharing: Sharing, send: (frames: Frames) => void) {
+export function createModelTransfers(sharing: MemorySharing, send: (frames: Frames) => void) {
   let current: ReturnType<typeof createTransfer> | undefined;
   return {
     /** Begins the transfer for the LOAN or WORK of this number. It takes messages from now on. */
@@ -34,7 +34,7 @@ export function createModelTransfers(sharing: Sharing, send: (frames: Frames) =>
 
 function createTransfer(
   header: Fence & { readonly transfer: number },
-  sharing: Sharing,
+  sharing: MemorySharing,
   send: (frames: Frames) => void,
 ) {
   const arrived = new Map<number, { message: ModelMessage; frames: readonly Pieces[] }>();

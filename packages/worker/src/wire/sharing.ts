@@ -13,7 +13,7 @@ import {
   type RegionReader,
 } from '@lockstep/shared';
 
-export interface Sharing {
+export interface MemorySharing {
   /** This process's shared memory, for the other one to open. Undefined if there is none. */
   readonly offer: RegionOffer | undefined;
   /**
@@ -31,7 +31,7 @@ export interface Sharing {
   close(): void;
 }
 
-export function createSharing(): Sharing {
+export function createSharing(): MemorySharing {
   const own = createRegion();
   let theirs: RegionReader | undefined;
   return {
@@ -54,7 +54,7 @@ export function createSharing(): Sharing {
 }
 
 /** Stands for shared memory in a worker that has none: tensors travel in messages. */
-export const noSharing: Sharing = {
+export const noSharing: MemorySharing = {
   offer: undefined,
   open: () => {},
   carrier: () => inlineCarrier,

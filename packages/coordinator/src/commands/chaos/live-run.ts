@@ -12,7 +12,7 @@ export type LiveRun = ReturnType<typeof openLiveRun>;
 export type Totals = ReturnType<LiveRun['totals']>;
 
 /** A process as events.jsonl records it: its ID and the time of the event. */
-interface Recorded {
+interface RecordedProcess {
   readonly pid: number;
   readonly timeMs: number;
 }
@@ -23,13 +23,13 @@ const toleranceMs = 1000;
 export function openLiveRun(path: string) {
   const losses = createTail(join(path, 'losses.jsonl'));
   const events = createTail(join(path, 'events.jsonl'));
-  const workers = new Map<string, Recorded>();
+  const workers = new Map<string, RecordedProcess>();
   /**
    * Counts since the run began. Repeated steps were done again after a resume, and reassigned
    * shards are those of lost workers.
    */
   const totals = { steps: 0, repeated: 0, joined: 0, left: 0, reassigned: 0 };
-  let started: Recorded | undefined;
+  let started: RecordedProcess | undefined;
   let lastStep = 0;
 
   const readEvent = (text: string): void => {
@@ -50,7 +50,10 @@ export function openLiveRun(path: string) {
   };
   const readLoss = (text: string): void => void (lastStep = Number(objectIn(text)?.['step']));
   /** Finds the process of an event. Undefined if it has ended, even if its ID was used again. */
-  const identify = async ({ pid, timeMs }: Recorded): Promise<ProcessIdentity | undefined> => {
+  const identify = async ({
+    pid,
+    timeMs,
+  }: RecordedProcess): Promise<ProcessIdentity | undefined> => {
     const identity = await identityOf(pid);
     return identity !== undefined && (await startTimeMs(identity)) <= timeMs + toleranceMs
       ? identity

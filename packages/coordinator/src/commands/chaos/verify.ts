@@ -32,7 +32,7 @@ const flags = [
 export async function verify(
   directory: string,
   say: (sentence: string) => void,
-): Promise<Trained['weightsSha256']> {
+): Promise<RunOutcome['weightsSha256']> {
   const disturbed = await summaryOf(directory);
   const temporary = await mkdtemp(join(tmpdir(), 'lockstep-chaos-'));
   try {
@@ -64,12 +64,12 @@ export async function verify(
   }
 }
 
-type Trained = Pick<Summary, 'steps' | 'weightsSha256'>;
+type RunOutcome = Pick<Summary, 'steps' | 'weightsSha256'>;
 
-async function summaryOf(directory: string, log = ''): Promise<Trained> {
-  const summary = (await readSummary(directory)) as Partial<Trained> | undefined;
+async function summaryOf(directory: string, log = ''): Promise<RunOutcome> {
+  const summary = (await readSummary(directory)) as Partial<RunOutcome> | undefined;
   if (summary?.steps !== undefined && summary.weightsSha256 !== undefined)
-    return summary as Trained;
+    return summary as RunOutcome;
   throw new LockstepError(
     'resume-invalid',
     `${directory} has no summary of a completed run, so there is nothing to compare. ${log}`.trim(),
@@ -89,7 +89,7 @@ async function train(args: readonly string[]): Promise<string> {
   return last.trim();
 }
 
-function hashes({ weightsSha256 }: Trained): string {
+function hashes({ weightsSha256 }: RunOutcome): string {
   return Object.values(weightsSha256)
     .map((hash) => hash.slice(0, 12))
     .join(', ');

@@ -81,7 +81,7 @@ function adapterNetworkOf({ checkpoint }: TrainedRun): TrainedNetwork | undefine
   return trainedNetworks(checkpoint).find(({ manifest }) => adapterOf(manifest) !== undefined);
 }
 
-interface Wanted {
+interface ExportRequest {
   readonly directory: string;
   readonly format: LanguageModelFormat;
   readonly dtype: Dtype | undefined;
@@ -89,7 +89,7 @@ interface Wanted {
 
 export async function exportLanguageModel(
   run: TrainedRun,
-  { directory, format, dtype }: Wanted,
+  { directory, format, dtype }: ExportRequest,
   log: Log,
 ): Promise<void> {
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);

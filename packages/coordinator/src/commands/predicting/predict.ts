@@ -18,7 +18,7 @@ import { loadTensorFlow } from '@lockstep/tensorflow';
 import { samplingTable } from '../trained/with-trained.ts';
 import { trainedRunTable } from '../trained/trained-run.ts';
 import {
-  type Answering,
+  type BatchPredictor,
   loadAnswering,
   type Prediction,
   readTask,
@@ -100,7 +100,7 @@ const mostWarnings = 10;
  */
 async function* answersAsCsv(
   task: Task,
-  model: Answering,
+  model: BatchPredictor,
   table: NewSamples,
   log: Log,
 ): AsyncGenerator<string> {

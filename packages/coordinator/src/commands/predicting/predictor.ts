@@ -156,7 +156,7 @@ export function predictionOf({
   );
 }
 
-export interface Answering {
+export interface BatchPredictor {
   /** Answers for one batch. Throws `recipe-invalid` if the recipe's function fails. */
   answer(samples: readonly ModelSample[]): Promise<Prediction[]>;
   readonly dispose: () => void;
@@ -165,7 +165,7 @@ export interface Answering {
 export async function loadAnswering(
   tf: Tf,
   { run, target, inputs, output }: Task,
-): Promise<Answering> {
+): Promise<BatchPredictor> {
   const { recipe } = run.prepared;
   const { networks, dispose } = await loadNetworks(tf, run);
   const width = target.classes ?? 1;

@@ -4,20 +4,20 @@ import { filePath, LockstepError, type OptionTable, type ValuesOf, whole } from 
 import type { Checkpoint } from '../../storage/checkpoint/header.ts';
 import { checkpointOfStep, type Latest, latestCheckpoint } from '../../storage/checkpoint/read.ts';
 import { betterStep } from '../../storage/run/better-step.ts';
-import { openFields, type Opening } from '../../training/data/open-data.ts';
+import { openFields, type OpenDataOptions } from '../../training/data/open-data.ts';
 import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { readRunMetadata } from '../../setup/run-metadata.ts';
 import { findOrigin, runsNear } from '../../setup/origin.ts';
 import { checkCheckpoint } from '../../setup/check-resume.ts';
 import { planRun } from '../../setup/plan-run.ts';
-import type { Prepared } from '../../setup/plan.ts';
+import type { PreparedRun } from '../../setup/plan.ts';
 
 export interface TrainedRun {
   /** The run directory. */
   readonly path: string;
   readonly options: Options;
-  readonly prepared: Prepared;
+  readonly prepared: PreparedRun;
   readonly checkpoint: Checkpoint;
 }
 
@@ -70,7 +70,7 @@ export async function readTrainedRun(
   if (better !== undefined) say(`${better.sentence} --step ${better.step} takes that one.`);
   const open = readsData
     ? undefined
-    : ({ request }: Opening) =>
+    : ({ request }: OpenDataOptions) =>
         openFields(ignoresData ? undefined : request, checkpoint.datasetSha256);
   const context = {
     devices: 'cpu',

@@ -12,13 +12,13 @@ export type RunView = ReturnType<typeof createRunView>;
  * A coordinator's knowledge of its run beyond the files: its state and workers now, and the speed
  * of each step.
  */
-export interface Coordinated {
+export interface LiveRunSource {
   readonly head: () => Partial<Head>;
   readonly speed: CurveStore;
 }
 
 /** Opens a run for the live page. Leave `coordinated` out for a run of another process. */
-export function createRunView(path: string, coordinated?: Coordinated) {
+export function createRunView(path: string, coordinated?: LiveRunSource) {
   let files = openRunFiles(path);
   let shown: Omit<RunParts, 'curves' | 'evaluations' | 'speed'> | undefined;
   const speed = coordinated?.speed ?? createCurveStore();

@@ -14,7 +14,7 @@ import type { RecordEntry } from '../../training/core/reports.ts';
 import { isMeshPaused } from '../../training/core/loan-end.ts';
 import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
-import { type Standing, stragglerCauses } from '../../training/core/stragglers.ts';
+import { type WorkerLateness, stragglerCauses } from '../../training/core/stragglers.ts';
 import { type Fact, type RunSink, sinkOf } from '../fact.ts';
 import {
   metricTable,
@@ -233,7 +233,7 @@ function workerMetrics(instruments: Instruments, nowMs: () => number) {
     workerSent: (name: string, bytes: number): void =>
       instruments.meshSentBytes.inc({ worker: labels.of(name) }, bytes),
     /** Sets by how many seconds a worker is late, and whether it is a straggler. */
-    workerStands(name: string, { lateSeconds, cause }: Standing): void {
+    workerStands(name: string, { lateSeconds, cause }: WorkerLateness): void {
       const worker = labels.of(name);
       if (worker === overflow) return;
       workerLate.set({ worker }, lateSeconds);

@@ -13,7 +13,7 @@ export const overflow = 'other';
 export const maximumLabels = 256;
 export const labelGraceMs = 60_000;
 
-interface Labelled {
+interface LabelledWorker {
   readonly name: string;
   readonly label: string;
   readonly isSlot: boolean;
@@ -22,8 +22,8 @@ interface Labelled {
 
 export function createWorkerLabels() {
   /** The workers that have a label, by their names. */
-  const workers = new Map<string, Labelled>();
-  function freeSlot(holders: ReadonlyMap<string, Labelled>): string {
+  const workers = new Map<string, LabelledWorker>();
+  function freeSlot(holders: ReadonlyMap<string, LabelledWorker>): string {
     for (let number = 0; ; number += 1) {
       const holder = holders.get(`slot-${number}`);
       if (holder === undefined || (holder.isSlot && holder.leftMs !== undefined))

@@ -13,12 +13,12 @@ interface Peer {
   /** Number of the worker's group of lanes, once it has joined. */
   process?: number;
   /** The last WORK message, until the worker answers it. */
-  work?: Assigned | undefined;
+  work?: SentAssignment | undefined;
   /** When the worker last answered, by the coordinator's clock. */
   answeredMs?: number | undefined;
 }
 
-type Assigned = Extract<Effect, { do: 'assign' }> & { readonly sentMs: number };
+type SentAssignment = Extract<Effect, { do: 'assign' }> & { readonly sentMs: number };
 
 export function createWorkerLanes(file: TraceFile, { term }: Plan) {
   const peers = new Map<PeerId, Peer>();
@@ -94,7 +94,7 @@ export function createWorkerLanes(file: TraceFile, { term }: Plan) {
 function traceWork(
   file: TraceFile,
   peer: Peer,
-  work: Assigned,
+  work: SentAssignment,
   times: WorkTimes,
   arrivedMs: number,
 ): void {

@@ -35,7 +35,7 @@ export interface NativeOffer {
   before(work: Work): Promise<void>;
 }
 
-interface Offering {
+interface OfferOptions {
   readonly log: Pick<Log, 'info' | 'warn'>;
   /** Absent without a terminal. */
   readonly confirm?: Confirm | undefined;
@@ -71,7 +71,7 @@ export function createNativeOffer(
     steps = Infinity,
   }: Pick<Options, 'spawn' | 'backend' | 'initFrom' | 'steps'>,
   isNew: boolean,
-  { log, confirm, stop }: Offering,
+  { log, confirm, stop }: OfferOptions,
   machine = thisMachine,
 ): NativeOffer {
   const offered = new Set<NativeKind>();

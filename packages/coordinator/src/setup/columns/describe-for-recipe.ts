@@ -16,7 +16,11 @@ import type { Options } from '../../options/option-table.ts';
 import { noiseMultiplierFor } from '../../training/privacy/accountant.ts';
 import { deriveKey } from '../../training/privacy/secure-random.ts';
 import { type DescribedColumns, describeColumns } from './describe-columns.ts';
-import { exactDistributions, noisyDistributions, type Wanted } from './distributions.ts';
+import {
+  exactDistributions,
+  noisyDistributions,
+  type DistributionRequest,
+} from './distributions.ts';
 import { damageOf, sentenceOn } from './noise-damage.ts';
 import { chooseDelta } from '../privacy.ts';
 import type { Secret } from '../../storage/run/privacy-secret.ts';
@@ -111,7 +115,7 @@ function statisticsShare(rowsPerColumn: number, epsilon: number, generates: bool
 
 function describePrivately(
   dataset: Dataset,
-  wanted: Wanted,
+  wanted: DistributionRequest,
   options: DescribeOptions & { readonly epsilon: number },
 ) {
   const { epsilon, needs, secret, log } = options;

@@ -38,7 +38,7 @@ export interface Numbers {
 
 export type Distribution = Categories | Numbers;
 
-export interface Wanted {
+export interface DistributionRequest {
   readonly fields: readonly Field[];
   /** About the most bins of a histogram. */
   readonly bins: number;
@@ -49,10 +49,13 @@ export interface Wanted {
   readonly isDayEnough: boolean;
 }
 
-const widthOf = ({ isDate, shape }: Field, { isDayEnough }: Wanted): number =>
+const widthOf = ({ isDate, shape }: Field, { isDayEnough }: DistributionRequest): number =>
   isDate && isDayEnough ? 1 : elementCount(shape);
 
-export function exactDistributions(table: Table, wanted: Wanted): Map<Field, Distribution> {
+export function exactDistributions(
+  table: Table,
+  wanted: DistributionRequest,
+): Map<Field, Distribution> {
   const of = (field: Field): Distribution => {
     const values = readColumns(table, field);
     if (field.names === undefined) return exactNumbers(values as Float32Array[], field, wanted);
@@ -63,7 +66,11 @@ export function exactDistributions(table: Table, wanted: Wanted): Map<Field, Dis
   return new Map(wanted.fields.map((field) => [field, of(field)]));
 }
 
-function exactNumbers(values: readonly Float32Array[], field: Field, wanted: Wanted): Numbers {
+function exactNumbers(
+  values: readonly Float32Array[],
+  field: Field,
+  wanted: DistributionRequest,
+): Numbers {
   const elements = values
     .slice(0, widthOf(field, wanted))
     .map((each) => exactHistogram(each, wanted.bins));
@@ -94,7 +101,7 @@ const weights = { number: 1, category: 1, classes: 3 } as const;
 export function noisyDistributions(
   table: Table,
   rows: number,
-  wanted: Wanted,
+  wanted: DistributionRequest,
   privacy: StatisticsPrivacy,
 ): NoisyDistributions {
   const budget = Budget.of(privacy, wanted.fields.reduce((sum, field) => sum + 1 + 2 * widthOf(field, wanted), 0)); // prettier-ignore
@@ -148,7 +155,7 @@ function noisyNumbers(
   values: readonly Float32Array[],
   field: Field,
   rows: number,
-  wanted: Wanted,
+  wanted: DistributionRequest,
   budget: Budget,
 ): Numbers {
   const forCalendar = field.isDate && wanted.isDayEnough ? calendarBudget(rows, budget) : undefined;

@@ -170,7 +170,7 @@ async function missing(path: string): Promise<never> {
   return invalid(path, `there is no such file or directory${hint}`);
 }
 
-type Found = Omit<GivenWeights, 'sha256'>;
+type UnhashedWeights = Omit<GivenWeights, 'sha256'>;
 
 /** `chosen`: the run directory, for its newest checkpoint, or another checkpoint of it. */
 async function readRun(
@@ -178,7 +178,7 @@ async function readRun(
   chosen: string,
   withOptimizer: boolean,
   say: Logger,
-): Promise<Found> {
+): Promise<UnhashedWeights> {
   const { latest, skipped } =
     chosen === path
       ? await latestCheckpoint(join(path, 'checkpoints'))
@@ -229,7 +229,7 @@ async function readModel(
   named: string | undefined,
   networks: readonly string[],
   basePaths: readonly string[],
-): Promise<Found> {
+): Promise<UnhashedWeights> {
   if ((await ggufAt(place)) !== undefined)
     invalid(place, 'a GGUF file is a frozen base, and this recipe has none. Give --recipe llama');
   const adapter = await findPeftAdapter(place);
@@ -260,7 +260,7 @@ async function modelIn(folder: string): Promise<string> {
   return invalid(folder, `it is no run directory, and has neither model.json nor ${weightsFile}`);
 }
 
-function hashOf({ networks, optimizers = new Map() }: Found): string {
+function hashOf({ networks, optimizers = new Map() }: UnhashedWeights): string {
   const hash = createHash('sha256');
   const add = (place: string, weights: readonly NamedWeight[]): void => {
     for (const { name, shape, values } of weights) {

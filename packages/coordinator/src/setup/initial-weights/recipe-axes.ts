@@ -13,13 +13,13 @@ import {
 import type { Axis } from './axes.ts';
 
 /** A recipe, and what it was made from. It is undefined if the function fails for that data. */
-interface Made {
+interface RecipeWithArguments {
   readonly recipe: Recipe | undefined;
   readonly given: RecipeArguments;
 }
 
 /** Lists the axes whose names have changed. */
-export function changedAxes(earlier: Made, now: Made): Axis[] {
+export function changedAxes(earlier: RecipeWithArguments, now: RecipeWithArguments): Axis[] {
   const ofFields = Object.entries(now.given.data).map(([field, spec]): Axis => ({
     kind: field === now.recipe?.conditionedOn ? 'condition' : 'classes',
     there: classesOf(earlier.given.data[field]),

@@ -7,7 +7,7 @@ import { type ClassOrder, classOrderTopic, type Decision } from '@lockstep/data'
 import { type EarlierStage, inheritedTopic } from './earlier-stage.ts';
 import { inheritData } from './inherit-data.ts';
 
-export interface Inherited {
+export interface InheritedArguments {
   readonly given: RecipeArguments;
   readonly classOrder?: ClassOrder | undefined;
   readonly decisions: readonly Decision[];
@@ -18,7 +18,7 @@ export function inherit(
   earlier: EarlierStage,
   own: RecipeArguments,
   { settings, differing }: { readonly settings: Settings; readonly differing: readonly string[] },
-): Inherited {
+): InheritedArguments {
   const before = earlier.run?.about.given;
   const {
     given,

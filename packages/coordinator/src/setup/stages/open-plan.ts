@@ -6,7 +6,7 @@ import type { Secret } from '../../storage/run/privacy-secret.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
 import { createPoissonSampler } from '../../training/privacy/mechanism.ts';
 import { deriveKey } from '../../training/privacy/secure-random.ts';
-import type { PlanContext, Prepared, PrivacyKey, RunPlan, TrainingData } from '../plan.ts';
+import type { PlanContext, PreparedRun, PrivacyKey, RunPlan, TrainingData } from '../plan.ts';
 import type { KeyFacts } from '../run-metadata.ts';
 
 export async function openPlan(
@@ -15,7 +15,7 @@ export async function openPlan(
   recipe: Recipe,
   { dataset, tokenizer, openHeldOut }: TrainingData,
   { secret, stored }: PlanContext,
-): Promise<Prepared> {
+): Promise<PreparedRun> {
   const { scheduleSteps, evaluates } = plan;
   const key = secret && derivePrivacyKey(secret, stored?.privacyKey, initFrom, plan, dataset);
   const tokenizerConfig =

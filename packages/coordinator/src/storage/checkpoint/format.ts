@@ -14,7 +14,7 @@ import {
   invalid,
 } from './header.ts';
 
-export interface Encoded {
+export interface EncodedCheckpoint {
   /**
    * The contents of all files but checkpoint.json, by file name. They share memory with the
    * checkpoint.
@@ -31,7 +31,7 @@ export interface Encoded {
  * The files of a checkpoint. Throws a plain Error if an array has another length than the manifest
  * says, or a number is not finite.
  */
-export function encodeCheckpoint(checkpoint: Checkpoint): Encoded {
+export function encodeCheckpoint(checkpoint: Checkpoint): EncodedCheckpoint {
   const { networks, partial, cursor, roundsIntoStep, run, ...rest } = checkpoint;
   const bases =
     run.bases && Object.entries(run.bases).map(([name, { sha256 }]) => [name, { sha256 }] as const);

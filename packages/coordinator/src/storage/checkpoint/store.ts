@@ -12,7 +12,7 @@ import {
   writeDirectoryAtomically,
 } from '@lockstep/shared';
 import { sha256OfFiles } from '../disk/hash-files.ts';
-import { type Encoded, encodeCheckpoint } from './format.ts';
+import { type EncodedCheckpoint, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName } from './header.ts';
 import { checkpointName, stepName } from './name.ts';
 import { checkpointNames, isUsable } from './read.ts';
@@ -35,7 +35,7 @@ export interface CheckpointWriteOptions {
   readonly bestStep?: number | undefined;
 }
 
-export interface Written {
+export interface WrittenCheckpoint {
   readonly path: string;
   readonly bytes: number;
 }
@@ -46,7 +46,7 @@ export interface CheckpointStore {
    * Writes a checkpoint, and removes old ones. Resolves when it would survive power loss. Throws
    * `disk`; older ones are then untouched.
    */
-  write(checkpoint: Checkpoint, taking?: CheckpointWriteOptions): Promise<Written>;
+  write(checkpoint: Checkpoint, taking?: CheckpointWriteOptions): Promise<WrittenCheckpoint>;
 }
 
 /**
@@ -74,7 +74,7 @@ export async function openCheckpointStore(directory: string, keep = 3): Promise<
   async function writeAndPrune(
     checkpoint: Checkpoint,
     taking: CheckpointWriteOptions | undefined,
-  ): Promise<Written> {
+  ): Promise<WrittenCheckpoint> {
     const name = checkpointName({
       step: checkpoint.cursor.step,
       roundsIntoStep: checkpoint.roundsIntoStep,
@@ -123,7 +123,7 @@ export async function removeNewer(path: string): Promise<string[]> {
 /** Writes the files of a checkpoint. Resolves with the size of all together. */
 async function writeFiles(
   path: string,
-  { flats, headerOf }: Encoded,
+  { flats, headerOf }: EncodedCheckpoint,
   taking?: CheckpointWriteOptions,
 ): Promise<number> {
   const flatBytes = [...flats.values()].reduce((sum, { byteLength }) => sum + byteLength, 0);

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import type { Checkpoint } from './header.ts';
-import type { CheckpointWriteOptions, Written } from './store.ts';
+import type { CheckpointWriteOptions, WrittenCheckpoint } from './store.ts';
 import { exampleCheckpoint } from './testing.ts';
 import { createCheckpointWriter } from './writer.ts';
 
 interface Write extends CheckpointWriteOptions {
   readonly checkpoint: Checkpoint;
-  readonly done: (written: Written) => void;
+  readonly done: (written: WrittenCheckpoint) => void;
   readonly fail: (error: unknown) => void;
 }
 
@@ -28,7 +28,7 @@ function played() {
   return { writer, writes, notes };
 }
 
-const written: Written = { path: '/c', bytes: 1 };
+const written: WrittenCheckpoint = { path: '/c', bytes: 1 };
 const full = new LockstepError('disk', 'The disk is full.');
 
 test('a checkpoint is taken when it has been read, which is before it is on disk', async () => {

@@ -4,13 +4,16 @@
  */
 import { LockstepError } from '@lockstep/shared';
 import type { Checkpoint } from './header.ts';
-import type { CheckpointWriteOptions, Written } from './store.ts';
+import type { CheckpointWriteOptions, WrittenCheckpoint } from './store.ts';
 
 export type CheckpointWriter = ReturnType<typeof createCheckpointWriter>;
 
 interface WriterOptions {
-  readonly write: (checkpoint: Checkpoint, taking: CheckpointWriteOptions) => Promise<Written>;
-  readonly written: (result: Written, seconds: number) => void;
+  readonly write: (
+    checkpoint: Checkpoint,
+    taking: CheckpointWriteOptions,
+  ) => Promise<WrittenCheckpoint>;
+  readonly written: (result: WrittenCheckpoint, seconds: number) => void;
   /** `isLast`: of the run, so that `retry` writes it once more. */
   readonly failed: (error: unknown, isLast: boolean) => void;
   /**

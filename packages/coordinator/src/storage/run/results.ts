@@ -44,7 +44,7 @@ export function exportsOf(
   ]);
 }
 
-type Measured = Pick<
+type SummaryMeasurements = Pick<
   Summary,
   | 'runId'
   | 'seconds'
@@ -63,7 +63,10 @@ export interface FinishedRun {
   readonly log: Log;
 }
 
-export async function resultsOf(finished: FinishedRun, { runId, ...measured }: Measured) {
+export async function resultsOf(
+  finished: FinishedRun,
+  { runId, ...measured }: SummaryMeasurements,
+) {
   const { prepared, directory, networks, best, log } = finished;
   const { recipe, run, phases, totalSteps } = prepared;
   const bestModel = await readBestModel(best, directory, log);

@@ -12,7 +12,7 @@ import {
   type Threads,
 } from '@lockstep/shared';
 import type { Model, Network } from './model.ts';
-import type { Committed } from './round.ts';
+import type { CommittedRound } from './round.ts';
 import { prepareToChange } from './sent-weights.ts';
 
 function arraysOfNetwork({ weights, optimizer, state }: Network): Float32Array[] {
@@ -36,7 +36,7 @@ export function segmentsOfModel(
   return modelSegments(networks, direction, segmentBytes);
 }
 
-interface Returned {
+interface ReturnedModel {
   /** As `arraysOf`, without frozen weights. They are freed. */
   readonly flats: readonly Float32Array[];
   /** How often each network was updated during the loan. */
@@ -50,7 +50,7 @@ interface Returned {
  */
 export function* takeBack(
   model: Model,
-  { flats, updates, isBeingSent }: Returned,
+  { flats, updates, isBeingSent }: ReturnedModel,
   threads: Threads,
 ): Chunked<void> {
   const left = [...flats];
@@ -69,7 +69,7 @@ export function* takeBack(
  * Losses, norms and times of a round, from its members' reports. The times are those of the one
  * that computed longest, for which all waited.
  */
-export function committedOf(phase: string, reports: readonly RoundReport[]): Committed {
+export function committedOf(phase: string, reports: readonly RoundReport[]): CommittedRound {
   const { loss, metrics, networks, seconds } = reports.reduce((last, each) =>
     each.seconds.compute > last.seconds.compute ? each : last,
   );

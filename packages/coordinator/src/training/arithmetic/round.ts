@@ -29,7 +29,7 @@ import type { Model, Network } from './model.ts';
 import { prepareToChange } from './sent-weights.ts';
 
 /** Losses, norms and times of a training round whose gradient has updated the weights. */
-export interface Committed {
+export interface CommittedRound {
   readonly phase: string;
   readonly loss: number;
   readonly metrics: Readonly<Record<string, number>>;
@@ -42,7 +42,7 @@ export interface Committed {
  * Why a training round cannot update the weights: its loss or gradient is not finite. Its metrics
  * may be NaN or infinite.
  */
-export interface NotFinite extends Pick<Committed, 'phase' | 'loss' | 'metrics' | 'networks'> {
+export interface NotFinite extends Pick<CommittedRound, 'phase' | 'loss' | 'metrics' | 'networks'> {
   readonly reason: string;
 }
 
@@ -121,7 +121,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
      * Updates the weights, once the gradients of all shards have arrived: checks, clips and applies
      * the gradient.
      */
-    *commit({ isBeingSent, ...how }: CommitOptions): Chunked<Committed | NotFinite> {
+    *commit({ isBeingSent, ...how }: CommitOptions): Chunked<CommittedRound | NotFinite> {
       const startMs = nowMs();
       const { factor, ...stats } = batchStats(outcomes, sizes);
       const gradient = sum.total()!;
@@ -178,7 +178,7 @@ export function gatherShards(
 }
 
 function notFinite(
-  stats: Pick<Committed, 'phase' | 'loss' | 'metrics'>,
+  stats: Pick<CommittedRound, 'phase' | 'loss' | 'metrics'>,
   networks: readonly Network[],
   step: number,
 ): NotFinite {

@@ -25,7 +25,13 @@ import type { HeldOut } from '../data/held-out.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
 import { segmentsOfModel, takeBack } from './lent-model.ts';
 import type { Model } from './model.ts';
-import { beginRound, type Committed, gatherShards, type NotFinite, type Round } from './round.ts';
+import {
+  beginRound,
+  type CommittedRound,
+  gatherShards,
+  type NotFinite,
+  type Round,
+} from './round.ts';
 
 export interface TrainerOptions {
   readonly plan: Plan;
@@ -159,7 +165,7 @@ export function createTrainer(options: TrainerOptions) {
       cursor: { phase },
       isBeingSent,
       isNormInBlocks,
-    }: Do<'commit'>): Chunked<Committed | NotFinite> {
+    }: Do<'commit'>): Chunked<CommittedRound | NotFinite> {
       const startMs = clock.nowMs();
       const isMeasured = startMs >= (measureDueMs.get(phase) ?? -Infinity);
       const committed = yield* round!.commit({ isMeasured, isBeingSent, isNormInBlocks });

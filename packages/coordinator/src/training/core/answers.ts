@@ -12,7 +12,7 @@ import type { DropReason } from './reports.ts';
 import type { State, Worker } from './state.ts';
 import { confirm } from './verdicts.ts';
 
-type Fenced = Extract<Event, { from: PeerId }>;
+type PeerEvent = Extract<Event, { from: PeerId }>;
 type Result = Extract<Event, { type: 'result' }>;
 
 /**
@@ -21,7 +21,7 @@ type Result = Extract<Event, { type: 'result' }>;
  */
 export function dropReasonOf(
   { plan, workers, cursor, task, loan }: State,
-  event: Fenced,
+  event: PeerEvent,
 ): DropReason | undefined {
   if (event.runId !== plan.runId) return 'other-run';
   if (event.term !== plan.term) return 'other-term';
@@ -48,7 +48,7 @@ export function dropReasonOf(
 }
 
 /** The worker that sent a message. Undefined if the message does not count: then it is dropped. */
-export function senderOf(state: State, event: Fenced): Worker | undefined {
+export function senderOf(state: State, event: PeerEvent): Worker | undefined {
   const reason = dropReasonOf(state, event);
   if (reason === undefined) return state.workers.get(event.from)!;
   state.effects.push({ do: 'count-dropped', reason });

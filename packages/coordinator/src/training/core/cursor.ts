@@ -79,14 +79,14 @@ export interface EvaluationBatch {
   readonly count: number;
 }
 
-type Evaluated = Pick<Plan, 'run' | 'evaluate'>;
+type EvaluationPlan = Pick<Plan, 'run' | 'evaluate'>;
 
 /**
  * The first batch to evaluate, if evaluations are due at this point of the run; `done` evaluations
  * are complete already.
  */
 export function firstEvaluation(
-  plan: Evaluated & Pick<Plan, 'totalSteps'>,
+  plan: EvaluationPlan & Pick<Plan, 'totalSteps'>,
   cursor: Cursor,
   done = 0,
 ): EvaluationBatch | undefined {
@@ -96,12 +96,12 @@ export function firstEvaluation(
 }
 
 /** The first batch of the first evaluation. */
-export function firstBatchOf(plan: Evaluated): EvaluationBatch | undefined {
+export function firstBatchOf(plan: EvaluationPlan): EvaluationBatch | undefined {
   return batchAt(plan, 0, 0);
 }
 
 export function nextEvaluation(
-  plan: Evaluated,
+  plan: EvaluationPlan,
   batch: EvaluationBatch,
 ): EvaluationBatch | undefined {
   return isLastOfEvaluation(plan, batch)
@@ -110,7 +110,7 @@ export function nextEvaluation(
 }
 
 export function isLastOfEvaluation(
-  { evaluate }: Evaluated,
+  { evaluate }: EvaluationPlan,
   { evaluation, start, count }: EvaluationBatch,
 ): boolean {
   return start + count === evaluate!.evaluations[evaluation]!.samples;
@@ -121,7 +121,7 @@ export function isLastOfEvaluation(
  * smaller rest of the split.
  */
 function batchAt(
-  { run, evaluate }: Evaluated,
+  { run, evaluate }: EvaluationPlan,
   evaluation: number,
   start: number,
 ): EvaluationBatch | undefined {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Answered, createStragglers, type Stragglers } from './stragglers.ts';
+import { type AnswerTiming, createStragglers, type Stragglers } from './stragglers.ts';
 
 /** Scatter that is the same in every run of the test. */
 function createNoise(): () => number {
@@ -11,7 +11,7 @@ function createNoise(): () => number {
 type Delays = Readonly<
   Record<
     string,
-    Partial<Pick<Answered, 'shards'>> & { readonly compute?: number; readonly link?: number }
+    Partial<Pick<AnswerTiming, 'shards'>> & { readonly compute?: number; readonly link?: number }
   >
 >;
 
@@ -31,7 +31,7 @@ function without(
   for (let round = 0; round < rounds; round += 1) stragglers.round(0, answers, away);
 }
 
-const late = (worker: string, { compute = 0, link = 0 }): Answered => ({
+const late = (worker: string, { compute = 0, link = 0 }): AnswerTiming => ({
   worker,
   shards: 1,
   computeSeconds: 0.05 + compute,

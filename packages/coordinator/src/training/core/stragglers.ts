@@ -14,14 +14,14 @@ import { median, quantile } from './pace.ts';
 export const stragglerCauses = ['compute', 'link'] as const;
 export type StragglerCause = (typeof stragglerCauses)[number];
 
-export interface Answered {
+export interface AnswerTiming {
   readonly worker: string;
   readonly shards: number;
   readonly answerSeconds: number;
   readonly computeSeconds: number;
 }
 
-export interface Standing {
+export interface WorkerLateness {
   /**
    * By how much the worker's answers are late: the median over its last rounds; negative for a
    * worker that is early.
@@ -85,7 +85,7 @@ export function createStragglers() {
   const usuals = new Map<number, Usual>();
   const histories = new Map<string, History>();
 
-  function take(answer: Answered, usual: Usual): void {
+  function take(answer: AnswerTiming, usual: Usual): void {
     const history = histories.get(answer.worker) ?? { answers: [], rounds: [], cause: undefined };
     histories.set(answer.worker, history);
     const observation = { excess: excessOf(answer, usual), threshold: usual.threshold };
@@ -93,7 +93,7 @@ export function createStragglers() {
     observe(history, observation);
   }
 
-  const standing = (worker: string): Standing | undefined => {
+  const standing = (worker: string): WorkerLateness | undefined => {
     const { rounds = [], cause } = histories.get(worker) ?? {};
     if (rounds.length < minRounds) return undefined;
     return { lateSeconds: median(rounds.map(({ excess }) => excess.compute + excess.link)), cause };
@@ -104,7 +104,7 @@ export function createStragglers() {
      * Compares the workers' times in a completed round with the median. `away`: workers that still
      * compute for it or an earlier one.
      */
-    round(phase: number, answers: readonly Answered[], away: readonly string[] = []): void {
+    round(phase: number, answers: readonly AnswerTiming[], away: readonly string[] = []): void {
       // One alone can be compared with nobody.
       if (answers.length + away.length < 2) return;
       const usual = usualOf(answers);
@@ -124,14 +124,14 @@ export function createStragglers() {
      * Takes the times of an answer that came too late to count, and compares them with the usual
      * ones in the last round of its phase.
      */
-    late(phase: number, answer: Answered): void {
+    late(phase: number, answer: AnswerTiming): void {
       const usual = usuals.get(phase);
       if (usual !== undefined) take(answer, usual);
     },
     cause: (worker: string): StragglerCause | undefined => histories.get(worker)?.cause,
     /** How late a worker is, and why. Undefined until enough rounds were compared. */
     standing,
-    get standings(): ReadonlyMap<string, Standing> {
+    get standings(): ReadonlyMap<string, WorkerLateness> {
       return new Map(
         [...histories.keys()].flatMap((worker) =>
           standing(worker) === undefined ? [] : [[worker, standing(worker)!]],
@@ -168,7 +168,7 @@ function causeOf(
   return standingOut.toSorted((a, b) => excess(b) - excess(a))[0];
 }
 
-function usualOf(answers: readonly Answered[]): Usual {
+function usualOf(answers: readonly AnswerTiming[]): Usual {
   const usual = {
     computeSecondsPerShard: median(
       answers.map(({ computeSeconds, shards }) => computeSeconds / shards),
@@ -185,7 +185,7 @@ function usualOf(answers: readonly Answered[]): Usual {
   return { ...usual, threshold: { compute: thresholdOf('compute'), link: thresholdOf('link') } };
 }
 
-function excessOf(answer: Answered, usual: Omit<Usual, 'threshold'>): Seconds {
+function excessOf(answer: AnswerTiming, usual: Omit<Usual, 'threshold'>): Seconds {
   const { computeSeconds, shards } = answer;
   return {
     compute: computeSeconds - usual.computeSecondsPerShard * shards,
@@ -193,7 +193,7 @@ function excessOf(answer: Answered, usual: Omit<Usual, 'threshold'>): Seconds {
   };
 }
 
-function linkSecondsOf({ answerSeconds, computeSeconds }: Answered): number {
+function linkSecondsOf({ answerSeconds, computeSeconds }: AnswerTiming): number {
   return Math.max(0, answerSeconds - computeSeconds);
 }
 

@@ -26,7 +26,7 @@ export interface ThreadData {
 }
 
 /** The samples of a private run's batch, which do not follow from the seed. */
-type Chosen = Readonly<Record<'ids' | 'random', Uint32Array>>;
+type PrivateBatch = Readonly<Record<'ids' | 'random', Uint32Array>>;
 
 export type ThreadRequest =
   | { readonly do: 'verify'; readonly recompute: boolean }
@@ -40,7 +40,7 @@ export type ThreadRequest =
       readonly position: number;
       readonly slot: number;
       readonly rows?: number;
-      readonly chosen?: Chosen | undefined;
+      readonly chosen?: PrivateBatch | undefined;
     };
 
 export type ThreadAnswer =

@@ -19,7 +19,7 @@ import {
 } from '@lockstep/data';
 import type { EvaluationBatch } from '../core/cursor.ts';
 import type { Batch, Batches } from './batches.ts';
-import { type Reading, readInThread } from './open-data.ts';
+import { type ReadOptions, readInThread } from './open-data.ts';
 import { batchIn } from './read-ahead.ts';
 
 export interface HeldOut extends Batches<EvaluationBatch, Batch> {
@@ -37,7 +37,7 @@ type Source = Omit<HeldOut, 'counts' | 'bytes'> & { readonly count: number };
  */
 export async function openHeldOut(
   evaluations: readonly EvaluationSpec[],
-  reading: Reading,
+  reading: ReadOptions,
 ): Promise<HeldOut> {
   const inputs = evaluations.map((evaluation) => dataInputsOf(reading.recipe, evaluation));
   const sources: Source[] = [];
@@ -78,7 +78,7 @@ function joined(sources: readonly Omit<Source, 'close'>[]): Omit<HeldOut, 'bytes
   };
 }
 
-async function openSource(inputs: readonly DataInput[], reading: Reading): Promise<Source> {
+async function openSource(inputs: readonly DataInput[], reading: ReadOptions): Promise<Source> {
   const dataset = await openDataset(reading.request);
   try {
     for (const note of dataset.notes ?? []) reading.say(note);
@@ -114,7 +114,7 @@ function residentSource(dataset: Readable, inputs: readonly DataInput[]): Omit<S
 async function openInThread(
   dataset: Dataset,
   inputs: readonly DataInput[],
-  reading: Reading,
+  reading: ReadOptions,
 ): Promise<Source> {
   const { thread, memories } = await readInThread(reading, [inputs], 1, (sentence, kind) =>
     reading.say(sentence, kind !== undefined),

@@ -13,7 +13,7 @@ import { createIdStream, maximumResidentBytes } from '@lockstep/data';
 import { npy, writeFiles } from '../../../../data/src/testing.ts';
 import { advance, startOfRun } from '../core/cursor.ts';
 import { openHeldOut } from './held-out.ts';
-import { type OpenData, openData, type Opening, type Reading } from './open-data.ts';
+import { type OpenData, openData, type OpenDataOptions, type ReadOptions } from './open-data.ts';
 
 const [seed, batchSize, rowBytes] = [3, 5, 2 ** 20];
 const count = maximumResidentBytes / rowBytes + 1;
@@ -65,7 +65,7 @@ const recipe = (classes: number): Recipe =>
     phases: [{ inputs: ['image', 'label'] }],
   }) as unknown as Recipe;
 
-function reading(said: string[], classes = 8, recompute = false): Opening & Reading {
+function reading(said: string[], classes = 8, recompute = false): OpenDataOptions & ReadOptions {
   const request = { path: join(directory, 'data'), split: 'train' } as const;
   return {
     request,

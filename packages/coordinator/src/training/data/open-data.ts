@@ -58,7 +58,7 @@ export interface OpenData extends DatasetInfo {
   close(): Promise<void>;
 }
 
-export interface Reading {
+export interface ReadOptions {
   readonly request: DataRequest;
   readonly recipe: Recipe;
   readonly seed: number;
@@ -70,7 +70,7 @@ export interface Reading {
 }
 
 /** Only the open data tells how many samples it has, and so how large a batch it is enough for. */
-export type Opening = Omit<Reading, 'batchSize'> & {
+export type OpenDataOptions = Omit<ReadOptions, 'batchSize'> & {
   readonly batchSizeFor: (samples: number) => number;
 };
 
@@ -158,7 +158,7 @@ const leastReadAheadBytes = 2 ** 20;
  * Opens the data of a run, and checks it against the recipe. Throws `data-invalid`: nothing stays
  * open then.
  */
-export async function openData({ batchSizeFor, ...opening }: Opening): Promise<OpenData> {
+export async function openData({ batchSizeFor, ...opening }: OpenDataOptions): Promise<OpenData> {
   const { request, recipe, recompute, say } = opening;
   const dataset = await openDataset(request, { recompute, say });
   try {
@@ -219,7 +219,7 @@ export async function openFields(
 function openResident(
   dataset: Dataset,
   inputs: readonly (readonly DataInput[])[],
-  { recipe, seed, batchSize, say }: Reading,
+  { recipe, seed, batchSize, say }: ReadOptions,
 ): OpenData {
   const { flaw, hear } = listener(say);
   for (const remark of checkValues(recipe.name, inputs.flat(), dataset, (sentence) =>
@@ -239,7 +239,7 @@ function openResident(
 async function openInThread(
   dataset: Dataset,
   inputs: readonly (readonly DataInput[])[],
-  reading: Reading,
+  reading: ReadOptions,
 ): Promise<OpenData> {
   const { flaw, hear } = listener(reading.say);
   const { thread, memories, sha256 } = await readInThread(reading, inputs, slotCount, hear);
@@ -269,7 +269,7 @@ async function openInThread(
  * `slots` batches that it can read there.
  */
 export async function readInThread(
-  { request, recipe, seed, batchSize, recompute }: Reading,
+  { request, recipe, seed, batchSize, recompute }: ReadOptions,
   inputs: readonly (readonly DataInput[])[],
   slots: number,
   hear: LogListener,

@@ -10,7 +10,7 @@ export function privateRounds(phases: Plan['phases']): number {
   return phases.reduce((sum, { readsData, repeat }) => sum + (readsData ? repeat : 0), 0);
 }
 
-type Planned = Pick<Plan, 'phases' | 'totalSteps'> & {
+type PrivacyPlan = Pick<Plan, 'phases' | 'totalSteps'> & {
   readonly run: { readonly batchSize: number; readonly privacy?: Privacy };
 };
 
@@ -22,7 +22,7 @@ export function epsilonAfter({
   run: { privacy, batchSize },
   phases,
   totalSteps,
-}: Planned): ((step: number) => number) | undefined {
+}: PrivacyPlan): ((step: number) => number) | undefined {
   if (privacy === undefined) return undefined;
   const accountant = createAccountant({
     ...privacy,

@@ -24,7 +24,7 @@ import type { Event } from '../core/events.ts';
 import type { State } from '../core/state.ts';
 import { create, fence, join, result } from '../core/testing.ts';
 import { createFetches } from './fetches.ts';
-import { eventOf, type Expected } from './inbound.ts';
+import { eventOf, type InboundContext } from './inbound.ts';
 import { createReturns } from './returns.ts';
 
 /** A run of four shards whose only worker has WORK to answer. */
@@ -39,7 +39,7 @@ function begin(length: number, carrier: Carrier = inlineCarrier) {
     assert.ok(decoded.ok && decoded.message.type === 'fetch');
     asked.push(decoded.message);
   };
-  const expected: Expected = {
+  const expected: InboundContext = {
     state,
     carriers: { of: () => carrier } as unknown as Carriers,
     trainer: {

@@ -36,7 +36,7 @@ import type { Fetches } from './fetches.ts';
 import type { Returns } from './returns.ts';
 
 /** The state that a worker's answer is checked against, and the memory for its tensors. */
-export interface Expected {
+export interface InboundContext {
   readonly state: State;
   readonly trainer: Pick<Trainer, 'answerLengths' | 'allocate' | 'release'>;
   readonly carriers: Carriers;
@@ -57,7 +57,7 @@ export interface Expected {
 export function* eventOf(
   peer: PeerId,
   pieces: Pieces,
-  expected: Expected,
+  expected: InboundContext,
 ): Chunked<Event | undefined> {
   const decoded = decode(toCoordinator, pieces);
   if (decoded.ok) return yield* eventOfMessage(peer, decoded.message, decoded.frames, expected);
@@ -74,7 +74,7 @@ function* eventOfMessage(
   from: PeerId,
   message: ToCoordinator,
   frames: readonly Pieces[],
-  expected: Expected,
+  expected: InboundContext,
 ): Chunked<Event | undefined> {
   switch (message.type) {
     case 'hello':
@@ -134,7 +134,7 @@ function* segmentEvent(
   from: PeerId,
   message: ModelMessage,
   frames: readonly Pieces[],
-  { state, returns, carriers, shared }: Expected,
+  { state, returns, carriers, shared }: InboundContext,
 ): Chunked<Event | undefined> {
   const { fence } = splitFence(message);
   const event = { type: 'model', from, ...fence, workId: message.transfer, segments: 0 } as const;
@@ -162,7 +162,7 @@ function* resultEvent(
   from: PeerId,
   result: Result,
   frames: readonly Pieces[],
-  expected: Expected,
+  expected: InboundContext,
   fetched?: readonly Float32Array[],
 ): Chunked<Event | undefined> {
   const { state, trainer, carriers, fetches } = expected;
@@ -209,7 +209,7 @@ function* resultEvent(
 }
 
 /** Whether a worker's answer has as many arrays as its task asks for, of the right lengths. */
-function fits({ task, nodes, payload }: Result, trainer: Expected['trainer']): boolean {
+function fits({ task, nodes, payload }: Result, trainer: InboundContext['trainer']): boolean {
   return (
     isConsistent(payload) &&
     lengthsOf(payload).join() === trainer.answerLengths(task, nodes.length).join()

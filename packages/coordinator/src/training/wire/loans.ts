@@ -19,7 +19,7 @@ import { roundsAhead } from '../core/loan.ts';
 import type { Plan } from '../core/plan.ts';
 import { asFlat, copied } from './outbound.ts';
 
-export interface Framed {
+export interface FramedMessage {
   readonly frames: Frames;
   /** Bytes of tensors that stay in shared memory. */
   readonly sharedBytes: number;
@@ -41,9 +41,9 @@ export function* modelMessages(
   model: Model,
   segments: readonly ModelSegment[],
   carrier: Carrier,
-): Chunked<Framed[]> {
+): Chunked<FramedMessage[]> {
   const arrays = arraysOf(model);
-  const messages: Framed[] = [];
+  const messages: FramedMessage[] = [];
   for (const [index, { array, start, end }] of segments.slice(from, before).entries()) {
     const { frames, payload } = yield* frameModelSegment(
       { type: 'model', runId, term, peer, round, transfer, segment: from + index },
@@ -71,7 +71,7 @@ export function* roundMessage(
     readonly carrier: Carrier;
     readonly timed: boolean;
   },
-): Chunked<Framed> {
+): Chunked<FramedMessage> {
   const { round, step, phase, samplePosition } = cursor;
   const samples = trainer.samplesAt(cursor, hasData ? [] : shards);
   // A place in shared memory for each round that may be under way. A round that is handed out again

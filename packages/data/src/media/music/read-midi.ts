@@ -4,7 +4,7 @@ import { EmptySource, type Remark } from '../medium.ts';
 import { midiEvents, type TimedEvent } from './midi-events.ts';
 import { type Change, drums, type Note, type Piece, usualBpm } from './piece.ts';
 
-interface Sounding extends Omit<Note, 'length'> {
+interface SoundingNote extends Omit<Note, 'length'> {
   length: number;
   readonly track: number;
   /** Its key is up, and the pedal holds it. */
@@ -17,7 +17,7 @@ interface Channel {
   /** It plays drums, whatever its bank. */
   isDrums: boolean;
   isPedalDown: boolean;
-  sounding: Sounding[];
+  sounding: SoundingNote[];
 }
 
 const controllers = {
@@ -92,7 +92,7 @@ function changesOf(
 }
 
 function play(events: readonly TimedEvent[], remark: Remark): Note[] {
-  const notes: Sounding[] = [];
+  const notes: SoundingNote[] = [];
   const channels = new Map<number, Channel>();
   const channelAt = (port: number, number: number): Channel => {
     const key = 16 * port + number;
@@ -160,9 +160,16 @@ const sysExOf = (event: MidiEvent): string =>
  * its own track if there are any. A note that begins at this very moment goes on if an earlier one
  * can end: many files strike a key again before they release it.
  */
-function keysLifted({ sounding }: Channel, pitch: number, track: number, beat: number): Sounding[] {
-  const preferring = (notes: Sounding[], isPreferred: (note: Sounding) => boolean): Sounding[] =>
-    notes.some(isPreferred) ? notes.filter(isPreferred) : notes;
+function keysLifted(
+  { sounding }: Channel,
+  pitch: number,
+  track: number,
+  beat: number,
+): SoundingNote[] {
+  const preferring = (
+    notes: SoundingNote[],
+    isPreferred: (note: SoundingNote) => boolean,
+  ): SoundingNote[] => (notes.some(isPreferred) ? notes.filter(isPreferred) : notes);
   const down = sounding.filter((note) => note.pitch === pitch && !note.isReleased);
   const own = preferring(down, (note) => note.track === track);
   return preferring(own, (note) => note.start < beat);
@@ -176,7 +183,7 @@ function control(channel: Channel, beat: number, controller: number, value: numb
   release(channel, beat, []);
 }
 
-function release(channel: Channel, beat: number, notes: readonly Sounding[]): void {
+function release(channel: Channel, beat: number, notes: readonly SoundingNote[]): void {
   for (const note of notes) note.isReleased = true;
   if (!channel.isPedalDown) stop(channel, beat, ({ isReleased }) => isReleased);
 }
@@ -184,7 +191,7 @@ function release(channel: Channel, beat: number, notes: readonly Sounding[]): vo
 function stop(
   channel: Channel,
   beat: number,
-  ends: (note: Sounding, index: number) => boolean,
+  ends: (note: SoundingNote, index: number) => boolean,
 ): void {
   channel.sounding = channel.sounding.filter((note, index) => {
     if (!ends(note, index)) return true;

@@ -25,7 +25,7 @@ import {
 } from './piece.ts';
 
 /** A note whose start and length are whole steps, and whose attributes a format has tokens for. */
-interface Quantized extends Note {
+interface QuantizedNote extends Note {
   readonly tempo: number;
 }
 
@@ -83,14 +83,14 @@ export function tokensOfPiece(piece: Piece, format: MusicFormat, remark: Remark)
   return [...tokens, marks.end];
 }
 
-function quantized({ notes, tempos }: Piece, format: MusicFormat, remark: Remark): Quantized[] {
+function quantized({ notes, tempos }: Piece, format: MusicFormat, remark: Remark): QuantizedNote[] {
   const { stepsPerBeat, tokens, usual } = format;
   const rounded = (kind: Attribute, value: number): number =>
     tokens[kind].values.length === 0 ? usual[kind] : nearest(tokens[kind].values, value);
   const kept = notes.filter((note) => isPitched(note) || tokens.drum.values.length > 0);
   if (kept.length < notes.length)
     remark('have drums, which this model has no tokens for, and which are left out');
-  const all = kept.map((note): Quantized => {
+  const all = kept.map((note): QuantizedNote => {
     const start = Math.round(note.start * stepsPerBeat);
     const steps = Math.round((note.start + note.length) * stepsPerBeat) - start;
     const bpm = tempos[changeAt(tempos, start / stepsPerBeat)]!.value;

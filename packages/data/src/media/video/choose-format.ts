@@ -13,7 +13,7 @@ const [mostSources, smallSide] = [32, 32];
 /** The most levels of a clip: 16 frames of 256 x 256 pixels in colour. */
 const mostLevels = 3 * 2 ** 20;
 
-interface Seen extends Extent {
+interface SourceFacts extends Extent {
   readonly frameMs: number;
   readonly isGrey: boolean;
   readonly travels: boolean;
@@ -28,7 +28,7 @@ export async function chooseFormat(
   settings: Settings,
 ): Promise<{ format: VideoFormat; summary: string }> {
   const { frames, side, fps, cell, follow } = checked(settings);
-  const seen: Seen[] = [];
+  const seen: SourceFacts[] = [];
   let problem: string | undefined;
   for (const source of evenlySpaced(sources, mostSources)) {
     try {
@@ -81,7 +81,7 @@ export async function chooseFormat(
 async function lookAt(
   footage: Footage,
   { fps, frames }: Pick<VideoFormat, 'fps' | 'frames'>,
-): Promise<Seen> {
+): Promise<SourceFacts> {
   const step = stepOf(footage, { fps, frames });
   const small: Uint8Array[] = [];
   let isGrey = true;

@@ -97,7 +97,7 @@ export function openGpu(
     length: tensor.size,
   });
   /** Memory from TensorFlow's allocator, which may hold all of the GPU's. */
-  const allocate = (length: number): Allocated => {
+  const allocate = (length: number): AllocatedFlat => {
     // Not `tf.zeros`, which makes its numbers on the host.
     const tensor = tf.keep(tf.fill(Array.of(Math.max(1, length)), 0));
     return { ...flatOf(tensor), length, tensor };
@@ -181,13 +181,13 @@ export function openGpu(
   };
 }
 
-type Allocated = DeviceFlat & { readonly tensor: Tensor };
+type AllocatedFlat = DeviceFlat & { readonly tensor: Tensor };
 
 interface KernelTools {
   readonly streams: Streams;
   readonly launch: ReturnType<typeof createLaunch>;
   readonly flatOf: (tensor: Tensor) => DeviceFlat;
-  readonly allocate: (length: number) => Allocated;
+  readonly allocate: (length: number) => AllocatedFlat;
 }
 
 /**
@@ -224,7 +224,7 @@ function createSquaredNorms(
   { streams, launch, allocate }: KernelTools,
   staging: Staging,
 ): (flats: readonly DeviceFlat[]) => number[] {
-  let lanes: Allocated | undefined;
+  let lanes: AllocatedFlat | undefined;
   return (flats) => {
     const counts = flats.map(({ length }) => 8 * Math.ceil(length / normBlockLength));
     const total = counts.reduce((sum, count) => sum + count, 0);

@@ -1,7 +1,7 @@
 /** Phases on tfjs-node: the TensorFlow ops of one eager run as a graph. */
 import { LockstepError, type Tensor } from '@lockstep/shared';
 import {
-  type Described,
+  type TensorDescription,
   record,
   type Recordable,
   type Recording,
@@ -71,7 +71,7 @@ export function recordableOps(backend: NodeBackend): Recordable<Attributes> {
 function described(
   { tensorMap }: NodeBackend,
   { dataId, shape, dtype, valueArray }: OpInput,
-): Described {
+): TensorDescription {
   const values = valueArray ?? (dataId && tensorMap.get(dataId).values);
   return {
     shape,

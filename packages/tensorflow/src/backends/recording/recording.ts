@@ -45,7 +45,7 @@ export type Values = Float32Array | Int32Array | Uint8Array;
  * A tensor as backends pass it to an operation. Without a data id it is a constant with these
  * values.
  */
-export interface Described {
+export interface TensorDescription {
   readonly dataId?: object;
   readonly shape: readonly number[];
   readonly dtype: string;
@@ -55,7 +55,7 @@ export interface Described {
 export type Ran<Call> = (
   name: string,
   call: Call,
-  inputs: readonly (Described | undefined)[],
+  inputs: readonly (TensorDescription | undefined)[],
   outputs: readonly { readonly dataId: object }[],
 ) => void;
 
@@ -88,7 +88,7 @@ export function record<Call>(
   const constants = new Set<object>();
   let slotCount = inputs.length;
 
-  const useOf = ({ dataId = {}, shape, dtype, values }: Described): Use => {
+  const useOf = ({ dataId = {}, shape, dtype, values }: TensorDescription): Use => {
     const known = slots.get(dataId);
     const use = { slot: known ?? slotCount, shape, dtype };
     if (known !== undefined) return use;

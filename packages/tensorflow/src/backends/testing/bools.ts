@@ -1,7 +1,7 @@
 /** Arithmetic on answers, as metrics have it: each with what it gives. */
 import type { Tensor, Tf } from '@lockstep/shared';
 
-export interface Counted {
+export interface BoolCase {
   readonly compute: (tf: Tf, logits: Tensor, label: Tensor) => Tensor;
   readonly expected: readonly number[];
 }
@@ -17,7 +17,7 @@ export const labels = [2, 1, 1, 1];
 const isRight = (logits: Tensor, label: Tensor): Tensor => logits.argMax(1).equal(label);
 const isPositive = (logits: Tensor): Tensor => logits.greater(0);
 
-export const counted: Readonly<Record<string, Counted>> = {
+export const counted: Readonly<Record<string, BoolCase>> = {
   accuracy: { compute: (_, logits, label) => isRight(logits, label).mean(), expected: [0.75] },
   'a sum': { compute: (_, logits, label) => isRight(logits, label).sum(), expected: [3] },
   'means of columns': {

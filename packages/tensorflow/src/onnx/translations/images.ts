@@ -9,7 +9,7 @@ import { asFloats, type Call, type Translations } from './call.ts';
 import { fused } from './products.ts';
 
 type Pair = number | [number, number];
-type Sliding = Call<{
+type WindowCall = Call<{
   readonly strides: Pair;
   readonly dilations?: Pair;
   readonly pad: 'same' | 'valid' | number;
@@ -37,7 +37,7 @@ function channelsFirst(
  * another.
  */
 function windowOf(
-  { tf, attributes, unsupported }: Sliding,
+  { tf, attributes, unsupported }: WindowCall,
   size: readonly Size[],
   from: readonly Size[],
   to: readonly Size[],
@@ -77,13 +77,13 @@ function windowOf(
 const filterOf = ({ graph }: Call, filter: Value): Value =>
   graph.op('Transpose', [filter], { perm: [3, 2, 0, 1] });
 
-function convolve(call: Sliding): Value {
+function convolve(call: WindowCall): Value {
   const filter = call.inputs['filter']!;
   const { window, dilations } = windowOf(call, filter.shape, call.x.shape, call.shape);
   return channelsFirst(call, 'Conv', [filterOf(call, filter)], { ...window, dilations });
 }
 
-function convolveDepthwise(call: Sliding): Value {
+function convolveDepthwise(call: WindowCall): Value {
   const filter = call.inputs['filter']!;
   const [height, width, group, multiplier] = filter.shape.map(Number) as [
     number,
@@ -96,7 +96,7 @@ function convolveDepthwise(call: Sliding): Value {
   return channelsFirst(call, 'Conv', [filterOf(call, grouped)], { ...window, dilations, group });
 }
 
-const pool = (operator: string) => (call: Sliding) => {
+const pool = (operator: string) => (call: WindowCall) => {
   const size = [call.attributes.filterSize].flat();
   return channelsFirst(
     call,
@@ -134,7 +134,7 @@ export const images: Translations = {
   DepthwiseConv2dNative: convolveDepthwise,
   FusedDepthwiseConv2D: fused(convolveDepthwise),
   /** A transposed convolution. */
-  Conv2DBackpropInput(call: Sliding) {
+  Conv2DBackpropInput(call: WindowCall) {
     const filter = call.inputs['filter']!;
     if (!isDeepStrictEqual(call.shape[0], call.x.shape[0]))
       call.unsupported('an output shape of another batch size');

@@ -62,7 +62,7 @@ type Take = (samples: readonly number[]) => { readonly rows: Rows; readonly draw
  * The sum of some samples' clipped gradients is `factor` times the beginning of `flat`. `norms`: of
  * each gradient before it was clipped.
  */
-interface Clipped extends ClippedSum {
+interface ClippedBatch extends ClippedSum {
   readonly factor: number;
   readonly norms: readonly number[];
 }
@@ -70,7 +70,7 @@ interface Clipped extends ClippedSum {
 /** A way to clip the gradients of up to `size` samples. */
 interface ClippingStrategy {
   readonly size: number;
-  clip(samples: readonly number[], weights: WeightsByNetwork, take: Take): Promise<Clipped>;
+  clip(samples: readonly number[], weights: WeightsByNetwork, take: Take): Promise<ClippedBatch>;
   close?(): void;
 }
 
@@ -240,12 +240,12 @@ function createTotal(length: number, count: number) {
   const result = { flat: new Float32Array(length), loss: 0, metrics: {} as Record<string, number> };
   return {
     result,
-    add({ flat, factor }: Clipped): void {
+    add({ flat, factor }: ClippedBatch): void {
       const sum = result.flat;
       for (let index = 0; index < length; index += 1) sum[index]! += factor * flat[index]!;
       free(flat);
     },
-    note({ loss, metrics, norms }: Clipped, bound: number): void {
+    note({ loss, metrics, norms }: ClippedBatch, bound: number): void {
       const share = norms.length / count;
       // A gradient that was left out shows as a loss of NaN.
       result.loss += norms.every(Number.isFinite) ? share * loss : NaN;

@@ -12,7 +12,7 @@ import {
   type Optimizer,
 } from '@lockstep/shared';
 import { type DeviceFlat, type Gpu, sliceOnDevice } from '@lockstep/tensorflow';
-import type { LentNetwork, Update, Updated } from './replica.ts';
+import type { LentNetwork, Update, NetworkUpdate } from './replica.ts';
 
 export interface DeviceNetwork {
   readonly name: string;
@@ -68,7 +68,7 @@ export function updateOnDevice(
   networks: readonly DeviceNetwork[],
   total: DeviceFlat,
   { step, factor = 1, isMeasured = false }: Omit<Update, 'networks'>,
-): Updated[] | undefined {
+): NetworkUpdate[] | undefined {
   let end = 0;
   const next = (length: number): DeviceFlat => sliceOnDevice(total, end, (end += length));
   const gradients = networks.map(({ weights }) => next(weights.length));

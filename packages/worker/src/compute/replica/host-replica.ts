@@ -19,7 +19,7 @@ import {
 } from '@lockstep/shared';
 import type { Compute } from '../compute.ts';
 import { createScratch, sumsOnHost } from './host-sums.ts';
-import type { LentNetwork, Replica, Update, Updated } from './replica.ts';
+import type { LentNetwork, Replica, Update, NetworkUpdate } from './replica.ts';
 
 interface Network extends TrainedNetwork {
   /** The weights that gradients are computed with: a rounded copy, if `--wire` asks for one. */
@@ -64,12 +64,12 @@ export async function createHostReplica(
   function* update(
     gradient: Float32Array,
     { networks: names, ...options }: Update,
-  ): Chunked<Updated[] | undefined> {
+  ): Chunked<NetworkUpdate[] | undefined> {
     const changed = names.map((name) => networks.get(name)!);
     const optimizers = Object.fromEntries(
       changed.map(({ name, optimizer }) => [name, optimizer.spec]),
     );
-    const updated: Updated[] | undefined = yield* applyGradients(
+    const updated: NetworkUpdate[] | undefined = yield* applyGradients(
       changed,
       { optimizers },
       gradient,

@@ -14,7 +14,7 @@ import {
   type Stopped,
 } from '@lockstep/shared';
 import type { Event, RoundOrder, Run } from '../../core/events.ts';
-import { allReduce, type Reduced } from '../../mesh/all-reduce.ts';
+import { allReduce, type AllReduceResult } from '../../mesh/all-reduce.ts';
 import { MissingSlices } from '../../mesh/inbox.ts';
 import type { Group } from '../../mesh/group.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
@@ -208,10 +208,10 @@ function addUp(
   round: number,
   { group, run, clock, patience }: RoundTools,
   computeMs: number,
-): Promise<Reduced> {
+): Promise<AllReduceResult> {
   if (group === undefined)
     return Promise.resolve({ outcomes, reduceMs: 0, sentBytes: 0, waitedMs: [] });
-  const exchange = (): Promise<Reduced> =>
+  const exchange = (): Promise<AllReduceResult> =>
     allReduce(group, sums!, { round, shardCount: run.shardCount, outcomes, nowMs: clock.nowMs });
   return group.within(round, patience(computeMs), exchange);
 }

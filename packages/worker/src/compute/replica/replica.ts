@@ -42,7 +42,7 @@ export interface Update extends ApplyOptions {
  * `weightNorm`: of the new weights, in an update that is measured. Replicas that differ show it
  * there.
  */
-export type Updated = UpdatedNetwork & { readonly weightNorm?: number | undefined };
+export type NetworkUpdate = UpdatedNetwork & { readonly weightNorm?: number | undefined };
 
 export interface ReplicaRound {
   readonly outcomes: readonly ShardOutcome[];
@@ -53,7 +53,7 @@ export interface ReplicaRound {
    * Applies the total that `sums` holds by now. Undefined if it is not finite: nothing has changed
    * then.
    */
-  update(update: Update): Promise<readonly Updated[] | undefined>;
+  update(update: Update): Promise<readonly NetworkUpdate[] | undefined>;
   /** Frees the sums. `isSending`: messages may still read them. */
   close(isSending: boolean): void;
 }

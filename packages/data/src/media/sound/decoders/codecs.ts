@@ -19,7 +19,7 @@ const mostIdleBytes = 2 ** 23;
 /** Or after so many errors in one part. */
 const mostErrors = 1000;
 
-interface Decoded {
+interface DecodedAudio {
   readonly channelData: Float32Array[];
   readonly samplesDecoded: number;
   readonly sampleRate: number;
@@ -28,8 +28,8 @@ interface Decoded {
 
 interface Codec {
   readonly ready: Promise<unknown>;
-  decode(bytes: Uint8Array): Decoded | Promise<Decoded>;
-  flush?(): Promise<Decoded>;
+  decode(bytes: Uint8Array): DecodedAudio | Promise<DecodedAudio>;
+  flush?(): Promise<DecodedAudio>;
 }
 
 function load<Package>(name: string, format: string): Promise<Package> {
@@ -48,7 +48,7 @@ function load<Package>(name: string, format: string): Promise<Package> {
 async function quietly(
   format: string,
   remark: Remark,
-  decode: () => Decoded | Promise<Decoded> | undefined,
+  decode: () => DecodedAudio | Promise<DecodedAudio> | undefined,
 ): Promise<Audio[]> {
   const { error, warn } = console;
   let [count, decoding] = [0, undefined as ReturnType<typeof decode>];
