@@ -1,12 +1,13 @@
 /**
- * Addresses that cannot be bound, and floods. What else the transport does with messages is in
- * test/conformance/transport.test.ts.
+ * Addresses that cannot be bound, signals, and floods. What else the transport does with messages is
+ * in test/conformance/transport.test.ts.
  */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
+import { Dealer, Router } from 'zeromq';
 import { bundledProgram } from '../../../../../test/bundled-program.ts';
 import type { ClientTransport } from './transport.ts';
 import { connect, listen } from './zmq.ts';
@@ -17,6 +18,31 @@ test('the error of an address that cannot be bound says why', async () => {
     message: /'tcp:\/\/127\.0\.0\.1': Invalid argument/,
   });
 });
+
+for (const [type, member] of [
+  [Dealer, 'connect'],
+  [Dealer, 'events'],
+  [Router, 'events'],
+] as const)
+  test(`a client connects although a signal interrupts ${type.name}.${member}`, async (t) => {
+    // This hides the member that the socket inherits, for its first use.
+    const restore = () => Reflect.deleteProperty(type.prototype, member);
+    t.after(restore);
+    Object.defineProperty(type.prototype, member, {
+      configurable: true,
+      get() {
+        restore();
+        throw Object.assign(new Error('Interrupted system call'), { code: 'EINTR' });
+      },
+    });
+    const server = await listen('tcp://127.0.0.1:0');
+    t.after(() => server.close(0));
+    await new Promise<void>((up) => {
+      const client = connect(server.endpoint, 'a', { up, down() {}, message() {} });
+      t.after(() => client.close(0));
+    });
+    assert.ok(!Object.hasOwn(type.prototype, member), 'the call was not interrupted');
+  });
 
 test(
   'a server with keys whose address is lost while it drops its clients does not keep its process running',

@@ -65,6 +65,8 @@ const commonOptions = {
 } as const;
 
 const lookUpEveryMs = 1000;
+/** Under a profiler, about one call in a thousand is interrupted. */
+const mostAttempts = 10;
 /**
  * After how many connections that end before they begin something is wrong. A coordinator that is
  * starting or ending may cut one.
@@ -177,7 +179,7 @@ async function openRouter(
   setDisconnectMessage(router);
   let bindFailure: Error | undefined;
   const watching = (async () => {
-    for await (const event of router.events) {
+    for await (const event of retryInterrupted(() => router.events)) {
       if (event.type === 'bind:error') bindFailure = event.error;
       const why = refusalOf(event);
       if (why !== undefined) refused(why);
@@ -220,7 +222,7 @@ export function connect(
   /** How many connections in a row have ended before they began. */
   let cutOff = 0;
   const watching = (async () => {
-    for await (const event of dealer.events) {
+    for await (const event of retryInterrupted(() => dealer.events)) {
       if (event.type === 'handshake') {
         cutOff = 0;
         messages.connected();
@@ -233,7 +235,7 @@ export function connect(
     }
   })();
   try {
-    dealer.connect(endpoint);
+    retryInterrupted(() => dealer.connect(endpoint));
   } catch (error) {
     dealer.close();
     throw new LockstepError(
@@ -253,6 +255,20 @@ export function connect(
       await Promise.all([receiving, watching]);
     },
   };
+}
+
+/**
+ * Repeats a call that a signal has interrupted, such as a profiler's or that of a resized terminal.
+ * zeromq.js does so itself for all calls but `connect`, `disconnect` and `events`.
+ */
+function retryInterrupted<T>(call: () => T): T {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return call();
+    } catch (error) {
+      if ((error as { code?: string }).code !== 'EINTR' || attempt === mostAttempts) throw error;
+    }
+  }
 }
 
 /**
@@ -297,9 +313,9 @@ async function takeIPv6WhereAlone(dealer: Dealer, endpoint: string): Promise<voi
     const addresses = await lookup(host, { all: true }).catch(() => []);
     if (dealer.closed || addresses.some(({ family }) => family === 4)) return;
     if (addresses.length > 0) {
-      dealer.disconnect(endpoint);
+      retryInterrupted(() => dealer.disconnect(endpoint));
       dealer.ipv6 = true;
-      return dealer.connect(endpoint);
+      return retryInterrupted(() => dealer.connect(endpoint));
     }
     await sleep(lookUpEveryMs, undefined, { ref: false });
   }
