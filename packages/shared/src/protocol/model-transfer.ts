@@ -89,5 +89,8 @@ export function* readModelSegment(
 
 /** Whether all bits are zero, as those of an optimizer's moments are before its first update. */
 function isZero({ buffer, byteOffset, length }: Float32Array): boolean {
-  return new Uint32Array(buffer, byteOffset, length).every((word) => word === 0);
+  const words = new Uint32Array(buffer, byteOffset, length);
+  // `every` takes several times as long.
+  for (let index = 0; index < length; index += 1) if (words[index] !== 0) return false;
+  return true;
 }

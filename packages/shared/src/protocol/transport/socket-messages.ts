@@ -18,6 +18,11 @@ export const disconnectMessage = 'down';
  * collected all garbage in every round.
  */
 const turnBytes = 4 * 1024 * 1024;
+/**
+ * The loop gets a turn after this time too, since a short message can cause long work: that for a
+ * segment of a model in shared memory.
+ */
+const turnMs = 10;
 /** A server that has had messages to read for this long without a break has fallen behind. */
 const behindAfterMs = 100;
 /** How many ignored messages in a row show that they come faster than they can be thrown away. */
@@ -141,14 +146,17 @@ async function receive(
 
 /**
  * Returns the function that counts a received message, and says whether the event loop is due for a
- * turn (`turnBytes`).
+ * turn (`turnBytes`, `turnMs`).
  */
 function createTurnCounter(): (message: Pieces) => boolean {
   let bytes = 0;
+  let dueMs = 0;
   return (message) => {
     bytes += messageBytes + byteLengthOf(message);
-    if (bytes < turnBytes) return false;
+    const nowMs = performance.now();
+    if (bytes < turnBytes && nowMs < dueMs) return false;
     bytes = 0;
+    dueMs = nowMs + turnMs;
     return true;
   };
 }

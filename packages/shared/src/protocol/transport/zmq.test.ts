@@ -114,3 +114,31 @@ test('a client that sends faster than the server reads is down and ignored, and 
   await heard;
   assert.ok(isDown && delivered < sent, `${delivered} of ${sent} delivered`);
 });
+
+test('short messages that take long to handle leave the event loop its turns', async (t) => {
+  const server = await listen('tcp://127.0.0.1:0');
+  t.after(() => server.close(0));
+  const count = 100;
+  const client: ClientTransport = connect(server.endpoint, 'a', {
+    up() {
+      for (let sent = 0; sent < count; sent += 1) client.send([new Uint8Array(8)]);
+    },
+    down() {},
+    message() {},
+  });
+  t.after(() => client.close(0));
+  let [delivered, inThisTurn, mostInATurn] = [0, 0, 0];
+  await new Promise<void>((resolve) =>
+    server.serve({
+      message() {
+        if (inThisTurn === 0) setImmediate(() => (inThisTurn = 0));
+        mostInATurn = Math.max(mostInATurn, (inThisTurn += 1));
+        // A message about a segment in shared memory takes about as long.
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
+        if ((delivered += 1) === count) resolve();
+      },
+      down() {},
+    }),
+  );
+  assert.ok(mostInATurn <= 20, `${mostInATurn} messages were handled in one turn`);
+});
