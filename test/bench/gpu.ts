@@ -31,7 +31,6 @@ import { smolLm } from './lora.ts';
 import type { Options } from './options.ts';
 import { mainThreadSeconds, processorSeconds } from './process-usage.ts';
 import { flagsOf, kill, lastLines, type Program, root, start } from './processes.ts';
-import { total } from './prometheus.ts';
 import { peer } from './pytorch.ts';
 import type { Report } from './report.ts';
 import { kernelsOfHlo } from './roofline.ts';
@@ -359,12 +358,11 @@ async function usageAfter(
 ) {
   const deadlineMs = performance.now() + patienceMs;
   const pids = workers.map(({ child }) => child.pid!);
-  for (;;) {
-    // From the file, since questions would cost the coordinator processor time.
-    const steps =
-      (await readFile(join(directory, 'run/losses.jsonl'), 'utf8').catch(() => '')).split('\n')
-        .length - 1;
-    if (steps >= wanted) break;
+  // From the file: a scrape would cost the coordinator processor time, and may be 250 ms old.
+  const countSteps = async (): Promise<number> =>
+    (await readFile(join(directory, 'run/losses.jsonl'), 'utf8').catch(() => '')).split('\n')
+      .length - 1;
+  while ((await countSteps()) < wanted) {
     coordinator.check();
     const ended = workers.find(({ child }) => child.exitCode !== null || child.signalCode !== null);
     if (ended !== undefined || performance.now() > deadlineMs)
@@ -372,10 +370,12 @@ async function usageAfter(
     await sleep(pollMs);
   }
   // At the same place in a step each time: a large model has few steps in a repeat.
-  const { downloads } = countsOf(directory, pids[0]!);
-  while (countsOf(directory, pids[0]!).downloads === downloads && performance.now() < deadlineMs)
+  const earlier = await countSteps();
+  let steps = earlier;
+  while (steps === earlier && performance.now() < deadlineMs) {
     await sleep(1);
-  const steps = total(await coordinator.scrape(), 'lockstep_steps_total');
+    steps = await countSteps();
+  }
   const counts: Counts = countsOf(directory, pids[0]!);
   const [workerSeconds, coordinatorSeconds] = await Promise.all([
     processorSeconds(pids),
