@@ -18,7 +18,7 @@ import { drawRow } from './draw.ts';
  * Steps at which a worker becomes slow and recovers, another is killed, and the run ends: fixed, so
  * that the pictures of two machines look alike.
  */
-const [slowFrom, slowTo, killAt, end] = [80, 180, 240, 320];
+const [slowFrom, slowTo, killAt, end] = [300, 650, 900, 1200];
 
 test('pictures', async (t) => {
   const settings = [
@@ -66,11 +66,12 @@ async function slowed(pid: number, until: Promise<void>): Promise<void> {
   const waiting = { over: false };
   void until.finally(() => (waiting.over = true));
   const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+  // Short pauses slow every round. Long ones would miss most rounds, and so the median.
   while (!waiting.over) {
     process.kill(pid, 'SIGSTOP');
-    await pause(240);
+    await pause(24);
     process.kill(pid, 'SIGCONT');
-    await pause(60);
+    await pause(6);
   }
   await until;
 }
