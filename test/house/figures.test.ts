@@ -121,10 +121,11 @@ test('the conclusions about links, slow workers and large networks hold', () => 
     'about three times as fast as Gloo',
     readGains('links-100').every((gain) => gain > 2 && gain < 4.5),
   );
+  const [two, four, eight] = readGains('links-1000') as [number, number, number];
   checkConclusion(
     benchmarks,
-    'ahead with two and four workers, and behind with eight',
-    readGains('links-1000').every((gain, index) => (index < 2 ? gain > 1 : gain < 1)),
+    'ahead with two workers, about level with four, and behind with eight',
+    two > 1 && Math.abs(four - 1) < 0.25 && eight < 1,
   );
 
   const [slow, fast] = readResults('links-100-1000').map(
