@@ -249,3 +249,33 @@ test('batch normalization of a small batch is that of model.fit, down to a batch
   );
   assertClose(weightsOf(ours), weightsOf(theirs));
 });
+
+test('tensors that were cast are read by their values', async () => {
+  const [ours, theirs] = twins(() => dense(() => tf.train.sgd(0.1)));
+  const oneHot = tf.oneHot(tf.argMax(x, 1), 3);
+  const isPositive = tf.greater(y, 0);
+  const inputs = tf.cast(oneHot, 'float32');
+  for (const targets of [isPositive, tf.cast(isPositive, 'int32')].map((each) =>
+    tf.cast(each, 'float32'),
+  )) {
+    const args = { ...quiet, validationData: [inputs, targets] as [Tensor, Tensor] };
+    const found = await fit(ours, inputs, targets, { ...args, lockstep });
+    assertClose(found.history, (await theirs.fit(inputs, targets, args)).history);
+  }
+  assertClose(weightsOf(ours), weightsOf(theirs));
+});
+
+test('a generator may fill the same arrays for each batch', async () => {
+  const [inputs, targets] = [new Float32Array(15), new Float32Array(5)];
+  const dataset = tf.data.generator(function* () {
+    for (let batch = 0; batch < 9; batch += 1) {
+      inputs.set(x.dataSync().subarray(15 * batch, 15 * (batch + 1)));
+      targets.set(y.dataSync().subarray(5 * batch, 5 * (batch + 1)));
+      yield { xs: tf.tensor(inputs, [5, 3]), ys: tf.tensor(targets, [5, 1]) };
+    }
+  });
+  const [ours, theirs] = twins(() => dense(() => tf.train.sgd(0.1)));
+  const args = { epochs: 2, verbose: 0, validationData: dataset } as const;
+  const found = await fitDataset(ours, dataset, { ...args, lockstep });
+  assertClose(found.history, (await theirs.fitDataset(dataset, args)).history);
+});

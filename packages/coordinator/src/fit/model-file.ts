@@ -34,9 +34,11 @@ export const isDisposed = (model: LayersModel): boolean =>
 /** Returns the weights in their order, and then the optimizer's state, as little-endian float32. */
 export function saveModel(tf: Tf, given: LayersModel): ModelFacts & { readonly bytes: Uint8Array } {
   const model = compiledOf(tf, given);
-  const parts = variablesOf(tf, model, true).map((variable) =>
-    littleEndianBytes(variable.dataSync<'float32'>()),
-  );
+  const parts = variablesOf(tf, model, true).map((variable) => {
+    // A variable that was assigned a cast tensor may answer with an array of the former type.
+    const values = variable.dataSync();
+    return littleEndianBytes(values instanceof Float32Array ? values : new Float32Array(values));
+  });
   const { optimizer } = model;
   return {
     bytes: Buffer.concat(parts),

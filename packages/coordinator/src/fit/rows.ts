@@ -36,8 +36,10 @@ export const specsOf = (fields: readonly Field[]): Record<string, NumberSpec> =>
 export const sampleBytesOf = (fields: readonly Field[]): number =>
   fields.reduce((sum, { shape }) => sum + 4 * elementCount(shape), 0);
 
+/** Without `isCopied`, the values may be the arrays that the script has made the tensors from. */
 async function rowsOf(
   tensors: Readonly<Record<string, readonly (Tensor | null)[]>>,
+  { isCopied = false } = {},
 ): Promise<Rows> {
   const count = tensors['x']![0]!.shape[0];
   const fields: Field[] = [];
@@ -51,7 +53,9 @@ async function rowsOf(
           `Inputs and targets must be numbers, with the same count of samples above 0. One is ${dtype} of shape [${shape.join(', ')}], and the first input has ${count} samples.`,
         );
       const read = await tensor.data();
-      const values = read instanceof Uint8Array ? Float32Array.from(read) : read;
+      // After a cast, the `cpu` backend still answers with an array of the former type.
+      const Values = dtype === 'int32' ? Int32Array : Float32Array;
+      const values = read instanceof Values && !isCopied ? read : new Values(read);
       fields.push({
         name: `${kind}${index}`,
         shape: shape.slice(1),
@@ -112,7 +116,8 @@ export async function readBatch(
   };
   const [x, y] = [listed('xs', model.inputNames), listed('ys', model.outputNames)];
   try {
-    const { fields, ids } = await rowsOf({ x, y });
+    // Batches are read ahead, and a generator may fill the same array for the next one.
+    const { fields, ids } = await rowsOf({ x, y }, { isCopied: true });
     const weighted = classWeight
       ? (await readTensors(tf, model, [x, y], { classWeight })).fields
       : [];
