@@ -24,6 +24,12 @@ const meanings = {
 } as const;
 
 /**
+ * For this long, the same signal again is a copy of the first. A terminal or a scheduler signals a
+ * whole process group, and launchers in that group, such as npm, also pass the signal on.
+ */
+const copyWindowMs = 1000;
+
+/**
  * Resolves at the first signal that asks the program to stop. A second Ctrl-C or SIGTERM ends the
  * process with 128 + the signal's number, as shells report it. SIGHUP, which comes when the
  * terminal closes, is ignored: Node undoes `nohup`, and cannot tell whether it was used. Windows
@@ -41,12 +47,17 @@ export function stopSignals(log: Pick<Log, 'info' | 'warn'>): Promise<Stop> {
       resolve({ reason: 'stopped since its console was closed', ...meanings.SIGTERM });
     });
     let stopping = false;
+    let expectedCopy: NodeJS.Signals | undefined;
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2'] as const) {
       process.on(signal, () => {
         if (signal === 'SIGUSR2') log.warn('SIGUSR2 received: stopping.');
         else {
+          if (signal === expectedCopy) return;
           if (stopping) process.exit(128 + constants.signals[signal]);
           stopping = true;
+          expectedCopy = signal;
+          // Timers run before signals: a copy that came while this thread computed is heard first.
+          setTimeout(() => setImmediate(() => (expectedCopy = undefined)), copyWindowMs).unref();
           log.warn(`${signal} received: stopping. A second signal ends this process at once.`);
         }
         resolve({ reason: `stopped by ${signal}`, ...meanings[signal] });

@@ -10,7 +10,8 @@ const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const stopped = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-  process.once(signal, () => {
+  // Not `once`: npm passes a terminal's Ctrl-C on, and that copy would interrupt the clean-up.
+  process.on(signal, () => {
     stopped.abort(
       new Failure(
         `Stopped by ${signal}; what was installed before is untouched, and the download will resume.`,
