@@ -103,3 +103,35 @@ test('flags are read as they are written in shells and in config.json', async ()
       line,
     );
 });
+
+test('the value of a switch takes effect, or is refused', async () => {
+  const table = { isOn: { describe: 'a switch', check: truth }, number } as const;
+  const read = (...argv: string[]): Promise<unknown> => parseCommandLine(argv, table, usage);
+  for (const flag of ['--is-on', '--isOn']) {
+    for (const value of ['true', 'True', '"true"', 'yes', 'ON', '1'])
+      assert.deepEqual(await read(`${flag}=${value}`), { isOn: true }, value);
+    for (const value of ['false', 'False', 'no', 'off', '0'])
+      assert.deepEqual(await read(`${flag}=${value}`), { isOn: false }, value);
+    for (const value of ['runs/mine', '2', '', 'true,false'])
+      await assert.rejects(read(`${flag}=${value}`), {
+        code: 'usage',
+        message: `--is-on is on or off: give it without a value, or with true or false, not '${value}'. See program --help all.`,
+      });
+  }
+  for (const argv of [['--is-on', 'runs/mine'], ['--no-is-on=false'], ['--no-is-on', 'false']])
+    await assert.rejects(read(...argv), { code: 'usage' }, argv.join(' '));
+});
+
+test('words after -- are refused', async () => {
+  for (const argv of [
+    ['--', '--number', '2'],
+    ['--number', '1', '--', '--number', '2'],
+  ])
+    await assert.rejects(parseCommandLine(argv, { number }, usage), {
+      code: 'usage',
+      message: /^'--number' follows a --, after which nothing is read: remove the --\./,
+    });
+  assert.deepEqual(await parseCommandLine(['--number', '2', '--'], { number }, usage), {
+    number: 2,
+  });
+});

@@ -10,6 +10,7 @@ import {
   flagOf,
   type GivenOptions,
   type OptionTable,
+  truthOf,
   type ValuesOf,
 } from './option-table.ts';
 import { version } from './version.ts';
@@ -27,9 +28,9 @@ export async function readOptions<Table extends OptionTable>(
 }
 
 /**
- * Reads a command line, and returns only what was typed. Throws `usage` for an unknown flag, and
- * for one without its value. For --help and --version it prints the answer and ends the process,
- * whatever else the line has.
+ * Reads a command line, and returns only what was typed. Throws `usage` for an unknown flag, for
+ * one without its value, and for any word that would have no effect. For --help and --version it
+ * prints the answer and ends the process, whatever else the line has.
  */
 export async function parseCommandLine<Table extends OptionTable>(
   argv: readonly string[],
@@ -37,7 +38,14 @@ export async function parseCommandLine<Table extends OptionTable>(
   usage: ProgramUsage,
 ): Promise<GivenOptions<Table>> {
   await answerHelp(argv, table, usage);
-  const parser = (await createParser(argv.map(withoutQuotes))).strict();
+  const refuse = (sentence: string): never => {
+    throw new LockstepError('usage', `${sentence} See ${usage.name} --help all.`);
+  };
+  const unread = argv.includes('--') ? argv.slice(argv.indexOf('--') + 1) : [];
+  if (unread.length > 0)
+    refuse(`'${unread[0]}' follows a --, after which nothing is read: remove the --.`);
+  const words = argv.map((word) => withPlainSwitch(withoutQuotes(word), table, refuse));
+  const parser = (await createParser(words)).strict();
   for (const [name, { check }] of Object.entries(table)) {
     const flag = flagOf(name).slice(2);
     // Numbers are declared as strings: yargs adds up the values of a repeated number if the last is 1.
@@ -47,12 +55,7 @@ export async function parseCommandLine<Table extends OptionTable>(
         : { string: true, array: check.type === 'list', requiresArg: true };
     parser.option(flag, { ...kind, alias: flag === name ? [] : name });
   }
-  parser.fail((message) => {
-    throw new LockstepError(
-      'usage',
-      `${explain(message, argv, table)} See ${usage.name} --help all.`,
-    );
-  });
+  parser.fail((message) => refuse(explain(message, argv, table)));
   return givenOf(table, parser.parseSync());
 }
 
@@ -62,6 +65,28 @@ export async function parseCommandLine<Table extends OptionTable>(
  */
 function withoutQuotes(word: string): string {
   return word.replace(/^(--[\w-]+=)(["'])(.*)\2$/s, '$1$3');
+}
+
+/**
+ * Writes the value of a switch as `true` or `false`, or refuses it. yargs would read every value
+ * but `true` as false.
+ */
+function withPlainSwitch(
+  word: string,
+  table: OptionTable,
+  refuse: (sentence: string) => never,
+): string {
+  const [, typed, value = ''] = /^--([\w-]+)=(.*)$/s.exec(word) ?? [];
+  const found = Object.entries(table).find(
+    ([name]) => name === typed || flagOf(name) === `--${typed}`,
+  );
+  if (found?.[1].check.type !== 'boolean') return word;
+  const flag = flagOf(found[0]);
+  const isOn = truthOf(value);
+  if (isOn !== undefined) return `${flag}=${isOn}`;
+  return refuse(
+    `${flag} is on or off: give it without a value, or with true or false, not '${value}'.`,
+  );
 }
 
 /**

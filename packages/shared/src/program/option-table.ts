@@ -215,6 +215,12 @@ export const address = Object.assign(
   { placeholder: 'ADDRESS' },
 );
 
+/** Reads the usual words for on and off, in any case. Undefined for any other text. */
+export function truthOf(word: string): boolean | undefined {
+  if (/^(true|yes|on|1)$/i.test(word)) return true;
+  return /^(false|no|off|0)$/i.test(word) ? false : undefined;
+}
+
 export const truth = Object.assign(
   (flag: string, value: unknown): boolean => {
     if (typeof value === 'boolean') return value;
