@@ -15,7 +15,7 @@ import {
 import { buildConfigFile } from '../../packages/coordinator/src/setup/config-file.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
-import { type Finished, temporaryDirectory } from './harness.ts';
+import { type Finished, root, temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
 
 /** Plans a new run. Returns its size, and its config.json. */
@@ -39,8 +39,8 @@ async function plan(args: string[], devices: DeviceKind, base?: Base) {
   };
 }
 
-const small = { recipe: 'conv-gan', batchSize: 128, width: 16, depth: 0 };
-const large = { recipe: 'conv-gan', batchSize: 8192, width: 32, depth: 1 };
+const small = { recipe: 'conv-gan', batchSize: 128, width: 16, depth: 1, decay: true };
+const large = { ...small, batchSize: 8192, width: 32 };
 
 test('GPUs get the larger size, as far as no flag says otherwise', async () => {
   assert.deepEqual((await plan([], 'cpu')).size, small);
@@ -50,12 +50,12 @@ test('GPUs get the larger size, as far as no flag says otherwise', async () => {
 });
 
 test('--config repeats that size anywhere, and a supervisor can resume it with the first command', async () => {
-  const { size, config } = await plan(['--set', 'width=8'], 'gpu');
+  const { size, config } = await plan(['--set', 'depth=2'], 'gpu');
   assert.deepEqual((await plan([], 'cpu', config)).size, size);
   const resumed = async (setting: string) =>
     resolveOptions(await parseCommandLine(['--resume', '--set', setting]), config).set;
-  assert.deepEqual(await resumed('width=8'), ['depth=1', 'width=8']);
-  await assert.rejects(resumed('width=9'), /--set cannot change/);
+  assert.deepEqual(await resumed('depth=2'), ['width=32', 'depth=2']);
+  await assert.rejects(resumed('depth=3'), /--set cannot change/);
 });
 
 const train = (t: TestContext, ...args: string[]): Promise<Finished> =>
@@ -75,6 +75,20 @@ test('weights of either default go on with their own recipe, from a run or from 
       assert.equal((await next.summary()).recipe, recipe, source);
     }
   }
+});
+
+test('the flags in the manual give the weights of the default of 0.9.0', async (t) => {
+  const flags = '--set depth=0 decay=false';
+  assert.ok((await readFile(join(root, 'docs/reference/upgrading.md'), 'utf8')).includes(flags));
+  const run = await trainHere(t, {
+    args: [...flags.split(' '), '--steps', '4', '--batch-size', '8', '--shards', '2'],
+    inherits: true,
+  });
+  // As 0.9.0 wrote them, without --set.
+  assert.deepEqual((await run.summary()).weightsSha256, {
+    generator: 'ab9eaf6a51124747835b5b251b90cc6ad3a4347cd10cd6a7213e5b5d70ea61d3',
+    discriminator: '8484f523af17d5e0178c665cd4a3f32ed9b55ce4a79cb939253a8e6a42337480',
+  });
 });
 
 test('a private run gets gan, whose gradients are clipped fast', async (t) => {

@@ -49,3 +49,14 @@ test('stored runs of table, which lack the setting degree, keep their numbers', 
   const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
   assert.equal(fingerprint, '852ca10e431dc1a95f43cd1fcd55dd163c08e80d0c63b1debf92a180c106023c');
 });
+
+test('stored runs of conv-gan, which lack the setting decay, keep their hash and their numbers', async () => {
+  const { recipe, hash } = loadBuiltInRecipe('conv-gan', givenMnist({ width: 16, depth: 0 }));
+  assert.equal(hash, 'b279e12aafbbf753f05369683a5ed5659b4d2e1d9d91caac57116776429fbcd8');
+  assert.equal(
+    loadBuiltInRecipe('conv-gan', givenMnist({ width: 16, depth: 1 })).hash,
+    '004e7fc6220e587eb270872f9b4c960749cea3c2f8c6b31b6a92020a4b79555c',
+  );
+  const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
+  assert.equal(fingerprint, '7f432b6fd1bcd3c37c27772b4020f42ec40635d9646cd978ea6f3057b0549280');
+});

@@ -218,13 +218,14 @@ async function trainOrFinish(
   };
   const devices = await devicesFor(options, prepared.plan, run, expected, log);
   const isDefaultBatch = options.batchSize === undefined && options.shards === undefined;
+  const isTrial = options.steps !== undefined && prepared.plan.recipeFile === undefined;
   const notes = [
     sharingNote(options, devices),
     workNote(
       { ...options, ...prepared.plan.run, ...devices, isDefaultBatch },
       origin.resumes !== undefined,
     ),
-    ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate),
+    ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate, isTrial),
   ];
   for (const note of notes) if (note !== undefined) log.warn(note);
   const guessedDevices =

@@ -13,11 +13,13 @@ import type { Devices } from './local-workers/plan-local-workers.ts';
 
 /**
  * Warnings about learning rates that are 0 before the run ends, or whose warm-up is longer than the
- * run. Networks with the same problem share one.
+ * run. Networks with the same problem share one. `isTrial`: `--steps` has cut a built-in recipe
+ * short, whose warm-up nobody can change.
  */
 export function unsuitableSchedules(
   { recipe, run, totalSteps }: Pick<PreparedRun, 'recipe'> & Pick<RunPlan, 'run' | 'totalSteps'>,
   learningRate: number | undefined,
+  isTrial = false,
 ): string[] {
   const problemOf = ({
     schedule,
@@ -26,7 +28,9 @@ export function unsuitableSchedules(
     if (schedule === undefined) return undefined;
     const { warmupSteps = 0 } = schedule;
     if (warmupSteps >= totalSteps)
-      return `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}.`;
+      return isTrial
+        ? undefined
+        : `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}.`;
     const steps = stepsUntilZero(schedule, learningRate ?? own, totalSteps);
     if (steps === undefined) return undefined;
     const remedy =

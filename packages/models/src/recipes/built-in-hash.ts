@@ -50,3 +50,13 @@ export function builtInHash(recipe: Recipe, given: Settings = {}): string {
   const hash = sha256(`built-in, edition ${edition} ${JSON.stringify(settings)}`);
   return formerHashes[hash] ?? hash;
 }
+
+/**
+ * Whether a run's settings were the defaults when it began: those are no part of its hash. Stored
+ * runs of `conv-gan` without `decay` began with another default depth.
+ */
+export function areDefaults(name: string, given: Settings, present: Settings): boolean {
+  const defaults: Settings =
+    name === 'conv-gan' && !('decay' in given) ? { width: 16, depth: 0 } : present;
+  return Object.entries(given).every(([setting, value]) => defaults[setting] === value);
+}

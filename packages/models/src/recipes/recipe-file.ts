@@ -27,7 +27,7 @@ import {
 import * as authoring from './authoring.ts';
 import { linkedText, readRecipeModules, type RecipeModule } from './recipe-modules.ts';
 import { importable, rule, whereHint } from './recipe-source.ts';
-import { builtInHash } from './built-in-hash.ts';
+import { areDefaults, builtInHash } from './built-in-hash.ts';
 import { builtIn } from '../families/index.ts';
 
 export interface LoadedRecipe {
@@ -115,11 +115,10 @@ export function loadBuiltInRecipe(name: string, given?: RecipeArguments): Loaded
     return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
   const gets = given ?? givenMnist(found.settings);
   const recipe = checkRecipe(recipeFor(found, gets, subject), subject);
-  const hasDefaults = Object.entries(gets.settings).every(
-    ([setting, value]) => found.settings[setting] === value,
-  );
   const own = builtInHash(recipe, gets.settings);
-  const hash = hasDefaults ? own : hashWith(own, gets.settings);
+  const hash = areDefaults(name, gets.settings, found.settings)
+    ? own
+    : hashWith(own, gets.settings);
   return { recipe, hash, given: gets };
 }
 

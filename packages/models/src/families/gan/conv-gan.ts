@@ -11,6 +11,7 @@
  *
  * Settings: `width` is the number of channels at half of the image's resolution. `depth` adds so
  * many convolutions at a quarter of it to each network, and as many hidden layers to the generator.
+ * With `decay`, the learning rate warms up and then falls to a tenth; without, it is constant.
  */
 import {
   defineRecipe,
@@ -25,6 +26,8 @@ import {
 
 type Shape = readonly [height: number, width: number, channels: number];
 type Size = Readonly<Record<'width' | 'depth', number>>;
+/** Stored runs may lack `decay`, and then have none. */
+type Settings = Size & { readonly decay?: boolean };
 type Layer = LayersModel['layers'][number];
 type SymbolicTensor = ReturnType<Tf['input']>;
 
@@ -33,7 +36,12 @@ const hiddenUnits = 128;
 const slope = 0.3;
 /** Half of R1's gamma. A stronger penalty gives more typical images, and fewer kinds of them. */
 const penaltyWeight = 0.5;
-const optimizer = { kind: 'adam', learningRate: 2.5e-3, beta1: 0, beta2: 0.9 } as const;
+const constantRate = { kind: 'adam', learningRate: 2.5e-3, beta1: 0, beta2: 0.9 } as const;
+const decayingRate = {
+  ...constantRate,
+  learningRate: 3.5e-3,
+  schedule: { kind: 'linear', warmupSteps: 100, to: 0.1 },
+} as const;
 const kernelInitializer = 'heNormal';
 /**
  * Filters are 4 x 4, since sizes that the stride does not divide give checkerboard patterns (Odena,
@@ -42,14 +50,15 @@ const kernelInitializer = 'heNormal';
 const strided = { kernelSize: 4, strides: 2, padding: 'same', kernelInitializer } as const;
 const unstrided = { kernelSize: 3, padding: 'same', kernelInitializer } as const;
 
-export const convGan = defineRecipe(
+export const convGan = defineRecipe<Settings>(
   recipeFor,
-  { width: 16, depth: 0 },
-  { settingsOnGpu: { width: 32, depth: 1 } },
+  { width: 16, depth: 1, decay: true },
+  { settingsOnGpu: { width: 32 } },
 );
 
-function recipeFor({ real, samples, settings }: RecipeArguments<Size>): Recipe {
+function recipeFor({ real, samples, settings }: RecipeArguments<Settings>): Recipe {
   checkSize(settings);
+  const optimizer = settings.decay === true ? decayingRate : constantRate;
   const shape = imageShape(real.shape);
   // At least as many steps as on the 60,000 images of MNIST.
   const epochs = 5 * Math.max(1, 60_000 / samples);
@@ -132,8 +141,8 @@ function imageShape(shape: readonly number[]): Shape {
 const gridChannels = ({ width, depth }: Size): number => (depth === 0 ? 2 * width : 16);
 
 /**
- * Turns noise into images. Its usual sizes for MNIST are 100 -> 128 + 100 -> 7 x 7 x 32 -> 14 x 14
- * x 16 -> 28 x 28 x 1.
+ * Turns noise into images. Its usual sizes for MNIST are 100 -> 128 -> 128 + 100 -> 7 x 7 x 16 -> 7
+ * x 7 x 32 -> 14 x 14 x 16 -> 28 x 28 x 1.
  */
 function generator(tf: Tf, size: Size, [rows, columns, channels]: Shape): LayersModel {
   const { layers } = tf;
