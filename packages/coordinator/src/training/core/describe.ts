@@ -3,7 +3,7 @@
  * messages.
  */
 import type { PeerId } from '@lockstep/shared';
-import { readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
+import { expectedWorkers, readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
 
 export function describe(state: State): string {
   const { stage, evaluation, plan, cursor } = state;
@@ -44,7 +44,8 @@ export function preparingWorkers({ workers }: State): string[] {
  */
 export function missingWorkers(state: State): string {
   const { plan } = state;
-  const wanted = state.stage === 'starved' ? plan.minWorkers : plan.workersWanted;
+  const wanted =
+    state.stage === 'starved' ? plan.minWorkers : Math.max(plan.minWorkers, expectedWorkers(state));
   const ready = readyWorkers(state).map(({ name }) => name);
   const preparing = preparingWorkers(state);
   const connected = `ready: ${ready.join(', ') || 'none'}${preparing.length === 0 ? '' : `; preparing: ${preparing.join(', ')}`}`;

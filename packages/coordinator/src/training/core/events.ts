@@ -138,6 +138,8 @@ export type Event =
    * No local worker will be started again; `code` and `reason` are those of the last one's error.
    */
   | { readonly type: 'spawn-gave-up'; readonly code: ErrorCode; readonly reason: string }
+  /** One local worker will not be started again, while others still run. */
+  | { readonly type: 'worker-given-up'; readonly code: ErrorCode; readonly reason: string }
   /** Answers `rest`, after any time. */
   | ({ readonly type: 'order' } & Order)
   | { readonly type: 'tick' };

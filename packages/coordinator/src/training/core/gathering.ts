@@ -5,7 +5,7 @@
 import type { Failure } from '@lockstep/shared';
 import { describe, missingWorkers } from './describe.ts';
 import { checkpoint, finish } from './end.ts';
-import { readyWorkers, type State } from './state.ts';
+import { expectedWorkers, readyWorkers, type State } from './state.ts';
 
 /**
  * How long a resumed run waits for more workers once it has `minWorkers`. Those that are alive look
@@ -13,10 +13,14 @@ import { readyWorkers, type State } from './state.ts';
  */
 const regatherMs = 10_000;
 
-/** Ends the wait for workers if enough are `ready`. */
+/** Ends the wait for workers if enough are `ready`, or if too few are left to wait for. */
 export function startIfComplete(state: State, ready: number): void {
   const { stage, plan } = state;
-  if (stage === 'gathering' && ready >= plan.workersWanted)
+  const [expected, last] = [expectedWorkers(state), state.givenUp.at(-1)];
+  if (last !== undefined && Math.max(expected, state.workers.size) < plan.minWorkers) {
+    const reason = `The run needs ${plan.minWorkers} workers (--min-workers, or two for --audit), and too few are left. ${last.reason}`;
+    failForWorkers(state, { code: last.code, reason });
+  } else if (stage === 'gathering' && ready >= Math.max(expected, plan.minWorkers))
     startTraining(state, describeStart(state, ready));
   else if (stage === 'gathering') regather(state, ready);
   else if (ready >= plan.minWorkers)
@@ -43,7 +47,7 @@ function regather(state: State, ready: number): void {
     return void (state.regatherDeadlineMs = undefined);
   state.regatherDeadlineMs ??= state.nowMs + regatherMs;
   if (state.regatherDeadlineMs > state.nowMs) return;
-  const missing = plural(state.plan.workersWanted - ready, 'worker');
+  const missing = plural(expectedWorkers(state) - ready, 'worker');
   startTraining(
     state,
     `Continuing with ${plural(ready, 'worker')}: ${missing} may join at any time.`,

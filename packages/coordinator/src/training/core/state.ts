@@ -264,6 +264,8 @@ export class State {
   failure: Failure | undefined;
   /** Why no local worker will be started again; undefined once another worker joins. */
   spawnGaveUp: Failure | undefined;
+  /** Why each local worker that will not come has ended. The run does not wait for them. */
+  readonly givenUp: Failure[] = [];
 
   /** The time of the event that is being handled, and its effects so far. */
   nowMs: number;
@@ -292,6 +294,11 @@ export class State {
 /** The workers that have built their networks and may compute, in order of joining. */
 export function readyWorkers({ workers }: Pick<State, 'workers'>): Worker[] {
   return [...workers.values()].filter(({ isReady }) => isReady);
+}
+
+/** The number of workers that the run can count on. */
+export function expectedWorkers({ plan, givenUp }: State): number {
+  return plan.workersWanted - givenUp.length;
 }
 
 export function isIdle({ isReady, work, replica }: Worker): boolean {

@@ -91,6 +91,34 @@ test('keeps waiting if another worker joins after the local workers gave up', ()
   assert.equal(state.stage, 'starved');
 });
 
+const givenUp: Event = { type: 'worker-given-up', code: 'gpu-unavailable', reason: 'No GPU.' };
+
+test('a run does not wait for a local worker that was given up', () => {
+  for (const isFirst of [true, false]) {
+    const state = create({ workersWanted: 2 });
+    if (isFirst) step(state, givenUp, 0);
+    join(state, 'a');
+    if (!isFirst) step(state, givenUp, 0);
+    assert.equal(state.stage, 'training');
+  }
+});
+
+test('a run ends at once if fewer workers are left than it needs', () => {
+  for (const hasBegun of [true, false]) {
+    const state = create({ workersWanted: 2, minWorkers: 2 });
+    join(state, 'a');
+    if (hasBegun) join(state, 'b');
+    const effects = step(state, givenUp, 0);
+    assert.deepEqual((hasBegun ? step(state, { type: 'down', peer: 'b' }, 0) : effects).at(-1), {
+      do: 'finish',
+      outcome: 'failed',
+      reason:
+        'The run needs 2 workers (--min-workers, or two for --audit), and too few are left. No GPU.',
+      code: 'gpu-unavailable',
+    });
+  }
+});
+
 test('a worker that fails says so in LEAVE, and if no worker follows the run ends with its code and sentence', () => {
   const leave = (state: State): Event => ({
     type: 'leave',

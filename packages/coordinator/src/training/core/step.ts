@@ -94,6 +94,9 @@ function handle(state: State, event: Event): void {
     case 'spawn-gave-up':
       state.spawnGaveUp = { code: event.code, reason: event.reason };
       return;
+    case 'worker-given-up':
+      state.givenUp.push({ code: event.code, reason: event.reason });
+      return;
     case 'order':
       return takeOrder(state, event);
     case 'tick':
@@ -169,8 +172,8 @@ function proceed(state: State): void {
   if (state.spawnGaveUp !== undefined && state.workers.size === 0)
     return failForWorkers(state, state.spawnGaveUp);
   const ready = readyWorkers(state).length;
+  if (!isWaiting(state) && ready < state.plan.minWorkers) waitForWorkers(state);
   if (isWaiting(state)) startIfComplete(state, ready);
-  else if (ready < state.plan.minWorkers) waitForWorkers(state);
   if (state.stage !== 'training' || restIfDone(state)) return;
   if (state.task === undefined && mayLend(state)) {
     beginLoan(state);
