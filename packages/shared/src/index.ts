@@ -197,6 +197,7 @@ export {
   noGpuEnvironment,
   visibleGpus,
 } from './machine/gpus.ts';
+export { killFirst, watchMemoryKills } from './machine/memory-kills.ts';
 export { internalErrorExitCode, runProgram } from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';
 export { meshPort, portRange, stopTimeout } from './program/cluster-options.ts';

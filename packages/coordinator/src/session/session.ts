@@ -414,6 +414,7 @@ async function startWorkers(
     logDirectory,
     say: log.warn,
     gaveUp: runtime.spawnGaveUp,
+    gaveUpOne: (failure) => runtime.emit({ type: 'worker-given-up', ...failure }),
     clock: systemClock,
   });
 }

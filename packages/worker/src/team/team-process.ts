@@ -5,7 +5,7 @@
 import { fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LockstepError } from '@lockstep/shared';
+import { killFirst, LockstepError, watchMemoryKills } from '@lockstep/shared';
 import type { Answers, TeamRequest, Reply } from './messages.ts';
 
 /** Error of a request to a process that ended before it answered. */
@@ -40,6 +40,7 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     string,
     ...string[],
   ];
+  const wasKilledForMemory = watchMemoryKills();
   const child = fork(fileURLToPath(program), {
     execPath: command,
     execArgv: args,
@@ -47,6 +48,7 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     serialization: 'advanced',
     detached: true,
   });
+  killFirst(child.pid);
   const asked: {
     readonly settle: (reply: Reply) => void;
     readonly fail: (error: Error) => void;
@@ -61,7 +63,11 @@ export function startTeamProcess(launcher: readonly string[]): TeamProcess {
     };
     // 'exit' does not follow when the process could not be started at all.
     child.once('error', ({ message }) => end(message));
-    child.once('exit', (code, signal) => end(signal ?? `exit code ${code}`));
+    child.once('exit', (code, signal) => {
+      const lackedMemory = signal === 'SIGKILL' && !child.killed && wasKilledForMemory();
+      const cause = 'killed for lack of memory: give the worker more, or lower --processes';
+      end(lackedMemory ? cause : (signal ?? `exit code ${code}`));
+    });
   });
   return {
     async ask<Kind extends TeamRequest['ask']>(question: Extract<TeamRequest, { ask: Kind }>) {

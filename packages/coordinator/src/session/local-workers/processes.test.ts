@@ -8,13 +8,14 @@ import type { End } from './worker-process.ts';
 
 const crash: End = { code: null, how: 'SIGABRT', failure: undefined };
 
-/** One worker, whose lives the test ends. */
-function supervised() {
+/** Workers whose lives the test ends. */
+function supervised(count = 1) {
   let nowMs = 0;
   let timers: { atMs: number; callback: () => void }[] = [];
   const lives: { pid: number; end: (end: End) => void }[] = [];
   const said: string[] = [];
   const failures: Failure[] = [];
+  const givenUp: Failure[] = [];
   const clock = {
     nowMs: () => nowMs,
     after(delayMs: number, callback: () => void) {
@@ -23,9 +24,10 @@ function supervised() {
       return { cancel: () => void (timers = timers.filter((each) => each !== timer)) };
     },
   };
-  const worker = { name: 'local-0', args: [], environment: {}, input: undefined, core: undefined };
+  const worker = { args: [], environment: {}, input: undefined, core: undefined };
   const options = {
-    workers: [worker],
+    workers: Array.from({ length: count }, (_, index) => ({ ...worker, name: `local-${index}` })),
+    gaveUpOne: (failure: Failure) => givenUp.push(failure),
     launcher: [],
     logDirectory: '/logs',
     gaveUp: (failure: Failure) => failures.push(failure),
@@ -48,6 +50,7 @@ function supervised() {
   return {
     said,
     failures,
+    givenUp,
     lives,
     end: () => lives.at(-1)!.end(crash),
     pass(ms: number) {
@@ -93,6 +96,34 @@ describe('supervision of local workers', () => {
       /^Worker local-0 has ended \(exit code 21\)\. Somebody has stopped it\.$/,
     );
     assert.equal(lives.length, 1);
+  });
+
+  test('the run hears of each one that will not come back, also after Ctrl-C', () => {
+    const { failures, givenUp, lives } = supervised(3);
+    const failure = { code: 'address-in-use', reason: 'The port is taken.' } as const;
+    lives[0]!.end({ code: 6, how: 'exit code 6', failure });
+    lives[1]!.end({ code: 0, how: 'exit code 0', failure: undefined });
+    assert.deepEqual(
+      givenUp.map(({ reason }) => reason),
+      [failure.reason, 'Worker local-1 has ended (exit code 0). Somebody has stopped it.'],
+    );
+    assert.deepEqual(failures, []);
+  });
+
+  test('one that lacks memory is named with advice, and started again only if it had computed', () => {
+    const { said, givenUp, lives, pass, takesPart } = supervised(2);
+    takesPart(1);
+    const killed = { ...crash, how: 'killed for lack of memory', lackedMemory: true };
+    lives[1]!.end(killed);
+    pass(250);
+    lives[2]!.end(killed);
+    pass(60_000);
+    assert.deepEqual([lives.length, givenUp.length, said.length], [3, 1, 2]);
+    for (const sentence of said)
+      assert.match(
+        sentence,
+        /^Worker local-1 ended \(killed for lack of memory\).* lower --workers/,
+      );
   });
 
   test('one whose work counts is started again for ever, later and later while it ends often', () => {

@@ -28,6 +28,8 @@ export interface SpawnOptions {
    * one ended.
    */
   readonly gaveUp: (failure: Failure) => void;
+  /** Called for each worker that is not started again, while others still run. */
+  readonly gaveUpOne?: (failure: Failure) => void;
   readonly clock: Clock;
 }
 
@@ -71,21 +73,20 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
   const supervised = workers.map((worker) => {
     const { name } = worker;
     const logPath = join(logDirectory, `${name}.log`);
-    return supervise(worker, logPath, options, startProcess, ({ code, how, failure }) => {
+    return supervise(worker, logPath, options, startProcess, (end) => {
       left -= 1;
-      const wasStopped = code === errorTable.stopped.exitCode;
+      const wasStopped = end.code === 0 || end.code === errorTable.stopped.exitCode;
+      const usual = wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`;
       const reason =
-        failure?.reason ?? (wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`);
-      if (left > 0) {
-        // Whoever stops all processes at once, as Slurm does, needs no warning of each.
-        if (!wasStopped) say(`Worker ${name} ended (${how}) and is not started again. ${reason}`);
-      } else
-        options.gaveUp(
-          failure ?? {
-            code: 'workers-missing',
-            reason: `Worker ${name} ${wasStopped ? 'has ended' : 'cannot run'} (${how}). ${reason}`,
-          },
-        );
+        end.failure?.reason ?? (end.lackedMemory === true ? memoryAdvice(left + 1) : usual);
+      const failure = end.failure ?? {
+        code: 'workers-missing',
+        reason: `Worker ${name} ${wasStopped ? 'has ended' : 'cannot run'} (${end.how}). ${reason}`,
+      };
+      if (left === 0) return options.gaveUp(failure);
+      // Whoever stops all processes at once, as Slurm does, needs no warning of each.
+      if (!wasStopped) say(`Worker ${name} ended (${end.how}) and is not started again. ${reason}`);
+      options.gaveUpOne?.(failure);
     });
   });
   return {
@@ -115,11 +116,16 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
   };
 }
 
+function memoryAdvice(workers: number): string {
+  const more = 'Raise the memory limit of the container or job, or end other programs';
+  return workers > 1 ? `${more}; or lower --workers, which gives the same weights.` : `${more}.`;
+}
+
 /** Keeps one local worker running, in one process after the other. */
 function supervise(
   worker: LocalWorker,
   logPath: string,
-  { clock, say, launcher }: SpawnOptions,
+  { clock, say, launcher, workers }: SpawnOptions,
   startProcess: typeof startWorkerProcess,
   giveUp: (end: End) => void,
 ) {
@@ -152,12 +158,15 @@ function supervise(
   function ended(end: End): void {
     timer?.cancel();
     process = undefined;
-    if (stopping || end.code === 0) return;
+    if (stopping) return;
     fruitless = isFruitful ? 0 : fruitless + 1;
-    if (isFinal(end.code) || fruitless > maximumFruitless) return giveUp(end);
+    // A worker that does not fit has the kernel kill others too, each time that it starts.
+    const allowed = end.lackedMemory === true ? 0 : maximumFruitless;
+    if (end.code === 0 || isFinal(end.code) || fruitless > allowed) return giveUp(end);
     ends = [...ends.filter((endMs) => endMs > clock.nowMs() - rememberedMs), clock.nowMs()];
     const backoffMs = Math.min(maximumBackoffMs, firstBackoffMs * 2 ** (ends.length - 1));
-    say(`Worker ${name} ended (${end.how}); starting it again in ${backoffMs / 1000} s.`);
+    const advice = end.lackedMemory === true ? ` ${memoryAdvice(workers.length)}` : '';
+    say(`Worker ${name} ended (${end.how}); starting it again in ${backoffMs / 1000} s.${advice}`);
     timer = clock.after(backoffMs, start);
   }
   start();
