@@ -86,3 +86,16 @@ test('what is not as usual has its line', () => {
     assert.equal(linesOf(options)[1], line);
   assert.match(linesOf({}, { isOpenToRead: true }).at(-1)!, /^WARN .*--metrics-token/);
 });
+
+test('a name in --bind that leads to loopback is warned of, and only that', () => {
+  const warningsOf = (bind: string, endpoint: string): string[] =>
+    linesOf({ bind }, { endpoint, hasKeys: true }).filter((line) => line.startsWith('WARN'));
+  for (const endpoint of ['tcp://127.0.1.1:5555', 'tcp://[::1]:5555'])
+    assert.match(
+      warningsOf('tcp://trainer:5555', endpoint).join(),
+      /other hosts cannot reach\. .* --bind tcp:\/\/0\.0\.0\.0:5555,/,
+    );
+  assert.deepEqual(warningsOf('tcp://trainer:5555', 'tcp://10.0.0.7:5555'), []);
+  assert.deepEqual(warningsOf('tcp://localhost:5555', 'tcp://127.0.0.1:5555'), []);
+  assert.deepEqual(warningsOf('ipc:///tmp/run', 'ipc:///tmp/run'), []);
+});

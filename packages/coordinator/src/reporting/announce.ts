@@ -64,6 +64,11 @@ export function announce({
     log.warn(
       `${url} can be reached from other hosts, and any of them can read how the run goes (--metrics-token).`,
     );
+  // Debian and Ubuntu give a machine's own name the address 127.0.1.1.
+  if (leavesHost(bind) && !leavesHost(endpoint))
+    log.warn(
+      `--bind ${bind} is ${endpoint} on this machine (see /etc/hosts), which other hosts cannot reach. To let them join, use --bind ${bind.replace(/\/\/.*:/, '//0.0.0.0:')}, or this machine's address in their network.`,
+    );
   if (hasKeys) log.info('Only workers with a key can join (--key), and messages are encrypted.');
   else if (leavesHost(endpoint))
     log.warn(
