@@ -66,7 +66,12 @@ const programs = {
     'train-one-step': 'installer/train-one-step',
   },
   outputs: { index: 'index' },
-  coordinator: { index: 'index', main: 'main', 'data-thread': 'training/data/data-thread' },
+  coordinator: {
+    index: 'index',
+    main: 'main',
+    'data-thread': 'training/data/data-thread',
+    'health-thread': 'reporting/http/health-thread',
+  },
   worker: {
     main: 'main',
     'compute-process': 'team/compute-process',

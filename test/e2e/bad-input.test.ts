@@ -347,7 +347,7 @@ const cases: Readonly<
     })),
     'another recipe': withFile(
       'run/config.json',
-      configOf({ recipe: 'gan', recipeHash: '0' }),
+      configOf({ recipe: tinyRecipe, recipeHash: '0' }),
       () => ({
         args: ['--resume', '--recipe', tinyRecipe],
         says: /run cannot be resumed: the recipe 'tiny-gan' is not the one that the run began with\. Restore it, give its location with --recipe, or start a new run/,

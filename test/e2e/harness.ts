@@ -106,7 +106,19 @@ export function start(
   environment: NodeJS.ProcessEnv = {},
   cwd: string = root,
 ): Program {
-  return launch(t, [process.execPath, bins[program], ...args], environment, cwd);
+  return launch(t, [process.execPath, bins[program], ...withoutOverridden(args)], environment, cwd);
+}
+
+/**
+ * Drops each `--flag VALUE` that a later one overrides. Tests replace common flags in this way, and
+ * the programs would warn of it.
+ */
+function withoutOverridden(args: readonly string[]): string[] {
+  const isOverridden = (index: number): boolean =>
+    /^--(?!set$)\w/.test(args[index] ?? '') &&
+    args[index + 1]?.startsWith('--') === false &&
+    args.includes(args[index]!, index + 2);
+  return args.filter((_, index) => !isOverridden(index) && !isOverridden(index - 1));
 }
 
 /** Starts any command, as `start` does, for tests that start a program in a way of their own. */
@@ -190,8 +202,7 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
     ...enter,
     process.execPath,
     bins.coordinator,
-    ...withRecipe(args),
-    ...places,
+    ...withoutOverridden([...withRecipe(args), ...places]),
   ] as [string, ...string[]];
   const program = launch(t, command, { ...paceOf(command.join(' ')), ...environment });
   const matched = async (pattern: RegExp): Promise<string> =>
@@ -248,7 +259,7 @@ export async function startWorker(
 ): Promise<Program> {
   const recipe = args.includes('--recipe') ? [] : ['--recipe', tinyRecipe];
   const connect = args.includes('--connect') ? [] : ['--connect', await run.endpoint()];
-  const all = [...connect, '--backend', 'wasm', ...recipe, ...args];
+  const all = withoutOverridden([...connect, '--backend', 'wasm', ...recipe, ...args]);
   return launch(
     t,
     [...enter, process.execPath, bins.worker, ...all] as [string, ...string[]],

@@ -5,8 +5,19 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { endless, eventually, type Run, start, startRun, stopWith } from './harness.ts';
+import {
+  endless,
+  eventually,
+  type Run,
+  start,
+  startRun,
+  stopWith,
+  temporaryDirectory,
+} from './harness.ts';
+import { freePort } from './processes.ts';
 import { quick, spawnOne, status, stepsDone } from './scenarios.ts';
 
 const get = async (url: string): Promise<{ code: number; type: string | null; text: string }> => {
@@ -19,6 +30,31 @@ const get = async (url: string): Promise<{ code: number; type: string | null; te
 };
 
 describe('HTTP of a run', { concurrency: false }, () => {
+  test('health is answered while the reading of data holds the main thread', async (t) => {
+    const place = await temporaryDirectory(t);
+    const [data, gate] = [join(place, 'data.mjs'), join(place, 'open')];
+    await writeFile(
+      data,
+      `import { existsSync } from 'node:fs';
+      console.log('reading');
+      while (!existsSync(${JSON.stringify(gate)})) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+      const read = (ids) => ({ image: Uint8Array.from({ length: 784 * ids.length }, (_, at) => at) });
+      export default { fields: { image: { shape: [28, 28], dtype: 'uint8' } }, splits: { train: { length: 64, read } } };`,
+    );
+    const port = String(await freePort());
+    const url = `http://127.0.0.1:${port}`;
+    const run = await startRun(t, { args: [...quick, '--data', data, '--metrics-port', port] });
+    await eventually(run, 'the reading', () => run.output().includes('reading'));
+    const health = await eventually(run, 'health', () =>
+      get(`${url}/healthz`).catch(() => undefined),
+    );
+    assert.deepEqual([health.code, (await get(`${url}/readyz`)).code], [200, 503]);
+    await assert.rejects(get(`${url}/status`));
+    await writeFile(gate, '');
+    assert.equal(await run.metricsUrl(), url);
+    assert.equal((await get(`${url}/status`)).code, 200);
+  });
+
   test('readiness, status and metrics, from waiting to training', async (t) => {
     const run = await startRun(t, {
       args: [...quick, '--workers', '2', ...endless, '--checkpoint-every', '2'],

@@ -1,20 +1,41 @@
 /** The `coordinator` program: its commands, its terminal, signals and the exit code. */
-import { type Command, errorTable, runCommand, runProgram, stopSignals } from '@lockstep/shared';
+import {
+  checkGiven,
+  type Command,
+  defaultsOf,
+  errorTable,
+  runCommand,
+  runProgram,
+  stopSignals,
+} from '@lockstep/shared';
 import type { commandPurposes } from './options/commands.ts';
 import { type CommandLine, parseCommandLine } from './options/command-line.ts';
-import { resolveOptions } from './options/resolve-options.ts';
+import { optionTable } from './options/option-table.ts';
+import { optionsWithoutEffect, resolveOptions } from './options/resolve-options.ts';
 import { terminalConfirm } from './reporting/confirm.ts';
 import { createConsole } from './reporting/console.ts';
+import { createEarlyHealth } from './reporting/http/early-health.ts';
 import { createLogFile } from './reporting/log-file.ts';
 import { findOrigin } from './setup/origin.ts';
 
 const logFile = createLogFile();
 
 async function train(commandLine: CommandLine, isOneJob = false): Promise<number> {
+  const earlyHealth = createEarlyHealth();
+  const { metricsHost, metricsPort } = commandLine.typed;
+  // A resumed run may have to be fetched from its mirror before its options are known.
+  if (metricsPort !== undefined)
+    await earlyHealth.openAt({
+      ...defaultsOf(optionTable),
+      ...checkGiven(optionTable, { metricsHost, metricsPort }),
+    });
   const origin = await findOrigin(commandLine);
   const resolved = resolveOptions(commandLine, origin.base);
+  await earlyHealth.openAt(resolved);
   const console = createConsole(resolved.logLevel, logFile);
-  for (const warning of commandLine.warnings ?? []) console.log.warn(warning);
+  // In a job of Slurm, the workers get their options from the same command line.
+  const unused = isOneJob ? [] : optionsWithoutEffect(commandLine, origin.base, resolved);
+  for (const warning of [...(commandLine.warnings ?? []), ...unused]) console.log.warn(warning);
   const signalled = stopSignals(console.log);
   const { coordinate } = await import('./session/coordinate.ts');
   const confirm = isOneJob ? undefined : terminalConfirm();
@@ -27,6 +48,7 @@ async function train(commandLine: CommandLine, isOneJob = false): Promise<number
     confirm,
     stop: signalled,
     isOneJob,
+    earlyHealth,
   });
   if (coordinated?.summary !== undefined) return 0;
   const { code } = await signalled;

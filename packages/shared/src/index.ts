@@ -139,6 +139,7 @@ export {
   scrapesPerSecond,
 } from './program/metrics/scrape.ts';
 export { parseCommandLine, readOptions } from './program/command-line.ts';
+export { overridden } from './program/unread-options.ts';
 export { type Command, runCommand } from './program/run-command.ts';
 export type { HelpGroup, ProgramUsage } from './program/help.ts';
 export type {

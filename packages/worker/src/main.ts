@@ -28,9 +28,11 @@ import { runWorker } from './runtime.ts';
 import { createSharing } from './wire/sharing.ts';
 
 async function main(): Promise<number> {
-  const options = await resolveOptions(process.argv.slice(2));
+  const warnings: string[] = [];
+  const options = await resolveOptions(process.argv.slice(2), (each) => warnings.push(each));
   const key = options.key === undefined ? undefined : await readWorkerKey(options.key);
   const log = createLog({ level: options.logLevel });
+  for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
   const { backend, device, dataSha256, createCompute } = await openComputing(options, log);
   log.info(`Backend ${backend} on ${device}. Looking for a coordinator at ${options.connect}.`);

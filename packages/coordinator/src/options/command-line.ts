@@ -7,6 +7,7 @@ import {
   defaultsOf,
   type GivenOptions,
   type HelpGroup,
+  overridden,
   parseCommandLine as parse,
   type ValuesOf,
 } from '@lockstep/shared';
@@ -17,7 +18,7 @@ import { type Options, optionTable, sourceTable } from './option-table.ts';
 export interface CommandLine extends ValuesOf<typeof sourceTable> {
   /** Options as they were typed, unchecked. */
   readonly typed: GivenOptions<typeof optionTable>;
-  /** Warnings about options that were typed under former names. */
+  /** Warnings about options that have no effect, or were typed under former names. */
   readonly warnings?: readonly string[];
 }
 
@@ -122,15 +123,25 @@ const usage = {
 } as const;
 
 export async function parseCommandLine(argv: readonly string[]): Promise<CommandLine> {
+  const unread: string[] = [];
   const { resume, step, config, ...given } = await parse(
     argv,
     { ...sourceTable, ...optionTable, ...formerTable },
     usage,
+    (sentence) => unread.push(sentence),
   );
   return {
     typed: withPresentNames(given),
-    warnings: formerNamesIn(given),
+    warnings: [...unread, ...repeatedSettings(given.set), ...formerNamesIn(given)],
     ...defaultsOf(sourceTable),
     ...checkGiven(sourceTable, { resume, step, config }),
   };
+}
+
+function repeatedSettings(set: unknown): string[] {
+  const pairs = ((set ?? []) as readonly string[]).map((each) => /^([^=]*)=?(.*)$/s.exec(each)!);
+  return [...new Set(pairs.map(([, name]) => name))].flatMap((name) => {
+    const values = pairs.filter((pair) => pair[1] === name).map((pair) => pair[2]!);
+    return overridden(`--set ${name}`, values);
+  });
 }

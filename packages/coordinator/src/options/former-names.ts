@@ -60,19 +60,28 @@ export function formerNamesIn({
   sampleEvery,
   compile,
   xla,
-}: GivenOptions<typeof formerTable>): string[] {
+  gridEvery,
+  execution,
+}: GivenOptions<typeof formerTable> &
+  Partial<Record<'gridEvery' | 'execution', unknown>>): string[] {
   const pairs = [
-    [sampleEvery === undefined ? undefined : flagOf('sampleEvery'), flagOf('gridEvery')],
+    [sampleEvery === undefined ? undefined : flagOf('sampleEvery'), flagOf('gridEvery'), gridEvery],
     [
       compile === undefined ? undefined : compile === false ? '--no-compile' : '--compile',
       `--execution ${executionOf(compile, false)}`,
+      execution,
     ],
     [
       xla === undefined ? undefined : xla === false ? '--no-xla' : '--xla',
       `--execution ${executionOf(true, xla)}`,
+      execution,
     ],
   ] as const;
-  return pairs.flatMap(([was, is]) =>
-    was === undefined ? [] : [`${was} is now ${is}. The former name still works.`],
-  );
+  return pairs.flatMap(([was, is, present]) => {
+    const effect =
+      present === undefined
+        ? 'The former name still works.'
+        : 'It has no effect beside the present name.';
+    return was === undefined ? [] : [`${was} is now ${is}. ${effect}`];
+  });
 }

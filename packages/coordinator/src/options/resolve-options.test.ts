@@ -128,9 +128,12 @@ describe('coordinator options', () => {
       const { gridEvery, execution } = await parse(line);
       assert.deepEqual({ gridEvery, execution }, expected);
       const { warnings } = await parseCommandLine(line.split(' '));
+      const effect = line.includes('--grid-every')
+        ? 'It has no effect beside the present name.'
+        : 'The former name still works.';
       assert.deepEqual(
         warnings,
-        present.map((sentence) => `${sentence}. The former name still works.`),
+        present.map((sentence) => `${sentence}. ${effect}`),
       );
     });
   }
@@ -153,6 +156,22 @@ describe('coordinator options', () => {
     await refused('', 'config-invalid', /config\.json: 'checkpointEvery' takes a number of steps/, {
       checkpointEvery: '5 minutes',
     });
+  });
+
+  test('a resume with another recipe is refused, and one with a file that has moved is not', async () => {
+    for (const [own, typed] of [
+      ['gan', 'conv-gan'],
+      ['gan', './gan.ts'],
+      ['/home/gan.ts', 'gan'],
+    ] as const)
+      await refused(
+        `--resume --recipe ${typed}`,
+        'resume-invalid',
+        /has the recipe .*gan.*, not .*\. Drop --recipe/,
+        { recipe: own },
+      );
+    assert.equal((await parse('--resume --recipe GAN', { recipe: 'gan' })).recipe, 'GAN');
+    assert.equal((await parse('--resume --recipe b.ts', { recipe: '/a.ts' })).recipe, 'b.ts');
   });
 
   test('a config file sets options, and flags win over it', async () => {

@@ -13,10 +13,12 @@ import {
   flagOf,
   isLoopback,
   LockstepError,
+  type OptionTable,
   shellWord,
 } from '@lockstep/shared';
+import { recipeNames } from '@lockstep/models';
 import type { CommandLine } from './command-line.ts';
-import { withPresentNames } from './former-names.ts';
+import { formerTable, withPresentNames } from './former-names.ts';
 import { fixedOptions, type Options, optionTable } from './option-table.ts';
 
 /**
@@ -60,13 +62,16 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
     if (fromFile.tokenizer !== undefined) delete given.tokenizer;
   }
   // A mirror belongs to one run.
-  else delete fromFile.mirrorTo;
+  else if (base?.file.about !== undefined) delete fromFile.mirrorTo;
   const typed = checkGiven(optionTable, given);
   refuseIf(
     typed.steps !== undefined && typed.epochs !== undefined,
     '--steps contradicts --epochs. Drop one of them.',
   );
-  if (resume && base !== undefined) refuseChanges(typed, fromFile, base);
+  if (resume && base !== undefined) {
+    refuseOtherRecipe(typed.recipe, fromFile.recipe as Options['recipe'], base);
+    refuseChanges(typed, fromFile, base);
+  }
   if (typed.steps !== undefined || typed.epochs !== undefined) {
     fromFile.steps = fromFile.epochs = undefined;
     // Schedules span the whole of a new run, and stay as they were in a run that is made longer.
@@ -90,6 +95,19 @@ export function fileOptions(base: Base): Options {
   return { ...defaultsOf(optionTable), ...checkFile(base) } as Options;
 }
 
+/** Warnings about options that were given for workers, if the coordinator starts none. */
+export function optionsWithoutEffect(
+  { typed }: CommandLine,
+  base: Base | undefined,
+  { spawn }: Options,
+): string[] {
+  // A run's own file has every option, given or not.
+  const given: Values = { ...(base?.file.about === undefined && base?.file), ...typed };
+  return (['backend', 'meshPort'] as const)
+    .filter((name) => !spawn && given[name] !== undefined && given[name] !== 'auto')
+    .map((name) => `${flagOf(name)} has no effect without --spawn: give it to each worker.`);
+}
+
 function refuseIf(isWrong: boolean, sentence: string): void {
   if (isWrong) throw new LockstepError('usage', sentence);
 }
@@ -99,22 +117,31 @@ const formerShards = 4;
 
 function checkFile({ path, file }: { path: string; file: ConfigFile }, isResumed = false): Values {
   const values: Values = {};
-  for (const [name, value] of Object.entries(withPresentNames(file))) {
-    if (name === 'about' || name === 'runDir') continue;
-    if (!Object.hasOwn(optionTable, name))
+  // Lockstep's own files have `about`. Their directory belongs to the run that wrote them.
+  const isOfRun = isResumed || file.about !== undefined;
+  if (!isOfRun && file.steps !== undefined && file.epochs !== undefined)
+    throw new LockstepError(
+      'config-invalid',
+      `${path}: 'steps' contradicts 'epochs'. Remove one of them.`,
+    );
+  const table: OptionTable = { ...optionTable, ...formerTable };
+  for (const [name, value] of Object.entries({ ...file, ...withPresentNames(file) })) {
+    if (name === 'about' || (name === 'runDir' && isOfRun)) continue;
+    if (!Object.hasOwn(table, name))
       throw new LockstepError(
         'config-invalid',
         `${path}: '${name}' is not an option of this version of Lockstep. Remove it.`,
       );
     try {
-      values[name as keyof Options] = optionTable[name as keyof Options].check(`'${name}'`, value);
+      const checked = table[name]!.check(`'${name}'`, value);
+      if (Object.hasOwn(optionTable, name)) values[name as keyof Options] = checked;
     } catch (error) {
       throw new LockstepError('config-invalid', `${path}: ${(error as Error).message}`, {
         cause: error,
       });
     }
   }
-  if (isResumed || file.about !== undefined) values.shards ??= formerShards;
+  if (isOfRun) values.shards ??= formerShards;
   return values;
 }
 
@@ -141,6 +168,23 @@ const shapingOptions: (keyof Options)[] = [
   'scheduleSteps',
   'epsilon',
 ];
+
+/** Refuses a recipe that its name shows to be another. Two files are compared by their hashes. */
+function refuseOtherRecipe(
+  typed: string | undefined,
+  own: string | undefined,
+  { path }: Base,
+): void {
+  if (typed === undefined || own === undefined) return;
+  const [wanted, stored] = [typed, own].map((recipe) =>
+    recipeNames.find((name) => name === recipe.toLowerCase()),
+  );
+  if (wanted === stored) return;
+  throw new LockstepError(
+    'resume-invalid',
+    `The run in ${dirname(path)} has the recipe ${own}, not ${typed}. Drop --recipe, or start a new run in another --run-dir.`,
+  );
+}
 
 function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained }: Base): void {
   const before = { ...defaultsOf(optionTable), ...run };

@@ -1,6 +1,6 @@
 /**
  * One run from its options to its end, for `main.ts` and `train`. What can be refused is refused
- * before a port is opened.
+ * before workers can connect.
  */
 import { LockstepError, type Log, readToken, type Logger } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
@@ -38,7 +38,7 @@ import { unsuitableSchedules, workNote } from './warnings.ts';
 
 export interface Coordination extends Pick<
   SessionOptions,
-  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep' | 'driver'
+  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep' | 'driver' | 'earlyHealth'
 > {
   readonly commandLine: CommandLine;
   readonly origin: Origin;
@@ -64,6 +64,7 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
     origin.resumes === undefined ? await inheritOptions(asked.resolved, say) : asked.resolved;
   const coordination = { ...asked, resolved };
   if (origin.choice !== undefined) log.info(origin.choice);
+  for (const warning of origin.warnings ?? []) log.warn(warning);
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
   const about = origin.resumes === undefined ? undefined : readRunMetadata(origin.base!.file);
   const offer = createNativeOffer(resolved, origin.base?.file.about === undefined, coordination);
@@ -156,6 +157,7 @@ async function trainIn(
     ).catch(async (error: unknown) => {
       if (!(error instanceof OtherDevices)) throw error;
       log.info(error.message);
+      await coordination.earlyHealth?.openAt({ ...resolved, ...error.addresses });
       // What there is to say of the data was said.
       const other = await planRun(resolved, { devices: error.kind, secret, log: () => {} });
       try {
@@ -181,7 +183,17 @@ async function trainIn(
 }
 
 async function trainOrFinish(
-  { origin, resolved, log, startProgress, stop, isOneJob, onStep, driver }: Coordination,
+  {
+    origin,
+    resolved,
+    log,
+    startProgress,
+    stop,
+    isOneJob,
+    onStep,
+    driver,
+    earlyHealth,
+  }: Coordination,
   wanted: PreparedRun,
   run: OpenRun,
   access: Access,
@@ -244,6 +256,7 @@ async function trainOrFinish(
     isOneJob,
     onStep,
     driver,
+    earlyHealth,
   });
 }
 

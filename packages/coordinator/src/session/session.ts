@@ -32,6 +32,7 @@ import { announce } from '../reporting/announce.ts';
 import type { Console } from '../reporting/console.ts';
 import { describeRun } from '../reporting/describe-run.ts';
 import { createGpuAdvice } from '../reporting/gpu-advice.ts';
+import type { EarlyHealth } from '../reporting/http/early-health.ts';
 import { createLastScrape } from '../reporting/http/last-scrape.ts';
 import { createRoutes } from '../reporting/http/routes.ts';
 import { type HttpServer, startHttpServer } from '../reporting/http/server.ts';
@@ -86,6 +87,8 @@ export interface SessionOptions extends Console {
   readonly guessedDevices: Plan['guessedDevices'];
   readonly onStep?: ((step: TrainingStep) => void) | undefined;
   readonly driver?: Driver | undefined;
+  /** Holds the HTTP port until the run is ready to serve it. */
+  readonly earlyHealth?: EarlyHealth | undefined;
 }
 
 const workerGraceMs = 800;
@@ -250,6 +253,7 @@ async function startReporting(
     log,
   });
   const lastScrape = createLastScrape();
+  await session.earlyHealth?.close();
   const http: HttpServer = await startHttpServer({
     host: options.metricsHost,
     port: options.metricsPort,

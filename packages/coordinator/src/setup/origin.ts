@@ -31,6 +31,8 @@ export interface Origin {
   readonly base: Base | undefined;
   /** A sentence that says which run was taken, if no --run-dir named one. */
   readonly choice?: string | undefined;
+  /** Warnings about the file of --config. */
+  readonly warnings?: readonly string[];
 }
 
 const sources = { recipe: 'recipe-invalid', data: 'data-invalid' } as const;
@@ -53,7 +55,10 @@ export async function findOrigin(
   const path = resumes === undefined ? config : join(resumes, 'config.json');
   if (path === undefined || (resume && resumes === undefined))
     return { resumes, step, base: undefined, choice };
-  const file = resumes === undefined ? await readConfigOption(path) : await readRunConfig(resumes);
+  const { file, warnings } =
+    resumes === undefined
+      ? await readConfigOption(path)
+      : { file: await readRunConfig(resumes), warnings: [] };
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new LockstepError('config-invalid', `${path} is not a JSON object of options.`);
   const base = withOwnTokenizer(path, await withOwnBases(path, file));
@@ -74,7 +79,7 @@ export async function findOrigin(
   }
   const isUntrained =
     resumes !== undefined && (await checkpointNames(join(resumes, 'checkpoints'))).length === 0;
-  return { resumes, step, base: { ...base, isUntrained }, choice };
+  return { resumes, step, base: { ...base, isUntrained }, choice, warnings };
 }
 
 /**
@@ -97,7 +102,7 @@ async function withOwnBases(path: string, file: ConfigFile): Promise<ConfigFile>
       };
 }
 
-async function readConfigOption(path: string): Promise<unknown> {
+async function readConfigOption(path: string): Promise<{ file: unknown; warnings: string[] }> {
   const bytes = await readFile(path).catch((error: Error) => {
     throw new LockstepError(
       'config-invalid',
@@ -105,8 +110,11 @@ async function readConfigOption(path: string): Promise<unknown> {
       { cause: error },
     );
   });
+  let text: string;
+  let file: unknown;
   try {
-    return JSON.parse(decodeText(bytes));
+    text = decodeText(bytes);
+    file = JSON.parse(text);
   } catch (error) {
     throw new LockstepError(
       'config-invalid',
@@ -114,6 +122,22 @@ async function readConfigOption(path: string): Promise<unknown> {
       { cause: error },
     );
   }
+  return {
+    file,
+    warnings: repeatedKeys(text).map(
+      (name) => `${path} has '${name}' more than once: the last one counts.`,
+    ),
+  };
+}
+
+/** The keys that the outermost object of valid JSON repeats, which `JSON.parse` does not tell. */
+function repeatedKeys(json: string): string[] {
+  const keys: string[] = [];
+  let depth = 0;
+  for (const [token, quoted, colon] of json.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g))
+    if (quoted === undefined) depth += token === '{' ? 1 : -1;
+    else if (depth === 1 && colon !== undefined) keys.push(JSON.parse(quoted) as string);
+  return [...new Set(keys.filter((key, index) => keys.indexOf(key) !== index))];
 }
 
 type RunLookup = Pick<Origin, 'resumes' | 'choice'>;

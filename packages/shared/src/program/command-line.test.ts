@@ -23,21 +23,24 @@ test('a list takes several words, and may be repeated', async () => {
 
 test('of another flag that is repeated the last one counts', async () => {
   const table = { name: { describe: 'a name', check: text }, number } as const;
-  assert.deepEqual(await parseCommandLine(['--name', 'a', '--name', 'b'], table, usage), {
+  const warnings: string[] = [];
+  const warn = (sentence: string): void => void warnings.push(sentence);
+  assert.deepEqual(await parseCommandLine(['--name', 'a', '--name', 'b'], table, usage, warn), {
     name: 'b',
   });
 
-  assert.deepEqual(await parseCommandLine(['--number', '2', '--number', '1'], table, usage), {
+  assert.deepEqual(await parseCommandLine(['--number', '2', '--number', '1'], table, usage, warn), {
     number: 1,
   });
   assert.deepEqual(await parseCommandLine(['--number', ''], table, usage), { number: '' });
   const places = { describe: 'places', check: listOf(text) } as const;
   const argv = ['--places', 'a', '--name', 'a', '--number', '2', '--name', 'b', '--number', '1'];
-  assert.deepEqual(await parseCommandLine(argv, { ...table, places }, usage), {
+  assert.deepEqual(await parseCommandLine(argv, { ...table, places }, usage, warn), {
     places: ['a'],
     name: 'b',
     number: 1,
   });
+  assert.equal(warnings[0], "--name is given more than once: 'b' counts, and not 'a'.");
 });
 
 test('what is no number is shown as it was typed', async () => {

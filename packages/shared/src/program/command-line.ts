@@ -13,6 +13,7 @@ import {
   truthOf,
   type ValuesOf,
 } from './option-table.ts';
+import { unreadOptions } from './unread-options.ts';
 import { version } from './version.ts';
 
 /**
@@ -23,19 +24,23 @@ export async function readOptions<Table extends OptionTable>(
   argv: readonly string[],
   table: Table,
   usage: ProgramUsage,
+  warn?: (sentence: string) => void,
 ): Promise<ValuesOf<Table>> {
-  return { ...defaultsOf(table), ...checkGiven(table, await parseCommandLine(argv, table, usage)) };
+  const given = await parseCommandLine(argv, table, usage, warn);
+  return { ...defaultsOf(table), ...checkGiven(table, given) };
 }
 
 /**
  * Reads a command line, and returns only what was typed. Throws `usage` for an unknown flag, for
- * one without its value, and for any word that would have no effect. For --help and --version it
- * prints the answer and ends the process, whatever else the line has.
+ * one without its value, and for a word that cannot be read. `warn` hears of options that have no
+ * effect. For --help and --version it prints the answer and ends the process, whatever else the
+ * line has.
  */
 export async function parseCommandLine<Table extends OptionTable>(
   argv: readonly string[],
   table: Table,
   usage: ProgramUsage,
+  warn = (sentence: string): void => void process.stderr.write(`Warning: ${sentence}\n`),
 ): Promise<GivenOptions<Table>> {
   await answerHelp(argv, table, usage);
   const refuse = (sentence: string): never => {
@@ -56,7 +61,9 @@ export async function parseCommandLine<Table extends OptionTable>(
     parser.option(flag, { ...kind, alias: flag === name ? [] : name });
   }
   parser.fail((message) => refuse(explain(message, argv, table)));
-  return givenOf(table, parser.parseSync());
+  const given = givenOf(table, parser.parseSync());
+  for (const sentence of unreadOptions(words, table, process.env)) warn(sentence);
+  return given;
 }
 
 /**

@@ -2,6 +2,8 @@ import { hostname } from 'node:os';
 import {
   backendsWhere,
   backendTable,
+  defaultsOf,
+  flagOf,
   type HelpGroup,
   LockstepError,
   type PeerId,
@@ -62,8 +64,32 @@ const usage = {
   ],
 } as const;
 
-export async function resolveOptions(argv: readonly string[]): Promise<Options> {
-  const options = await readOptions(argv, optionTable, usage);
+/** Options that say how --data is read: those that --run-config replaces, and all. */
+const replacedOptions = ['pictureSize', 'fields', 'holdOut', 'folders'] as const;
+const readingOptions = [
+  ...replacedOptions,
+  'columns',
+  'sheet',
+  'decimal',
+  'tokenizer',
+  'runConfig',
+] as const;
+
+/** `warn` hears of options that have no effect. */
+export async function resolveOptions(
+  argv: readonly string[],
+  warn: (sentence: string) => void,
+): Promise<Options> {
+  const options = await readOptions(argv, optionTable, usage, warn);
+  const defaults = defaultsOf(optionTable);
+  const warnOf = (names: readonly (keyof Options)[], circumstance: string): void => {
+    for (const name of names.filter((each) => options[each] !== defaults[each]))
+      warn(`${flagOf(name)} has no effect ${circumstance}.`);
+  };
+  if (options.data === undefined) warnOf(readingOptions, 'without --data');
+  else if (options.runConfig !== undefined) warnOf(replacedOptions, 'beside --run-config');
+  if (options.metricsPort === undefined)
+    warnOf(['metricsHost', 'metricsToken'], 'without --metrics-port');
   if (options.gpu !== undefined) checkGpu(options.gpu, options);
   if (/:\d+$/.test(options.meshAddress ?? '') && !/^\d+$/.test(options.meshPort ?? ''))
     throw new LockstepError(

@@ -132,7 +132,7 @@ export function workerArguments(
     recipe: isBuiltIn ? undefined : recipe,
     'metrics-host': servesMetrics ? metricsHost : undefined,
     'metrics-port': servesMetrics ? 0 : undefined,
-    'metrics-token': metricsToken,
+    'metrics-token': servesMetrics ? metricsToken : undefined,
     'mesh-port': options.meshPort,
     'stop-timeout': options.stopTimeout,
   };

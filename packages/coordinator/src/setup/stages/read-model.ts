@@ -1,5 +1,6 @@
 /** Makes the recipe of a stored run with the arguments in its config.json. It decides nothing. */
-import { openRecipe, usualRecipes } from '@lockstep/models';
+import { openRecipe, recipeNames, usualRecipes } from '@lockstep/models';
+import { LockstepError } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { ConfiguredModel, ResolvedDataFlags } from '../plan.ts';
 import { recipeNeeds } from '../recipe-needs.ts';
@@ -10,6 +11,16 @@ export async function readModel(
   { given, bases }: RunMetadata,
 ): Promise<ConfiguredModel> {
   const definition = await openRecipe(recipe ?? usualRecipes.denseMnist);
+  // A built-in recipe may have gained settings since the run began. A file with more is another.
+  const isFile = recipe !== undefined && !recipeNames.includes(recipe.toLowerCase());
+  const unknown = Object.keys(definition.settings ?? {}).find(
+    (name) => given !== undefined && !Object.hasOwn(given.settings, name),
+  );
+  if (isFile && unknown !== undefined)
+    throw new LockstepError(
+      'resume-invalid',
+      `The recipe ${recipe} is not the one that the run began with, which had no setting '${unknown}'. Restore it, give its location with --recipe, or start a new run.`,
+    );
   return {
     ...definition.make(given),
     needs: recipeNeeds(definition, given?.base),
