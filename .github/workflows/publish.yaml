@@ -38,7 +38,11 @@ jobs:
           repository="git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
           npm pkg set repository.type=git "repository.url=$repository" --workspaces --include-workspace-root
       - run: npm run build
+      # npm refuses a version that it has, so a job that is repeated after a failure leaves those out.
       - name: Each package, then the one that holds them all
         run: |
-          npm publish --workspaces
-          npm publish --ignore-scripts=false
+          is_published() { [ -n "$(npm view "$(node --print "require('./$1/package.json').name")@${GITHUB_REF_NAME#v}" version 2> /dev/null)" ]; }
+          for folder in $(node --print 'require("./package.json").workspaces.join(" ")'); do
+            is_published "$folder" || npm publish --workspace "$folder"
+          done
+          is_published . || npm publish --ignore-scripts=false

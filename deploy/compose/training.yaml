@@ -18,7 +18,7 @@ x-lockstep: &lockstep
 services:
   coordinator:
     <<: *lockstep
-    command: [coordinator, --resume, --run-dir, /runs/run, --workers, '2', --recipe, gan, --stop-timeout, '90']
+    command: [coordinator, --resume, --run-dir, /runs/run, --workers, '2', --stop-timeout, '90']
     volumes: ['runs:/runs']
     healthcheck:
       test: [CMD, node, --eval, "fetch('http://127.0.0.1:9464/healthz').then(({ ok }) => process.exit(ok ? 0 : 1), () => process.exit(1))"]

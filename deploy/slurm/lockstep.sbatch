@@ -7,6 +7,7 @@
 # A batch has work for one GPU for each 64 samples.
 #
 # Two minutes before its time is up, or when it is preempted, the run writes a checkpoint, and the job is queued again and resumes it.
+# After scancel the run writes a checkpoint too, and the job is over.
 #SBATCH --job-name=lockstep
 #SBATCH --time=24:00:00
 #SBATCH --requeue
@@ -23,7 +24,9 @@ tasks=${SLURM_NTASKS:-$((SLURM_JOB_NUM_NODES * ${SLURM_NTASKS_PER_NODE:-1}))}
 srun --job-name=coordinator --overlap --nodes=1 --ntasks=1 "$lockstep" slurm coordinator "${defaults[@]}" --workers "$tasks" "$@" &
 coordinator=$!
 # srun passes it on. Not SIGTERM, which may come from Slurm as well: the second one would end the coordinator at once.
-trap 'kill -USR2 "$coordinator" 2> /dev/null' USR2 TERM
+signal=none
+trap 'signal=USR2; kill -USR2 "$coordinator" 2> /dev/null' USR2
+trap 'signal=TERM; kill -USR2 "$coordinator" 2> /dev/null' TERM
 
 # A worker that dies is done without; when all of them have, they are started again for as long as there is a coordinator.
 while kill -0 "$coordinator" 2> /dev/null; do
@@ -39,6 +42,10 @@ wait "$coordinator"
 status=$?
 # The workers have been told then. Otherwise they look for another coordinator, until the end of this script ends them.
 case $status in 0 | "$stopped") wait "$workers" ;; esac
-# Slurm may have done it already.
-if [ "$status" = "$stopped" ]; then scontrol requeue "$SLURM_JOB_ID"; fi
+# scancel, the time limit and a preemption all send SIGTERM, and Slurm would queue even a cancelled job again: so ask it what has happened.
+if [ "$status" = "$stopped" ]; then
+  case "$signal $(scontrol show job "$SLURM_JOB_ID")" in
+    USR2*JobState=RUNNING* | *JobState=RUNNING*\ PreemptTime=[0-9]* | *Reason=TimeLimit*) scontrol requeue "$SLURM_JOB_ID" ;;
+  esac
+fi
 exit "$status"

@@ -80,3 +80,11 @@ test('services can write to their volumes alone, and are started with options th
     }
   }
 });
+
+test('every command of compose has the time to return a lent model, and trains the default recipe', () => {
+  for (const [name, { command }] of services) {
+    if (command === undefined) continue;
+    assert.match(command.join(' '), / --stop-timeout 90\b/, name);
+    assert.ok(!command.includes('--recipe'), name);
+  }
+});

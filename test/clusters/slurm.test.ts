@@ -9,8 +9,10 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import {
   eventually,
+  filesOf,
   launch,
   type Line,
+  pauseVariable,
   type Program,
   root,
   start,
@@ -21,7 +23,7 @@ import {
   within,
 } from '../e2e/harness.ts';
 import { gpus, library, machine } from '../e2e/gpu-machine.ts';
-import { skipWithoutSlurm, startSlurm } from './slurm.ts';
+import { skipWithoutSlurm, type Slurm, startSlurm } from './slurm.ts';
 import { longOnly } from '../form.ts';
 
 const options = [
@@ -75,6 +77,35 @@ async function keys(t: TestContext): Promise<string> {
 /** Follows a job's log, which is shown where a test fails. */
 function followed(t: TestContext, path: string): Program {
   return launch(t, ['tail', '--retry', '--quiet', '--follow=name', path]);
+}
+
+/** Submits lockstep.sbatch with losses that take `pauseMs` longer, and waits for its first step. */
+async function submitted(t: TestContext, run: Slurm['run'], pauseMs: number, ...more: string[]) {
+  const files = await runFiles(t);
+  const logPath = join(files.directory, '../job.log');
+  const flags = [
+    '--parsable',
+    '--nodes=2',
+    `--output=${logPath}`,
+    `--export=ALL,${pauseVariable}=${pauseMs}`,
+  ];
+  const own = ['--backend', 'wasm', '--keys', await keys(t), '--run-dir', files.directory, ...more];
+  const job = await run('sbatch', ...flags, 'deploy/slurm/lockstep.sbatch', ...options, ...own);
+  const log = followed(t, logPath);
+  await eventually(
+    log,
+    'a first step',
+    async () => (await filesOf(files.directory).losses()).length > 0,
+  );
+  return { job, log, files };
+}
+
+/** The state of a job once it has left its nodes. */
+function stateAfterwards(run: Slurm['run'], job: string, log: Program): Promise<string> {
+  return eventually(log, 'the end of a life of the job', async () => {
+    const state = await run('squeue', '-h', '--states=all', `--job=${job}`, '-o', '%T');
+    return !['RUNNING', 'COMPLETING', 'STOPPED'].includes(state) && state;
+  });
 }
 
 describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
@@ -228,6 +259,48 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
       (await reference.summary()).weightsSha256,
     );
   });
+
+  for (const isWarned of [false, true])
+    test(`leaves a cancelled job cancelled, with a checkpoint${isWarned ? ', also after the warning of its time limit' : ''}`, async (t) => {
+      const { run } = await startSlurm(t);
+      const { job, log, files } = await submitted(t, run, 5, '--steps', '100000');
+      if (isWarned) {
+        // The script hears both signals once it goes on, so the job cannot end between them.
+        await run('scancel', '--batch', '--signal=STOP', job);
+        await run('scancel', '--batch', '--signal=USR2', job);
+      }
+      await run('scancel', job);
+      assert.equal(await stateAfterwards(run, job, log), 'CANCELLED');
+      assert.equal((await files.named('checkpoint')).length, 1);
+    });
+
+  // Slurm looks at time limits twice a minute, so the short form sends its warning by hand.
+  for (const [cause, skip] of [
+    ['a warning', false],
+    ['its time limit', longOnly],
+  ] as const)
+    test(
+      `queues a job again after ${cause}: the weights are those of an undisturbed run`,
+      { skip },
+      async (t) => {
+        const { run } = await startSlurm(t);
+        const { job, log, files } = await submitted(t, run, cause === 'a warning' ? 10 : 300);
+        if (cause === 'a warning') await run('scancel', '--batch', '--signal=USR2', job);
+        else await run('scontrol', 'update', `JobId=${job}`, 'TimeLimit=1');
+        assert.equal(await stateAfterwards(run, job, log), 'PENDING');
+        assert.match(log.output(), /Stopped after step \d+: stopped by SIG/);
+        // Slurm leaves two minutes between two lives of a job.
+        await run('scontrol', 'update', `JobId=${job}`, 'StartTime=now', 'TimeLimit=60');
+        await eventually(
+          log,
+          'the end of the job',
+          async () => (await run('squeue', '-h')) === '',
+          300_000,
+        );
+        assert.equal(await stateAfterwards(run, job, log), 'COMPLETED');
+        assert.deepEqual((await files.summary()).weightsSha256, await undisturbed(t));
+      },
+    );
 
   test(
     'kills the workers of a job, takes it from its nodes and starts it again: the weights are those of an undisturbed run',
