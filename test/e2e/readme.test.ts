@@ -332,7 +332,7 @@ const coveredElsewhere: Record<string, TestReference> = {
     file: 'test/gpu/gpu.test.ts',
     name: 'a report begins with what doctor found',
   },
-  'npm ci && npm test': { file: '.ci/run', name: 'npm test |' },
+  'npm ci && npm test': { file: '.ci/run', name: 'npm test ||' },
 };
 const knownCommands = [...Object.keys(commands), ...Object.keys(coveredElsewhere)];
 
