@@ -48,7 +48,7 @@ test('a test file belongs to the suite with the longest path, and one without a 
 });
 
 test('fixed suites run without a budget, and all suites run without a limit', () => {
-  assert.deepEqual(running(['src/a.ts'], 0), ['unit']);
+  assert.deepEqual(running([], 0), ['unit']);
   assert.equal(running([], Infinity).length, table.length);
 });
 
@@ -57,27 +57,28 @@ test('a changed suite runs before unchanged ones, whatever the commit', () => {
     assert.deepEqual(running(['README.md'], 30, commit), ['unit', 'docs']);
 });
 
-test('the budget holds when everything changed, and the narrowest paths win', () => {
+test('every changed suite runs, also beyond the budget, and then no other', () => {
   for (const commit of commits)
-    assert.deepEqual(running(['src/disk/b.ts', 'README.md'], 50, commit), [
-      'unit',
+    assert.deepEqual(running(['src/disk/b.ts', 'README.md'], 0, commit).toSorted(), [
       'docs',
       'narrow',
+      'unit',
+      'wide',
     ]);
 });
 
-test('a suite that is left out keeps the path that asked for it, and a smaller one fills the budget', () => {
+test('a suite names the path that asked for it, and a small one fills the rest of the budget', () => {
   const choices = selectSuites(
     table,
     { commit: commits[0]!, changedFiles: ['src/disk/b.ts'], projectFiles },
-    35,
+    55,
   );
   assert.deepEqual(
     choices.map(({ suite, runs, changed }) => [suite.name, runs, changed]),
     [
       ['unit', true, undefined],
+      ['wide', true, 'src/'],
       ['narrow', true, 'src/disk/'],
-      ['wide', false, 'src/'],
       ['docs', false, undefined],
       ['small', true, undefined],
     ],

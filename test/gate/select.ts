@@ -39,9 +39,9 @@ export function suiteOf(file: string, suites: readonly Suite[]): Suite {
 }
 
 /**
- * Returns a choice for each suite. After the suites that always run, each one runs if it still fits
- * into the budget: first those whose paths changed, the one with the narrowest such path first,
- * then the others. The commit rotates the table, and so decides between equals.
+ * Returns a choice for each suite. Those that always run and those whose paths changed run whatever
+ * the budget is. Each other one runs if it still fits into it, from a place in the table that the
+ * commit decides.
  */
 export function selectSuites(
   suites: readonly Suite[],
@@ -51,19 +51,20 @@ export function selectSuites(
   const always = suites.filter(({ covers }) => covers === 'always');
   const others = suites.filter(({ covers }) => covers !== 'always');
   const start = Number.parseInt(change.commit.slice(0, 8), 16) % others.length;
-  const ranked = [...others.slice(start), ...others.slice(0, start)]
-    .map((suite) => ({ suite, narrowest: narrowestChange(suite, suites, change) }))
-    .toSorted(
-      (a, b) =>
-        (a.narrowest?.fileCount ?? Number.MAX_VALUE) - (b.narrowest?.fileCount ?? Number.MAX_VALUE),
-    );
+  const rotated = [...others.slice(start), ...others.slice(0, start)].map((suite) => ({
+    suite,
+    changed: changedPath(suite, suites, change),
+  }));
 
-  const choices: Choice[] = always.map((suite) => ({ suite, runs: true, changed: undefined }));
-  let leftSeconds = budgetSeconds - totalSeconds(always);
-  for (const { suite, narrowest } of ranked) {
+  const choices: Choice[] = [
+    ...always.map((suite) => ({ suite, changed: undefined })),
+    ...rotated.filter(({ changed }) => changed !== undefined),
+  ].map((choice) => ({ ...choice, runs: true }));
+  let leftSeconds = budgetSeconds - totalSeconds(choices.map(({ suite }) => suite));
+  for (const { suite } of rotated.filter(({ changed }) => changed === undefined)) {
     const runs = suite.seconds <= leftSeconds;
     if (runs) leftSeconds -= suite.seconds;
-    choices.push({ suite, runs, changed: narrowest?.path });
+    choices.push({ suite, runs, changed: undefined });
   }
   return choices;
 }
@@ -72,15 +73,8 @@ export function totalSeconds(suites: readonly Suite[]): number {
   return suites.reduce((sum, { seconds }) => sum + seconds, 0);
 }
 
-/**
- * Returns the changed path of a suite that holds the fewest files. A changed test file selects only
- * the suite that runs it.
- */
-function narrowestChange(
-  suite: Suite,
-  suites: readonly Suite[],
-  change: Change,
-): { path: string; fileCount: number } | undefined {
+/** Returns a changed path of a suite. A changed test file selects only the suite that runs it. */
+function changedPath(suite: Suite, suites: readonly Suite[], change: Change): string | undefined {
   const { changedFiles, projectFiles } = change;
   const sources = changedFiles.filter((file) => !isTestFile(file));
   // A deleted test file may have lain in a folder that the table no longer names.
@@ -88,11 +82,5 @@ function narrowestChange(
     (file) => isTestFile(file) && projectFiles.includes(file) && suiteOf(file, suites) === suite,
   );
   const paths = suite.covers === 'always' ? [] : [...suite.covers, ...suite.tests];
-  const covered = paths.filter((path) => sources.some((file) => contains(path, file)));
-  return [...covered, ...ownTests]
-    .map((path) => ({
-      path,
-      fileCount: projectFiles.filter((file) => contains(path, file)).length,
-    }))
-    .toSorted((a, b) => a.fileCount - b.fileCount)[0];
+  return paths.find((path) => sources.some((file) => contains(path, file))) ?? ownTests[0];
 }

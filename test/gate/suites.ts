@@ -34,8 +34,8 @@ export interface Suite {
 }
 
 /**
- * `.ci/run` may take this long, so that a machine that is 1.5 times slower stays within half an
- * hour.
+ * `.ci/run` adds suites whose code has not changed until it takes this long, so that a machine that
+ * is 1.5 times slower stays within half an hour.
  */
 export const budgetSeconds = 1200;
 /**
