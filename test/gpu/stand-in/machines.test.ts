@@ -93,12 +93,12 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         await eventually(run, 'a step', async () => (await run.losses()).length > 0, patienceMs);
         assert.match(
           run.output(),
-          /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 8192 in 4 shards.* --set width=32 depth=1,/,
+          /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 8192 in 4 shards.* --set width=32,/,
         );
         const config = JSON.parse(
           await readFile(join(run.directory, 'config.json'), 'utf8'),
         ) as Record<string, unknown>;
-        assert.deepEqual([config['batchSize'], config['set']], [8192, ['width=32', 'depth=1']]);
+        assert.deepEqual([config['batchSize'], config['set']], [8192, ['width=32']]);
         const joined = (await eventsNamed(run, 'worker-joined')).map(
           ({ backend, device }) => `${String(backend)} ${String(device)}`,
         );
