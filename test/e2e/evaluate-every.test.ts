@@ -18,9 +18,9 @@ import {
   startWorker,
   type Summary,
   temporaryDirectory,
-  tinyRecipe,
 } from './harness.ts';
 import { trainHere } from './here.ts';
+import { recipeFile } from './scenarios.ts';
 import { isLong } from '../form.ts';
 
 const recipe = join(root, 'test/fixtures/evaluated.mjs');
@@ -235,7 +235,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
   test('a recipe without evaluations is refused', async (t) => {
     const { code, output } = await refusal(t, 'coordinator', [
       '--recipe',
-      tinyRecipe,
+      await recipeFile(t, (tiny) => tiny.replace(/^ *generate:.*$/m, '')),
       '--evaluate-every',
       '5',
     ]);

@@ -165,9 +165,9 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'commands',
-    seconds: 60,
+    seconds: 70,
     tests: e2e(
-      'chosen-run export sample sample-numbers sample-text state-export tensorboard trace',
+      'chosen-run export quality sample sample-numbers sample-text state-export tensorboard trace',
     ),
     covers: ['packages/outputs/', ...sources('coordinator', 'commands reporting')],
     needs: [],

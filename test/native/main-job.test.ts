@@ -3,6 +3,7 @@
  * started by hand, and Prometheus.
  */
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { builtInRecipe, usualRecipes } from '@lockstep/models';
@@ -47,12 +48,22 @@ test(
     assert.equal(backend, 'tensorflow');
     assert.equal((await eventsNamed(run, 'topology'))[0]!['way'], 'star');
 
+    // Its learning rates decay as those of the whole run do.
+    const config = join(run.directory, 'config.json');
+    const { scheduleSteps } = JSON.parse(await readFile(config, 'utf8')) as {
+      scheduleSteps: number;
+    };
+    const length = ['--steps', String(comparedSteps), '--schedule-steps', String(scheduleSteps)];
     const alone = await startRun(t, {
-      args: [...recipe, '--workers', '1', '--spawn', '--steps', String(comparedSteps)],
+      args: [...recipe, '--workers', '1', '--spawn', ...length],
       patienceMs,
     });
     await Promise.all([run.completed(), alone.completed()]);
     assert.deepEqual((await run.losses()).slice(0, comparedSteps), await alone.losses());
+
+    const events = await run.events();
+    assert.equal((await run.evaluations()).length, 10);
+    assert.ok(events.every(({ event }) => event !== 'collapsed'));
 
     const scores = await scoreDigits(
       join(run.directory, 'model/generator-average'),

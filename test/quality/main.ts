@@ -71,12 +71,15 @@ function train(recipe: string, seed: number): string {
   return path;
 }
 
-/** Metrics of the run's last evaluation, by name. */
+/** Metrics of the run's last evaluation on the test split, by name. */
 async function evaluationsOf(path: string): Promise<Readonly<Record<string, number>>> {
   const file = join(path, 'evaluations.jsonl');
   if (!existsSync(file)) return {};
   const lines = (await readFile(file, 'utf8')).trimEnd().split('\n');
-  return (JSON.parse(lines.at(-1)!) as { metrics: Record<string, number> }).metrics;
+  const found = lines.map(
+    (line) => JSON.parse(line) as { split: string; metrics: Record<string, number> },
+  );
+  return found.findLast(({ split }) => split === 'test')?.metrics ?? {};
 }
 
 interface Summary {

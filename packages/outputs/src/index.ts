@@ -1,4 +1,7 @@
 /** The exports for the coordinator, and for the page beside an exported model. */
+import type * as QualityFeatures from './image/quality-features.ts';
+import type * as QualityScores from './image/quality-scores.ts';
+
 export type {
   CommandContext,
   GenerateRequest,
@@ -23,3 +26,9 @@ export type { RecipeMedia } from './media/media-output.ts';
 export { encodeDrawings, encodePlayable } from './media/preview.ts';
 export { csvLine } from './table/csv-lines.ts';
 export { dateFormats } from './table/csv.ts';
+
+// The evaluation `quality`. Few runs have it, so its weights and ml-matrix are loaded when needed.
+export const loadQualityFeatures = (): Promise<typeof QualityFeatures> =>
+  import('./image/quality-features.ts');
+export const loadQualityScores = (): Promise<typeof QualityScores> =>
+  import('./image/quality-scores.ts');

@@ -369,6 +369,19 @@ export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './reci
 export type { RecipeArguments as Given, RecipeArguments as RecipeGiven } from './recipe/recipe.ts';
 export type { Give } from './recipe/given.ts';
 export type { MemoryNeed, Needs, RowLengths, ShardShape } from './recipe/needs.ts';
+export {
+  canScoreQuality,
+  evaluationName,
+  fewestQualityImages,
+  mostQualityImages,
+  namesQuality,
+  qualityFeatures,
+  qualityIndex,
+  qualityInputs,
+  qualityMetrics,
+  qualityName,
+  type QualityScores,
+} from './recipe/quality.ts';
 export { checkNeeds } from './recipe/check-needs.ts';
 export { givenMnist, hashWith, isRecipeFunction, recipeFor, settingsOf } from './recipe/given.ts';
 export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';

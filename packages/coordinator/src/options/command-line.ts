@@ -71,6 +71,7 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
     title: 'Progress',
     common: ['evaluateEvery', 'keepBest'],
     others: [
+      'qualityImages',
       'patience',
       'gridEvery',
       'tensorboard',

@@ -19,6 +19,7 @@ import {
   newestArithmetic,
   nonfinitePolicies,
   type OptionTable,
+  mostQualityImages,
   orderedMetric,
   precisions,
   real,
@@ -343,13 +344,20 @@ const changeableTable = {
   },
   evaluateEvery: {
     defaultDescription:
-      'never; each epoch for chats, and up to ten times for music, sound and video',
-    describe: 'Steps between evaluations on held-out data (0: only at the end), or epoch',
+      'never; each epoch for chats, and about ten times for GANs, music, sound and video',
+    describe:
+      'Steps between evaluations, on held-out data or of generated images (0: only at the end), or epoch',
     check: stepsOrEpoch,
+  },
+  qualityImages: {
+    defaultDescription: 'up to 4096 for the MNIST GANs',
+    describe:
+      'Number of images that each evaluation generates, and scores by fid and coverage (0: none)',
+    check: whole(0, mostQualityImages),
   },
   keepBest: {
     describe:
-      'Also keep the checkpoint with the best evaluation METRIC, such as accuracy. METRIC:min or METRIC:max says what is better',
+      'Also keep the checkpoint with the best evaluation METRIC, such as accuracy or fid. METRIC:min or METRIC:max says what is better',
     placeholder: 'METRIC',
     check: orderedMetric,
   },

@@ -15,6 +15,7 @@ import {
   LockstepError,
   type OptionTable,
   shellWord,
+  namesQuality,
 } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
 import type { CommandLine } from './command-line.ts';
@@ -238,8 +239,8 @@ function checkTogether(options: Options): void {
   // With --spawn alone, the number of workers depends on the GPUs, which are not known yet.
   if (workers !== undefined || !spawn) checkWorkers(options, workers ?? usualWorkers);
   refuseIf(
-    keepBest !== undefined && options.evaluateEvery === undefined,
-    '--keep-best requires --evaluate-every STEPS.',
+    keepBest !== undefined && options.evaluateEvery === undefined && !namesQuality(keepBest),
+    '--keep-best requires --evaluate-every STEPS, except for the fid and coverage of generated images.',
   );
   refuseIf(
     options.patience !== undefined && keepBest === undefined,
@@ -311,6 +312,11 @@ function checkPrivacy(options: Options): void {
     allowMixedNumerics,
     '--allow-mixed-numerics',
     'a repeated round would give other bits, and spend the budget again',
+  );
+  contradicts(
+    (options.qualityImages ?? 0) > 0,
+    '--quality-images',
+    'its scores read the training images without noise',
   );
   contradicts(
     keepBest !== undefined,

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { throughputUnit } from '@lockstep/outputs';
+import { findOutputKind, throughputUnit } from '@lockstep/outputs';
 import {
   commandFor,
   LockstepError,
@@ -13,6 +13,7 @@ import type { Options } from '../options/option-table.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { Best } from '../storage/run/best.ts';
+import type { CollapseWatch } from '../storage/run/collapse.ts';
 import type { PreparedRun } from '../setup/plan.ts';
 import {
   areExported,
@@ -25,6 +26,7 @@ import {
 import { readSummary, type RunDirectory } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Ending } from '../training/runtime.ts';
+import { collapseAdvice } from './collapse-warnings.ts';
 import { nextCommands } from './next-commands.ts';
 import { overfittingOf } from './overfitting.ts';
 import type { RunServices } from './serve.ts';
@@ -32,6 +34,7 @@ import type { RunServices } from './serve.ts';
 export interface Conclusion extends RunServices {
   readonly ending: Ending;
   readonly best: Best | undefined;
+  readonly watch?: CollapseWatch | undefined;
   readonly directory: RunDirectory;
   readonly prepared: PreparedRun;
   readonly options: Options;
@@ -70,6 +73,11 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
     error instanceof LockstepError && error.code === 'disk'
       ? new LockstepError('disk', `${error.message}${resumeHint}`, { cause: error })
       : error;
+  if (ending.outcome !== 'completed')
+    await adviseAfterCollapse({
+      ...conclusion,
+      prepared: { ...prepared.plan, recipe: prepared.recipe },
+    });
   if (ending.outcome === 'failed') {
     if (checkpointError !== undefined)
       log.error(`The last checkpoint is not written: ${(checkpointError as Error).message}`);
@@ -141,6 +149,7 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
         : 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
     );
   for (const line of nextCommands(recipe, networks, directory.path)) log.info(line);
+  await adviseAfterCollapse({ ...conclusion, prepared });
   return summary;
 }
 
@@ -185,7 +194,20 @@ export async function finishRun(
   tellResults(summary, directory, log);
   for (const line of nextCommands(run.prepared.recipe, checkpoint.networks, directory.path))
     log.info(line);
+  await adviseAfterCollapse(run);
   return summary;
+}
+
+/** Epsilon would not cover the choice of a checkpoint, so a private run gets no advice. */
+async function adviseAfterCollapse({
+  watch,
+  directory,
+  prepared: { recipe, run },
+  log,
+}: Pick<FinishedRun, 'watch' | 'directory' | 'prepared' | 'log'>): Promise<void> {
+  if (run.privacy !== undefined) return;
+  const advice = await collapseAdvice(watch, directory, findOutputKind(recipe) !== undefined);
+  if (advice !== undefined) log.warn(advice);
 }
 
 function rounded(value: number): number {

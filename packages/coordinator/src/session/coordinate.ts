@@ -2,7 +2,7 @@
  * One run from its options to its end, for `main.ts` and `train`. What can be refused is refused
  * before workers can connect.
  */
-import { LockstepError, type Log, readToken, type Logger } from '@lockstep/shared';
+import { LockstepError, type Log, qualityName, readToken, type Logger } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, usualWorkers } from '../options/resolve-options.ts';
@@ -21,6 +21,7 @@ import { describePrivacy } from '../setup/privacy.ts';
 import { inheritOptions } from '../setup/second-stage/earlier-stage.ts';
 import { openSecret, type Secret } from '../storage/run/privacy-secret.ts';
 import type { BestEvaluation, Summary } from '../storage/run/summary.ts';
+import { openCollapseWatch } from './collapse-warnings.ts';
 import { finishRun } from './conclude.ts';
 import { expectDevices, type ExpectedDevices, OtherDevices } from './expected-devices.ts';
 import { openRunKeys } from './keys/run-keys.ts';
@@ -202,6 +203,11 @@ async function trainOrFinish(
   const { checkpoint, directory } = run;
   const best = await openBest(resolved, wanted, run, log);
   const step = checkpoint?.cursor.step ?? 0;
+  // A script that drives its run judges it too.
+  const watch =
+    driver === undefined
+      ? await openCollapseWatch(directory.path, step, wanted.plan.qualityImages > 0)
+      : undefined;
   const isEnough = step < wanted.plan.totalSteps && best?.endedWith(step) === true;
   const prepared = isEnough ? { ...wanted, plan: { ...wanted.plan, totalSteps: step } } : wanted;
   if (isEnough)
@@ -213,7 +219,7 @@ async function trainOrFinish(
     await run.begun();
     await directory.rewind();
     return finishRun(
-      { directory, best, prepared: { ...prepared.plan, recipe: prepared.recipe }, log },
+      { directory, best, watch, prepared: { ...prepared.plan, recipe: prepared.recipe }, log },
       checkpoint,
     );
   }
@@ -249,6 +255,7 @@ async function trainOrFinish(
     devices,
     guessedDevices,
     best,
+    watch,
     ...access,
     log,
     startProgress,
@@ -277,7 +284,7 @@ function announcePrivacy(prepared: PreparedRun, options: Options, step: number, 
 
 async function openBest(
   { keepBest: metric, patience }: Options,
-  { recipe, plan: { totalSteps } }: PreparedRun,
+  { recipe, plan: { totalSteps, qualityImages } }: PreparedRun,
   { directory, checkpoint, goneBack }: OpenRun,
   log: Log,
 ): Promise<Best | undefined> {
@@ -288,7 +295,7 @@ async function openBest(
     metric,
     patience,
     totalSteps,
-    lastEvaluation: recipe.evaluations!.at(-1)!.name,
+    lastEvaluation: qualityImages > 0 ? qualityName : recipe.evaluations!.at(-1)!.name,
     better: record,
     log,
   };

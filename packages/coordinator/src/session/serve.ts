@@ -9,6 +9,7 @@ import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkpoint/writer.ts';
 import { type GivenWeights, takeWeights } from '../setup/initial-weights/given-weights.ts';
 import type { Best } from '../storage/run/best.ts';
+import type { CollapseWatch } from '../storage/run/collapse.ts';
 import { checkpointManifests } from '../storage/checkpoint/header.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { lowerRates } from '../training/arithmetic/lower-rates.ts';
@@ -18,6 +19,7 @@ import { firstEvaluation, isGridDue, startOfRun } from '../training/core/cursor.
 import type { Plan } from '../training/core/plan.ts';
 import type { Start } from '../training/core/state.ts';
 import { Runtime, type RuntimeOptions } from '../training/runtime.ts';
+import { followCollapse } from './collapse-warnings.ts';
 import { unsuitableShards } from './warnings.ts';
 
 type MadeHere = 'restored' | 'createModel' | 'recorder' | 'giveUpCheckpoint';
@@ -32,15 +34,24 @@ export interface ServeOptions
   readonly initialWeights?: GivenWeights | undefined;
   readonly store: CheckpointStore;
   readonly best?: Best | undefined;
+  readonly watch?: CollapseWatch | undefined;
 }
 
 export type RunServices = ReturnType<typeof serve>;
 
 export function serve(options: ServeOptions) {
-  const { plan, dataset, checkpoint } = options;
+  const { plan, dataset, checkpoint, best, watch } = options;
   const checkpoints = createCheckpoints(options, () => runtime);
   const identity = { lockstepVersion: version, run: plan.run, datasetSha256: dataset.sha256 };
-  const recorder = createRecorder({ ...options, checkpoints, resumed: checkpoint, identity });
+  const following = watch && followCollapse(watch, options);
+  const sinks = following === undefined ? options.sinks : [...options.sinks, following];
+  const recorder = createRecorder({
+    ...options,
+    sinks,
+    checkpoints,
+    resumed: checkpoint,
+    identity,
+  });
   const modelOf = (manifests: Manifests) => modelAtStart(options, manifests);
   const restored =
     checkpoint === undefined ? undefined : atOnce(modelOf(checkpointManifests(checkpoint)));
@@ -57,6 +68,7 @@ export function serve(options: ServeOptions) {
     restored,
     createModel: modelOf,
     recorder,
+    best: { take: (line) => ({ ...following?.take(line), ...best?.take(line) }) },
     giveUpCheckpoint: checkpoints.giveUp,
   });
   return { runtime, recorder, checkpoints };
@@ -100,15 +112,19 @@ function* modelAtStart(
 }
 
 function createCheckpoints(
-  { directory, store, metrics, best, sinks, log, clock }: ServeOptions,
+  { directory, store, metrics, best, watch, sinks, log, clock }: ServeOptions,
   runtime: () => Runtime,
 ): CheckpointWriter {
   return createCheckpointWriter({
     // A resume needs every line of losses.jsonl up to the checkpoint: lines first.
     write: (value, taking) =>
-      directory
-        .flush()
-        .then(() => store.write(value, { ...taking, bestStep: best?.found()?.step })),
+      directory.flush().then(() =>
+        store.write(value, {
+          ...taking,
+          bestStep: best?.found()?.step,
+          soundStep: watch?.soundStep(),
+        }),
+      ),
     written: ({ path, bytes }, seconds) => {
       directory.appendEvent({ event: 'checkpoint', path });
       for (const sink of [metrics, ...sinks])

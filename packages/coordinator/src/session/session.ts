@@ -10,6 +10,7 @@ import {
   createCarriers,
   createThreads,
   durationMs,
+  evaluationName,
   exists,
   findLauncher,
   isLoopback,
@@ -46,6 +47,7 @@ import { createTrace } from '../reporting/trace/trace.ts';
 import { createTrainingSteps, type TrainingStep } from '../reporting/training-steps.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Best } from '../storage/run/best.ts';
+import type { CollapseWatch } from '../storage/run/collapse.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
 import { previewPath } from '../storage/run/run-directory.ts';
@@ -74,6 +76,7 @@ export interface SessionOptions extends Console {
   readonly run: OpenRun;
   readonly devices: Devices;
   readonly best?: Best | undefined;
+  readonly watch?: CollapseWatch | undefined;
   /** Keys that say which workers may connect; undefined if workers need none. */
   readonly keys: RunKeys | undefined;
   /**
@@ -101,7 +104,7 @@ type Ends = (() => unknown)[];
  * Throws `OtherDevices`.
  */
 export async function runSession(session: SessionOptions): Promise<Summary | undefined> {
-  const { options, prepared, run, keys, best, log } = session;
+  const { options, prepared, run, keys, best, watch, log } = session;
   const { directory } = run;
   const endpointLock = await acquireLock('endpoint', options.bind);
   const ends: Ends = [endpointLock.release];
@@ -148,6 +151,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       heldOut,
       batches,
       best,
+      watch,
       transport,
       previewer,
       metrics,
@@ -184,7 +188,16 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
         metricsPort: http.port,
       });
     await localWorkers?.stop(workerGraceMs);
-    const summary = await conclude({ ending, ...served, best, directory, prepared, options, log });
+    const summary = await conclude({
+      ending,
+      ...served,
+      best,
+      watch,
+      directory,
+      prepared,
+      options,
+      log,
+    });
     metrics.endsAs(summary === undefined ? 'stopped' : 'completed');
     return summary;
   } catch (error) {
@@ -331,7 +344,7 @@ async function planOf(
   );
   const { count = 0, writing } = previewer?.request ?? {};
   const evaluations = heldOut?.counts.map((samples, index) => ({
-    name: recipe.evaluations![index]!.name,
+    name: evaluationName(recipe, index),
     samples,
   }));
   const reachable = endpoint.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, 'tcp://THIS-HOST');

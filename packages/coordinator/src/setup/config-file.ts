@@ -52,6 +52,7 @@ export function buildConfigFile(
     shards: run.shardCount,
     steps: totalSteps,
     scheduleSteps: run.scheduleSteps,
+    qualityImages: plan.qualityImages === 0 ? options.qualityImages : plan.qualityImages,
     epochs: undefined,
     runDir: undefined,
     about: {

@@ -1,5 +1,13 @@
 /** Refuses flags for evaluations that do not suit the recipe. */
-import { judgedMetric, LockstepError, type Recipe } from '@lockstep/shared';
+import {
+  canScoreQuality,
+  judgedMetric,
+  LockstepError,
+  namesQuality,
+  qualityMetrics,
+  qualityName,
+  type Recipe,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { PreparedRun } from './plan.ts';
 
@@ -21,24 +29,63 @@ export function checkEvaluated({ recipe, plan: { run } }: PreparedRun): void {
   );
 }
 
-/** Refuses `--evaluate-every` and `--keep-best` if the recipe lacks such evaluations. */
-export function checkEvaluationFlags(
-  { name, evaluations = [] }: Recipe,
-  { evaluateEvery, keepBest }: Pick<Options, 'evaluateEvery' | 'keepBest'>,
-  isNew: boolean,
-): void {
-  if (evaluateEvery === undefined) return;
-  const names = evaluations.map((each) => each.name);
-  const advice =
-    'Leave out --evaluate-every, or add them to the recipe (docs/reference/recipes.md).';
-  if (names.length === 0)
-    throw new LockstepError('usage', `The recipe '${name}' declares no evaluations. ${advice}`);
-  // Names of metrics are only known after an evaluation. A resumed run may have gone on without its
-  // metric, and is not refused.
-  const wanted = isNew && keepBest !== undefined ? judgedMetric(keepBest)?.evaluation : undefined;
-  if (wanted === undefined || names.includes(wanted)) return;
-  throw new LockstepError(
-    'usage',
-    `--keep-best ${keepBest}: the recipe '${name}' has no such evaluation. It has ${names.join(', ')}.`,
+export type EvaluationFlags = Pick<
+  Options,
+  'evaluateEvery' | 'qualityImages' | 'keepBest' | 'epsilon'
+>;
+
+/** Whether flags ask for the evaluation `quality`, of a recipe and a run that can have it. */
+export function asksForQuality(
+  recipe: Recipe,
+  { evaluateEvery, qualityImages, keepBest, epsilon }: EvaluationFlags,
+): boolean {
+  if (!canScoreQuality(recipe) || epsilon !== undefined) return false;
+  if (qualityImages !== undefined) return qualityImages > 0;
+  const hasNoOther = (recipe.evaluations ?? []).length === 0;
+  return (
+    (keepBest !== undefined && namesQuality(keepBest)) ||
+    (evaluateEvery !== undefined && hasNoOther)
   );
+}
+
+/** Refuses flags for evaluations that the run lacks. */
+export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isNew: boolean): void {
+  const { name, evaluations = [] } = recipe;
+  const { evaluateEvery, qualityImages = 0, keepBest, epsilon } = flags;
+  const refuse = (sentence: string): never => {
+    throw new LockstepError('usage', sentence);
+  };
+  const hasQuality = asksForQuality(recipe, flags);
+  if (qualityImages > 0 && !hasQuality)
+    refuse(
+      `--quality-images scores generated images, and the recipe '${name}' has none to score. Drop it.`,
+    );
+  if (evaluateEvery === undefined && keepBest === undefined) return;
+  const names = [...evaluations.map((each) => each.name), ...(hasQuality ? [qualityName] : [])];
+  const flag = evaluateEvery === undefined ? '--keep-best' : '--evaluate-every';
+  if (names.length === 0) {
+    const lack = `The recipe '${name}' declares no evaluations`;
+    if (!canScoreQuality(recipe))
+      refuse(`${lack}. Leave out ${flag}, or add them to the recipe (docs/reference/recipes.md).`);
+    refuse(
+      epsilon === undefined
+        ? `${lack}, and --quality-images 0 turns off the scores of its images. Leave out one of it and ${flag}.`
+        : `${lack}, and scores of its images would read the training data without noise. Leave out ${flag} in a private run.`,
+    );
+  }
+  if (keepBest === undefined) return;
+  if (evaluateEvery === undefined && !hasQuality)
+    refuse('--keep-best requires --evaluate-every STEPS.');
+  // Names of a recipe's metrics are only known after an evaluation. A resumed run may have gone on
+  // without its metric, and is not refused.
+  if (!isNew) return;
+  const wanted = judgedMetric(keepBest)?.evaluation;
+  if (wanted !== undefined && !names.includes(wanted))
+    refuse(
+      `--keep-best ${keepBest}: the recipe '${name}' has no such evaluation. It has ${names.join(', ')}.`,
+    );
+  if (evaluations.length === 0 && !namesQuality(keepBest))
+    refuse(
+      `--keep-best ${keepBest}: the recipe '${name}' has no such metric. It has ${qualityMetrics.join(', ')}.`,
+    );
 }

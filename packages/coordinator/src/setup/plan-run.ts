@@ -39,7 +39,7 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
   checkEvaluationFlags(recipe, flags, context.stored === undefined);
   const data = await openTrainingData(flags, model, located, context);
   try {
-    const schedule = planSchedule(flags, model, data);
+    const schedule = planSchedule(flags, model, data, context);
     const numerics = planNumerics(flags, model, data, schedule, context);
     const privacy = await planPrivacy(flags, model, data, schedule, context);
     // The bases come last, since they may take long to download.

@@ -89,14 +89,19 @@ export interface LocatedData {
 export interface TrainingData extends LocatedData {
   readonly dataset: OpenData;
   readonly batch: Batch;
-  openHeldOut(evaluations: NonNullable<Recipe['evaluations']>): Promise<HeldOut>;
+  openHeldOut(
+    evaluations: NonNullable<Recipe['evaluations']>,
+    qualityImages: number,
+  ): Promise<HeldOut>;
 }
 
 export interface Schedule {
   readonly phases: readonly PlannedPhase[];
   readonly totalSteps: number;
-  /** Whether the recipe's evaluations are computed. */
+  /** Whether the run has evaluations: those of the recipe, and perhaps `quality`. */
   readonly evaluates: boolean;
+  /** The number of images that the evaluation `quality` generates; 0 for a run without it. */
+  readonly qualityImages: number;
   /** The steps between evaluations. With 0, there is one at the end. */
   readonly evaluateEvery: number;
   /** The steps that learning-rate schedules span, if they depend on the length of the run. */

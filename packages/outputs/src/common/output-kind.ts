@@ -6,6 +6,7 @@ import type { ChatFacts, DataDecisions, DataRequest, DatasetInfo } from '@lockst
 import type {
   Log,
   OptionTable,
+  QualityScores,
   Recipe,
   RunSettings,
   Styling,
@@ -62,6 +63,8 @@ export interface TrainedModel extends RunDescription {
   /** Computes the SHA-256 of each network's weights, and of any state and average. */
   hashWeights(): Promise<{ readonly weightsSha256: Readonly<Record<string, string>> }>;
   generate(request: GenerateRequest): Promise<GenerateResult>;
+  /** Computes the evaluation `quality` as the run does. Absent if the run has none. */
+  readonly scoreQuality?: (() => Promise<QualityScores>) | undefined;
 }
 
 export interface CommandContext {

@@ -26,6 +26,7 @@ import { type ClassifierFacts, classifierScores, readClassifier } from './classi
 import { defaultFeatures, evaluateFlags } from './flags.ts';
 import { type ImageLayout, imageLayout } from './layout.ts';
 import { type ImageSets, type PixelScores, pixelScores } from './pixel-scores.ts';
+import { reportQuality } from './quality-scores.ts';
 import {
   fewestFeatureImages,
   mostFeatureImages,
@@ -82,7 +83,8 @@ export async function evaluateImages(context: CommandContext, flags: Flags): Pro
   const { scores: ofPixels, neighbours } = await pixelScores(sets, log);
   const ofResNet =
     resnet && (await resnetScores(resnet, sets, generated.backend as BackendChoice, log));
-  const scores = [...ofPixels, ...(classified?.scores ?? []), ...(ofResNet ?? [])];
+  const ofQuality = model.scoreQuality && reportQuality(await model.scoreQuality());
+  const scores = [ofPixels, classified?.scores, ofResNet, ofQuality].flatMap((each) => each ?? []);
   const facts: EvaluationFacts = {
     ...(await describeModel(model)),
     samples: count,

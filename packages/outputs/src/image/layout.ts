@@ -30,7 +30,7 @@ export function imageLayout(
 }
 
 /** Guesses height and width of flat pictures, such as [784], whose data is gone: a square. */
-function guessSquare(shape: readonly number[]): readonly number[] {
+export function guessSquare(shape: readonly number[]): readonly number[] {
   const side = Math.sqrt(elementCount(shape));
   return shape.length === 1 && Number.isInteger(side) ? [side, side] : shape;
 }

@@ -28,14 +28,24 @@ export async function eachSquaredDistances(
   to: Rows,
   visit: (index: number, distances: Float64Array) => void,
 ): Promise<void> {
+  for (const [row, distances] of squaredDistanceRows(from, to)) {
+    // Lets the event loop handle signals and messages.
+    if (row % blockRows === 0) await setImmediate();
+    visit(row, distances);
+  }
+}
+
+/** Yields the same without a pause, for small tables. */
+export function* squaredDistanceRows(
+  from: Rows,
+  to: Rows,
+): Generator<readonly [index: number, distances: Float64Array]> {
   const blocks = createDistanceBlocks(from.width, blockRows);
   const distances = Array.from(
     { length: Math.min(blockRows, from.count) },
     () => new Float64Array(to.count),
   );
   for (let first = 0; first < from.count; first += blockRows) {
-    // Lets the event loop handle signals and messages.
-    await setImmediate();
     const rows = blockOf(from, first);
     for (let column = 0; column < to.count; column += blockRows) {
       const found = blocks.between(rows, blockOf(to, column));
@@ -44,7 +54,7 @@ export async function eachSquaredDistances(
         all.set(found.subarray(row * blockRows, row * blockRows + columns), column);
     }
     for (let row = first; row < Math.min(first + blockRows, from.count); row += 1)
-      visit(row, distances[row - first]!);
+      yield [row, distances[row - first]!];
   }
 }
 

@@ -45,7 +45,47 @@ export function wideFrechetDistance(a: Rows, b: Rows): number {
   );
 }
 
-function betweenMeans(first: CentredTable, second: CentredTable): number {
+/**
+ * Creates the function that computes the Frechet distance of samples to `real`, as a share of the
+ * total variance of `real`: so it does not depend on the scale of the features.
+ */
+export function createRelativeFrechet(real: Rows): (samples: Rows) => number {
+  const first = gaussianOf(real);
+  const one = first.covariance;
+  return (samples) => {
+    const second = gaussianOf(samples);
+    const other = second.covariance;
+    const spread = one.trace() + other.trace() - 2 * traceOfRoot(one, other);
+    return (betweenMeans(first, second) + spread) / one.trace();
+  };
+}
+
+/** Several times as fast as ml-matrix, since a run waits for it, and with other last digits. */
+function gaussianOf({ values, count, width }: Rows): { mean: number[]; covariance: Matrix } {
+  const sums = new Float64Array(width);
+  const products = new Float64Array(width * width);
+  for (let start = 0; start < values.length; start += width)
+    for (let row = 0; row < width; row += 1) {
+      const value = values[start + row]!;
+      // As about half of the outputs of a ReLU are.
+      if (value === 0) continue;
+      sums[row]! += value;
+      for (let column = 0; column <= row; column += 1)
+        products[row * width + column]! += value * values[start + column]!;
+    }
+  const covariance = new Matrix(width, width);
+  for (let row = 0; row < width; row += 1)
+    for (let column = 0; column <= row; column += 1) {
+      const centred = products[row * width + column]! - (sums[row]! * sums[column]!) / count;
+      covariance.set(row, column, centred / (count - 1)).set(column, row, centred / (count - 1));
+    }
+  return { mean: Array.from(sums, (sum) => sum / count), covariance };
+}
+
+function betweenMeans(
+  first: Pick<CentredTable, 'mean'>,
+  second: Pick<CentredTable, 'mean'>,
+): number {
   return first.mean.reduce((sum, value, index) => sum + (value - second.mean[index]!) ** 2, 0);
 }
 

@@ -1,7 +1,8 @@
 /** Scores from nearest neighbours: whether samples look real, cover the real data, or copy it. */
-import { eachSquaredDistances, type Rows, smallest } from './distances.ts';
+import { eachSquaredDistances, type Rows, smallest, squaredDistanceRows } from './distances.ts';
 
 const neighboursOfManifold = 3;
+const neighboursOfCoverage = 5;
 
 /**
  * Precision is the share of samples in the manifold of the real rows, recall the share of real rows
@@ -14,6 +15,24 @@ export async function precisionRecall(
   real: Rows,
 ): Promise<{ readonly precision: number; readonly recall: number }> {
   return { precision: await shareWithin(samples, real), recall: await shareWithin(real, samples) };
+}
+
+/**
+ * Creates the function that computes coverage: the share of real rows with a sample that is no
+ * further away than their fifth nearest real neighbour. Unlike recall, it does not rise with
+ * outliers among the samples. Naeem et al. 2020, "Reliable Fidelity and Diversity Metrics for
+ * Generative Models".
+ */
+export function createCoverage(real: Rows): (samples: Rows) => number {
+  const radii = Array.from(squaredDistanceRows(real, real), ([, distances]) =>
+    smallest(distances, neighboursOfCoverage + 1).at(-1)!,
+  );
+  return (samples) => {
+    let covered = 0;
+    for (const [row, distances] of squaredDistanceRows(real, samples))
+      if (distances.some((distance) => distance <= radii[row]!)) covered += 1;
+    return covered / real.count;
+  };
 }
 
 /**

@@ -30,7 +30,7 @@ const costs = wordsOf(`
 const gains = wordsOf(`
   accuracy acc auc auroc auprc auroc roc f1 f2 fbeta fscore score precision recall sensitivity specificity ap map ndcg dcg mrr hit bleu rouge
   meteor chrf iou miou jaccard dice psnr ssim r2 correlation corr pearson spearman kendall kappa mcc elbo likelihood similarity agreement correct
-  purity silhouette reward top
+  purity silhouette reward top coverage
 `);
 
 /**

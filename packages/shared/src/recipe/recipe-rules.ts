@@ -3,6 +3,7 @@
  * silently change the training.
  */
 import { z } from 'zod';
+import { fewestQualityImages, mostQualityImages } from './quality.ts';
 import { LockstepError } from '../program/errors.ts';
 import { maximumBases } from './base.ts';
 import { mostWords } from './captions.ts';
@@ -256,6 +257,7 @@ const fields = z.strictObject({
     .optional(),
   featureNames: z.array(z.string()).optional(),
   warnsOfCopies: z.boolean().optional(),
+  qualityImages: z.int().min(fewestQualityImages).max(mostQualityImages).optional(),
   describe: describe.optional(),
   predict: predict.optional(),
   conditionedOn: z.string().optional(),
@@ -427,7 +429,7 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
 
 /** Throws if a recipe has fields that are for generators of images, and is none. */
 function checkImageFields(recipe: Fields, fail: (field: string, problem: string) => never): void {
-  for (const field of ['styles', 'warnsOfCopies', 'edit'] as const)
+  for (const field of ['styles', 'warnsOfCopies', 'qualityImages', 'edit'] as const)
     if (
       recipe[field] &&
       (typeof recipe.generate !== 'function' ||

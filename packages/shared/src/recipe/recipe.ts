@@ -429,6 +429,11 @@ export interface Recipe<
    * copy them.
    */
   readonly warnsOfCopies?: boolean;
+  /**
+   * Number of images that the evaluation `quality` generates, if `--quality-images` does not say
+   * it. With this field, long runs have that evaluation by default.
+   */
+  readonly qualityImages?: number;
   readonly describe?: DescribeSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   readonly predict?: PredictSpec<NoInfer<N>, NoInfer<D>, NoInfer<B>>;
   /**

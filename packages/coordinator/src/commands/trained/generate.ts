@@ -19,7 +19,7 @@ import {
   systemClock,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import type { RunSink } from '../../reporting/fact.ts';
+import { sinkOf } from '../../reporting/fact.ts';
 import { chooseBackend } from '../../session/local-workers/backend-check.ts';
 import { findDevices, planLocalWorkers } from '../../session/local-workers/plan-local-workers.ts';
 import { type LocalWorkers, startLocalWorkers } from '../../session/local-workers/processes.ts';
@@ -55,6 +55,29 @@ export async function generateWith(
   request: GenerateRequest,
   settings: GenerateSettings,
 ): Promise<GenerateResult> {
+  let values = new Float32Array();
+  const backend = await runTask(run, settings, {
+    ...(await finishedRun(run, request)),
+    recorder: sinkOf({
+      'save-grid': ({ generated }) => void (values = generated as typeof values),
+    }),
+    // Text that is printed as it comes shows its own progress.
+    onProgress: request.onToken
+      ? undefined
+      : createProgressLog(request.count, settings.log, systemClock),
+  });
+  return { values, backend };
+}
+
+/**
+ * Has a local worker do what is due in a run whose steps are done. Resolves with its backend.
+ * Throws `stopped` after `stop`.
+ */
+export async function runTask(
+  run: TrainedRun,
+  settings: GenerateSettings,
+  task: Omit<RuntimeOptions, 'transport'>,
+): Promise<string> {
   const { log, logLevel, stop } = settings;
   const known = { checkpoint: undefined, config: run.checkpoint.backend };
   const backend = await chooseBackend(
@@ -71,13 +94,13 @@ export async function generateWith(
   };
   const devices = await findDevices(spawning, process.env, log);
   const logDirectory = await mkdtemp(join(tmpdir(), 'lockstep-draw-'));
-  const generated = { values: new Float32Array(), backend: '' };
-  const recorder: RunSink = {
+  let joinedBackend = '';
+  const recorder: RuntimeOptions['recorder'] = {
     emit(fact) {
-      if (fact.do === 'save-grid') generated.values = fact.generated as Float32Array<ArrayBuffer>;
+      task.recorder.emit(fact);
       if (fact.do !== 'record') return;
       const { entry } = fact;
-      if (entry.event === 'worker-joined') generated.backend = entry.backend;
+      if (entry.event === 'worker-joined') joinedBackend = entry.backend;
       if (entry.event === 'worker-failed' || entry.event === 'worker-refused')
         log.warn(`Worker ${entry.worker}: ${entry.reason}`);
     },
@@ -87,14 +110,7 @@ export async function generateWith(
     const transport = await listen('tcp://127.0.0.1:0');
     const participants: RuntimeOptions['participants'] = (taking) =>
       localWorkers?.watch(taking.values());
-    const runtime = new Runtime({
-      ...(await finishedRun(run, request)),
-      transport,
-      recorder,
-      participants,
-      // Text that is printed as it comes shows its own progress.
-      onProgress: request.onToken ? undefined : createProgressLog(request.count, log, systemClock),
-    });
+    const runtime = new Runtime({ ...task, transport, recorder, participants });
     localWorkers = startLocalWorkers({
       workers: planLocalWorkers({ ...spawning, endpoint: transport.endpoint }, devices),
       launcher: await findLauncher(),
@@ -111,7 +127,7 @@ export async function generateWith(
         code ?? (outcome === 'stopped' ? 'stopped' : 'compute-failed'),
         reason,
       );
-    return generated;
+    return joinedBackend;
   } finally {
     await localWorkers?.stop(workerGraceMs);
     await removeDirectory(logDirectory);
@@ -119,7 +135,7 @@ export async function generateWith(
 }
 
 /** Options for the runtime of training: all steps of the run are done, and a grid is due. */
-async function finishedRun(
+export async function finishedRun(
   { options, prepared, checkpoint }: TrainedRun,
   { count, sampleSeed, samples, onToken, ...request }: GenerateRequest,
 ): Promise<Omit<RuntimeOptions, 'transport' | 'recorder'>> {

@@ -44,6 +44,12 @@ export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {
   readonly ignoresData?: boolean;
 }
 
+const withoutEvaluations = {
+  evaluateEvery: undefined,
+  qualityImages: undefined,
+  keepBest: undefined,
+};
+
 export async function readTrainedRun(
   request: TrainedRunRequest,
   say: (sentence: string) => void,
@@ -78,7 +84,7 @@ export async function readTrainedRun(
     open,
     log: say,
   } as const;
-  const prepared = await planRun({ ...options, evaluateEvery: undefined }, context);
+  const prepared = await planRun({ ...options, ...withoutEvaluations }, context);
   await prepared.dataset.close();
   checkCheckpoint(checkpoint, from, prepared);
   return { path, options, prepared, checkpoint };

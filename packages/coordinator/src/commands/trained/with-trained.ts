@@ -27,6 +27,7 @@ import { describeRun } from '../../reporting/describe-run.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
 import { generateWith } from './generate.ts';
+import { scoreQualityWith } from './score-quality.ts';
 import {
   readTrainedRun,
   type TrainedRun,
@@ -115,10 +116,15 @@ export async function withTrained(
   let generating: Promise<unknown> = Promise.resolve();
   const openModel = async (request: TrainedRunRequest): Promise<TrainedModel> => {
     const run = await readTrainedRun(request, (sentence) => log.info(sentence));
-    return asModel(
-      run,
-      (each) => (generating = generateWith(run, each, { backend, log, logLevel, stop })),
-    );
+    const settings = { backend, log, logLevel, stop };
+    const { qualityImages = 0 } = run.options;
+    return {
+      ...asModel(run, (each) => (generating = generateWith(run, each, settings))),
+      scoreQuality:
+        qualityImages === 0
+          ? undefined
+          : () => (generating = scoreQualityWith(run, qualityImages, settings)),
+    };
   };
   const model = await openModel(options);
   const kind = findOutputKind(model.recipe);

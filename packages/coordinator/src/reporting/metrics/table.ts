@@ -10,6 +10,7 @@ import {
   histogram,
   type MetricTable,
 } from '@lockstep/shared';
+import { collapseSigns } from '../../storage/run/collapse.ts';
 import { workerStates } from '../../training/core/describe.ts';
 import {
   dropReasons,
@@ -105,6 +106,11 @@ export const metricTable = {
     'Whether (1 or 0) the run has ended this way. A coordinator that Prometheus found at /sd waits up to six seconds for a last scrape, which has it.',
     { outcome: outcomes },
   ),
+  runCollapsed: gauge(
+    'lockstep_run_collapsed',
+    'Whether (1 or 0) the run is much worse than it was, by this sign: quality (the fid or coverage of its images) or loss (its median over 25 steps is 30 times that of the first step).',
+    { sign: collapseSigns },
+  ),
   runRemaining: gauge(
     'lockstep_run_remaining_seconds',
     'Estimated time until the run is complete, at the speed of the last half minute.',
@@ -153,7 +159,7 @@ export const metricTable = {
   ),
   evaluationMetric: gauge(
     'lockstep_evaluation_metric',
-    'A mean over a split that is not trained on, from the newest evaluation (--evaluate-every). At most 32 names an evaluation.',
+    'A metric of the newest evaluation (--evaluate-every): a mean over held-out data, or the fid or coverage of generated images (evaluation quality). At most 32 names an evaluation.',
     { evaluation: 'open', name: 'open' },
   ),
   stepDuration: histogram(

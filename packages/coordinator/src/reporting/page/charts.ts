@@ -13,6 +13,8 @@ interface ChartKind {
   readonly title: (names: readonly string[]) => string;
   readonly curves: (run: Run) => Curves;
   readonly prefix: string;
+  /** Which of the curves with this prefix it shows. Default: all. */
+  readonly shows?: (name: string) => boolean;
   /**
    * A logarithmic axis shows curves of any size. Otherwise those of very different sizes get charts
    * of their own.
@@ -22,11 +24,26 @@ interface ChartKind {
   readonly isExact?: boolean;
 }
 
+const [fid, coverage] = ['quality fid', 'quality coverage'];
+
 const kinds: readonly ChartKind[] = [
   {
     title: (names) => (names.length === 1 ? 'Loss' : 'Losses'),
     curves: (run) => run.curves,
     prefix: 'loss.',
+  },
+  {
+    title: () => 'Distance to real images',
+    curves: (run) => run.evaluations,
+    prefix: '',
+    shows: (name) => name === fid,
+    isLogarithmic: true,
+  },
+  {
+    title: () => 'Variety',
+    curves: (run) => run.evaluations,
+    prefix: '',
+    shows: (name) => name === coverage,
   },
   {
     title: (names) => (isGan(names) ? 'Discriminator' : 'Metrics'),
@@ -45,7 +62,12 @@ const kinds: readonly ChartKind[] = [
     prefix: 'privacy.',
     isExact: true,
   },
-  { title: () => 'Evaluations', curves: (run) => run.evaluations, prefix: '' },
+  {
+    title: () => 'Evaluations',
+    curves: (run) => run.evaluations,
+    prefix: '',
+    shows: (name) => name !== fid && name !== coverage,
+  },
   {
     title: ([rate = '']) => perSecond(rate.replace('PerSecond', '')),
     curves: (run) => run.speed,
@@ -60,6 +82,8 @@ const kinds: readonly ChartKind[] = [
 ];
 /** Usual names for the metrics of the built-in recipes, as charts show them. */
 const names: Readonly<Record<string, string>> = {
+  [fid]: 'fid',
+  [coverage]: 'coverage',
   realScore: 'D(x)',
   fakeScore: 'D(G(z))',
   imagesPerSecond: 'images/s',
@@ -169,13 +193,14 @@ function createChart(kind: ChartKind, place: HTMLElement) {
 
 /** The names of a kind's curves, for each of its charts. */
 function namesByAxis(
-  { curves, prefix, isLogarithmic }: ChartKind,
+  { curves, prefix, shows, isLogarithmic }: ChartKind,
   runs: readonly Run[],
 ): string[][] {
   const sizes = new Map<string, number>();
   for (const [key, values] of runs.flatMap((run) => Object.entries(curves(run).series))) {
     if (!key.startsWith(prefix)) continue;
     const name = key.slice(prefix.length);
+    if (shows?.(name) === false) continue;
     sizes.set(
       name,
       Math.max(sizes.get(name) ?? 0, isLogarithmic === true ? 1 : typicalSize(values)),

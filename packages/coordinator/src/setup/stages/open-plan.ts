@@ -16,14 +16,16 @@ export async function openPlan(
   { dataset, tokenizer, openHeldOut }: TrainingData,
   { secret, stored }: PlanContext,
 ): Promise<PreparedRun> {
-  const { scheduleSteps, evaluates } = plan;
+  const { scheduleSteps, evaluates, qualityImages } = plan;
   const key = secret && derivePrivacyKey(secret, stored?.privacyKey, initFrom, plan, dataset);
   const tokenizerConfig =
     tokenizer &&
     dataset.chats &&
     JSON.stringify(await readTokenizerConfig(tokenizer), undefined, 2);
   const scheduled = scheduleSteps === undefined ? recipe : withScheduleSteps(recipe, scheduleSteps);
-  const heldOut = evaluates ? await openHeldOut(recipe.evaluations!) : undefined;
+  const heldOut = evaluates
+    ? await openHeldOut(recipe.evaluations ?? [], qualityImages)
+    : undefined;
   const close = async (): Promise<void> => {
     await Promise.all([dataset.close(), heldOut?.close()]);
   };

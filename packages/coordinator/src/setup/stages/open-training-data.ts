@@ -48,8 +48,10 @@ export async function openTrainingData(
     ...located,
     dataset,
     batch,
-    openHeldOut: (evaluations) =>
-      openHeldOut(evaluations, { ...reading, batchSize: mostSamples(batch) }).catch(rethrow),
+    openHeldOut: (evaluations, qualityImages) =>
+      openHeldOut(evaluations, { ...reading, batchSize: mostSamples(batch) }, qualityImages).catch(
+        rethrow,
+      ),
   };
 }
 

@@ -1,6 +1,8 @@
 /** Decides how long a run is, and how often it is evaluated. Pure. */
 import {
+  canScoreQuality,
   dataInputsOf,
+  fewestQualityImages,
   LockstepError,
   type Recipe,
   spansRun,
@@ -10,28 +12,67 @@ import { type Options, usualGrids } from '../../options/option-table.ts';
 import { imagesPerStep } from '../../training/core/cursor.ts';
 import type { PlannedPhase } from '../../training/core/plan.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
-import type { ConfiguredModel, Schedule, TrainingData } from '../plan.ts';
+import { asksForQuality, type EvaluationFlags } from '../evaluations.ts';
+import type { ConfiguredModel, PlanContext, Schedule, TrainingData } from '../plan.ts';
 
-type Flags = Pick<Options, 'steps' | 'epochs' | 'evaluateEvery' | 'scheduleSteps'>;
+type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps'>;
+
+/** The images of `quality` for a recipe that names no number: it may be slow to generate. */
+const usualQualityImages = 512;
+/**
+ * By default, `quality` is evaluated after at least this much training, so that it takes a few
+ * percent of the time. A run with less than ten times as much is not evaluated by default.
+ */
+const betweenScores = { steps: 100, samples: 24_000 };
+/** The most steps between two evaluations of `quality` by default, if these have enough samples. */
+const mostStepsBetweenScores = 1000;
 
 export function planSchedule(
   flags: Flags,
   { recipe }: ConfiguredModel,
   { dataset, batch }: TrainingData,
+  { stored }: Pick<PlanContext, 'stored'>,
 ): Schedule {
   const phases = planPhases(recipe);
   const stepSamples = imagesPerStep(phases, batch.batchSize);
   const defaultEpochs = batch.onGpu?.epochs ?? recipe.epochs;
   const totalSteps = flags.steps ?? countSteps(flags.epochs, defaultEpochs, dataset, stepSamples);
   const epochSteps = Math.max(1, Math.round(dataset.count / stepSamples));
-  const interval = flags.evaluateEvery ?? defaultInterval(dataset, epochSteps, totalSteps);
+  const fewestSteps = Math.max(betweenScores.steps, Math.ceil(betweenScores.samples / stepSamples));
+  // A resumed run has the number of images in its config.json, or began without these scores.
+  const suitsScores = stored === undefined && totalSteps >= 10 * fewestSteps;
+  const qualityImages = countQualityImages(flags, recipe, dataset.count, suitsScores);
+  const usualInterval =
+    qualityImages > 0
+      ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(totalSteps / 10)))
+      : defaultInterval(dataset, epochSteps, totalSteps);
+  const interval = flags.evaluateEvery ?? usualInterval;
   return {
     phases,
     totalSteps,
-    evaluates: interval !== undefined && recipe.evaluations !== undefined,
+    evaluates: interval !== undefined && (recipe.evaluations !== undefined || qualityImages > 0),
+    qualityImages,
     evaluateEvery: interval === 'epoch' ? epochSteps : (interval ?? 0),
     scheduleSteps: spansRun(recipe) ? (flags.scheduleSteps ?? totalSteps) : undefined,
   };
+}
+
+/**
+ * Returns the number of images in the evaluation `quality`, or 0 for a run without it. `suits`:
+ * whether it is new, and long enough to have it by default.
+ */
+function countQualityImages(flags: Flags, recipe: Recipe, samples: number, suits: boolean): number {
+  const { qualityImages = recipe.qualityImages ?? usualQualityImages, epsilon } = flags;
+  const isAsked = asksForQuality(recipe, flags);
+  const isDefault =
+    suits && recipe.qualityImages !== undefined && epsilon === undefined && canScoreQuality(recipe);
+  const count = Math.min(qualityImages, samples);
+  if (count >= fewestQualityImages) return isAsked || isDefault ? count : 0;
+  if (!isAsked) return 0;
+  throw new LockstepError(
+    'usage',
+    `The scores fid and coverage need ${fewestQualityImages} images, and ${count === samples ? 'the data has' : '--quality-images is'} ${count}. Give more, or leave out the flags for evaluations.`,
+  );
 }
 
 /**

@@ -29,3 +29,12 @@ export function parseCheckpointName(name: string): Position | undefined {
 export function comparePositions(a: Position, b: Position): number {
   return a.step - b.step || a.roundsIntoStep - b.roundsIntoStep;
 }
+
+/** The newest step up to `last` after which one of these checkpoints was written, if there is one. */
+export function newestStepUpTo(names: readonly string[], last: number): number | undefined {
+  const steps = names.flatMap((name) => {
+    const position = parseCheckpointName(name);
+    return position?.roundsIntoStep === 0 && position.step <= last ? [position.step] : [];
+  });
+  return steps.length === 0 ? undefined : steps.reduce((newest, step) => Math.max(newest, step));
+}

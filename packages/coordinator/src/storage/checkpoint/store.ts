@@ -14,7 +14,7 @@ import {
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { type EncodedCheckpoint, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName } from './header.ts';
-import { checkpointName, stepName } from './name.ts';
+import { checkpointName, newestStepUpTo, stepName } from './name.ts';
 import { checkpointNames, isUsable } from './read.ts';
 
 /**
@@ -33,6 +33,8 @@ export interface CheckpointWriteOptions {
   readonly signal: AbortSignal;
   /** The step of the best evaluation, whose checkpoint is kept, however old it is. */
   readonly bestStep?: number | undefined;
+  /** The newest checkpoint up to this step is kept too: it is from before a collapse. */
+  readonly soundStep?: number | undefined;
 }
 
 export interface WrittenCheckpoint {
@@ -82,17 +84,22 @@ export async function openCheckpointStore(directory: string, keep = 3): Promise<
     const path = join(directory, name);
     const bytes = await writeFiles(path, encodeCheckpoint(checkpoint), taking);
     checked.add(name);
-    await prune(name, taking?.bestStep === undefined ? undefined : stepName(taking.bestStep));
+    await prune(name, taking);
     return { path, bytes };
   }
   /**
-   * Keeps the newest usable checkpoints, the one just written and the best. Removes all older ones,
-   * usable or not.
+   * Keeps the newest usable checkpoints, the one just written, the best and the sound one. Removes
+   * all older ones, usable or not.
    */
-  async function prune(justWritten: string, best: string | undefined): Promise<void> {
+  async function prune(justWritten: string, taking?: CheckpointWriteOptions): Promise<void> {
+    const names = await checkpointNames(directory);
+    const { bestStep, soundStep } = taking ?? {};
+    const spared = [bestStep, soundStep && newestStepUpTo(names, soundStep)].flatMap((step) =>
+      step === undefined ? [] : [stepName(step)],
+    );
     let kept = 0;
-    for (const name of await checkpointNames(directory)) {
-      if (name === best && kept >= keep) continue;
+    for (const name of names) {
+      if (spared.includes(name) && kept >= keep) continue;
       if (name === justWritten) kept += 1;
       else if (kept >= keep) {
         await removeDirectory(join(directory, name));

@@ -95,9 +95,16 @@ export async function* readLosses(
 ): AsyncGenerator<{ step: number; value: number }> {
   for await (const line of linesOf(join(directory, 'losses.jsonl'))) {
     const { step, loss = {} } = (parseLine(line) ?? {}) as { step?: number; loss?: object };
-    const value = Object.values(loss).reduce((sum: number, each) => sum + Number(each), 0);
-    if (step !== undefined) yield { step, value };
+    if (step !== undefined) yield { step, value: totalLoss(loss) };
   }
+}
+
+/** Sums the losses of a step's phases. One that is not finite counts as 0, as its null does. */
+export function totalLoss(byPhase: object): number {
+  return Object.values(byPhase).reduce(
+    (sum: number, each: unknown) => sum + (Number.isFinite(each) ? (each as number) : 0),
+    0,
+  );
 }
 
 /** Cuts evaluations.jsonl after step `steps`, and before a torn last line. Throws `disk`. */

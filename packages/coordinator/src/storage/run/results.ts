@@ -7,6 +7,7 @@ import type { Checkpoint } from '../checkpoint/header.ts';
 import { stepName } from '../checkpoint/name.ts';
 import { readCheckpoint } from '../checkpoint/read.ts';
 import type { Best } from './best.ts';
+import type { CollapseWatch } from './collapse.ts';
 import { exportNetwork, isExported } from './model-export.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { flatSha256, type Summary, type WeightHashes } from './summary.ts';
@@ -60,6 +61,7 @@ export interface FinishedRun {
   readonly directory: RunDirectory;
   readonly networks: readonly TrainedNetwork[];
   readonly best: Best | undefined;
+  readonly watch?: CollapseWatch | undefined;
   readonly log: Log;
 }
 
@@ -67,7 +69,8 @@ export async function resultsOf(
   finished: FinishedRun,
   { runId, ...measured }: SummaryMeasurements,
 ) {
-  const { prepared, directory, networks, best, log } = finished;
+  const { prepared, directory, networks, best, watch, log } = finished;
+  const [quality, collapse] = [watch?.scores(), watch?.first()];
   const { recipe, run, phases, totalSteps } = prepared;
   const bestModel = await readBestModel(best, directory, log);
   const summary: Summary = {
@@ -81,6 +84,8 @@ export async function resultsOf(
     ...(run.privacy && {
       privacy: { ...run.privacy, epsilon: epsilonAfter(prepared)!(totalSteps) },
     }),
+    ...(quality && { quality }),
+    ...(collapse && { collapsedAtStep: collapse.step }),
     ...(bestModel === undefined ? {} : { best: bestModel.summary }),
   };
   const bestExports = exportsOf({ modelPath: directory.bestModelPath }, bestModel?.networks ?? []);

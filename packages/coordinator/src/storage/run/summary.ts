@@ -1,5 +1,6 @@
 /** summary.json: what a finished run was, and what it made. People's scripts rely on the fields. */
 import { littleEndianBytes, type Privacy, sha256InPieces } from '@lockstep/shared';
+import type { ScoredStep } from './collapse.ts';
 
 /**
  * Hashes of trained weights, by network: SHA-256, in hex, over all weights as little-endian float32
@@ -36,6 +37,10 @@ export interface Summary extends WeightHashes {
   readonly workers: number | null;
   /** The guarantee of a private run: `epsilon` is what it has spent. */
   readonly privacy?: Privacy;
+  /** The last scores of the evaluation `quality`, and those with the lowest fid. */
+  readonly quality?: ScoredStep & { readonly best: ScoredStep | undefined };
+  /** The step after which the run first warned of a collapse. It may have recovered since. */
+  readonly collapsedAtStep?: number;
   /** The best evaluation, and the weights of its step, which are in best-model/. */
   readonly best?: (BestEvaluation & WeightHashes) | undefined;
 }

@@ -6,6 +6,9 @@ import {
   evaluationShards,
   type EvaluationSpec,
   LockstepError,
+  qualityFeatures,
+  qualityIndex,
+  qualityName,
   type Recipe,
   shardSizes,
   type ShardOutcome,
@@ -29,19 +32,21 @@ export interface EvaluationLine {
   readonly evaluation: string;
   readonly split: string;
   readonly samples: number;
-  /** Mean of each metric over the samples. */
+  /** Mean of each metric over the samples, or the scores of `quality`. */
   readonly metrics: Readonly<Record<string, number>>;
 }
 
 export function createEvaluation(
   recipe: Pick<Recipe, 'evaluations'>,
-  heldOut: Pick<HeldOut, 'at' | 'until'>,
+  heldOut: Pick<HeldOut, 'at' | 'until' | 'scoreQuality'>,
   plan: Pick<Plan, 'run' | 'evaluate' | 'totalSteps'>,
 ) {
   let batch: EvaluationBatch;
   let outcomes: (ShardOutcome | undefined)[] = [];
   let sums: Record<string, number> = {};
   let weights = 0;
+  /** The features of the real and of the generated images, while `quality` is under way. */
+  let features: readonly [Float32Array, Float32Array] | undefined;
   const shardCount = (): number => evaluationShards(batch.count, plan.run.shardCount);
   const until = (next: EvaluationBatch | undefined): Promise<void> | undefined =>
     next && heldOut.until(next);
@@ -49,7 +54,17 @@ export function createEvaluation(
     begin(next: EvaluationBatch): void {
       batch = next;
       outcomes = [];
-      if (batch.start === 0) [sums, weights] = [{}, 0];
+      if (batch.start > 0) return;
+      [sums, weights, features] = [{}, 0, undefined];
+      if (batch.evaluation !== qualityIndex(recipe)) return;
+      const length = plan.evaluate!.evaluations[batch.evaluation]!.samples * qualityFeatures;
+      features = [new Float32Array(length), new Float32Array(length)];
+    },
+    /** The lengths of the arrays in a worker's answer for these shards. */
+    answerLengths(results: readonly ShardOutcome[]): number[] {
+      if (features === undefined) return [];
+      const sizes = shardSizes(batch.count, shardCount());
+      return results.map(({ shard }) => 2 * sizes[shard]! * qualityFeatures);
     },
     /**
      * Copies what the evaluation reads of these shards' samples to `memory`, in shard order, and
@@ -64,8 +79,14 @@ export function createEvaluation(
       }));
       return heldOut.at(batch).gather(ranges, memory);
     },
-    accept(results: readonly ShardOutcome[]): void {
+    accept(results: readonly ShardOutcome[], flats: readonly Float32Array[] = []): void {
       for (const outcome of results) outcomes[outcome.shard] = outcome;
+      const starts = shardStarts(batch.count, shardCount());
+      for (const [index, flat] of flats.entries()) {
+        const offset = (batch.start + starts[results[index]!.shard]!) * qualityFeatures;
+        features![0].set(flat.subarray(0, flat.length / 2), offset);
+        features![1].set(flat.subarray(flat.length / 2), offset);
+      }
     },
     /**
      * Adds the metrics of a batch to those of the evaluation. Returns the evaluation's results with
@@ -79,6 +100,11 @@ export function createEvaluation(
           sums[name] = (sums[name] ?? 0) + value * weight;
       }
       if (!isLast) return undefined;
+      const samples = batch.start + batch.count;
+      if (features !== undefined) {
+        const metrics = heldOut.scoreQuality!(...features);
+        return { step, evaluation: qualityName, split: 'train', samples, metrics };
+      }
       const { name, split = 'test' } = recipe.evaluations![batch.evaluation]!;
       const means = Object.fromEntries(
         Object.entries(sums).map(([metric, sum]) => [metric, sum / weights]),
@@ -87,7 +113,7 @@ export function createEvaluation(
         step,
         evaluation: name,
         split,
-        samples: batch.start + batch.count,
+        samples,
         metrics: summaryOf(recipe.evaluations![batch.evaluation]!, means),
       };
     },

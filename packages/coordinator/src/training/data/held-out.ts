@@ -1,11 +1,13 @@
 /**
  * The splits that a recipe's evaluations go through, in the order of their samples: in memory, or
- * read by a thread for each evaluation.
+ * read by a thread for each evaluation. `quality` reads a random part of the training split.
  */
 import {
   type DataInput,
   dataInputsOf,
   type EvaluationSpec,
+  qualityInputs,
+  type QualityScores,
   sampleBlocks,
   sampleBytes,
 } from '@lockstep/shared';
@@ -13,10 +15,12 @@ import {
   batchBytes,
   checkFields,
   checkValues,
+  createIdStream,
   createSampleReader,
   type Dataset,
   openDataset,
 } from '@lockstep/data';
+import { loadQualityScores } from '@lockstep/outputs';
 import type { EvaluationBatch } from '../core/cursor.ts';
 import type { Batch, Batches } from './batches.ts';
 import { type ReadOptions, readInThread } from './open-data.ts';
@@ -25,8 +29,13 @@ import { batchIn } from './read-ahead.ts';
 export interface HeldOut extends Batches<EvaluationBatch, Batch> {
   /** Number of samples in the split of each evaluation. */
   readonly counts: readonly number[];
+  /** Computes the scores of `quality` from the features of its images, if the run has it. */
+  readonly scoreQuality?: (real: Float32Array, generated: Float32Array) => QualityScores;
   close(): Promise<void>;
 }
+
+/** Orders the training images for `quality`: the same in every run, so that scores compare. */
+const qualitySeed = 0;
 
 type Readable = Pick<Dataset, 'count' | 'fields' | 'read'>;
 
@@ -34,10 +43,12 @@ type Source = Omit<HeldOut, 'counts' | 'bytes'> & { readonly count: number };
 
 /**
  * Opens and checks the data that evaluations read. Throws `data-invalid`: nothing stays open then.
+ * With `qualityImages` above 0, `quality` follows the other evaluations.
  */
 export async function openHeldOut(
   evaluations: readonly EvaluationSpec[],
   reading: ReadOptions,
+  qualityImages = 0,
 ): Promise<HeldOut> {
   const inputs = evaluations.map((evaluation) => dataInputsOf(reading.recipe, evaluation));
   const sources: Source[] = [];
@@ -48,11 +59,25 @@ export async function openHeldOut(
       sources.push(
         await openSource(inputs[index]!, { ...reading, request: { ...reading.request, split } }),
       );
+    if (qualityImages > 0) {
+      inputs.push(dataInputsOf(reading.recipe, qualityInputs(reading.recipe)));
+      const source = await openSource(inputs.at(-1)!, { ...reading, seed: qualitySeed }, true);
+      sources.push({ ...source, count: qualityImages });
+    }
   } catch (error) {
     await close();
     throw error;
   }
-  return { ...joined(sources), bytes: batchBytes(inputs, reading.batchSize), close };
+  const bytes = batchBytes(inputs, reading.batchSize);
+  const scoring = qualityImages > 0 && { scoreQuality: await createScoreQuality() };
+  return { ...joined(sources), bytes, ...scoring, close };
+}
+
+async function createScoreQuality(): Promise<NonNullable<HeldOut['scoreQuality']>> {
+  const { createQualityScores } = await loadQualityScores();
+  // The real images, and so their features, are the same in every evaluation.
+  let scoresOf: ReturnType<typeof createQualityScores> | undefined;
+  return (real, generated) => (scoresOf ??= createQualityScores(real))(generated);
 }
 
 /**
@@ -78,20 +103,33 @@ function joined(sources: readonly Omit<Source, 'close'>[]): Omit<HeldOut, 'bytes
   };
 }
 
-async function openSource(inputs: readonly DataInput[], reading: ReadOptions): Promise<Source> {
+/** `isShuffled`: whether samples come in the random order that the seed gives to a first epoch. */
+async function openSource(
+  inputs: readonly DataInput[],
+  reading: ReadOptions,
+  isShuffled = false,
+): Promise<Source> {
   const dataset = await openDataset(reading.request);
   try {
     for (const note of dataset.notes ?? []) reading.say(note);
     checkFields(reading.recipe, dataset, inputs);
-    if (!dataset.isResident) return await openInThread(dataset, inputs, reading);
+    if (!dataset.isResident) return await openInThread(dataset, inputs, reading, isShuffled);
     checkValues(reading.recipe.name, inputs, dataset, (flaw) => reading.say(flaw, true));
-    return { ...residentSource(dataset, inputs), close: async () => {} };
+    const order = isShuffled ? createIdStream(reading.seed, dataset.count).idsAt : undefined;
+    return { ...residentSource(dataset, inputs, order), close: async () => {} };
   } finally {
     dataset.close();
   }
 }
 
-function residentSource(dataset: Readable, inputs: readonly DataInput[]): Omit<Source, 'close'> {
+const storedOrder = (position: number, count: number): Uint32Array =>
+  Uint32Array.from({ length: count }, (_, index) => position + index);
+
+function residentSource(
+  dataset: Readable,
+  inputs: readonly DataInput[],
+  idsAt = storedOrder,
+): Omit<Source, 'close'> {
   const reader = createSampleReader(inputs, dataset);
   return {
     count: dataset.count,
@@ -99,12 +137,7 @@ function residentSource(dataset: Readable, inputs: readonly DataInput[]): Omit<S
     at: ({ start }) => ({
       gather: (ranges, memory) =>
         reader.read(
-          ranges.map((rows) =>
-            Uint32Array.from(
-              { length: rows.end - rows.start },
-              (_, index) => start + rows.start + index,
-            ),
-          ),
+          ranges.map((rows) => idsAt(start + rows.start, rows.end - rows.start)),
           memory,
         ),
     }),
@@ -115,6 +148,7 @@ async function openInThread(
   dataset: Dataset,
   inputs: readonly DataInput[],
   reading: ReadOptions,
+  isShuffled: boolean,
 ): Promise<Source> {
   const { thread, memories } = await readInThread(reading, [inputs], 1, (sentence, kind) =>
     reading.say(sentence, kind !== undefined),
@@ -127,11 +161,21 @@ async function openInThread(
       if (held === start) return undefined;
       held = -1;
       return thread
-        .ask({ do: 'read', phase: 0, position: start, slot: 0, rows: count })
+        .ask({
+          do: 'read',
+          phase: 0,
+          position: start,
+          slot: 0,
+          ...(!isShuffled && { rows: count }),
+        })
         .then(() => void (held = start));
     },
-    at: ({ count }) =>
-      batchIn(memories[0]!.subarray(0, sampleBytes(sampleBlocks(inputs, count))), inputs, count),
+    at({ count }) {
+      // Shuffled samples are read in whole batches, as for training.
+      const rows = isShuffled ? reading.batchSize : count;
+      const bytes = sampleBytes(sampleBlocks(inputs, rows));
+      return batchIn(memories[0]!.subarray(0, bytes), inputs, rows);
+    },
     close: thread.close,
   };
 }

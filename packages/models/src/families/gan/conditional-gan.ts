@@ -72,6 +72,7 @@ export const conditionalGan = defineRecipe(({ data: { image, label }, samples })
     ],
     optimizers: { generator: optimizer, discriminator: optimizer },
     conditionedOn: 'label',
+    qualityImages: 1024,
     generate: ({ tf, networks, z, label }) => networks.generator(withLabel(tf, z, label)),
   });
 });

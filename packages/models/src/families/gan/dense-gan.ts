@@ -81,6 +81,7 @@ export const denseGan = defineRecipe(({ real: { shape }, samples }) => {
       generator: { ...optimizer, average: { decay: 0.999 } },
       discriminator: optimizer,
     },
+    qualityImages: 1024,
     generate: ({ networks, z }) => networks.generator(z),
   });
 });

@@ -51,6 +51,7 @@ export function gan({
       },
       phases: ganPhases,
       optimizers: { generator: optimizer, discriminator: optimizer },
+      qualityImages: 1024,
       generate: ({ networks, z }) => networks.generator(z),
     });
   });

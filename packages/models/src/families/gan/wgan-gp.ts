@@ -74,6 +74,7 @@ export function wganGp(width: number): RecipeFunction {
         },
       ],
       optimizers: { generator: optimizer, critic: optimizer },
+      qualityImages: 1024,
       generate: ({ networks, z }) => networks.generator(z),
     });
   });

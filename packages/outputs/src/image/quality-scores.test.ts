@@ -1,0 +1,39 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { inputRows, qualityFeatures } from '@lockstep/shared';
+import { asRows } from '../scores/distances.ts';
+import { frechetDistance } from '../scores/frechet.ts';
+import { createQualityScores } from './quality-scores.ts';
+
+const count = 400;
+const features = (seed: number): Float32Array =>
+  inputRows({ shape: [qualityFeatures], distribution: 'normal' }, seed, 0, 0, 0, count);
+const real = features(1);
+const scoresOf = createQualityScores(real);
+
+test('fid is the Frechet distance of evaluate, in percent of the variance of the real features', () => {
+  const generated = features(2).map((value) => Math.max(0, value));
+  const distance = frechetDistance(
+    asRows(real, qualityFeatures),
+    asRows(generated, qualityFeatures),
+  );
+  const means = Array.from({ length: qualityFeatures }, (_, column) =>
+    real.reduce((sum, value, index) => sum + (index % qualityFeatures === column ? value : 0), 0),
+  ).map((sum) => sum / count);
+  const variance = real.reduce(
+    (sum, value, index) => sum + (value - means[index % qualityFeatures]!) ** 2 / (count - 1),
+    0,
+  );
+  assert.ok(Math.abs(scoresOf(generated).fid - (100 * distance) / variance) < 1e-6);
+});
+
+test('coverage is about 0.97 for the same distribution, as Naeem et al. derive, and near 0 for one point', () => {
+  assert.ok(Math.abs(scoresOf(features(2)).coverage - 0.97) < 0.04);
+  const collapsed = real.map((_, index) => real[index % qualityFeatures]!);
+  const { fid, coverage } = scoresOf(collapsed);
+  assert.ok(fid > 100 && coverage < 0.1, `${fid} ${coverage}`);
+});
+
+test('features that are not finite give no numbers', () => {
+  assert.deepEqual(scoresOf(real.with(7, Infinity)), { fid: NaN, coverage: NaN });
+});
