@@ -81,7 +81,7 @@ export const work = z.object({
   task: z.enum(tasks),
   /**
    * Which phase or evaluation of the recipe to compute: an index into recipe.phases or, for
-   * `evaluate`, recipe.evaluations.
+   * `evaluate`, recipe.evaluations, after whose last comes `quality`.
    */
   phase: count,
   shards: listOf(count, maximumShards),
@@ -179,8 +179,8 @@ export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
 
 /**
  * RESULT, a worker's answer to WORK. The payload of a `gradient` holds one sum of gradients for
- * each of `nodes`; of a `generate`, the pictures; of an `evaluate`, nothing. That of a `return` is
- * empty too: it follows the last MODEL.
+ * each of `nodes`; of a `generate`, the pictures; of an `evaluate`, nothing, or for `quality` the
+ * features of each of `outcomes`. That of a `return` is empty: it follows the last MODEL.
  */
 export const result = z.object({
   type: z.literal('result'),

@@ -6,10 +6,13 @@ import type { Manifests, Recipe, RunSettings, ShardOutcome, Work } from '@lockst
 import {
   answerLength,
   dataInputsOf,
+  evaluationName,
   evaluationShards,
   gpuArithmetic,
   LockstepError,
   maximumWeights,
+  qualityIndex,
+  qualityInputs,
   type Rounded,
   roundedPart,
   shardSizes,
@@ -25,6 +28,8 @@ import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDecode } from './generation/decode-texts.ts';
 import { createDevice, type Device } from './device.ts';
 import { createDescribe, createGenerate, createWrite } from './generation/generate.ts';
+import { createFeaturesOf } from './generation/quality.ts';
+import type { Rows } from './tensors.ts';
 import { createEvaluator, type Evaluator } from './evaluate.ts';
 import { computeFingerprint } from './fingerprint.ts';
 import { type Averages, createHeldWeights, type HeldWeights } from './held-weights.ts';
@@ -49,7 +54,8 @@ export interface ComputeOptions {
   readonly run: Pick<
     RunSettings,
     'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases' | 'privacy'
-  >;
+  > &
+    Partial<Pick<RunSettings, 'recipe'>>;
 }
 
 export interface ComputeContext extends ComputeOptions {
@@ -92,6 +98,11 @@ export interface EvaluationJob extends ShardsJob {
   readonly evaluation: number;
   readonly rows: NonNullable<Work['rows']>;
   readonly averages?: Averages;
+}
+
+export interface EvaluatedShard extends ShardOutcome {
+  /** The result of the evaluation `quality`, in place of metrics (`FeaturesOf`). */
+  readonly features?: Float32Array;
 }
 
 export interface Compute {
@@ -145,7 +156,7 @@ export interface Compute {
    * Computes an evaluation's metrics for each shard, as means over its samples, in ascending shard
    * order.
    */
-  evaluate(job: EvaluationJob): Promise<ShardOutcome[]>;
+  evaluate(job: EvaluationJob): Promise<EvaluatedShard[]>;
   /**
    * Computes, for each sample, its features, then the probability of each class. Only for a recipe
    * with `describe`.
@@ -270,41 +281,49 @@ function longestGradient(recipe: Recipe, lengths: readonly number[]): number {
   );
 }
 
-function createEvaluate({
-  recipe,
-  run: { seed, shardCount },
-  evaluator,
-  held,
-}: ComputeContext): Compute['evaluate'] {
+function createEvaluate(context: ComputeContext): Compute['evaluate'] {
+  const { recipe, evaluator, held } = context;
+  const { seed, shardCount } = context.run;
+  const featuresOf = createFeaturesOf(context);
   return ({ evaluation, rows, samples, averages, shardDone, ...job }) => {
-    const spec = recipe.evaluations![evaluation]!;
+    const isQuality = evaluation === qualityIndex(recipe);
+    const spec = isQuality ? qualityInputs(recipe) : recipe.evaluations![evaluation]!;
     const shards = ascending(job.shards);
     const cut = evaluationShards(rows.count, shardCount);
     const sizes = shardSizes(rows.count, cut);
     const starts = shardStarts(rows.count, cut);
     const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, job.sampled ?? shards, samples);
     const dataRows = createDataRows();
-    return held.run(`evaluation '${spec.name}'`, averages, async (weights) => {
-      // A graph is not worth making for the two samples with which `fit` checks a model.
-      const evaluate = evaluator.evaluation(evaluation, weights, rows.count > 2);
-      const outcomes: ShardOutcome[] = [];
-      for (const shard of shards) {
-        const [start, count] = [rows.start + starts[shard]!, sizes[shard]!];
-        const declared = drawInputs(recipe, spec.inputs, {
-          seed,
-          stream: streams.evaluations,
-          round: evaluation,
-          start,
-          count,
-        });
-        const stats = await evaluate(count, {
-          ...declared,
-          ...dataRows(fieldsOf(shard)),
-        });
-        outcomes.push({ shard, loss: 0, ...stats });
-        shardDone?.();
-      }
-      return outcomes;
-    });
+    return held.run(
+      `evaluation '${evaluationName(recipe, evaluation)}'`,
+      averages,
+      async (weights) => {
+        const evaluate = isQuality
+          ? async (count: number, given: Rows) => ({
+              metrics: {},
+              features: await featuresOf(weights, count, given),
+            })
+          : // A graph is not worth making for the two samples with which `fit` checks a model.
+            evaluator.evaluation(evaluation, weights, rows.count > 2);
+        const outcomes: EvaluatedShard[] = [];
+        for (const shard of shards) {
+          const [start, count] = [rows.start + starts[shard]!, sizes[shard]!];
+          const declared = drawInputs(recipe, spec.inputs, {
+            seed,
+            stream: streams.evaluations,
+            round: evaluation,
+            start,
+            count,
+          });
+          const stats = await evaluate(count, {
+            ...declared,
+            ...dataRows(fieldsOf(shard)),
+          });
+          outcomes.push({ shard, loss: 0, ...stats });
+          shardDone?.();
+        }
+        return outcomes;
+      },
+    );
   };
 }

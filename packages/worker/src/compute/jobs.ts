@@ -299,17 +299,23 @@ async function computed(
   }
   // The model has gone ahead of the answer.
   if (order.task === 'return') return {};
-  if (order.task === 'evaluate')
+  if (order.task === 'evaluate') {
+    const shards = await compute.evaluate({
+      ...job,
+      evaluation: job.phase,
+      rows: job.rows!,
+      samples,
+      averages,
+      shardDone,
+    });
     return {
-      outcomes: await compute.evaluate({
-        ...job,
-        evaluation: job.phase,
-        rows: job.rows!,
-        samples,
-        averages,
-        shardDone,
+      outcomes: shards.map((shard) => {
+        const { features: _, ...outcome } = shard;
+        return outcome;
       }),
+      flats: shards.flatMap(({ features }) => (features === undefined ? [] : [features])),
     };
+  }
   const { pictures: count, ...request } = job;
   if (job.strength !== undefined)
     return { flats: [await compute.generate({ ...request, count, samples, averages })] };

@@ -77,7 +77,9 @@ export const tiny = defineRecipe({
   generate: ({ networks, z }) => networks.generator(z),
 });
 
-type Options = Partial<Pick<ComputeOptions, 'recipe' | 'backend'> & ComputeOptions['run']>;
+type Options = Partial<
+  Pick<ComputeOptions, 'recipe' | 'backend'> & Omit<ComputeOptions['run'], 'recipe'>
+>;
 
 /** Creates a `Compute` for a test, with initial weights of version 0. */
 export async function ready({

@@ -136,9 +136,10 @@ export function createTrainer(options: TrainerOptions) {
      * Lengths of the arrays with which a worker answers the task under way. `nodes`: the number of
      * its sums of gradients.
      */
-    answerLengths(task: TaskKind, nodes: number): number[] {
+    answerLengths(task: TaskKind, nodes: number, outcomes: Do<'accept'>['outcomes']): number[] {
       if (task === 'gradient') return Array<number>(nodes).fill(round!.length);
-      if (task === 'evaluate' || task === 'return') return [];
+      if (task === 'evaluate') return evaluation?.answerLengths(outcomes) ?? [];
+      if (task === 'return') return [];
       return [
         plan.gridSamples *
           (described?.width ??
@@ -158,7 +159,7 @@ export function createTrainer(options: TrainerOptions) {
      * until `detach` or `commit`.
      */
     *accept({ nodes, outcomes, payload }: Do<'accept'>): Chunked<void> {
-      if (round === undefined) evaluation!.accept(outcomes);
+      if (round === undefined) evaluation!.accept(outcomes, payload as readonly Float32Array[]);
       else yield* round.accept(nodes, payload as readonly Float32Array[], outcomes);
     },
     *commit({

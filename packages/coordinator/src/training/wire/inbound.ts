@@ -209,9 +209,12 @@ function* resultEvent(
 }
 
 /** Whether a worker's answer has as many arrays as its task asks for, of the right lengths. */
-function fits({ task, nodes, payload }: Result, trainer: InboundContext['trainer']): boolean {
+function fits(
+  { task, nodes, outcomes, payload }: Result,
+  trainer: InboundContext['trainer'],
+): boolean {
   return (
     isConsistent(payload) &&
-    lengthsOf(payload).join() === trainer.answerLengths(task, nodes.length).join()
+    lengthsOf(payload).join() === trainer.answerLengths(task, nodes.length, outcomes).join()
   );
 }
