@@ -27,6 +27,8 @@ services:
       GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: 'true'
       GF_AUTH_DISABLE_LOGIN_FORM: 'true'
       GF_AUTH_BASIC_ENABLED: 'false'
+      # Otherwise each start replaces the image's plugin for Prometheus with the newest one.
+      GF_PLUGINS_PREINSTALL_AUTO_UPDATE: 'false'
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /var/lib/lockstep/dashboards/training.json
     volumes:
       - ../grafana/provisioning:/etc/grafana/provisioning:ro

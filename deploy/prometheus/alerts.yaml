@@ -80,6 +80,21 @@ groups:
           summary: The loss or the gradient of phase {{ $labels.phase }} in {{ $labels.run_id }} was not finite. It was computed once more, and the run may have ended.
           runbook_url: docs/reference/runbook.md#lockstepnonfinite
 
+      # The coordinator has judged these two over many steps, so they do not wait. They outlast a short run's end.
+      - alert: LockstepQualityCollapsed
+        expr: max by (job, run_id) (last_over_time(lockstep_run_collapsed{sign="quality"}[5m])) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The images of {{ $labels.run_id }} have become much worse, or have lost their variety.
+          runbook_url: docs/reference/runbook.md#lockstepqualitycollapsed
+
+      - alert: LockstepLossBlownUp
+        expr: max by (job, run_id) (last_over_time(lockstep_run_collapsed{sign="loss"}[5m])) == 1
+        labels: { severity: critical }
+        annotations:
+          summary: The loss of {{ $labels.run_id }} is many times that of its first step.
+          runbook_url: docs/reference/runbook.md#locksteplossblownup
+
       - alert: LockstepGradientVanished
         expr: max by (job, run_id, phase) (max_over_time(lockstep_gradient_norm[5m])) < 1e-4
         for: 5m

@@ -11,6 +11,7 @@ import { metricTable as workerTable } from '../../packages/worker/src/metrics/ta
 import { generated } from '../../deploy/grafana/source/generated.ts';
 import * as units from '@grafana/grafana-foundation-sdk/units';
 import { dashboards, drawn, rules, selectors, shown, syntaxErrors } from './sources.ts';
+import { unanswered } from './watched-run.ts';
 
 test('the committed dashboards are those of the source; if not: npm run dashboards', () => {
   assert.deepEqual(dashboards.map(({ file }) => file).toSorted(), [
@@ -135,6 +136,20 @@ test("no panel leaves its colours to Grafana's defaults, which have red", () => 
     if (JSON.stringify(fieldConfig).includes('"mode":"thresholds"'))
       assert.ok(thresholds !== undefined, where);
   }
+});
+
+test('variables for which panels are repeated come from queries, whose results no browser keeps', () => {
+  for (const { panels, templating } of dashboards)
+    for (const { title, repeat } of panels.filter((panel) => panel.repeat !== undefined)) {
+      const { definition } = templating.list!.find(({ name }) => name === repeat)!;
+      assert.match(definition!, /^query_result\(/, title);
+    }
+});
+
+test('panels that only some runs can fill say why they are empty', () => {
+  const optional = drawn.filter(({ where }) => unanswered.test(where));
+  assert.ok(optional.length > 5);
+  for (const { where, fieldConfig } of optional) assert.ok(fieldConfig?.defaults.noValue, where);
 });
 
 test("the run that is shown is not in the page's address, where it would outlive a reload", () => {

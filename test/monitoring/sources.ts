@@ -25,7 +25,11 @@ export interface Panel {
       readonly min?: number;
       readonly color?: { readonly mode: string };
       readonly thresholds?: object;
-      readonly custom?: { readonly stacking?: { readonly mode: string } };
+      readonly noValue?: string;
+      readonly custom?: {
+        readonly stacking?: { readonly mode: string };
+        readonly scaleDistribution?: { readonly type: string };
+      };
     };
     readonly overrides?: readonly object[];
   };

@@ -2,7 +2,6 @@
  * The values that a dashboard's variables have when it is opened or refreshed, by Grafana's rules
  * and from Prometheus's answers.
  */
-import assert from 'node:assert/strict';
 import type { Prometheus, Window } from './prometheus.ts';
 import { type Dashboard, substituted, type Variable } from './sources.ts';
 
@@ -46,14 +45,14 @@ async function optionsOf(
       start: String(from),
       end: String(to),
     })) as string[];
-  assert.equal(sort, 0, `Grafana would sort the result of ${query}`);
   const result = await prometheus.instant(/^query_result\((.*)\)$/.exec(query)![1]!, to);
   const pattern = new RegExp(regex!.slice(1, -1));
-  return result.flatMap(({ labels }) =>
+  const values = result.flatMap(({ labels }) =>
     Object.entries(labels).flatMap(
       ([name, value]) => pattern.exec(`${name}="${value}"`)?.[1] ?? [],
     ),
   );
+  return sort === 0 ? values : values.toSorted();
 }
 
 /**

@@ -11,6 +11,7 @@ import {
 } from './frame.ts';
 import { counts, figure, lines, table, troubleFigure } from './panels.ts';
 import { endedAs, firingAlerts } from './runs.ts';
+import { whyEmpty } from './why-empty.ts';
 
 const run = 'job=~"$job", run_id=~"$run"';
 /**
@@ -150,6 +151,7 @@ const gpus: Row = {
     lines(
       {
         title: 'GPU utilisation',
+        whyEmpty: whyEmpty.gpus,
         description:
           'Mean over the GPUs of each run. A GPU that does little is one that another run could use.',
         unit: 'percentunit',
@@ -161,6 +163,7 @@ const gpus: Row = {
     lines(
       {
         title: 'GPU memory in use',
+        whyEmpty: whyEmpty.gpus,
         description: 'Share of the memory of each GPU.',
         unit: 'percentunit',
         width: 8,
@@ -171,7 +174,13 @@ const gpus: Row = {
       { from: 0, series: numbered },
     ),
     table(
-      { title: 'Which GPUs', description: 'GPUs that workers may use.', unit: 'none', width: 8 },
+      {
+        title: 'Which GPUs',
+        whyEmpty: whyEmpty.gpus,
+        description: 'GPUs that workers may use.',
+        unit: 'none',
+        width: 8,
+      },
       `lockstep_gpu_info{${run}}`,
       ['__name__', 'job', 'instance', 'role', 'Value'],
     ),

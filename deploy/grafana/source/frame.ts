@@ -105,6 +105,21 @@ export function labelVariable(name: string, label: string, query: string): Query
   return withAll(queryVariable(name, label, query).sort(VariableSort.NaturalAsc));
 }
 
+/**
+ * The values of a label, for which a panel is repeated. The browser keeps an answer to
+ * `label_values` for up to a minute, also the empty one from before the run's first step, and then
+ * such panels stay empty. It does not keep the result of a query.
+ */
+export function repeatVariable(
+  name: string,
+  label: string,
+  selector: string,
+  by: string,
+): QueryVariableBuilder {
+  const expr = `group by (${by}) (last_over_time(${selector}[$__range]))`;
+  return labelVariable(name, label, `query_result(${expr})`).regex(`/${by}="([^"]+)"/`);
+}
+
 /** The runs in the result of an expression, in its order. */
 function runsOf(name: string, label: string, expr: string): QueryVariableBuilder {
   return queryVariable(name, label, `query_result(${expr})`)

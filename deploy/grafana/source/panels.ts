@@ -7,6 +7,8 @@ import {
   BigValueGraphMode,
   LegendDisplayMode,
   ReduceDataOptionsBuilder,
+  ScaleDistribution,
+  ScaleDistributionConfigBuilder,
   SortOrder,
   StackingConfigBuilder,
   StackingMode,
@@ -47,6 +49,8 @@ export interface PanelText {
   readonly unit: string;
   /** In columns of 24. */
   readonly width: number;
+  /** What stands in place of "No data", in a panel that some runs cannot fill. */
+  readonly whyEmpty?: string;
 }
 
 /** PromQL, and how to name each series that it returns, such as `{{worker}}`. */
@@ -73,6 +77,7 @@ export interface LineOptions {
   /** Whether the sum of the series means something. */
   readonly stacked?: boolean;
   readonly from?: number;
+  readonly isLogarithmic?: boolean;
   /**
    * A variable, for each of whose values Grafana repeats the panel side by side, so that curves of
    * very different sizes have axes of their own.
@@ -115,6 +120,11 @@ export function lines(
   series.forEach((pattern, index) =>
     panel.overrideByRegexp(`/^(${pattern})$/`, colored(paletteColor(index))),
   );
+  if (text.whyEmpty !== undefined) panel.noValue(text.whyEmpty);
+  if (options.isLogarithmic === true)
+    panel.scaleDistribution(
+      new ScaleDistributionConfigBuilder().type(ScaleDistribution.Log).log(10),
+    );
   if (forEach !== undefined) panel.repeat(forEach).repeatDirection('h').maxPerRow(4);
   return from === undefined ? panel : panel.min(from);
 }
@@ -207,7 +217,7 @@ export function heatmap(text: PanelText, expr: string): Builder<Panel> {
  * `hidden`: labels without interest.
  */
 export function table(text: PanelText, expr: string, hidden: readonly string[]): Builder<Panel> {
-  return new TableBuilder()
+  const panel = new TableBuilder()
     .title(text.title)
     .description(text.description)
     .unit(text.unit)
@@ -221,4 +231,5 @@ export function table(text: PanelText, expr: string, hidden: readonly string[]):
         excludeByName: Object.fromEntries(['Time', ...hidden].map((name) => [name, true])),
       },
     });
+  return text.whyEmpty === undefined ? panel : panel.noValue(text.whyEmpty);
 }

@@ -6,6 +6,7 @@ import {
   dashboard,
   datasourceVariable,
   labelVariable,
+  repeatVariable,
   runVariable,
   shownRunVariable,
   uids,
@@ -52,15 +53,15 @@ export const training: Dashboard = dashboard(
       .withVariable(
         labelVariable('worker', 'Worker', `label_values(lockstep_worker_info{${run}}, worker)`),
       )
-      .withVariable(labelVariable('phase', 'Phase', `label_values(lockstep_loss{${run}}, phase)`))
+      .withVariable(repeatVariable('phase', 'Phase', `lockstep_loss{${run}}`, 'phase'))
+      .withVariable(repeatVariable('metric', 'Metric', `lockstep_recipe_metric{${run}}`, 'name'))
       .withVariable(
-        labelVariable('metric', 'Metric', `label_values(lockstep_recipe_metric{${run}}, name)`),
-      )
-      .withVariable(
-        labelVariable(
+        repeatVariable(
           'evaluation_metric',
           'Evaluation metric',
-          `label_values(lockstep_evaluation_metric{${run}}, name)`,
+          // These two have panels of their own.
+          `lockstep_evaluation_metric{${run}, name!~"fid|coverage"}`,
+          'name',
         ),
       )
       .annotation(

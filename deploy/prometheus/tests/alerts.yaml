@@ -283,6 +283,39 @@ tests:
               summary: The gradient of phase generator in r has vanished, so its network learns nothing.
               runbook_url: docs/reference/runbook.md#lockstepgradientvanished
 
+  - name: a run whose images collapse just before its end, and one whose loss blows up and recovers
+    interval: 1m
+    input_series:
+      - series: lockstep_run_collapsed{job="lockstep", run_id="noise", sign="quality"}
+        values: 0 0 1 stale
+      - series: lockstep_run_collapsed{job="lockstep", run_id="noise", sign="loss"}
+        values: 0 0 0 stale
+      - series: lockstep_run_collapsed{job="lockstep", run_id="spike", sign="quality"}
+        values: 0x5
+      - series: lockstep_run_collapsed{job="lockstep", run_id="spike", sign="loss"}
+        values: 0 1 1 0 0 0
+    alert_rule_test:
+      - alertname: LockstepQualityCollapsed
+        eval_time: 1m
+        exp_alerts: []
+      - alertname: LockstepQualityCollapsed
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: lockstep, run_id: noise }
+            exp_annotations:
+              summary: The images of noise have become much worse, or have lost their variety.
+              runbook_url: docs/reference/runbook.md#lockstepqualitycollapsed
+      - alertname: LockstepLossBlownUp
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: lockstep, run_id: spike }
+            exp_annotations:
+              summary: The loss of spike is many times that of its first step.
+              runbook_url: docs/reference/runbook.md#locksteplossblownup
+      - alertname: LockstepLossBlownUp
+        eval_time: 4m
+        exp_alerts: []
+
   - name: a discriminator that wins, and one that is fooled half the time
     interval: 15s
     input_series:

@@ -52,11 +52,16 @@ function drawPanel(view: PanelView, window: Window, box: Box): string {
   if (draw === undefined) throw new Error(`No way to draw a panel of type ${panel.type}.`);
   const body =
     data.length === 0
-      ? text(inner.x + inner.w / 2, inner.y + inner.h / 2, 'No data', {
-          anchor: 'middle',
-          fill: faint,
-          size: 13,
-        })
+      ? text(
+          inner.x + inner.w / 2,
+          inner.y + inner.h / 2,
+          panel.fieldConfig?.defaults.noValue ?? 'No data',
+          {
+            anchor: 'middle',
+            fill: faint,
+            size: 13,
+          },
+        )
       : draw(view, inner, window);
   return [
     `<rect x="${box.x}" y="${box.y}" width="${box.w}" height="${box.h}" rx="3" fill="#fff" stroke="#d8dbdd"/>`,
@@ -150,14 +155,17 @@ function drawLines(
   );
   const legendLines = Math.min(entries.length, 4);
   const area = { x: box.x + 52, y: box.y + 2, w: box.w - 56, h: box.h - 22 - legendLines * 15 };
-  const drawn = stacked ? stack(data) : data;
+  const isLogarithmic = panel.fieldConfig?.defaults.custom?.scaleDistribution?.type === 'log';
+  const drawn = stacked ? stack(data) : isLogarithmic ? data.map(logarithms) : data;
+  const label = (value: number): string =>
+    format(isLogarithmic ? Number((10 ** value).toPrecision(2)) : value);
   const scale = scales(area, window, drawn, panel.fieldConfig?.defaults.min);
   const parts = ticks(scale.low, scale.high, unit === 'bytes' ? 2 : 10)
     .filter((value) => decimals !== 0 || Number.isInteger(value))
     .map(
       (value) =>
         `<line x1="${area.x}" x2="${area.x + area.w}" y1="${fixed(scale.y(value))}" y2="${fixed(scale.y(value))}" stroke="#e8eaed"/>` +
-        text(area.x - 5, scale.y(value) + 4, format(value), { anchor: 'end', fill: faint }),
+        text(area.x - 5, scale.y(value) + 4, label(value), { anchor: 'end', fill: faint }),
     );
   // The sum of all is behind, so that each area in front leaves its own share to be seen.
   for (const [index, { series }] of [...drawn.entries()].toReversed()) {
@@ -187,6 +195,13 @@ function drawLines(
     );
   });
   return [...parts, timeAxis(area, window)].join('\n');
+}
+
+function logarithms({ name, series: { labels, points } }: Named): Named {
+  return {
+    name,
+    series: { labels, points: points.map(([time, value]) => [time, Math.log10(value)]) },
+  };
 }
 
 /** Stacks series, each on top of the one before. */

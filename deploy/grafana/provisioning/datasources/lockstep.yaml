@@ -10,3 +10,5 @@ datasources:
     jsonData:
       # That of deploy/prometheus/prometheus.yaml: Grafana fits $__rate_interval to it.
       timeInterval: 2s
+      # Otherwise the browser keeps lists of workers for up to a minute.
+      cacheLevel: None

@@ -1,6 +1,7 @@
 import type { Row } from '../frame.ts';
 import { counts, lines } from '../panels.ts';
 import { run } from './selectors.ts';
+import { whyEmpty } from '../why-empty.ts';
 
 export const checkpoints: Row = {
   title: 'Checkpoints',
@@ -8,6 +9,7 @@ export const checkpoints: Row = {
     lines(
       {
         title: 'Age of the newest checkpoint',
+        whyEmpty: whyEmpty.checkpoints,
         description: 'What a resume would lose.',
         unit: 's',
         width: 6,
@@ -18,6 +20,7 @@ export const checkpoints: Row = {
     lines(
       {
         title: 'Time to write a checkpoint',
+        whyEmpty: whyEmpty.checkpoints,
         description: 'Mean in the interval, fsync included.',
         unit: 's',
         width: 6,
@@ -30,6 +33,7 @@ export const checkpoints: Row = {
     lines(
       {
         title: 'Size of a checkpoint',
+        whyEmpty: whyEmpty.checkpoints,
         description: 'All of its files together.',
         unit: 'bytes',
         width: 6,

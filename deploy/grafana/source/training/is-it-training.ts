@@ -3,6 +3,7 @@ import type { Row } from '../frame.ts';
 import { counts, figure, lines, state, troubleFigure } from '../panels.ts';
 import { endedAs, firingAlerts } from '../runs.ts';
 import { coordinator, run } from './selectors.ts';
+import { whyEmpty } from '../why-empty.ts';
 
 const inStage = (stages: string): string => `lockstep_run_stage{${run}, stage=~"${stages}"}`;
 /**
@@ -106,16 +107,40 @@ export const isItTraining: Row = {
         title: 'Speed',
         description: 'Training images consumed by committed steps, a second.',
         unit: 'short',
-        width: 12,
+        width: 6,
       },
       { 'images/s': perSecond('lockstep_images_total') },
+      { from: 0 },
+    ),
+    lines(
+      {
+        title: 'FID of generated images',
+        description:
+          'Their Frechet distance to training images, in percent of the variance of the features. Lower is better; it should fall for the whole run.',
+        unit: 'short',
+        width: 6,
+        whyEmpty: whyEmpty.quality,
+      },
+      { fid: `lockstep_evaluation_metric{${run}, name="fid"}` },
+      { isLogarithmic: true },
+    ),
+    lines(
+      {
+        title: 'Coverage of the data',
+        description:
+          'The share of training images that have a generated one nearby. It falls when the generator loses variety (mode collapse).',
+        unit: 'percentunit',
+        width: 6,
+        whyEmpty: whyEmpty.quality,
+      },
+      { coverage: `lockstep_evaluation_metric{${run}, name="coverage"}` },
       { from: 0 },
     ),
     counts(
       {
         title: 'Workers by state',
         description: 'Connected workers. A spare one is ready, but has no shard in this round.',
-        width: 12,
+        width: 6,
       },
       { '{{state}}': `sum by (state) (lockstep_workers{${run}})` },
       { stacked: true, series: ['ready', 'joining', 'spare', 'computing'] },

@@ -2,6 +2,7 @@ import { numbered } from '../colors.ts';
 import type { Row } from '../frame.ts';
 import { counts, lines } from '../panels.ts';
 import { worker, process } from './selectors.ts';
+import { whyEmpty } from '../why-empty.ts';
 
 /** How often deploy/prometheus/prometheus.yaml has workers scraped. Rates need several scrapes. */
 const scrapedEvery = '5s';
@@ -38,6 +39,7 @@ export const processes: Row = {
     lines(
       {
         title: "Workers' own view of their time",
+        whyEmpty: whyEmpty.workers,
         description:
           'Shares of all their time: load (taking over weights), compute, serialise, send, idle.',
         unit: 'percentunit',
@@ -56,6 +58,7 @@ export const processes: Row = {
     lines(
       {
         title: 'Answers per second',
+        whyEmpty: whyEmpty.workers,
         description: 'Sent by each worker, by what was asked for.',
         unit: 'short',
         width: 8,
@@ -68,6 +71,7 @@ export const processes: Row = {
     counts(
       {
         title: 'Connected',
+        whyEmpty: whyEmpty.workers,
         description: '1 while a worker has a connection to its coordinator.',
         width: 8,
       },
@@ -77,6 +81,7 @@ export const processes: Row = {
     lines(
       {
         title: 'GPU utilisation',
+        whyEmpty: whyEmpty.gpus,
         description:
           'Share of time in which the GPU was busy. Low while compute is long: small batches, or data comes late.',
         unit: 'percentunit',
@@ -88,6 +93,7 @@ export const processes: Row = {
     lines(
       {
         title: 'GPU memory',
+        whyEmpty: whyEmpty.gpus,
         description: 'In use by all processes, out of what the GPU has.',
         unit: 'bytes',
         width: 8,
@@ -101,6 +107,7 @@ export const processes: Row = {
     lines(
       {
         title: 'Copied to and from GPUs',
+        whyEmpty: whyEmpty.gpus,
         description:
           'By gradients: weights that have changed and samples to the GPU, gradients back.',
         unit: 'Bps',
@@ -114,6 +121,7 @@ export const processes: Row = {
     lines(
       {
         title: 'GPU temperature',
+        whyEmpty: whyEmpty.gpus,
         description: 'A hot GPU slows itself down.',
         unit: 'celsius',
         width: 8,

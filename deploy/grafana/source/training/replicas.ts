@@ -2,6 +2,7 @@ import { colors, numbered } from '../colors.ts';
 import type { Row } from '../frame.ts';
 import { counts, lines, state } from '../panels.ts';
 import { run, worker } from './selectors.ts';
+import { whyEmpty } from '../why-empty.ts';
 
 export const replicas: Row = {
   title: 'Replicas',
@@ -26,6 +27,7 @@ export const replicas: Row = {
     lines(
       {
         title: 'Bytes per second to other replicas',
+        whyEmpty: whyEmpty.replicas,
         description:
           'Gradients that each worker sends to other hosts. None in a star; tensors in shared memory are not counted. The time on each link is in the row on stragglers.',
         unit: 'Bps',
