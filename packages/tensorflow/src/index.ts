@@ -2,14 +2,21 @@
  * The backends, for the worker and for programs: TensorFlow.js on the devices that it knows, with
  * its kernels repaired.
  */
-export { type DeviceFlat, type Gpu, sliceOnDevice } from './backends/accelerator/gpu.ts';
+export {
+  type DeviceFlat,
+  type Gather,
+  type Gpu,
+  sliceOnDevice,
+} from './backends/accelerator/gpu.ts';
 export { createRestart } from './backends/arithmetic.ts';
 export type {
   Accelerator,
   Backend,
+  BegunCalls,
   CallResults,
   CombinedCalls,
   CopiedBytes,
+  LateInputs,
   PhaseFunction,
   PhaseInputs,
   PhaseOutputs,

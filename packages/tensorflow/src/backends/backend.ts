@@ -65,7 +65,24 @@ export interface CallResults {
   readonly read: readonly Tensor[];
 }
 
+/** Combined calls whose early stage is launched. To be closed in any case. */
+export interface BegunCalls {
+  /**
+   * Launches the rest, on the late inputs as they are now, and waits for nothing. `read` is one
+   * tensor with all values in a row. The caller disposes the results.
+   */
+  readonly launch: () => CallResults;
+  readonly close: () => void;
+}
+
 export interface CombinedCalls {
+  /**
+   * Begins the calls for other inputs of the same shapes. Those that come late may still be
+   * overwritten in place.
+   */
+  readonly begin: (inputs: readonly Tensor[]) => BegunCalls;
+  /** Whether they are cut at the late inputs. They are not if that would change bits. */
+  readonly isCut: boolean;
   /**
    * Makes the calls for other inputs of the same shapes. Returns new tensors for `kept`, and the
    * values of `read`.
@@ -77,9 +94,16 @@ export interface CombinedCalls {
   readonly close: () => void;
 }
 
+/** Which inputs of combined calls are `weights`, and which of those come `late`. */
+export interface LateInputs {
+  readonly weights: readonly Tensor[];
+  readonly late: readonly Tensor[];
+}
+
 export type Combine = (
   inputs: readonly Tensor[],
   makeCalls: () => Promise<CallResults>,
+  lateInputs?: LateInputs,
 ) => Promise<CombinedCalls>;
 
 /**
@@ -109,7 +133,7 @@ export interface Accelerator {
    * Runs `makeCalls` once, and returns one graph that does the same. It may call phases, `lookUp`
    * and `sum`, on `inputs`, which are on the device, and on earlier results. Throws
    * `numerics-mismatch` if the graph gives other bits. Absent with XLA, which would compile each
-   * phase again.
+   * phase again. With `lateInputs`, what needs none of them becomes a stage of its own.
    */
   readonly combine: Combine | undefined;
   /** Loads Lockstep's own kernels, once. Throws the driver's error if it does not take them. */

@@ -6,7 +6,8 @@
  * Lists of names have commas between them, and a name is `node` or `node:output`. What fails throws
  * TensorFlow's error.
  */
-import type { Pointer } from './c-api.ts';
+import { loadKoffi } from '@lockstep/shared';
+import type { CApi, Pointer } from './c-api.ts';
 import type { Runtime } from './runtime.ts';
 import { type Description, handleOf, type Tensors } from './tensors.ts';
 
@@ -145,12 +146,10 @@ export function createFunctions(runtime: Runtime): Functions {
   const { c, status, checked, context } = runtime;
   return {
     addFunction(name, graphDef, inputNames, outputNames, staysWhole = false) {
-      const [graph, options] = [c.TF_NewGraph(), c.TF_NewImportGraphDefOptions()];
-      const definition = c.TF_NewBufferFromString(graphDef, graphDef.length);
+      const graph = importGraph(runtime, graphDef);
       const allNodes = -1;
       let made: Pointer | null = null;
       try {
-        checked(c.TF_GraphImportGraphDef(graph, definition, options, status), '');
         const [from, to] = [
           findPorts(runtime, graph, inputNames),
           findPorts(runtime, graph, outputNames),
@@ -185,8 +184,6 @@ export function createFunctions(runtime: Runtime): Functions {
         checked(c.TFE_ContextAddFunction(context, made, status), '');
       } finally {
         c.TF_DeleteFunction(made);
-        c.TF_DeleteBuffer(definition);
-        c.TF_DeleteImportGraphDefOptions(options);
         c.TF_DeleteGraph(graph);
       }
     },
@@ -195,7 +192,56 @@ export function createFunctions(runtime: Runtime): Functions {
   };
 }
 
-function findPorts({ c }: Runtime, graph: Pointer, names: string): Ports {
+/** The caller deletes the graph. */
+function importGraph({ c, status, checked }: CApi, graphDef: Uint8Array): Pointer {
+  const [graph, options] = [c.TF_NewGraph(), c.TF_NewImportGraphDefOptions()];
+  const definition = c.TF_NewBufferFromString(graphDef, graphDef.length);
+  try {
+    checked(c.TF_GraphImportGraphDef(graph, definition, options, status), '');
+    return graph;
+  } catch (error) {
+    c.TF_DeleteGraph(graph);
+    throw error;
+  } finally {
+    c.TF_DeleteBuffer(definition);
+    c.TF_DeleteImportGraphDefOptions(options);
+  }
+}
+
+/** A tensor of a graph before that has run. Unknown lengths of its `shape` are -1. */
+export interface TensorType {
+  /** TF_DataType. */
+  readonly type: number;
+  /** Undefined if even the number of axes is unknown. */
+  readonly shape: readonly number[] | undefined;
+}
+
+/** Has TensorFlow infer the types and shapes of the tensors of a GraphDef that have these names. */
+export function inferTypes(runtime: CApi, graphDef: Uint8Array, names: string): TensorType[] {
+  const { c, library, status, checked } = runtime;
+  // These functions take a TF_Output by value.
+  const port = loadKoffi()!.struct({ operation: 'void *', index: 'int' });
+  const typeOf = library.func('TF_OperationOutputType', 'int', [port]);
+  const rankOf = library.func('TF_GraphGetTensorNumDims', 'int', ['void *', port, 'void *']);
+  const shapeParameters = ['void *', port, 'int64_t *', 'int', 'void *'];
+  const readShape = library.func('TF_GraphGetTensorShape', 'void', shapeParameters);
+  const graph = importGraph(runtime, graphDef);
+  try {
+    const { array, count } = findPorts(runtime, graph, names);
+    return Array.from({ length: count }, (_, at) => {
+      const output = { operation: array[2 * at]!, index: Number(array[2 * at + 1]) };
+      const type = typeOf(output) as number;
+      const rank = checked(rankOf(graph, output, status) as number);
+      const lengths = new BigInt64Array(Math.max(0, rank));
+      if (rank > 0) checked(readShape(graph, output, lengths, rank, status));
+      return { type, shape: rank < 0 ? undefined : Array.from(lengths, Number) };
+    });
+  } finally {
+    c.TF_DeleteGraph(graph);
+  }
+}
+
+function findPorts({ c }: CApi, graph: Pointer, names: string): Ports {
   const list = names === '' ? [] : names.split(',');
   const fields = list.flatMap((each) => {
     const [name, index = 0] = each.split(':');

@@ -16,7 +16,43 @@ export interface OpAttribute {
 let results = new BigUint64Array(16);
 const resultCount = new Int32Array(1);
 
-/** Returns the handles of the results, which the caller owns. Throws TensorFlow's error. */
+/** An operation that has its inputs, and keeps them alive until it is closed. */
+export interface PreparedOp {
+  /** Returns the handles of the results, which the caller owns. Throws TensorFlow's error. */
+  readonly run: (outputCount: number) => Pointer[];
+  readonly close: () => void;
+}
+
+export function prepareOp(
+  runtime: Runtime,
+  name: string,
+  attributes: readonly OpAttribute[],
+  inputs: readonly { readonly handle: Pointer }[],
+): PreparedOp {
+  const { c, status, checked } = runtime;
+  const op = checked(c.TFE_NewOp(runtime.context, name, status));
+  const close = (): void => c.TFE_DeleteOp(op);
+  try {
+    for (const { handle } of inputs) checked(c.TFE_OpAddInput(op, handle, status));
+    for (const attribute of attributes) setAttribute(runtime, op, attribute);
+  } catch (error) {
+    close();
+    throw error;
+  }
+  return {
+    run(outputCount) {
+      if (outputCount > results.length) results = new BigUint64Array(outputCount);
+      resultCount[0] = outputCount;
+      checked(runtime.guarded(() => c.TFE_Execute(op, results, resultCount, status)));
+      const handles: Pointer[] = [];
+      for (let index = 0; index < resultCount[0]; index += 1) handles.push(results[index]!);
+      return handles;
+    },
+    close,
+  };
+}
+
+/** Prepares an operation, and runs it at once. */
 export function execute(
   runtime: Runtime,
   name: string,
@@ -24,19 +60,11 @@ export function execute(
   inputs: readonly { readonly handle: Pointer }[],
   outputCount: number,
 ): Pointer[] {
-  const { c, status, checked } = runtime;
-  const op = checked(c.TFE_NewOp(runtime.context, name, status));
+  const { run, close } = prepareOp(runtime, name, attributes, inputs);
   try {
-    for (const { handle } of inputs) checked(c.TFE_OpAddInput(op, handle, status));
-    for (const attribute of attributes) setAttribute(runtime, op, attribute);
-    if (outputCount > results.length) results = new BigUint64Array(outputCount);
-    resultCount[0] = outputCount;
-    checked(runtime.guarded(() => c.TFE_Execute(op, results, resultCount, status)));
-    const handles: Pointer[] = [];
-    for (let index = 0; index < resultCount[0]; index += 1) handles.push(results[index]!);
-    return handles;
+    return run(outputCount);
   } finally {
-    c.TFE_DeleteOp(op);
+    close();
   }
 }
 

@@ -1,99 +1,81 @@
 /**
- * Many calls of functions as one graph. For a small model, the host spends longer on making a call
- * than the GPU on computing it.
- *
- * A phase stays a function of its own in that graph, which Grappler rewrites as if it were called
- * alone: so its bits do not depend on what is called with it. The small functions for pixels and
- * sums are inlined.
+ * Many calls of functions as one graph, or as two (`stages.ts`), once it is known that this keeps
+ * their bits. For a small model, the host spends longer on making a call than the GPU on computing
+ * it.
  */
-import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import type { CallResults, Combine } from '../backend.ts';
-import { type GraphNode, shapeOf, type TypeName } from '../compile/graph-def.ts';
-import type { Graph } from '../compile/trace.ts';
-import type { FunctionCall, Functions } from './functions.ts';
-import { createBuilder, typeOf } from './graph-builder.ts';
+import { inputRows, LockstepError, streams, type Tensor, type Tf } from '@lockstep/shared';
+import type { Combine, CombinedCalls, LateInputs } from '../backend.ts';
+import { isFrozen } from '../frozen.ts';
+import type { Functions } from './functions.ts';
+import { callOf } from './graph-of-calls.ts';
+import { openStages, type Stages } from './stages.ts';
 import type { Transfers } from './transfers.ts';
 
-export function createCombine(
-  tf: Tf,
-  functions: Functions,
-  { read, download }: Transfers,
-): Combine {
-  return async (inputs, makeCalls) => {
-    const { result, calls } = await functions.trace(makeCalls);
-    const expected = download([...result.kept, ...result.read]);
-    const session = functions.open(graphOfCalls(inputs, calls, result));
-    const run = (given: readonly Tensor[]): { kept: Tensor[]; values: Float32Array[] } => {
-      const [onHost, ...others] = session.run(given);
-      return { kept: others, values: read(onHost!, result.read) };
+export function createCombine(tf: Tf, functions: Functions, { download }: Transfers): Combine {
+  return async (inputs, makeCalls, lateInputs) => {
+    const { result: results, calls } = await functions.trace(makeCalls);
+    const traced = { inputs, calls: calls.map(callOf), results };
+    const expected = bytesOf(download([...results.kept, ...results.read]));
+    const combined = ({ begin, close }: Stages, isCut: boolean): CombinedCalls => ({
+      begin,
+      close,
+      isCut,
+      run(given) {
+        const begun = begin(given);
+        try {
+          const { kept, read } = begun.launch();
+          const [all] = download(read);
+          tf.dispose([...read]);
+          let end = 0;
+          return {
+            kept: [...kept],
+            values: results.read.map(({ size }) => all!.slice(end, (end += size))),
+          };
+        } finally {
+          begun.close();
+        }
+      },
+    });
+    const bytesFrom = ({ run }: CombinedCalls, given: readonly Tensor[]): Buffer => {
+      const { kept, values } = run(given);
+      const bytes = bytesOf([...download(kept), ...values]);
+      tf.dispose(kept);
+      return bytes;
     };
-    const tried = run(inputs);
-    const found = [...download(tried.kept), ...tried.values];
-    tf.dispose(tried.kept);
-    if (found.every((values, index) => bytesOf(values).equals(bytesOf(expected[index]!))))
-      return { run, close: session.close };
-    session.close();
-    throw new LockstepError(
-      'numerics-mismatch',
-      'This GPU computes other gradients for its shards together than one by one. Train with --topology star, and please report it.',
-    );
+
+    const whole = combined(openStages(tf, functions, traced, inputs), false);
+    if (!bytesFrom(whole, inputs).equals(expected)) {
+      whole.close();
+      throw new LockstepError(
+        'numerics-mismatch',
+        'This GPU computes other gradients for its shards together than one by one. Train with --topology star, and please report it.',
+      );
+    }
+    if (lateInputs === undefined) return whole;
+    // Grappler rewrites each part by itself, and may fuse or add otherwise than in the whole phase.
+    const cut = combined(openStages(tf, functions, traced, lateInputs.late), true);
+    const shifted = withShiftedWeights(tf, inputs, lateInputs);
+    const isEqual =
+      bytesFrom(cut, inputs).equals(expected) &&
+      bytesFrom(cut, shifted).equals(bytesFrom(whole, shifted));
+    tf.dispose(shifted.filter((tensor) => !inputs.includes(tensor)));
+    (isEqual ? whole : cut).close();
+    return isEqual ? cut : whole;
   };
 }
 
-const bytesOf = ({ buffer, byteOffset, byteLength }: Float32Array): Buffer =>
-  Buffer.from(buffer, byteOffset, byteLength);
+const bytesOf = (arrays: readonly Float32Array[]): Buffer =>
+  Buffer.concat(arrays.map((each) => Buffer.from(each.buffer, each.byteOffset, each.byteLength)));
 
 /**
- * Its first output has the values to be read. Throws if a call took a tensor that is neither among
- * `inputs` nor the result of an earlier call.
+ * Returns the inputs with a little noise on the weights. A layer that starts at zero would otherwise
+ * hide all differences in the gradients before it. The noise is positive, as variances must stay.
  */
-function graphOfCalls(
-  inputs: readonly Tensor[],
-  calls: readonly FunctionCall[],
-  { kept, read }: CallResults,
-): Graph {
-  const typesOf = (tensors: readonly Tensor[]): number[] =>
-    tensors.map(({ dtype }) => typeOf(dtype as TypeName).type);
-  const nodes: GraphNode[] = [];
-  const builder = createBuilder(nodes);
-  const placeholders = inputs.map(({ dtype, shape }) =>
-    builder.op('Placeholder', [], {
-      dtype: typeOf(dtype as TypeName),
-      shape: { shape: shapeOf(shape) },
-    }),
-  );
-  const sources = new Map<object, string>(
-    inputs.map(({ dataId }, index) => [dataId, placeholders[index]!]),
-  );
-  const sourceOf = ({ dataId, shape }: Tensor): string => {
-    const source = sources.get(dataId);
-    if (source === undefined)
-      throw new Error(
-        `a tensor of shape [${shape.join()}] was computed outside of the calls that are combined`,
-      );
-    return source;
-  };
-  /**
-   * Phases run one after the other, so that the GPU holds the activations of one shard at a time.
-   */
-  let afterPhase: string[] = [];
-  for (const { name: called, isOptimized, inputs: given, results } of calls) {
-    const signature = {
-      f: { func: { name: called } },
-      Tin: { list: { type: typesOf(given) } },
-      Tout: { list: { type: typesOf(results) } },
-    };
-    const name = builder.op(
-      'PartitionedCall',
-      [...given.map(sourceOf), ...(isOptimized ? afterPhase : [])],
-      signature,
-    );
-    if (isOptimized) afterPhase = [`^${name}`];
-    results.forEach(({ dataId }, index) => sources.set(dataId, `${name}:${index}`));
-  }
-  return {
-    nodes,
-    inputs: placeholders,
-    outputs: [builder.toHost(read.map(sourceOf)), ...kept.map(sourceOf)],
-  };
+function withShiftedWeights(tf: Tf, inputs: readonly Tensor[], { weights }: LateInputs): Tensor[] {
+  return inputs.map((tensor, index) => {
+    if (!weights.includes(tensor) || isFrozen(tensor)) return tensor;
+    const spec = { shape: [tensor.size], distribution: 'uniform' } as const;
+    const noise = inputRows(spec, 0, streams.fingerprint, index, 0, 1);
+    return tf.tidy(() => tf.add(tensor, tf.mul(tf.tensor(noise, tensor.shape), 2 ** -8)));
+  });
 }

@@ -4,6 +4,9 @@
  */
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
 import { bindingOf } from '../../binding/binding.ts';
+import { inferTypes, type TensorType } from '../../binding/graphs.ts';
+import { type PreparedOp, prepareOp } from '../../binding/operations.ts';
+import type { HeldTensor } from '../../binding/tensors.ts';
 import { encodeGraph } from '../compile/graph-def.ts';
 import { usedInputs } from '../compile/session.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
@@ -16,9 +19,18 @@ import type { Session } from '../recording/compile.ts';
  */
 export interface FunctionCall {
   readonly name: string;
+  readonly graph: Graph;
   readonly isOptimized: boolean;
+  /** For each input of the graph, also for those that it does not use. */
   readonly inputs: readonly Tensor[];
   readonly results: readonly Tensor[];
+}
+
+export interface OpenFunction extends Session {
+  /** By this name other graphs call it, with the inputs that it uses. */
+  readonly name: string;
+  /** Makes a call ready to run. It takes and returns TensorFlow's own handles. */
+  prepare(inputs: readonly Pick<HeldTensor, 'handle'>[]): PreparedOp;
 }
 
 export interface Functions {
@@ -26,7 +38,9 @@ export interface Functions {
    * Gives TensorFlow a graph to run. `isOptimized`: whether Grappler rewrites it first, which takes
    * time and may change last bits.
    */
-  open(graph: Graph, isOptimized?: boolean): Session;
+  open(graph: Graph, isOptimized?: boolean): OpenFunction;
+  /** Finds the types and shapes of a graph's outputs, without running it. */
+  typesOf(graph: Graph): TensorType[];
   /**
    * Runs a small graph that is needed again and again. `key` must name all that `graphOf` depends
    * on.
@@ -79,6 +93,14 @@ export function openFunctions(tf: Tf): Functions | undefined {
       ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: '' }]
       : [];
     return {
+      name,
+      prepare: (given) =>
+        prepareOp(
+          binding.runtime,
+          name,
+          attributes,
+          used.map(({ index }) => given[index]!),
+        ),
       run(given) {
         const inputs = used.map(({ index }) => given[index]!);
         const outputs = binding.executeOp(
@@ -88,7 +110,7 @@ export function openFunctions(tf: Tf): Functions | undefined {
           graph.outputs.length,
         );
         const results = outputs.map((output) => backend.createOutputTensor(output));
-        traced?.push({ name, isOptimized, inputs, results });
+        traced?.push({ name, graph, isOptimized, inputs: given, results });
         return results;
       },
       close: () => binding.removeFunction(name),
@@ -97,6 +119,8 @@ export function openFunctions(tf: Tf): Functions | undefined {
   const kept = new Map<string, Session>();
   return {
     open,
+    typesOf: ({ nodes, outputs }) =>
+      inferTypes(binding.runtime, encodeGraph(nodes), outputs.join()),
     call(key, inputs, graphOf) {
       if (!kept.has(key) && kept.size === mostKept) {
         for (const { close } of kept.values()) close();

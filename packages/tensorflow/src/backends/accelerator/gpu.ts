@@ -103,6 +103,10 @@ export function openGpu(
     return { ...flatOf(tensor), length, tensor };
   };
   const stagings = new Map<string, Staging>();
+  const stagingFor = (purpose: string): Staging => {
+    if (!stagings.has(purpose)) stagings.set(purpose, staging());
+    return stagings.get(purpose)!;
+  };
   const tools = { streams, launch, flatOf, allocate };
   return {
     flatOf,
@@ -111,14 +115,12 @@ export function openGpu(
      * The pinned memory for one purpose. It lasts as long as the process, so the next replica and
      * the next run use it again.
      */
-    staging(purpose: string): Staging {
-      if (!stagings.has(purpose)) stagings.set(purpose, staging());
-      return stagings.get(purpose)!;
-    },
+    staging: stagingFor,
     upload: (to: DeviceFlat, from: ArrayBufferView): void => streams.upload(to.address, from),
     download: (into: Float32Array, from: DeviceFlat): void => streams.download(into, from.address),
     downloaded: streams.downloaded,
     wait: streams.wait,
+    pinForUploads: streams.pinForUploads,
     unpinUnused: streams.unpinUnused,
     /** As `sumInto`, before it rounds. */
     add: (sum: DeviceFlat, left: DeviceFlat, right: DeviceFlat): void =>
@@ -165,6 +167,12 @@ export function openGpu(
      * launch.
      */
     scatterTo: (tensors: readonly Tensor[]): Scatter => prepareScatter(tools, tensors),
+    /**
+     * Prepares to fill a flat with `count` rows of a table, by their ids. `purpose`: as for
+     * `staging`.
+     */
+    gatherInto: (rows: DeviceFlat, count: number, purpose: string): Gather =>
+      prepareGather(tools, rows, count, stagingFor(purpose)),
     /** As `drawRows`. */
     drawRows(
       rows: DeviceFlat,
@@ -284,5 +292,39 @@ function prepareScatter(
   return {
     fill: (flat) => launch('scatter', [table, flat], count, {}, count),
     dispose: () => table.tensor.dispose(),
+  };
+}
+
+export interface Gather {
+  /** Uploads only the ids. Call `wait` before the next. */
+  readonly fill: (table: DeviceFlat, ids: Uint32Array) => void;
+  readonly dispose: () => void;
+}
+
+/** To gather is to scatter the table: each row of the batch is a piece of it. */
+function prepareGather(
+  { streams, launch, allocate }: KernelTools,
+  rows: DeviceFlat,
+  count: number,
+  staging: Staging,
+): Gather {
+  const rowLength = rows.length / count;
+  const pieces = allocate(4 * count);
+  return {
+    fill(table, ids) {
+      const { buffer, byteOffset } = staging(4 * count);
+      const words = new Uint32Array(buffer, byteOffset, 4 * count);
+      for (let row = 0; row < count; row += 1) {
+        // struct Piece. An element of `words` keeps the low 32 bits of the address.
+        const address = rows.address + 4 * row * rowLength;
+        words[4 * row] = address;
+        words[4 * row + 1] = address / 2 ** 32;
+        words[4 * row + 2] = ids[row]! * rowLength;
+        words[4 * row + 3] = rowLength;
+      }
+      streams.upload(pieces.address, words);
+      launch('scatter', [pieces, table], count, {}, count);
+    },
+    dispose: () => pieces.tensor.dispose(),
   };
 }

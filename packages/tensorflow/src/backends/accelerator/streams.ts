@@ -11,7 +11,7 @@ import { checked, type Driver, driverError } from '../cuda-driver.ts';
  * Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an
  * event that has not happened (cuda.h).
  */
-const [nonBlocking, withoutTiming, portable, notReady] = [1, 2, 1, 600];
+const [nonBlocking, withoutTiming, portable, readOnly, notReady] = [1, 2, 1, 8, 600];
 export const threadsOfBlock = 256;
 
 export type Streams = ReturnType<typeof openStreams>;
@@ -34,7 +34,7 @@ export function openStreams(
   const module = loadModule(ptx);
   const [work, downloads] = [newStream(nonBlocking), newStream(nonBlocking)];
   const kernels = new Map<string, unknown>();
-  const { pin, unpinUnused } = createPins(driver, warn);
+  const { pin, pinForUploads, unpinUnused } = createPins(driver, warn);
   const afterKernels = newEvent(withoutTiming);
   const spareEvents: unknown[] = [];
   let hasLaunched = false;
@@ -98,6 +98,7 @@ export function openStreams(
       synchronize(downloads);
       hasLaunched = false;
     },
+    pinForUploads,
     unpinUnused,
   };
 }
@@ -148,29 +149,45 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
     { readonly view: ArrayBufferView; readonly isPinned: boolean; isUsed: boolean }
   >();
   let hasWarned = false;
+
+  function pinWith(view: ArrayBufferView, flags: number): void {
+    const known = pins.get(address(view));
+    if (known !== undefined && known.view.byteLength >= view.byteLength)
+      return void (known.isUsed = true);
+    if (known?.isPinned) unregister(view);
+    const result = register(view, view.byteLength, flags);
+    pins.set(address(view), { view, isPinned: result === 0, isUsed: true });
+    if (result === 0 || hasWarned) return;
+    hasWarned = true;
+    warn(
+      `The GPU cannot copy to and from shared memory by itself (${driverError(driver, 'cuMemHostRegister', result).message}): rounds are slower.`,
+    );
+  }
+
+  /** Lets go of the memory that no copy has used since the last call. Call it after `wait`. */
+  function unpinUnused(): void {
+    for (const [key, pin] of pins) {
+      if (!pin.isUsed && pin.isPinned) unregister(pin.view);
+      if (!pin.isUsed) pins.delete(key);
+      pin.isUsed = false;
+    }
+  }
+
   return {
+    /** Pins memory that this process may write. What it only reads is mostly uploaded once. */
     pin(view: ArrayBufferView): void {
-      // The driver refuses read-only memory. That is the lent model, which is uploaded only once.
-      if (!isSharedMemory(view, 'write')) return;
-      const known = pins.get(address(view));
-      if (known !== undefined && known.view.byteLength >= view.byteLength)
-        return void (known.isUsed = true);
-      if (known?.isPinned) unregister(view);
-      const result = register(view, view.byteLength, portable);
-      pins.set(address(view), { view, isPinned: result === 0, isUsed: true });
-      if (result === 0 || hasWarned) return;
-      hasWarned = true;
-      warn(
-        `The GPU cannot copy to and from shared memory by itself (${driverError(driver, 'cuMemHostRegister', result).message}): exchanges are slower.`,
-      );
+      if (isSharedMemory(view, 'write')) pinWith(view, portable);
     },
-    /** Lets go of the memory that no copy has used since the last call. Call it after `wait`. */
-    unpinUnused(): void {
-      for (const [key, pin] of pins) {
-        if (!pin.isUsed && pin.isPinned) unregister(pin.view);
-        if (!pin.isUsed) pins.delete(key);
-        pin.isUsed = false;
-      }
+    /**
+     * Pins another process's memory, parts of which are uploaded in round after round. Call it
+     * after `wait`.
+     */
+    pinForUploads(view: ArrayBufferView): void {
+      if (!isSharedMemory(view) || isSharedMemory(view, 'write') || view.byteLength === 0) return;
+      // Memory that has grown is mapped anew, and so is that of the next coordinator.
+      if (!pins.has(address(view))) unpinUnused();
+      pinWith(view, portable | readOnly);
     },
+    unpinUnused,
   };
 }

@@ -28,10 +28,7 @@ const rowsOf = ({ size }: Tensor): number => Math.ceil(size / rowLength);
 const keyOf = (name: string, tensors: readonly Tensor[]): string =>
   `${name} ${tensors.map(({ shape }) => shape.join()).join(';')}`;
 
-export interface Transfers extends Pick<Accelerator, 'upload' | 'download' | 'lookUp'> {
-  /** Disposes a tensor that a graph has made by `toHost`, and returns the values of its parts. */
-  readonly read: (joined: Tensor, parts: readonly { readonly size: number }[]) => Float32Array[];
-}
+export type Transfers = Pick<Accelerator, 'upload' | 'download' | 'lookUp'>;
 
 export function createTransfers(
   tf: Tf,
@@ -63,7 +60,8 @@ export function createTransfers(
     });
   };
 
-  const read: Transfers['read'] = (joined, parts) => {
+  /** Disposes a tensor that a graph has made by `toHost`, and returns the values of its parts. */
+  const read = (joined: Tensor, parts: readonly Tensor[]): Float32Array[] => {
     const all = joined.dataSync<'float32'>();
     joined.dispose();
     copied.fromDevice += all.byteLength;
@@ -92,7 +90,6 @@ export function createTransfers(
         uploadTogether(waiting.splice(0, fitting.length));
       }
     },
-    read,
     download: (tensors) =>
       read(functions.call(keyOf('join', tensors), tensors, () => joining(tensors))[0]!, tensors),
     lookUp(images) {
