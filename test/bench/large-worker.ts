@@ -53,7 +53,7 @@ function computeNothing({ shardCount }: RunSettings, length: number): Compute {
       });
       return { nodes, flats, outcomes: shards.map((shard) => ({ shard, loss: 1, metrics: {} })) };
     },
-    drawAhead: () => {},
+    workAhead: () => {},
     generate: async () => {
       throw new Error('the recipe draws no pictures');
     },

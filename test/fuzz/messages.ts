@@ -211,6 +211,7 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
     sampleBytes: 8,
     payload,
   } as const;
+  const ahead = [{ step: 1, phase: 0 }];
   const networks = [
     { name: 'generator', optimizer: { kind: 'sgd', learningRate: 1 }, slots: [], scalars: {} },
   ] as const;
@@ -218,6 +219,7 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
     loan: workId,
     members: [{ peer: 'w', contact: { address: 'tcp://a:1' } }],
     networks,
+    updates: [['generator']],
     timeoutMs: 1,
     segmentBytes: 8,
     modelSegmentBytes: 64,
@@ -226,7 +228,7 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
     loan: workId - 1,
     step: 0,
     phase: 0,
-    updates: ['generator'],
+    ahead,
     shards: [0],
     sampleBytes: 8,
   };
@@ -241,6 +243,8 @@ export function toWorker(fence: Fence, workId: number, by: Chance): Sent {
       frames: [],
     }),
     () => ({ message: { type: 'welcome', ...fence, run }, frames: [] }),
+    () => ({ message: { type: 'work', ...fence, ...work, ahead }, frames }),
+    () => ({ message: { type: 'start', ...fence, round: fence.round + 1, ...work }, frames }),
     () => ({ message: { type: 'loan', ...fence, ...loan }, frames: [] }),
     () => modelOf(fence, 1),
     () => ({ message: { type: 'received', ...fence, transfer: 1, segments: 1 }, frames: [] }),

@@ -103,7 +103,7 @@ export const suites: readonly Suite[] = [
     name: 'lifecycle',
     seconds: 205,
     tests: e2e(
-      'audit chaos dead-output exit-codes faults gpus leftovers lifecycle mirror resume stragglers',
+      'audit chaos dead-output exit-codes faults gpus handed-out leftovers lifecycle mirror resume stragglers',
     ),
     covers: [
       ...sources('coordinator', 'session storage commands/chaos'),

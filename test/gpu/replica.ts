@@ -21,6 +21,14 @@ export async function replicaOf(compute: Compute, recipe: Recipe): Promise<Repli
     await replica.write({ array, start: 0, end: values.length }, values);
   const fence = { runId: 'run', term: 1, peer: 'worker', round: 0 };
   const sizes = { timeoutMs: 1, segmentBytes: 1, modelSegmentBytes: 64 };
-  await replica.resume({ type: 'loan', ...fence, loan: 1, members: [], networks, ...sizes });
+  await replica.resume({
+    type: 'loan',
+    ...fence,
+    loan: 1,
+    members: [],
+    networks,
+    updates: [],
+    ...sizes,
+  });
   return replica;
 }

@@ -111,7 +111,7 @@ for (const [name, way] of ways)
     ];
     for (const version of [1, 2])
       for (const [index, phase] of recipe.phases.entries()) {
-        device.drawAhead({ round: version, shards: [1, 2] });
+        device.workAhead({ round: version, shards: [1, 2] });
         const together = await gradientOf(device, recipe, index, version);
         // As the coordinator adds what two workers send, one with three shards.
         const [three, one] = [

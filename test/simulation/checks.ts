@@ -3,6 +3,7 @@
  * that says what does not.
  */
 import assert from 'node:assert/strict';
+import { maximumRoundsAhead } from '@lockstep/shared';
 import { mayCompute } from '../../packages/coordinator/src/training/core/audit.ts';
 import { roundsAhead } from '../../packages/coordinator/src/training/core/loan.ts';
 import { nextDeadlineMs } from '../../packages/coordinator/src/training/core/step.ts';
@@ -106,7 +107,7 @@ function checkLoan(
     () => `round ${cursor.round} lies outside of its loan`,
   );
   must(
-    fed.round <= cursor.round + roundsAhead,
+    fed.round <= cursor.round + roundsAhead + maximumRoundsAhead,
     () => `round ${fed.round} is handed out in round ${cursor.round}`,
   );
   must(

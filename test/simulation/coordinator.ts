@@ -3,7 +3,7 @@
  * writer on a simulated disk, network and clock.
  */
 import type { Previewer } from '@lockstep/outputs';
-import { createCarriers, LockstepError, type Log, type RunSettings } from '@lockstep/shared';
+import { type Carriers, LockstepError, type Log, type RunSettings } from '@lockstep/shared';
 import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
 import { createResidentHeldOut } from '../../packages/coordinator/src/training/data/held-out.ts';
 import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
@@ -51,11 +51,11 @@ export interface CoordinatorOptions {
   readonly process: Process;
   readonly disk: MountedDisk;
   readonly network: SimulatedNetwork;
+  readonly carriers: Carriers;
   /** Called when the coordinator serves workers; `round` is the next one to train. */
   readonly started: (runtime: Runtime, round: number) => void;
   /**
-   * Called when a round was applied to the weights: by the coordinator, whose core does not know
-   * yet, or by replicas.
+   * Called when a round was applied to the weights: by the coordinator, or by replicas.
    */
   readonly committed: (runtime: Runtime) => void;
   /** Called when the run goes back to this round, since no replica has returned the model. */
@@ -121,7 +121,7 @@ async function run(options: CoordinatorOptions): Promise<End> {
     const served = serve({
       ...parts,
       ...told,
-      carriers: createCarriers('inline'),
+      carriers: options.carriers,
       computesWith: nothing,
       clock: process.clock,
     });

@@ -122,7 +122,8 @@ export function beginFaults(world: World): () => void {
   if (world.plight === 'bad memory') return corruptReplicas(world);
   if (world.plight === 'any') {
     scheduleFaults(world);
-    return aimAtLoans(world);
+    const aims = [aimAtLoans(world), aimAtRoundsAhead(world)];
+    return () => aims.forEach((aim) => aim());
   }
   // Not counted as a fault: the run is slow, but nothing may go wrong.
   for (const [index, { link, troubles }] of world.places.entries()) {
@@ -212,6 +213,29 @@ function aimAtLoans(world: World): () => void {
         strike(random.chance(50) ? drawFault(world) : ofLoans(world, random.pick(world.places)));
       clock.after(random.below(random.pick([20, 100, 500])), next);
     }
+  };
+}
+
+/**
+ * Returns the function, to be called after each event, that aims faults at workers of a star in the
+ * middle of rounds that were handed out ahead. One that is killed soon joins again.
+ */
+function aimAtRoundsAhead(world: World): () => void {
+  const { random, trace } = world;
+  let left = 3;
+  return () => {
+    const { workers } = world.head.runtime?.state ?? {};
+    const busy = [...(workers?.values() ?? [])].find(
+      ({ work, handedOut }) =>
+        work !== undefined && handedOut !== undefined && handedOut.round < handedOut.endRound,
+    );
+    const place = world.places.find(({ process }) => process?.name === busy?.peer);
+    if (busy === undefined || place === undefined || left === 0 || !random.chance(3)) return;
+    left -= 1;
+    world.faults += 1;
+    const name = random.pick(['kill', 'stick', 'suspend', 'stop', 'cut', 'stop the coordinator']);
+    trace.note(`fault in rounds that are handed out: ${name} ${place.name}`);
+    (ofPlaces[name] ?? ofAll[name]!)(world, place);
   };
 }
 

@@ -130,8 +130,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'half of what is late is copied',
     file: `${core}/assign.ts`,
-    find: 'order(state, fastest, shards);',
-    replace: 'order(state, fastest, shards.slice(0, 1));',
+    find: 'order(state, fastest, shards, true);',
+    replace: 'order(state, fastest, shards.slice(0, 1), true);',
     world: 2,
   },
   {
@@ -292,7 +292,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'a loan runs past an evaluation',
-    file: `${core}/loan.ts`,
+    file: `${core}/ahead.ts`,
     find: 'firstEvaluation(plan, after) !== undefined',
     replace: 'false',
     world: 29,
@@ -366,6 +366,43 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'foldSums([...own, ...others], shardCount, (left, right) => {',
     replace: '[...own, ...others].map(({ flat }) => flat).reduce((left, right) => {',
     world: 8,
+  },
+  {
+    name: 'a worker that dies in the middle of rounds that were handed out keeps its shards',
+    file: `${core}/membership.ts`,
+    find: 'if (shards.length === 0 || isOwed(state, shards)) return;',
+    replace: 'if (shards.length === 0 || isOwed(state, shards) || worker.handedOut) return;',
+  },
+  {
+    name: 'a worker that freezes in a round that was handed out is waited for without end',
+    file: `${core}/ahead.ts`,
+    find: 'handedOut.round += 1;',
+    replace: 'handedOut.round += 1;\n    worker.deadlineMs = Infinity;',
+  },
+  {
+    name: 'after a join, the others go on with the shards that were handed out to them',
+    file: `${core}/ahead.ts`,
+    find: 'shards.join() === handedOut.shards.join()',
+    replace: 'shards.length <= handedOut.shards.length',
+  },
+  {
+    name: 'after a resume, the rounds that are handed out count their samples from that start',
+    file: `${core}/ahead.ts`,
+    find: 'return { ahead };',
+    replace:
+      'const skipped = state.startStep * state.plan.run.batchSize;\n  return { ahead: ahead.map((each) => ({ ...each, samplePosition: each.samplePosition - skipped })) };',
+  },
+  {
+    name: 'a round that is handed out ahead takes the samples of the first one',
+    file: 'packages/worker/src/core/ahead.ts',
+    find: 'round: message.round + 1,',
+    replace: 'round: message.round + 1, samplePosition: _,',
+  },
+  {
+    name: 'a loan hands out its last step ahead, and goes on past it',
+    file: `${core}/loan.ts`,
+    find: '.filter((each) => !pausesAfterStep(state, each))',
+    replace: '',
   },
   {
     name: 'a cut connection is cut again, and the client is never told',

@@ -3,6 +3,7 @@
  * supervisor of processes does.
  */
 import assert from 'node:assert/strict';
+import { noSharing } from '../../packages/worker/src/wire/sharing.ts';
 import { checkWeights } from './checks.ts';
 import { createProcess, type Process } from './clock.ts';
 import { type End, joinTimeoutMs, runCoordinator } from './coordinator.ts';
@@ -43,6 +44,7 @@ export function startPlace(world: World, place: Place): void {
     startedMs: world.clock.nowMs() + world.born / 1e6,
     link: place.link,
     network,
+    sharing: place.hasMailbox ? world.mailboxes.ofWorker(process) : noSharing,
     random,
     slowness,
     wrongBit: () => wrongBit(world, place),
@@ -122,6 +124,7 @@ export function startHead(world: World): void {
     process,
     disk,
     network,
+    carriers: world.mailboxes.ofCoordinator(process),
     started(runtime, round) {
       trace.note(`${process.name} serves at round ${round}`);
       Object.assign(head, {
@@ -141,9 +144,13 @@ export function startHead(world: World): void {
     },
     committed: (runtime) => {
       const isLent = runtime.state.loan !== undefined;
-      if (!isLent)
-        assert.equal(runtime.state.cursor.round, head.nextRound, 'rounds commit once, in order');
       head.nextRound += 1;
+      // A round of a star is reported once the next one has begun, or the run pauses before that.
+      if (!isLent)
+        assert.ok(
+          [0, 1].includes(head.nextRound - runtime.state.cursor.round),
+          'rounds commit once, in order',
+        );
       head.progressMs = world.clock.nowMs();
       trace.note(`round ${head.nextRound - 1} is committed${isLent ? ' by replicas' : ''}`);
       if (!isLent) checkWeights(runtime.model()!.values(), head.nextRound, world.reference);

@@ -10,7 +10,7 @@ import { createHostReplica } from '../../packages/worker/src/compute/replica/hos
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { type Outcome, runWorker } from '../../packages/worker/src/runtime.ts';
-import { noSharing } from '../../packages/worker/src/wire/sharing.ts';
+import type { MemorySharing } from '../../packages/worker/src/wire/sharing.ts';
 import { type Process, sleep } from './clock.ts';
 import { silentLog, stopTimeoutMs } from './coordinator.ts';
 import { endpoint, type Link, type SimulatedNetwork } from './network.ts';
@@ -44,6 +44,7 @@ export interface WorkerOptions {
   readonly startedMs: number;
   readonly link: Link;
   readonly network: SimulatedNetwork;
+  readonly sharing: MemorySharing;
   readonly random: Random;
   /** How many times longer than usual the worker computes. */
   readonly slowness: () => number;
@@ -55,7 +56,7 @@ export interface WorkerOptions {
 }
 
 export function startWorker(options: WorkerOptions): Promise<Outcome> {
-  const { name, process, startedMs, link, network } = options;
+  const { name, process, startedMs, link, network, sharing } = options;
   const life = Number(process.name.split('.').at(-1));
   const hasData = life % 3 === 1;
   return runWorker({
@@ -72,7 +73,7 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
     },
     reconnectTimeoutMs,
     stopTimeoutMs,
-    sharing: noSharing,
+    sharing,
     // Every second life takes its answers for long ones.
     longAnswerBytes: life % 2 === 0 ? Infinity : 1,
     openMesh: async () =>
@@ -146,7 +147,7 @@ async function createCompute(
         if (bit !== undefined) spoil(answer.flats[0]!, bit, run);
         return answer;
       }),
-    drawAhead() {},
+    workAhead() {},
     generate: ({ count }) => compute(200, () => picturesOf(weights, count)),
     evaluate: (job) => compute(50 * job.shards.length, () => scoresOfShards(run, weights, job)),
     describe: () => Promise.reject(new Error('nobody asks for it here')),

@@ -8,6 +8,7 @@ import type { Replica } from '../../packages/worker/src/compute/replica/replica.
 import { createWorldClock, type Process, type WorldClock } from './clock.ts';
 import type { Settings } from './coordinator.ts';
 import { createDisk, type Disk } from './disk.ts';
+import { createMailboxes, type Mailboxes } from './mailboxes.ts';
 import {
   createSimulatedNetwork,
   type Link,
@@ -43,6 +44,8 @@ export interface Place extends Patient {
   /** Name of the worker: another one after each time that a worker here was found wrong. */
   workerName: string;
   readonly link: Link;
+  /** Whether it is on the coordinator's host, where rounds of a star are handed out ahead. */
+  readonly hasMailbox: boolean;
   /** How many times longer than usual the worker computes. */
   slowness: number;
   /** The mistake in the worker's next gradient, or in every one; undefined: none. */
@@ -85,6 +88,7 @@ export interface World {
   readonly clock: WorldClock;
   readonly trace: Trace;
   readonly network: SimulatedNetwork;
+  readonly mailboxes: Mailboxes;
   readonly disk: Disk;
   readonly reference: Reference;
   readonly head: Head;
@@ -128,6 +132,7 @@ export function createWorld(seed: number, tell?: (line: string) => void): World 
     clock,
     trace,
     network: createSimulatedNetwork(random, trace),
+    mailboxes: createMailboxes(random, trace),
     disk: createDisk(),
     reference: referenceOf({ seed: runSeed, batchSize, shardCount, onNonfinite, wire }),
     head: {
@@ -141,7 +146,8 @@ export function createWorld(seed: number, tell?: (line: string) => void): World 
       waiting: undefined,
     },
     places: Array.from({ length: settings.workersWanted + spares }, (_, index) =>
-      createPlace(`worker-${index}`),
+      // In most worlds all workers are on one host, in some none, and in the others every second.
+      createPlace(`worker-${index}`, [true, true, false, index % 2 === 0][seed % 4]!),
     ),
     working: new Set(),
     born: 0,
@@ -152,9 +158,10 @@ export function createWorld(seed: number, tell?: (line: string) => void): World 
   };
 }
 
-function createPlace(name: string): Place {
+function createPlace(name: string, hasMailbox: boolean): Place {
   return {
     name,
+    hasMailbox,
     workerName: name,
     link: { silent: 'neither way', delayMs: usualDelayMs, damagePercent: 0, repeatPercent: 0 },
     slowness: 1,

@@ -26,7 +26,7 @@ export {
 export { readsIndependently } from './common/private-reading.ts';
 export { cachedSha256 } from './common/cache.ts';
 export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-tokenizer.ts';
-export { createIdStream } from './common/stream.ts';
+export { createIdStream } from '@lockstep/shared';
 export { formerRulesOf, fromStored, newestReading, toStored } from './common/former-rules.ts';
 export { type Decision, sentenceOf, type DataDecisions } from './common/understanding.ts';
 /** The released name of `DataDecisions`. */

@@ -19,6 +19,7 @@ export type { Carrier, FlatMemory, KeyedFlat, LentFlat } from './protocol/carrie
 export type { Carriers } from './protocol/carrier/carriers.ts';
 export { carrierBetween, createCarriers } from './protocol/carrier/carriers.ts';
 export { inlineCarrier, packedPart, unpackInPlace } from './protocol/carrier/inline.ts';
+export { type Mailbox, openMailbox } from './protocol/carrier/mailbox.ts';
 export type { CarrierChoice, CarrierName, Payload } from './protocol/carrier/payload.ts';
 export {
   carrierChoices,
@@ -234,8 +235,8 @@ export {
   modelSegmentsUnderWay,
   readModelSegment,
 } from './protocol/model-transfer.ts';
-export type { Fence } from './protocol/message-fields.ts';
-export { maximumSentence, splitFence } from './protocol/message-fields.ts';
+export type { Fence, RoundAhead } from './protocol/message-fields.ts';
+export { maximumRoundsAhead, maximumSentence, splitFence } from './protocol/message-fields.ts';
 export type {
   Body,
   Bye,
@@ -255,7 +256,13 @@ export type {
 } from './protocol/messages.ts';
 export { createBacklog } from './protocol/transport/backlog.ts';
 export { protocolVersion, toCoordinator, toWorker } from './protocol/messages.ts';
-export type { Result, ShardOutcome, Work, WorkTimes } from './protocol/work-messages.ts';
+export type {
+  Result,
+  ShardOutcome,
+  StartMessage,
+  Work,
+  WorkTimes,
+} from './protocol/work-messages.ts';
 export { maximumPictures, maximumWritten, tasks } from './protocol/work-messages.ts';
 export type {
   Apply,
@@ -394,6 +401,7 @@ export {
   streams,
   uniform,
 } from './numbers/rng.ts';
+export { createIdStream } from './numbers/id-stream.ts';
 export { replaceProcess } from './program/replace-process.ts';
 export { type Stop, stopSignals } from './program/signals.ts';
 export type { Failure } from './program/spawned.ts';

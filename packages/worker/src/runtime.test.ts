@@ -49,7 +49,7 @@ function computeOnes(length: number, note: (what: string) => void): Compute {
       outcomes: [{ shard: 0, loss: 1, metrics: {} }],
       flats: [new Float32Array(length).fill(1)],
     }),
-    drawAhead: () => {},
+    workAhead: () => {},
     generate: () => assert.fail('no pictures are asked for'),
     evaluate: () => assert.fail('nothing is evaluated'),
     describe: () => assert.fail('nothing is described'),

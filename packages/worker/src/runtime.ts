@@ -102,6 +102,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
       }),
     message: (pieces) => take(receive(pieces, receiver)),
   });
+  sharing.listen((frames) => take(receive(frames, receiver)));
   let end: (outcome: Outcome) => void;
   const ended = new Promise<Outcome>((resolve) => (end = resolve));
 
@@ -109,9 +110,15 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     if (effect.do === 'hello') send(encode({ type: 'hello', ...identity, region: sharing.offer }));
     else if (effect.do === 'ready') {
       log.info(`Joined the run ${effect.message.runId} at ${endpoint}.`);
-      send(encode({ ...effect.message, carrier: sharing.carrier().name }));
+      const shared = {
+        carrier: sharing.carrier().name,
+        hasMailbox: sharing.hasMailbox() || undefined,
+        hasSamples: sharing.table() !== undefined || undefined,
+      };
+      send(encode({ ...effect.message, ...shared }));
     } else if (effect.do === 'send') send(encode(effect.message));
-    else if (effect.do === 'answer') yield* answers.send(effect.answer, effect.isLast);
+    else if (effect.do === 'answer')
+      yield* answers.send(effect.answer, effect.isLast, effect.isPosted);
     else if (effect.do === 'prepare') jobs.prepare(effect.run);
     else if (effect.do === 'compute') jobs.compute(effect.order);
     else if (effect.do === 'borrow') jobs.borrow(effect.order);

@@ -38,9 +38,11 @@ async function trainOnGpus(t: TestContext, gpus: number, topology: string): Prom
   assert.deepEqual(await eventsNamed(run, 'replica-fault'), []);
   const ways = (await eventsNamed(run, 'topology')).map(({ way }) => way);
   assert.deepEqual(ways, [topology === 'mesh' ? 'replicas' : 'star']);
+  assert.equal(run.output().includes('Rounds are handed out ahead'), topology === 'star');
   for (const [gpu, worker] of workers.entries()) {
     const { openedGpus, launches } = countsOf(directory, worker.child.pid!);
     assert.ok(openedGpus === 2 ** gpu && launches > 500, `GPU ${gpu}: ${openedGpus}, ${launches}`);
+    // A worker warns of a phase that it cannot combine, or cut, without changing its bits.
     assert.doesNotMatch(worker.output(), /WARN/);
   }
   return run;

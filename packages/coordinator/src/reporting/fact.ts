@@ -25,7 +25,13 @@ export interface Rate {
 export type Fact =
   | TrainingFact
   /** The weights were updated once (a round). `seconds`: time of each part of the round. */
-  | { readonly do: 'time-round'; readonly round: CommittedRound; readonly seconds: RoundSeconds }
+  | {
+      readonly do: 'time-round';
+      readonly round: CommittedRound;
+      readonly seconds: RoundSeconds;
+      /** As in `apply-round`. */
+      readonly busy?: readonly string[];
+    }
   /** A step was completed. `images`: number of its samples. */
   | {
       readonly do: 'report-step';

@@ -74,7 +74,8 @@ export function createRecorder(options: RecorderOptions) {
       if (counts) stats.workerComputed(computeSeconds);
     },
     'spend-time': ({ part, seconds }) => stats.spent(part, seconds),
-    'apply-round': ({ round }) => emit({ do: 'time-round', round, seconds: stats.commit(round) }),
+    'apply-round': ({ round, busy }) =>
+      emit({ do: 'time-round', round, busy, seconds: stats.commit(round) }),
     'write-off'({ cursor: { step }, wasWrong }) {
       stats.abandonStep();
       if (wasWrong) losses.retractAfter(step);

@@ -121,18 +121,14 @@ test('whoever works on while rounds are committed is compared with them, and nob
       computeSeconds: seconds,
       counts,
     });
-  const round = (): void => {
+  const round = (...busy: string[]): void => {
     emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const worker of ['a', 'b']) measured(worker, 0.1, true);
-    emit({ do: 'time-round' });
+    emit({ do: 'time-round', busy });
   };
   round();
   for (const worker of ['idle', 'working']) for (const _ of [1, 2]) measured(worker, 0.5, false);
-  const workers = ['idle', 'working'].map(
-    (name) => [name, { name, work: name === 'idle' ? undefined : {} }] as const,
-  );
-  emit({ do: 'change-state', state: { workers: new Map(workers) } });
-  for (let rounds = 0; rounds < 8; rounds += 1) round();
+  for (let rounds = 0; rounds < 8; rounds += 1) round('working');
   assert.deepEqual(
     [times.standing('working')?.cause, times.standing('idle')],
     ['compute', undefined],

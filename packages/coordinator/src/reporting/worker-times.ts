@@ -6,7 +6,6 @@
  * no processor cache, and one round then costs as much as several in a row.
  */
 import { type Log, onScrape } from '@lockstep/shared';
-import type { State } from '../training/core/state.ts';
 import {
   type AnswerTiming,
   createStragglers,
@@ -37,7 +36,6 @@ export const causeWords: Readonly<Record<StragglerCause, string>> = {
 
 export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => number) {
   const counts = createCounts(metrics, log, nowMs);
-  let workers: State['workers'] = new Map();
   let round = { phase: 0, startMs: 0, answers: [] as AnswerTiming[] };
   const uncounted: (() => void)[] = [];
   let countedMs = nowMs();
@@ -61,9 +59,6 @@ export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => numbe
       begin({ task, cursor }) {
         if (task === 'gradient') round = { phase: cursor.phase, startMs: nowMs(), answers: [] };
       },
-      'change-state'({ state }) {
-        ({ workers } = state);
-      },
       measure(answer) {
         const { worker, task, phase, answerSeconds, computeSeconds, counts: isInTime } = answer;
         if (task === 'gradient' && isInTime) round.answers.push(answer);
@@ -73,12 +68,9 @@ export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => numbe
           if (task === 'gradient' && !isInTime) counts.late(phase, answer);
         });
       },
-      'time-round'() {
+      'time-round'({ busy = [] }) {
         const { phase, startMs, answers } = round;
         const seconds = (nowMs() - startMs) / 1000;
-        const busy = [...workers.values()].flatMap(({ name, work }) =>
-          work === undefined ? [] : [name],
-        );
         countLater(() => counts.round(phase, seconds, answers, busy));
       },
       record({ entry }) {

@@ -20,7 +20,8 @@ export type TrainingFact =
   | Report
   | Do<'begin' | 'skip' | 'complete-step' | 'save-grid' | 'write-off'>
   | { readonly do: 'refuse'; readonly code: RefusalCode }
-  | { readonly do: 'apply-round'; readonly round: CommittedRound }
+  /** `busy`: the names of workers that still computed for this round, or an earlier one. */
+  | { readonly do: 'apply-round'; readonly round: CommittedRound; readonly busy: readonly string[] }
   /**
    * The coordinator has spent time on a part of its own work, in the round under way or before the
    * next.
@@ -49,6 +50,26 @@ export type TrainingFact =
 /** Is told what happens in training, and reports it. Never throws, and never makes the run wait. */
 export interface TrainingObserver {
   emit(fact: TrainingFact): void;
+}
+
+/** An observer whose facts can be held back while workers wait for the coordinator. */
+export interface HeldObserver extends TrainingObserver {
+  hold(): void;
+  /** Passes on what was held, in order, and all further facts at once. */
+  release(): void;
+}
+
+export function withHolding(observer: TrainingObserver): HeldObserver {
+  let held: TrainingFact[] | undefined;
+  return {
+    emit: (fact) => (held === undefined ? observer.emit(fact) : void held.push(fact)),
+    hold: () => void (held ??= []),
+    release() {
+      const facts = held ?? [];
+      held = undefined;
+      for (const fact of facts) observer.emit(fact);
+    },
+  };
 }
 
 /** The timeline of a run, for `--trace`. */

@@ -140,7 +140,7 @@ async function played(
   return runtime.ended;
 }
 
-test('a round is committed, its step recorded and its weights checkpointed before anything of the next round is sent; the end comes last', async () => {
+test('a step is recorded before its checkpoint, which is begun before the next WORK; without one, that WORK leaves first; the end comes last', async () => {
   const notes: string[] = [];
   const copies: { step: number; networks: readonly SavedNetwork[] }[] = [];
   const recorder = (fact: Fact): void => {
@@ -158,8 +158,9 @@ test('a round is committed, its step recorded and its weights checkpointed befor
     saved,
     ...round,
     saved,
-    ...round,
+    // The WORK that follows the last round draws a grid.
     'work',
+    ...round,
     saved,
     'bye',
     'closed',
@@ -275,8 +276,8 @@ test('a committed round waits for the samples of the next, and so does all that 
   assert.deepEqual(notes.slice(0, 8), [
     'welcome',
     'work',
-    'apply-round',
     'waiting',
+    'apply-round',
     'there',
     'spend-time',
     'complete-step',

@@ -23,23 +23,33 @@ import {
   sharedBytes,
   type Stop,
   type Timer,
+  type Welcome,
 } from '@lockstep/shared';
 import { committedOf } from './arithmetic/lent-model.ts';
 import { lowerRates } from './arithmetic/lower-rates.ts';
 import { type Model, savedModel } from './arithmetic/model.ts';
+import type { CommittedRound } from './arithmetic/round.ts';
 import { createTrainer, type Trainer, type TrainerOptions } from './arithmetic/trainer.ts';
 import { advance } from './core/cursor.ts';
 import type { Do, Effect, Event } from './core/events.ts';
 import { type Start, State } from './core/state.ts';
 import { nextDeadlineMs, step } from './core/step.ts';
 import type { Driver } from './driver.ts';
-import type { EvaluationJudge, TimedPart, Trace, TrainingObserver } from './observers.ts';
+import {
+  type EvaluationJudge,
+  type HeldObserver,
+  type TimedPart,
+  type Trace,
+  type TrainingObserver,
+  withHolding,
+} from './observers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
 import { eventOf, type InboundContext } from './wire/inbound.ts';
 import { type FramedMessage, loanMessage, modelMessages, roundMessage } from './wire/loans.ts';
 import { load, workMessage } from './wire/outbound.ts';
 import { createReturns, type Returns } from './wire/returns.ts';
+import { shareSamples } from './wire/shared-samples.ts';
 
 export interface RuntimeOptions extends TrainerOptions {
   readonly start: Start;
@@ -77,11 +87,18 @@ const lingerMs = 300;
  */
 const spareBacklogBytes = 128 * 2 ** 20;
 
+/**
+ * The effects that lead from an update of the weights to the next round. Workers wait for them, so
+ * the round that has ended is reported afterwards.
+ */
+const beforeReporting: ReadonlySet<Effect['do']> = new Set(['complete-step', 'begin', 'assign']);
+
 export class Runtime {
   /** Resolves when the run has ended here, and the last messages have left. */
   readonly ended: Promise<Ending>;
   readonly state: State;
   private readonly options: RuntimeOptions;
+  private readonly recorder: HeldObserver;
   private readonly trainer: Trainer;
   private readonly fetches: Fetches;
   private readonly returns: Returns;
@@ -94,6 +111,8 @@ export class Runtime {
   private readonly backlog = createBacklog(() => this.backlogBytes());
   /** Workers that have sent more than may wait, and are about to be refused. */
   private readonly flooding = new Set<PeerId>();
+  /** Set when the first worker of this host says HELLO. */
+  private shared: { readonly samples: Welcome['samples'] } | undefined;
   private isBusy = false;
   private timer: Timer | undefined;
   private end!: (ending: Ending) => void;
@@ -101,8 +120,9 @@ export class Runtime {
   private failure: Ending | undefined;
 
   constructor(options: RuntimeOptions) {
-    const { plan, start, transport, clock } = options;
+    const { plan, start, transport, carriers, clock } = options;
     this.options = options;
+    this.recorder = withHolding(options.recorder);
     this.state = new State(plan, start, clock.nowMs());
     this.trainer = createTrainer(options);
     this.fetches = createFetches({ send: transport.send, release: this.trainer.release });
@@ -112,10 +132,11 @@ export class Runtime {
       this.close(ending),
     );
     transport.serve({
-      message: (peer, pieces) => this.receive(peer, pieces),
+      message: (peer, pieces) => this.receive(peer, pieces, 'inline'),
       down: (peer) => this.emit({ type: 'down', peer }),
       backlogBytes: () => this.backlogBytes(),
     });
+    carriers.listen((peer, frames) => this.receive(peer, frames, 'shm'));
     // The log says at once which workers are missing.
     this.settle();
   }
@@ -150,8 +171,8 @@ export class Runtime {
     return networks.reduce((sum, { weights }) => sum + 2 * weights.byteLength, spareBacklogBytes);
   }
 
-  private receive(peer: PeerId, pieces: Pieces): void {
-    this.moved('inline', 'received', byteLength(pieces));
+  private receive(peer: PeerId, pieces: Pieces, carrier: CarrierName): void {
+    this.moved(carrier, 'received', byteLength(pieces));
     if (this.flooding.has(peer)) return;
     const leave = this.backlog.enter(peer, pieces);
     if (leave === undefined) this.flooding.add(peer);
@@ -188,13 +209,14 @@ export class Runtime {
     this.queue.push(arrived);
     if (this.isBusy) return;
     this.isBusy = true;
-    proceed(this.handleQueue(), this.options.clock);
+    proceed(this.handleQueue(), this.options.clock, this.recorder.release);
   }
 
   private *handleQueue(): Turns {
     for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) {
       let event = yield* this.orFailure(next);
       while (event !== undefined) event = yield* this.handle(event);
+      this.recorder.release();
     }
     this.isBusy = false;
     this.settle();
@@ -238,8 +260,8 @@ export class Runtime {
    * events.
    */
   private settle(): void {
-    const { state, fetches } = this;
-    const { carriers, participants, recorder, clock } = this.options;
+    const { state, fetches, recorder } = this;
+    const { carriers, participants, clock } = this.options;
     this.timer?.cancel();
     const deadlineMs = nextDeadlineMs(state);
     if (deadlineMs !== undefined && state.stage !== 'ended')
@@ -277,8 +299,9 @@ export class Runtime {
   }
 
   private *perform(effect: Effect): Turns<Event | undefined> {
-    const { trainer } = this;
-    const { carriers, recorder, giveUpCheckpoint } = this.options;
+    const { trainer, recorder } = this;
+    const { carriers, giveUpCheckpoint } = this.options;
+    if (!beforeReporting.has(effect.do)) recorder.release();
     switch (effect.do) {
       case 'commit':
         return yield* this.commit(effect);
@@ -288,10 +311,7 @@ export class Runtime {
         yield* this.assign(effect);
         break;
       case 'welcome':
-        this.send(
-          encode({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) }),
-          effect.message.peer,
-        );
+        yield* this.welcome(effect);
         break;
       case 'send':
         if (effect.message.type === 'refuse')
@@ -345,17 +365,33 @@ export class Runtime {
     return undefined;
   }
 
+  private *welcome({ message, region: offered }: Do<'welcome'>): Chunked<void> {
+    const { carriers, batches } = this.options;
+    const region = carriers.greet(message.peer, offered);
+    if (region !== undefined && batches.table !== undefined)
+      this.shared ??= { samples: yield* shareSamples(batches.table, carriers) };
+    const samples = region && this.shared?.samples;
+    this.send(encode({ ...message, region, samples }), message.peer);
+  }
+
   private *commit(effect: Do<'commit'>): Chunked<Event> {
     this.spent('checkpoint', effect.heldMs);
     const round = yield* this.trainer.commit(effect);
     if ('reason' in round) return { type: 'diverged', reason: round.reason, stats: round };
-    this.options.recorder.emit({ do: 'apply-round', round });
-    this.options.driver?.trained(effect.cursor.step, round);
+    this.recorder.hold();
+    this.applied(effect.cursor.step, round);
     return { type: 'committed' };
   }
 
+  private applied(step: number, round: CommittedRound): void {
+    const busy = [...this.state.workers.values()].filter(({ work }) => work !== undefined);
+    this.recorder.emit({ do: 'apply-round', round, busy: busy.map(({ name }) => name) });
+    this.options.driver?.trained(step, round);
+  }
+
   private tally(effect: Do<'tally'>): Event {
-    const { recorder, recipe, plan, best, driver } = this.options;
+    const { recorder } = this;
+    const { recipe, plan, best, driver } = this.options;
     const line = this.trainer.tally(effect);
     if (line === undefined || driver?.evaluated(line) === false) return { type: 'tallied' };
     recorder.emit({ do: 'complete-evaluation', line });
@@ -378,7 +414,9 @@ export class Runtime {
     );
     const framedMs = clock.nowMs();
     trace?.sending(framedMs);
-    this.send(message, effect.to);
+    if (effect.isHandedOut && carriers.post(effect.to, message))
+      this.moved('shm', 'sent', byteLength(message));
+    else this.send(message, effect.to);
     this.spent('data', loadedMs - startMs);
     this.spent('serialise', framedMs - loadedMs);
     this.spent('send', clock.nowMs() - framedMs);
@@ -407,8 +445,8 @@ export class Runtime {
   private *performInLoan(
     effect: Do<'lend' | 'send-model' | 'feed' | 'commit-lent' | 'take-back' | 'write-off'>,
   ): Turns<Event | undefined> {
-    const { trainer } = this;
-    const { plan, carriers, recorder } = this.options;
+    const { trainer, recorder } = this;
+    const { plan, carriers } = this.options;
     switch (effect.do) {
       case 'lend':
         this.send(loanMessage(effect, plan, trainer.model()!), effect.to);
@@ -427,7 +465,7 @@ export class Runtime {
       }
       case 'feed':
         yield* this.feed(effect);
-        return { type: 'fed' };
+        return { type: 'fed', round: effect.cursor.round };
       case 'commit-lent':
         this.commitLent(effect);
         break;
@@ -442,16 +480,13 @@ export class Runtime {
   }
 
   private commitLent({ cursor, reports }: Do<'commit-lent'>): void {
-    const { plan, recorder, driver } = this.options;
     // Members that all had nothing to do waited for their samples.
     this.spent('data', 1000 * Math.min(...reports.map(({ seconds }) => seconds.idle)));
-    recorder.emit({
+    this.recorder.emit({
       do: 'exchange-bytes',
       bytes: Math.max(...reports.map(({ sentBytes }) => sentBytes)),
     });
-    const round = committedOf(plan.phases[cursor.phase]!.name, reports);
-    recorder.emit({ do: 'apply-round', round });
-    driver?.trained(cursor.step, round);
+    this.applied(cursor.step, committedOf(this.options.plan.phases[cursor.phase]!.name, reports));
   }
 
   private sendFramed({ frames, sharedBytes }: FramedMessage, to: PeerId): void {
@@ -465,30 +500,32 @@ export class Runtime {
   }
 
   private spent(part: TimedPart, ms: number): void {
-    this.options.recorder.emit({ do: 'spend-time', part, seconds: ms / 1000 });
+    this.recorder.emit({ do: 'spend-time', part, seconds: ms / 1000 });
   }
 
   private moved(carrier: CarrierName, direction: 'sent' | 'received', bytes: number): void {
-    this.options.recorder.emit({ do: 'move-bytes', carrier, direction, bytes });
+    this.recorder.emit({ do: 'move-bytes', carrier, direction, bytes });
   }
 }
 
 /**
  * Runs a generator to its end, with a pause wherever it yields. Without a `yield`, all its work is
- * done when this returns.
+ * done when this returns. `pausing` is called before each pause.
  */
 function proceed(
   work: Turns,
   clock: Clock,
+  pausing: () => void,
   resume: () => IteratorResult<Promise<void> | undefined, void> = () => work.next(),
 ): void {
   const { done, value } = resume();
   if (done === true) return;
-  if (value === undefined) clock.after(0, () => proceed(work, clock));
+  pausing();
+  if (value === undefined) clock.after(0, () => proceed(work, clock, pausing));
   else
     value.then(
-      () => proceed(work, clock),
-      (error: unknown) => proceed(work, clock, () => work.throw(error)),
+      () => proceed(work, clock, pausing),
+      (error: unknown) => proceed(work, clock, pausing, () => work.throw(error)),
     );
 }
 

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { PNG } from 'pngjs';
 import type { DataRequest } from '../common/data-request.ts';
-import { createIdStream } from '../common/stream.ts';
+import { createIdStream } from '@lockstep/shared';
 import { fromStored, newestReading } from '../common/former-rules.ts';
 import type { Decision } from '../common/understanding.ts';
 import { createDetector } from '../loading/detector.ts';

@@ -99,7 +99,8 @@ export function permutation(
   length: number,
 ): Uint32Array {
   const next = sequence(seed, stream, epoch, 0);
-  const order = Uint32Array.from({ length }, (_, index) => index);
+  const order = new Uint32Array(length);
+  for (let index = 0; index < length; index += 1) order[index] = index;
   for (let last = length - 1; last > 0; last -= 1) {
     const chosen = below(next, last + 1);
     const moved = order[last]!;
@@ -111,10 +112,11 @@ export function permutation(
 
 /** A random integer in [0, bound), without bias, by rejection. */
 function below(next: () => number, bound: number): number {
-  const limit = 2 ** 32 - (2 ** 32 % bound);
   for (;;) {
     const word = next();
-    if (word < limit) return word % bound;
+    // As `word % bound`, which V8 leaves to C's slow fmod for numbers of 2^31 and more.
+    const multiple = Math.floor(word / bound) * bound;
+    if (multiple + bound <= 2 ** 32) return word - multiple;
   }
 }
 

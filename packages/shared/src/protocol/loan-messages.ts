@@ -1,6 +1,6 @@
 /**
  * The messages of a loan, in which workers keep replicas of the model and update it themselves.
- * LOAN begins it, and MODEL brings the model. Each ROUND is answered by a REPORT. After the last
+ * LOAN begins it, and MODEL brings the model. Each round is answered by a REPORT. After the last
  * one, or a RECALL, each member says STOPPED, and a WORK with the task `return` fetches the model.
  */
 import { z } from 'zod';
@@ -16,6 +16,7 @@ import {
   listOf,
   name,
   networkNames,
+  roundsAhead,
   whole,
 } from './message-fields.ts';
 import { maximumShards } from './run-settings.ts';
@@ -50,6 +51,8 @@ export const loan = z.object({
     }),
     maximumNetworks,
   ),
+  /** By phase, the networks that it updates. */
+  updates: z.array(networkNames).readonly(),
   /** The longest that a member waits for another, beyond the time of its own computing. */
   timeoutMs: count,
   /** Least size of a segment: a message's part of a slice. */
@@ -102,12 +105,12 @@ export const round = z.object({
   /** Completed steps, which the learning rate depends on. */
   step: count,
   phase: count,
-  /** The networks that the phase updates. */
-  updates: networkNames,
   shards: listOf(count, maximumShards),
   /** As in WORK. */
   sampleBytes: count,
   samplePosition: count.exactOptional(),
+  /** Further rounds, if the member has their samples. None of them is measured, or the last. */
+  ahead: roundsAhead.exactOptional(),
   /** Whether REPORT is to have the norms of the weights and of their change. */
   isMeasured: flag,
   /** Whether the loan ends with this round. */

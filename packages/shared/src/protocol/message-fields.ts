@@ -22,8 +22,29 @@ export const flag = z.literal(true).exactOptional();
 /** Schema of any number, NaN and infinities included: the receiver judges them. */
 export const anyNumber = z.custom<number>((value) => typeof value === 'number');
 
-/** The shared memory that a process writes, for a peer on the same host to open. */
-export const region = z.object({ pid: count, descriptor: count, token: z.string().length(32) });
+/**
+ * The shared memory that a process writes, for a peer on the same host to open. `doorbell`: the
+ * pipe that wakes the process for a message in its mailbox (`carrier/mailbox.ts`).
+ */
+export const region = z.object({
+  pid: count,
+  descriptor: count,
+  token: z.string().length(32),
+  doorbell: count.exactOptional(),
+});
+
+/** Most rounds that one message hands out beyond its own. */
+export const maximumRoundsAhead = 255;
+
+/**
+ * The rounds that follow the one of a WORK or a ROUND, in order and with the same shards. They need
+ * no further message over ZeroMQ.
+ */
+export const roundsAhead = listOf(
+  z.object({ step: count, phase: count, samplePosition: count.exactOptional() }),
+  maximumRoundsAhead,
+);
+export type RoundAhead = z.infer<typeof roundsAhead>[number];
 
 /** Nodes of the tree in which gradients are summed. */
 export const nodes = listOf(

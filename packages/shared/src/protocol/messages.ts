@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
-import { carrierNames } from './carrier/payload.ts';
+import { carrierNames, sharedSlot } from './carrier/payload.ts';
 import { loan, model, recall, received, report, round, stopped } from './loan-messages.ts';
 import { contact, type Slices, wildcards } from './mesh-messages.ts';
 import {
@@ -16,19 +16,21 @@ import {
   type Fence,
   fence,
   flag,
+  listOf,
   name,
   networkNames,
   region,
   sentence,
   sha256,
+  whole,
 } from './message-fields.ts';
-import { result, work } from './work-messages.ts';
+import { result, start, work } from './work-messages.ts';
 
 /**
  * Version of the protocol between coordinator and workers. Rises with any change that an older peer
  * would misread. The codec puts it into every header.
  */
-export const protocolVersion = 14;
+export const protocolVersion = 15;
 
 /** HELLO, from a worker on every connection: I am here. Answered by WELCOME or REFUSE. */
 const hello = z.object({
@@ -68,6 +70,10 @@ const ready = z.object({
    * How tensors travel: `shm`, shared memory, if the worker could open the region of the WELCOME.
    */
   carrier: z.enum(carrierNames),
+  /** Whether it takes START in its mailbox, and answers there. */
+  hasMailbox: flag,
+  /** Whether it has found the `samples` of the WELCOME: the WORKs that it gets carry none. */
+  hasSamples: flag,
   /** Where other members of a loan reach this worker, if the WELCOME asked for that. */
   contact: contact.exactOptional(),
   /**
@@ -175,6 +181,13 @@ const welcome = z.object({
    */
   region: region.exactOptional(),
   /**
+   * All training samples, if they lie in that memory: for each input of the recipe, its rows in the
+   * order of their ids.
+   */
+  samples: z
+    .object({ count: whole, inputs: listOf(z.object({ name, slot: sharedSlot }), 4096) })
+    .exactOptional(),
+  /**
    * Whether workers also connect to one another: this one is to listen for others, and to say in
    * READY where.
    */
@@ -219,6 +232,7 @@ export const toWorker = z.discriminatedUnion('type', [
   welcome,
   refuse,
   work,
+  start,
   loan,
   model,
   received,

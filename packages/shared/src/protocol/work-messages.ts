@@ -1,5 +1,5 @@
 /**
- * WORK and RESULT: the messages of every training step. Evaluations and pictures are ordered and
+ * WORK, START and RESULT: the messages of every training step. Evaluations and pictures are ordered and
  * answered with them, too.
  */
 import { z } from 'zod';
@@ -16,6 +16,7 @@ import {
   name,
   networkNames,
   nodes,
+  roundsAhead,
   whole,
 } from './message-fields.ts';
 import { maximumShards } from './run-settings.ts';
@@ -142,11 +143,33 @@ export const work = z.object({
     .object({ samples: count.max(2 ** 21), seed: count })
     .readonly()
     .exactOptional(),
+  /** For a `gradient`: the rounds that the worker is likely to get next, each by a START. */
+  ahead: roundsAhead.exactOptional(),
   /** Whether RESULT is to say when this WORK was received, computed and answered. */
   timed: flag,
   payload,
 });
 export type Work = z.infer<typeof work>;
+
+/**
+ * START, from the coordinator through the worker's mailbox: compute the next of the rounds that your
+ * last WORK has handed out ahead. It says where the new weights are, and its RESULT takes the same
+ * way back.
+ */
+export const start = work
+  .pick({
+    workId: true,
+    versions: true,
+    sends: true,
+    states: true,
+    sampleBytes: true,
+    batchSize: true,
+    poisson: true,
+    timed: true,
+    payload: true,
+  })
+  .extend({ type: z.literal('start'), ...fence });
+export type StartMessage = z.infer<typeof start>;
 
 export const shardOutcome = z.object({
   shard: count,

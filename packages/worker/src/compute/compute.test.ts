@@ -163,7 +163,7 @@ test('inputs drawn ahead change nothing, whether that round and those shards com
         shards,
         samples: phase === 0 ? samplesOf(shards, 10, 4) : new Uint8Array(),
       };
-      ahead.drawAhead({ round: 5, shards: [1, 2] });
+      ahead.workAhead({ round: 5, shards: [1, 2] });
       // The second time they have been used already.
       for (let time = 0; time < 2; time += 1)
         assert.deepEqual(await ahead.gradient(job), await plain.gradient(job));

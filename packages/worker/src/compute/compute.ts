@@ -143,10 +143,10 @@ export interface Compute {
     options: ReplicaOptions,
   ): Promise<Replica | undefined>;
   /**
-   * Draws the random inputs of a job that may come next. Absent if the implementation does so by
-   * itself.
+   * Does what it can of a job that may come next, without that job's weights: it draws random
+   * inputs, and a GPU begins to compute. Absent if the implementation does so by itself.
    */
-  drawAhead?(job: Pick<GradientJob, 'round' | 'shards'>): void;
+  workAhead?(job: Pick<GradientJob, 'round' | 'shards'>): void;
   /**
    * Generates pictures, or tokens of texts. As far as whole grids go, the first ones of a set have
    * equal bits, however many follow.
@@ -172,7 +172,7 @@ export interface Compute {
 
 /** A `Compute` whose backend is loaded in this process, and not in others (`team/team.ts`). */
 export interface LocalCompute extends Compute {
-  drawAhead(job: Pick<GradientJob, 'round' | 'shards'>): void;
+  workAhead(job: Pick<GradientJob, 'round' | 'shards'>): void;
   version(network: string): number | undefined;
   /**
    * Number of tensors that the backend holds: constant from one job to the next, unless some leak.
@@ -232,22 +232,23 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
     updatedNetworks(phase).map((network) => manifests[network]!),
   );
   const rounded = updated.map((each) => roundedPart(run.wire, each));
-  const { gradient, keptGradient } = createGradient(context, inputs, rounded);
+  const gradients = createGradient(context, inputs, rounded);
   return {
     manifests,
     longestGradient: longestGradient(recipe, updated.map(answerLength)),
     rounded,
-    setWeights: held.set,
+    setWeights: gradients.setWeights,
     version: held.version,
-    gradient,
-    ...gpuReplicas(context, keptGradient),
-    drawAhead: inputs.drawAhead,
+    gradient: gradients.gradient,
+    ...gpuReplicas(context, gradients.keptGradient),
+    workAhead: gradients.workAhead,
     generate: generatorOf(context),
     evaluate: createEvaluate(context),
     describe: createDescribe(context),
     fingerprint: (warn) => computeFingerprint(context, warn),
     tensorCount: () => backend.tf.memory().numTensors,
     dispose() {
+      gradients.dispose();
       evaluator.dispose();
       clipping?.dispose();
       device?.close();

@@ -50,7 +50,7 @@ export function createDeviceNoise(
     /** Call it inside `tf.tidy`. */
     normalsOf: (uniforms: Tensor): Tensor => run({ weights: {}, inputs: { uniforms } })[0]!,
     draws: ({ shape }: InputSpec): boolean =>
-      memory.isInUse() && elementCount(shape) >= shortestRow,
+      memory.gpu() !== undefined && elementCount(shape) >= shortestRow,
     /** Draws rows of `spec` into a tensor of `shape`, in the memory of this `key`. */
     draw: (
       key: string,

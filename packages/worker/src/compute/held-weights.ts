@@ -50,6 +50,9 @@ export function createHeldWeights(networks: Networks, backend: Backend) {
      * in place.
      */
     changingOf: (network: string): Weights => held.get(network)!.changing,
+    /** Notes that those tensors hold another version now. */
+    overwritten: (network: string, version: number): void =>
+      void held.set(network, { ...held.get(network)!, version }),
     version: (network: string): number | undefined => held.get(network)?.version,
     /**
      * Runs a function of the recipe with the current weights, or averages in place of some. `what`

@@ -4,7 +4,8 @@
  * tensor waits for the GPU, and so does each of TensorFlow's uploads.
  */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
-import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
+import type { DeviceFlat, Gather, Gpu } from '@lockstep/tensorflow';
+import type { FieldBytes } from './rows.ts';
 
 export type InputMemory = ReturnType<typeof createInputMemory>;
 
@@ -13,6 +14,14 @@ interface Memory {
   readonly tensor: Tensor;
   /** Pinned memory of the host, to upload from. */
   readonly staging: ReturnType<Gpu['staging']>;
+  /** Fills the memory from a table of samples, once it has been. */
+  gather?: Gather;
+}
+
+interface Table {
+  /** In the host's memory. */
+  readonly rows: Uint8Array;
+  readonly flat: ReturnType<Gpu['allocate']>;
 }
 
 /** A tensor that it returns is valid from `wait` until the next call with the same `key`. */
@@ -33,13 +42,28 @@ export function createInputMemory(tf: Tf) {
     }
     return memories.get(name)!;
   }
+
+  /** All samples of each input, by its name. */
+  const tables = new Map<string, Table>();
+  function tableFor(input: string, rows: Uint8Array): DeviceFlat {
+    if (tables.get(input)?.rows !== rows) {
+      tables.get(input)?.flat.tensor.dispose();
+      tables.delete(input);
+      const flat = gpu!.allocate(rows.length / 4);
+      tables.set(input, { rows, flat });
+      gpu!.upload(flat, rows);
+    }
+    return tables.get(input)!.flat;
+  }
+
   return {
     /**
      * From now on this GPU, whose kernels have been checked, is used. Until then the host makes the
      * same inputs.
      */
     use: (checked: Gpu): void => void (gpu = checked),
-    isInUse: (): boolean => gpu !== undefined,
+    /** The GPU, once it is in use. */
+    gpu: (): Gpu | undefined => gpu,
     /** Returns a tensor that `fill` has the GPU write. */
     filled(
       key: string,
@@ -50,17 +74,33 @@ export function createInputMemory(tf: Tf) {
       fill(gpu!, flat);
       return tensor;
     },
-    /** Returns a tensor whose elements hold these bytes, four in each. */
-    packed(key: string, bytes: Uint8Array): Tensor {
-      const { flat, tensor, staging } = memoryFor(key, [Math.ceil(bytes.length / 4)]);
-      gpu!.upload(flat, pack(bytes, staging(flat.length)));
-      return tensor;
+    /**
+     * Returns a tensor whose elements hold the bytes of these samples, four in each. A table of
+     * samples is uploaded once, and after that only ids are, if its rows are whole elements.
+     */
+    packed(key: string, field: FieldBytes): Tensor {
+      const { input, inTable } = field;
+      if (inTable === undefined || input.rowBytes % 4 !== 0) {
+        const { bytes } = field;
+        const { flat, tensor, staging } = memoryFor(key, [Math.ceil(bytes.length / 4)]);
+        gpu!.upload(flat, pack(bytes, staging(flat.length)));
+        return tensor;
+      }
+      const { rows, ids } = inTable;
+      const memory = memoryFor(key, [(ids.length * input.rowBytes) / 4]);
+      memory.gather ??= gpu!.gatherInto(memory.flat, ids.length, `ids of ${key} ${ids.length}`);
+      memory.gather.fill(tableFor(input.name, rows), ids);
+      return memory.tensor;
     },
     wait(): void {
       if (memories.size > 0) gpu!.wait();
     },
     close(): void {
-      for (const { tensor } of memories.values()) tensor.dispose();
+      for (const { tensor, gather } of memories.values()) {
+        tensor.dispose();
+        gather?.dispose();
+      }
+      for (const { flat } of tables.values()) flat.tensor.dispose();
     },
   };
 }

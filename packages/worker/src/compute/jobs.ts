@@ -147,11 +147,11 @@ export function createJobs(given: JobsOptions) {
         if (transfer !== undefined && !(await current!.replica.send(transfer))) return;
         await carryOut({ ...options, ...current! }, order, receivedMs);
         if (order.task !== 'gradient') return;
-        // While the coordinator is busy, draws the inputs of the next round, which usually brings
-        // the same shards.
+        // While the coordinator is busy, begins the next round, which usually brings the same
+        // shards.
         enqueue(async () => {
           await setImmediate(); // The result is sent first.
-          current?.compute.drawAhead?.({ round: order.round + 1, shards: order.shards });
+          current?.compute.workAhead?.({ round: order.round + 1, shards: order.shards });
         });
       });
     },
@@ -288,12 +288,13 @@ async function computed(
   shardDone: (() => void) | undefined,
 ): Promise<AnswerContent> {
   const { compute, observer } = tools;
-  const { tensors, ...job } = order;
-  const { samples, averages } = tensors;
+  const { tensors, ahead, ...job } = order;
+  const { samples, table, averages } = tensors;
   if (order.task === 'gradient') {
     const memory: SumMemory = (sum, length) =>
       tools.answerMemory?.(sum, length, compute.longestGradient);
-    const { copied, ...found } = await compute.gradient({ ...job, samples, shardDone }, memory);
+    const given = { ...job, samples, table, next: ahead?.[0], shardDone };
+    const { copied, ...found } = await compute.gradient(given, memory);
     if (copied !== undefined) observer.copied(copied);
     return { ...found, rounded: compute.rounded[order.phase]! };
   }

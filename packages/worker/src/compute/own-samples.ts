@@ -4,6 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import {
+  createIdStream,
   dataInputsOf,
   type RecipeArguments,
   LockstepError,
@@ -17,7 +18,6 @@ import {
 } from '@lockstep/shared';
 import {
   cachedSha256,
-  createIdStream,
   createSampleReader,
   type DataRequest,
   type Dataset,
@@ -29,6 +29,7 @@ import {
 } from '@lockstep/data';
 import type { Compute } from './compute.ts';
 import { ascending, type GradientJob } from './shard-gradients.ts';
+import { supplyingSamples } from './supply-samples.ts';
 
 export interface OwnData {
   readonly dataset: Pick<Dataset, 'count' | 'fields' | 'read' | 'cutFor'>;
@@ -85,7 +86,7 @@ export async function openOwnData(request: Omit<DataRequest, 'split'>, log: Log)
 
 /**
  * Wraps `compute` so that jobs with a `samplePosition` get their samples from the worker's own
- * data.
+ * data, unless the coordinator shares them in memory.
  */
 export function readingSamples(
   compute: Compute,
@@ -104,9 +105,9 @@ export function readingSamples(
       reader: inputs.length === 0 ? undefined : createSampleReader(inputs, dataset),
     };
   });
-  const withSamples = (job: GradientJob): GradientJob => {
-    const { phase, samplePosition, shards } = job;
-    if (samplePosition === undefined) return job;
+  return supplyingSamples(compute, (job): GradientJob => {
+    const { phase, samplePosition, shards, table } = job;
+    if (samplePosition === undefined || table !== undefined) return job;
     const ofShards = (all: Uint32Array): Uint32Array[] =>
       ascending(shards).map((shard) => all.subarray(starts[shard], starts[shard]! + sizes[shard]!));
     const runs = ofShards(stream.idsAt(samplePosition, batchSize));
@@ -117,13 +118,5 @@ export function readingSamples(
       ...job,
       samples: reader!.read(runs, memory, ofShards(stream.randomAt(samplePosition, batchSize))),
     };
-  };
-  return {
-    ...compute,
-    gradient: (job) => compute.gradient(withSamples(job)),
-    async createReplica(networks, options) {
-      const replica = await compute.createReplica?.(networks, options);
-      return replica && { ...replica, gradient: (job) => replica.gradient(withSamples(job)) };
-    },
-  };
+  });
 }

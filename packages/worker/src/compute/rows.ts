@@ -171,6 +171,8 @@ export function dataRows(
 export interface FieldBytes {
   readonly input: DataInput;
   readonly bytes: Uint8Array;
+  /** The rows of all samples and the ids of these, if the worker has such a table. */
+  readonly inTable?: { readonly rows: Uint8Array; readonly ids: Uint32Array };
 }
 
 /**
@@ -211,7 +213,7 @@ export function createDataRows(): (fields: readonly FieldBytes[]) => Rows {
    * more than filling it.
    */
   const memories = new Map<string, Float32Array>();
-  const memoryFor = ({ input: { name, dtype }, bytes }: FieldBytes): Float32Array | undefined => {
+  const memoryFor = ({ name, dtype }: DataInput, bytes: Uint8Array): Float32Array | undefined => {
     if (dtype !== 'uint8') return undefined;
     if ((memories.get(name)?.length ?? 0) < bytes.length)
       memories.set(name, new Float32Array(bytes.length));
@@ -219,9 +221,9 @@ export function createDataRows(): (fields: readonly FieldBytes[]) => Rows {
   };
   return (fields) =>
     Object.fromEntries(
-      fields.map((field) => [
-        field.input.name,
-        dataRows(field.input, field.bytes, memoryFor(field)),
+      fields.map(({ input, bytes }) => [
+        input.name,
+        dataRows(input, bytes, memoryFor(input, bytes)),
       ]),
     );
 }

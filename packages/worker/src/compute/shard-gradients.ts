@@ -2,7 +2,7 @@
  * The gradient of each shard that a worker was given, summed as far as the worker has whole
  * subtrees.
  */
-import type { Rounded, ShardOutcome, Tensor, TreeNode, Work } from '@lockstep/shared';
+import type { RoundAhead, Rounded, ShardOutcome, Tensor, TreeNode, Work } from '@lockstep/shared';
 import {
   atOnce,
   cover,
@@ -16,8 +16,10 @@ import {
   sumInto,
 } from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
+import type { SampleTable } from '../core/events.ts';
 import type { ComputeContext } from './compute.ts';
-import { keepOnDevice, normalsFromDevice, sumOnDevice } from './device-sums.ts';
+import { createDeviceStar, type Outlook } from './device-star.ts';
+import { keepOnDevice, normalsFromDevice } from './device-sums.ts';
 import type { Evaluator } from './evaluate.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
 import {
@@ -27,6 +29,7 @@ import {
   type DeclaredInputs,
   type FieldBytes,
 } from './rows.ts';
+import { createTableReader } from './sample-table.ts';
 
 export interface ShardsJob {
   readonly shards: readonly number[];
@@ -37,8 +40,13 @@ export interface ShardsJob {
   readonly shardDone?: (() => void) | undefined;
 }
 
-export type GradientJob = ShardsJob &
-  Pick<Work, 'phase' | 'round' | 'samplePosition' | 'batchSize' | 'poisson'>;
+export interface GradientJob
+  extends ShardsJob, Pick<Work, 'phase' | 'round' | 'samplePosition' | 'batchSize' | 'poisson'> {
+  /** Has the samples, if the job has a `samplePosition`. */
+  readonly table?: SampleTable | undefined;
+  /** The round that is handed out after this one, with the same shards. */
+  readonly next?: RoundAhead | undefined;
+}
 
 /**
  * Offers memory for one of an answer's sums, by its index: where the sum is needed next, which
@@ -73,7 +81,11 @@ export interface KeptAnswer extends Omit<GradientAnswer, 'flats'> {
 }
 
 /** The shards of one WORK, with all that their gradients are computed from. */
-export interface ShardsToSum extends Pick<GradientJob, 'phase' | 'round' | 'shards' | 'shardDone'> {
+export interface ShardsToSum extends Pick<
+  GradientJob,
+  'phase' | 'round' | 'shards' | 'shardDone' | 'table'
+> {
+  readonly samplePosition: number | undefined;
   readonly nodes: readonly TreeNode[];
   /** Samples in each shard of the batch. */
   readonly sizes: readonly number[];
@@ -93,11 +105,13 @@ export function createGradient(
 ) {
   const { backend, recipe, run, held, device, clipping } = context;
   const dataRows = createDataRows();
+  const tableReader = createTableReader(recipe, run);
+  const star = device && createDeviceStar(device, context);
+  /** The bytes of the weights that were copied to the GPU since the last job. */
+  let weightBytes = 0;
 
-  async function compute<Found>(given: GradientJob, sum: (all: ShardsToSum) => Promise<Found>) {
-    const { phase, round, sampled, samples, shardDone, poisson, ...job } = given;
-    if ((poisson !== undefined) !== (clipping?.covers(phase) === true))
-      throw new Error(`the batch of round ${round} is not as private as the run`);
+  function shardsOf(job: GradientJob, weights: WeightsByNetwork): ShardsToSum {
+    const { phase, round, sampled, samples, shardDone, poisson, samplePosition, table } = job;
     const batchSize = poisson?.samples ?? job.batchSize ?? run.batchSize;
     const sizes = shardSizes(batchSize, run.shardCount);
     const random =
@@ -105,48 +119,58 @@ export function createGradient(
         ? inputs
         : createDeclaredInputs(
             recipe,
-            {
-              seed: poisson?.seed ?? run.seed,
-              batchSize,
-              shardCount: run.shardCount,
-            },
+            { seed: poisson?.seed ?? run.seed, batchSize, shardCount: run.shardCount },
             poisson === undefined ? device?.noise : undefined,
           );
     const shards = ascending(job.shards);
-    const spec = recipe.phases[phase]!;
-    const fieldsOf = cutSamples(dataInputsOf(recipe, spec), sizes, sampled ?? shards, samples);
-    const before = { ...backend.copied };
+    const fieldsOf =
+      tableReader.fieldsOf(job) ??
+      cutSamples(dataInputsOf(recipe, recipe.phases[phase]!), sizes, sampled ?? shards, samples);
     const nodes = cover(shards, sizes.length);
-    const sums = await held.run(`phase '${spec.name}'`, undefined, async (weights) => {
-      return sum({
-        phase,
-        round,
-        shards,
-        nodes,
-        sizes,
-        rounded: roundedIn[phase]!,
-        weights,
-        fieldsOf,
-        random,
-        shardDone,
-      });
+    const place = { phase, round, shards, nodes, sizes, samplePosition, table };
+    return { ...place, rounded: roundedIn[phase]!, weights, fieldsOf, random, shardDone };
+  }
+
+  function outlookOf(
+    { next, round, shards, table }: GradientJob,
+    { weights }: ShardsToSum,
+  ): Outlook {
+    if (next === undefined) return undefined;
+    const job = { ...next, round: round + 1, shards, table, samples: new Uint8Array(0) };
+    const lacksSamples =
+      dataInputsOf(recipe, recipe.phases[next.phase]!).length > 0 &&
+      tableReader.fieldsOf(job) === undefined;
+    return { next: lacksSamples ? undefined : shardsOf(job, weights) };
+  }
+
+  async function compute<Found>(job: GradientJob, sum: (all: ShardsToSum) => Promise<Found>) {
+    if ((job.poisson !== undefined) !== (clipping?.covers(job.phase) === true))
+      throw new Error(`the batch of round ${job.round} is not as private as the run`);
+    const before = { ...backend.copied };
+    const what = `phase '${recipe.phases[job.phase]!.name}'`;
+    const found = await held.run(what, undefined, async (weights) => {
+      const all = shardsOf(job, weights);
+      return { nodes: [...all.nodes], ...(await sum(all)) };
     });
     const { copied } = backend;
-    if (copied === undefined) return { nodes, ...sums };
-    const [toDevice, fromDevice] = [
-      copied.toDevice - before.toDevice!,
-      copied.fromDevice - before.fromDevice!,
-    ];
-    return { nodes, ...sums, copied: { toDevice, fromDevice } };
+    if (copied === undefined) return found;
+    const toDevice = copied.toDevice - before.toDevice! + weightBytes;
+    weightBytes = 0;
+    return { ...found, copied: { toDevice, fromDevice: copied.fromDevice - before.fromDevice! } };
   }
 
   return {
+    setWeights(...given: Parameters<typeof held.set>): void {
+      const before = backend.copied?.toDevice ?? 0;
+      (star?.setWeights ?? held.set)(...given);
+      weightBytes += (backend.copied?.toDevice ?? 0) - before;
+    },
     gradient: (job: GradientJob, memory?: SumMemory): Promise<GradientAnswer> =>
       compute(job, async (all) => {
-        if (device === undefined || job.poisson !== undefined)
+        if (star === undefined || job.poisson !== undefined)
           return sumOnHost(context, dataRows, all, memory);
         return (
-          (await sumOnDevice(device, context, all)) ??
+          (await star.sum(all, outlookOf(job, all), memory)) ??
           sumOnHost(context, dataRows, { ...all, shardDone: undefined })
         );
       }),
@@ -154,11 +178,17 @@ export function createGradient(
      * For a replica on the GPU. A sum that a shard without samples has spoilt is not finite, and
      * its round goes back to the star.
      */
-    keptGradient: (job: GradientJob): Promise<KeptAnswer> =>
-      compute(job, async (all) => ({
+    keptGradient(job: GradientJob): Promise<KeptAnswer> {
+      star!.dropAhead();
+      return compute(job, async (all) => ({
         ...(await keepOnDevice(device!, context, all)),
         rounded: all.rounded,
-      })),
+      }));
+    },
+    workAhead(job: Pick<GradientJob, 'round' | 'shards'>): void {
+      if (star?.beginAhead() !== true) inputs.drawAhead(job);
+    },
+    dispose: (): void => star?.dropAhead(),
   };
 }
 

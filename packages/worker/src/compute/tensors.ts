@@ -112,7 +112,7 @@ export async function weighed(
   return { metrics: zeros(stats.metrics), weight: 0 };
 }
 
-export function statsOf(names: readonly string[], scalars: readonly Float32Array[]): Stats {
+export function statsOf(names: readonly string[], scalars: readonly ArrayLike<number>[]): Stats {
   const { [weightName]: weight, ...metrics } = Object.fromEntries(
     names.map((name, index) => [name, scalars[index]![0]!]),
   );

@@ -15,6 +15,7 @@ import type {
   RoundMessage,
   RoundReport,
   RunSettings,
+  StartMessage,
   StopCause,
   Stopped,
   ProgressMessage,
@@ -31,10 +32,24 @@ import type {
 export type Run = RunSettings & Pick<Welcome, 'isMesh' | 'wildcard'>;
 
 /** Facts about the networks that the worker has built for a run, as READY reports them. */
-export type NetworkFacts = Omit<Body<Ready>, 'carrier'>;
+export type NetworkFacts = Omit<Body<Ready>, 'carrier' | 'hasMailbox' | 'hasSamples'>;
+
+/** All training samples, in the coordinator's shared memory. They never change. */
+export interface SampleTable {
+  readonly count: number;
+  /** By the name of a recipe's input: its rows, in the order of their ids. */
+  readonly rows: ReadonlyMap<string, Uint8Array>;
+}
 
 /** A WORK message with its tensors. */
 export interface Order extends Omit<Work, 'payload'> {
+  readonly tensors: WorkTensors;
+  /** Whether a START has given the order, whose answer goes into the mailbox. */
+  readonly isStarted?: true;
+}
+
+/** A START message with its tensors. */
+export interface StartOrder extends Omit<StartMessage, 'payload'> {
   readonly tensors: WorkTensors;
 }
 
@@ -46,12 +61,12 @@ export interface WorkTensors {
   readonly averages: Readonly<Record<string, Float32Array>>;
   /** Samples of the message's shards as bytes, in ascending shard order (`sampleBlocks`). */
   readonly samples: Uint8Array;
+  /** Where the samples are if the message has a `samplePosition`, unless in the worker's `--data`. */
+  readonly table?: SampleTable | undefined;
 }
 
 /** A ROUND message with its samples. */
-export interface RoundOrder extends Omit<RoundMessage, 'payload'> {
-  readonly samples: Uint8Array;
-}
+export type RoundOrder = Omit<RoundMessage, 'payload'> & Pick<WorkTensors, 'samples' | 'table'>;
 
 /** A RESULT message with its tensors. */
 export interface Answer extends Omit<Result, 'payload' | 'times'> {
@@ -69,8 +84,12 @@ export interface Answer extends Omit<Result, 'payload' | 'times'> {
 
 export type Event =
   | { readonly type: 'up' | 'down' | 'tick' }
-  | Exclude<ToWorker, { type: 'work' | 'round' | 'model' | 'received' | 'fetch' | 'piece' }>
+  | Exclude<
+      ToWorker,
+      { type: 'work' | 'start' | 'round' | 'model' | 'received' | 'fetch' | 'piece' }
+    >
   | Order
+  | StartOrder
   | RoundOrder
   /** The samples of a ROUND did not arrive whole. */
   | ({ readonly type: 'round-damaged' } & Pick<RoundMessage, 'loan' | keyof Fence>)
@@ -96,8 +115,8 @@ export type Event =
 export type Effect =
   | { readonly do: 'hello' }
   /**
-   * Send a READY message, to which the runtime adds how tensors are carried: in messages or in
-   * shared memory.
+   * Send a READY message, to which the runtime adds what it has found in the coordinator's shared
+   * memory.
    */
   | { readonly do: 'ready'; readonly message: Omit<Ready, 'carrier'> }
   | {
@@ -114,8 +133,13 @@ export type Effect =
   | { readonly do: 'end-loan' }
   /**
    * Send a RESULT message. `isLast`: the worker ends, so the coordinator cannot fetch anything
-   * afterwards.
+   * afterwards. `isPosted`: through the mailbox.
    */
-  | { readonly do: 'answer'; readonly answer: Answer; readonly isLast: boolean }
+  | {
+      readonly do: 'answer';
+      readonly answer: Answer;
+      readonly isLast: boolean;
+      readonly isPosted?: true;
+    }
   | { readonly do: 'log'; readonly sentence: string }
   | { readonly do: 'exit'; readonly code?: ErrorCode; readonly reason: string };

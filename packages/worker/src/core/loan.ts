@@ -1,6 +1,7 @@
 /** Which messages of a loan count. The rounds themselves are in `compute/replica/loan.ts`. */
 import { type Loan, splitFence } from '@lockstep/shared';
-import type { Effect, Event } from './events.ts';
+import { nextRoundOf } from './ahead.ts';
+import type { Effect, Event, RoundOrder } from './events.ts';
 import { isCurrent } from './membership.ts';
 import type { State } from './state.ts';
 
@@ -10,6 +11,7 @@ export function takeLoan(state: State, order: Loan): Effect[] {
   state.loan = { id: order.loan, round: order.round };
   if (state.answered) state.losses = undefined;
   state.computing = undefined;
+  state.handedOut = undefined;
   state.holds = {};
   return [{ do: 'borrow', order }];
 }
@@ -35,7 +37,7 @@ export function inLoan(
   if (event.loan !== loan?.id || loan.id !== newestWorkId) return [];
   switch (event.type) {
     case 'round':
-      return [{ do: 'train', round: event }];
+      return roundsOf(event).map((round) => ({ do: 'train', round }));
     case 'round-damaged':
       return event.round < loan.round
         ? []
@@ -50,4 +52,11 @@ export function inLoan(
       if (!event.hasReplica) loan.round = NaN;
       return [{ do: 'send', message: event }];
   }
+}
+
+function roundsOf(order: RoundOrder): RoundOrder[] {
+  const rounds: RoundOrder[] = [];
+  for (let next: RoundOrder | undefined = order; next !== undefined; next = nextRoundOf(next))
+    rounds.push(next);
+  return rounds;
 }

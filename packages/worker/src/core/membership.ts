@@ -83,6 +83,7 @@ export function join(
   state.answered = false;
   state.holds = {};
   state.computing = undefined;
+  state.handedOut = undefined;
   state.loan = undefined;
   if (state.prepared !== undefined && same(state.prepared.run, run))
     return beReady(state, state.prepared);

@@ -30,7 +30,9 @@ export interface State {
   preparing: Run | undefined;
   /** Highest number of a WORK or a loan in this term of the coordinator; 0 before the first. */
   newestWorkId: number;
-  computing: Pick<Order, 'term' | 'workId'> | undefined;
+  computing: Pick<Order, 'term' | 'workId' | 'isStarted'> | undefined;
+  /** The last round of a star that the worker was given, with those that are handed out after it. */
+  handedOut: Pick<Order, 'round' | 'phase' | 'shards' | 'ahead'> | undefined;
   /**
    * The loan that the worker is a member of, until the next WORK but a `return`: the round that its
    * replica has come to.
@@ -66,6 +68,7 @@ export function createState(
     preparing: undefined,
     newestWorkId: 0,
     computing: undefined,
+    handedOut: undefined,
     loan: undefined,
     stopping: undefined,
     holds: {},

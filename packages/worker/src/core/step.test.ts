@@ -65,6 +65,37 @@ describe('worker core', () => {
     );
   });
 
+  test('a START begins the next round that was handed out, whose answer goes into the mailbox', () => {
+    const state = create();
+    const ahead = [
+      { step: 0, phase: 1 },
+      { step: 1, phase: 0, samplePosition: 8 },
+    ];
+    const { versions, sends, sampleBytes, tensors, shards } = order;
+    const common = { ...fence(), versions, sends, sampleBytes, tensors };
+    const start = (round: number): Event => ({
+      ...common,
+      type: 'start',
+      round,
+      workId: 5 + round,
+    });
+    give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
+    give(state, { ...order, samplePosition: 0, ahead }, answerTo());
+    for (const [index, { phase, samplePosition }] of ahead.entries()) {
+      const [effect] = step(state, start(index + 1), 0);
+      assert.ok(effect?.do === 'compute');
+      const given = effect.order;
+      assert.deepEqual(
+        [given.phase, given.samplePosition, given.shards],
+        [phase, samplePosition, shards],
+      );
+      const [answer] = step(state, answerTo(given.workId, fence(1, given.round)), 0);
+      assert.ok(answer?.do === 'answer' && answer.isPosted);
+    }
+    // Once more, and one that was never handed out.
+    assert.deepEqual(give(state, start(2), start(3)), [[], ['need']]);
+  });
+
   test('leaves a run with a setting that it does not know, and tells the coordinator which', () => {
     const state = create();
     step(state, { type: 'up' }, 0);

@@ -3,7 +3,8 @@
  * `nowMs`.
  */
 import { isErrorCode, maximumSentence, splitFence } from '@lockstep/shared';
-import type { Answer, Effect, Event, Order } from './events.ts';
+import { nextRoundOf } from './ahead.ts';
+import type { Answer, Effect, Event, Order, StartOrder } from './events.ts';
 import { inLoan, takeLoan } from './loan.ts';
 import {
   exit,
@@ -33,6 +34,8 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
       return finishPreparing(state, event);
     case 'work':
       return takeWork(state, event);
+    case 'start':
+      return takeStart(state, event);
     case 'loan':
       return takeLoan(state, event);
     case 'round':
@@ -72,6 +75,8 @@ function takeWork(state: State, order: Order): Effect[] {
   // may still be read.
   if (!isCurrent(state, order) || workId <= state.newestWorkId) return [];
   state.newestWorkId = workId;
+  const { round, phase, shards, ahead } = order;
+  state.handedOut = ahead && { round, phase, shards, ahead };
   // A replica that has come to this round holds its weights, unless `--wire` has rounded them: then
   // they are sent.
   if (state.loan?.round === order.round)
@@ -93,6 +98,19 @@ function takeWork(state: State, order: Order): Effect[] {
   return [{ do: 'compute', order }];
 }
 
+/** Computes the next round that was handed out ahead, as if its WORK had come. */
+function takeStart(state: State, start: StartOrder): Effect[] {
+  const { workId, sends: networks } = start;
+  if (!isCurrent(state, start) || workId <= state.newestWorkId) return [];
+  const next = state.handedOut && nextRoundOf(state.handedOut);
+  if (next?.round !== start.round)
+    return [
+      { do: 'send', message: { type: 'need', ...splitFence(start).fence, workId, networks } },
+    ];
+  const asWork = { type: 'work', task: 'gradient', pictures: 0, isStarted: true } as const;
+  return takeWork(state, { ...start, ...next, ...asWork });
+}
+
 /**
  * Sends the answer to the last WORK message. After a lost connection or a newer message the answer
  * is useless, and is dropped.
@@ -107,9 +125,10 @@ function respond(state: State, answer: Answer): Effect[] {
     return [];
   state.computing = undefined;
   state.answered = true;
-  return [
-    { do: 'answer', answer, isLast: state.stopping !== undefined && answer.task !== 'return' },
-  ];
+  const isLast = state.stopping !== undefined && answer.task !== 'return';
+  // The LEAVE that follows a last answer must not overtake it.
+  const isPosted = computing.isStarted === true && !isLast;
+  return [{ do: 'answer', answer, isLast, ...(isPosted && { isPosted }) }];
 }
 
 /**

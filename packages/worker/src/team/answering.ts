@@ -60,7 +60,7 @@ export function createAnswering(
     cargo,
     ...packed
   }: RequestOfKind<'compute'>): Promise<Answers['compute']> {
-    const { setWeights, longestGradient, drawAhead } = compute!;
+    const { setWeights, longestGradient, workAhead } = compute!;
     if (task.task === 'gradient') replicas.drop();
     answers += 1;
     const version = answers;
@@ -91,7 +91,7 @@ export function createAnswering(
     if (tensors.frames.length === 0) flats.forEach(free);
     // After this answer, draws the inputs of the next round, which usually brings the same shards.
     if (task.task === 'gradient')
-      setImmediate(() => drawAhead({ round: task.round + 1, shards: task.shards }));
+      setImmediate(() => workAhead({ round: task.round + 1, shards: task.shards }));
     return { ...answer, ...tensors };
   }
 

@@ -3,6 +3,9 @@ import { findLauncher, type Log, type Recipe, systemClock } from '@lockstep/shar
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { type Compute, createCompute } from '../compute/compute.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
+import { createTableReader } from '../compute/sample-table.ts';
+import { ascending } from '../compute/shard-gradients.ts';
+import { supplyingSamples } from '../compute/supply-samples.ts';
 import type { Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
 import { findDevices, processesFor } from './devices.ts';
@@ -92,5 +95,22 @@ async function openWithTeam(options: Options, log: Log) {
   const devices = await findDevices(options, process.env, log);
   const launcher = await findLauncher();
   const start = () => startTeamProcess(launcher);
-  return openTeam({ ...devices, recipeFile: options.recipe, start, clock: systemClock, log });
+  const team = await openTeam({
+    ...devices,
+    recipeFile: options.recipe,
+    start,
+    clock: systemClock,
+    log,
+  });
+  // The processes of a team share memory with their worker, and not with the coordinator.
+  const create = async (run: Run, recipe: Recipe): Promise<Compute> => {
+    const { samplesOf } = createTableReader(recipe, run);
+    return supplyingSamples(await team.createCompute(run), (job) => ({
+      ...job,
+      table: undefined,
+      next: undefined,
+      samples: samplesOf(job, ascending(job.shards)) ?? job.samples,
+    }));
+  };
+  return { ...team, createCompute: create };
 }

@@ -75,14 +75,14 @@ export function createAnswers({ sharing, send, longAnswerBytes, clock, observer 
       sharing.memoryFor(String(sum), length, room),
     /**
      * Sends a RESULT, and frees its arrays. `isLast`: the worker ends, so the coordinator cannot
-     * fetch anything afterwards.
+     * fetch anything afterwards. `isPosted`: through the mailbox, if it fits.
      */
-    *send(answer: Answer, isLast: boolean): Chunked<void> {
+    *send(answer: Answer, isLast: boolean, isPosted = false): Chunked<void> {
       const startMs = clock.nowMs();
       const frames = yield* framesOf(answer, isLast);
       const framedMs = clock.nowMs();
       observer.spent('serialise', (framedMs - startMs) / 1000);
-      send(frames);
+      if (!isPosted || !sharing.post(frames)) send(frames);
       observer.spent('send', (clock.nowMs() - framedMs) / 1000);
       observer.answered(answer.task);
     },

@@ -11,6 +11,7 @@ import {
   protocolVersion,
   type RoundMessage,
   splitFence,
+  type StartMessage,
   toWorker,
   type Work,
 } from '@lockstep/shared';
@@ -40,7 +41,8 @@ export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | un
     return undefined;
   }
   const { message, frames } = decoded;
-  if (message.type === 'work') return yield* readWork(message, frames, sharing);
+  if (message.type === 'work' || message.type === 'start')
+    return yield* readWork(message, frames, sharing);
   if (message.type === 'round') return yield* readRound(message, frames, sharing);
   if (message.type === 'model' || message.type === 'received')
     receiver.transfers.take(message, frames);
@@ -48,7 +50,7 @@ export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | un
   else if (message.type === 'piece') basePieces.take(message, frames);
   else {
     if (message.type === 'welcome') {
-      sharing.open(message.region);
+      sharing.open(message.region, message.samples);
       basePieces.welcomed(splitFence(message).fence);
     }
     return message;
@@ -57,12 +59,12 @@ export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | un
 }
 
 /**
- * Reads a WORK without copying its tensors. Shared memory is written again only when the round is
+ * Reads a WORK or a START without copying its tensors. Shared memory is written again only when the round is
  * over for this worker (committed, or its shards reassigned): what it still computes from there is
  * dropped.
  */
 function* readWork(
-  { payload, ...work }: Work,
+  { payload, ...work }: Work | StartMessage,
   frames: readonly Pieces[],
   sharing: MemorySharing,
 ): Chunked<Event> {
@@ -78,7 +80,7 @@ function* readWork(
   // its way.
   if (flats === undefined && payload.carrier !== 'inline') return need;
   const tensors = flats === undefined ? undefined : tensorsOf(flats, work);
-  if (tensors !== undefined) return { ...work, tensors };
+  if (tensors !== undefined) return { ...work, tensors: { ...tensors, table: sharing.table() } };
   return {
     type: 'failed',
     code: 'compute-failed',
@@ -102,7 +104,7 @@ function* readRound(
       : tensorsOf(flats, { sends: [], sampleBytes: round.sampleBytes });
   return tensors === undefined
     ? { ...round, type: 'round-damaged' }
-    : { ...round, samples: tensors.samples };
+    : { ...round, samples: tensors.samples, table: sharing.table() };
 }
 
 /**

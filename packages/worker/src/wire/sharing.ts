@@ -7,20 +7,36 @@ import {
   type Carrier,
   carrierBetween,
   createRegion,
+  type Frames,
   inlineCarrier,
+  type Mailbox,
+  openMailbox,
   openRegion,
   type RegionOffer,
   type RegionReader,
+  type Welcome,
 } from '@lockstep/shared';
+import type { SampleTable } from '../core/events.ts';
 
 export interface MemorySharing {
   /** This process's shared memory, for the other one to open. Undefined if there is none. */
   readonly offer: RegionOffer | undefined;
   /**
    * Opens the shared memory from which the tensors of the other process are read, and closes what
-   * it offered before.
+   * it offered before. `samples`: the training data, if that lies there.
    */
-  open(region: RegionOffer | undefined): void;
+  open(region: RegionOffer | undefined, samples?: Welcome['samples']): void;
+  /** The `samples` of the last `open`. Undefined if there were none, or they cannot be read. */
+  table(): SampleTable | undefined;
+  /**
+   * Opens a mailbox, which `offer` names from now on, and has `receive` called with each message
+   * that the coordinator puts there.
+   */
+  listen(receive: (frames: Frames) => void): void;
+  /** Whether the coordinator of the last `open` has the other side of the mailbox. */
+  hasMailbox(): boolean;
+  /** Puts a message into the mailbox. False if it has to go over ZeroMQ. */
+  post(frames: Frames): boolean;
   carrier(): Carrier;
   /**
    * The shared memory to which `carrier` would copy the array of this key, for one that is made
@@ -34,12 +50,23 @@ export interface MemorySharing {
 export function createSharing(): MemorySharing {
   const own = createRegion();
   let theirs: RegionReader | undefined;
+  let table: SampleTable | undefined;
+  let mailbox: Mailbox | undefined;
+  let hasMailbox = false;
   return {
-    offer: own?.offer,
-    open(region) {
+    get offer() {
+      return own && { ...own.offer, ...(mailbox && { doorbell: mailbox.doorbell }) };
+    },
+    open(region, samples) {
       theirs?.close();
       theirs = region === undefined ? undefined : openRegion(region);
+      table = theirs && samples && tableIn(theirs, samples);
+      hasMailbox = mailbox?.connect(theirs && region) === true;
     },
+    table: () => table,
+    listen: (receive) => void (mailbox = openMailbox(own?.mailbox(), 'worker', receive)),
+    hasMailbox: () => hasMailbox,
+    post: (frames) => mailbox?.post(frames) === true,
     carrier: () => carrierBetween(own, theirs),
     memoryFor(key, length, room) {
       const shared = own && theirs && atOnce(own.reserve(key, length, room));
@@ -47,16 +74,34 @@ export function createSharing(): MemorySharing {
       return shared?.flat;
     },
     close() {
+      mailbox?.close();
       theirs?.close();
       own?.close();
     },
   };
 }
 
+function tableIn(
+  region: RegionReader,
+  { count, inputs }: NonNullable<Welcome['samples']>,
+): SampleTable | undefined {
+  const rows = new Map<string, Uint8Array>();
+  for (const { name, slot } of inputs) {
+    const flat = region.take(slot, slot.length);
+    if (flat === undefined) return undefined;
+    rows.set(name, new Uint8Array(flat.buffer, flat.byteOffset, flat.byteLength));
+  }
+  return { count, rows };
+}
+
 /** Stands for shared memory in a worker that has none: tensors travel in messages. */
 export const noSharing: MemorySharing = {
   offer: undefined,
   open: () => {},
+  table: () => undefined,
+  listen: () => {},
+  hasMailbox: () => false,
+  post: () => false,
   carrier: () => inlineCarrier,
   memoryFor: () => undefined,
   close: () => {},

@@ -276,7 +276,7 @@ export const metricTable = {
   ),
   transferredBytes: counter(
     'lockstep_transferred_bytes_total',
-    "Bytes exchanged with workers: inline, all of the messages without the transport's own framing; shm, tensors in shared memory.",
+    "Bytes exchanged with workers: inline, all of the messages without the transport's own framing; shm, tensors and messages in shared memory.",
     { carrier: carrierNames, direction: directions },
   ),
   meshSentBytes: counter(

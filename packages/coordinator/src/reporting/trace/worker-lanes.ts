@@ -78,8 +78,9 @@ export function createWorkerLanes(file: TraceFile, { term }: Plan) {
       }
       if (effect.do === 'lend') fedMs.clear();
       if (effect.do === 'feed') {
-        fedMs.set(effect.cursor.round, sendingMs);
-        fedMs.delete(effect.cursor.round - roundsAhead);
+        for (const { round } of [effect.cursor, ...effect.ahead]) fedMs.set(round, sendingMs);
+        for (const round of fedMs.keys())
+          if (round <= effect.cursor.round - roundsAhead) fedMs.delete(round);
       }
       if (effect.do === 'settle') {
         const peer = peers.get(effect.peer);

@@ -3,6 +3,7 @@
  * audited.
  */
 import { assignShards, evaluationShards } from '@lockstep/shared';
+import { handOut } from './ahead.ts';
 import { beginAudit, endAuditsOfOne, shardsToAudit } from './audit.ts';
 import type { TaskKind } from './events.ts';
 import { idleWorkers, lateAfterMs, lateShards } from './pace.ts';
@@ -61,7 +62,7 @@ export function assign(state: State): void {
     for (const worker of chosen) {
       const shards = assigned[idle.indexOf(worker)]!;
       beginAudit(state, shards);
-      order(state, worker, shards);
+      order(state, worker, shards, false);
     }
     task.lateAfterMs = lateAfterMs(state.pace, paceKind(state), task.largest);
   }
@@ -78,12 +79,12 @@ function copy(state: State, shards: readonly number[]): boolean {
   const [fastest] = idleWorkers(state, shards).toSorted(
     (a, b) => a.pace.slowness - b.pace.slowness,
   );
-  if (fastest !== undefined) order(state, fastest, shards);
+  if (fastest !== undefined) order(state, fastest, shards, true);
   return fastest !== undefined;
 }
 
-/** Gives shards to a worker (WORK). */
-function order(state: State, worker: Worker, shards: readonly number[]): void {
+/** Gives shards to a worker: by a WORK or, if they were handed out ahead, by a START. */
+function order(state: State, worker: Worker, shards: readonly number[], isCopy: boolean): void {
   const { plan, cursor, evaluation, nowMs } = state;
   const task = state.task!;
   const { peer: to, seat } = worker;
@@ -100,13 +101,10 @@ function order(state: State, worker: Worker, shards: readonly number[]): void {
   worker.deadlineMs = nowMs + answerTimeoutMs(state);
   worker.work = { id: workId, kind: paceKind(state), size: shards.length, shards, sinceMs: nowMs };
   // Workers cannot know the batches of a private run.
-  const hasData =
-    worker.hasData &&
-    plan.run.privacy === undefined &&
-    task.kind === 'gradient' &&
-    plan.phases[cursor.phase]!.readsData;
-  const message = { workId, task: task.kind, shards, versions, sends } as const;
-  state.effects.push({ do: 'assign', to, seat, cursor, evaluation, hasData, held, ...message });
+  const hasData = worker.hasData && plan.run.privacy === undefined && task.kind === 'gradient';
+  const message = { workId, task: task.kind, shards, versions, sends, held, hasData } as const;
+  const way = handOut(state, worker, shards, isCopy);
+  state.effects.push({ do: 'assign', to, seat, cursor, evaluation, ...message, ...way });
 }
 
 /**

@@ -115,8 +115,8 @@ export type Event =
    * losses and norms, for `skip`.
    */
   | { readonly type: 'diverged'; readonly reason: string; readonly stats: Payload }
-  /** Answers `feed`: the round has left. */
-  | { readonly type: 'fed' }
+  /** Answers `feed`: the rounds from this one on have left. */
+  | { readonly type: 'fed'; readonly round: number }
   /** Answers `take-back` and `write-off`: the coordinator's copy is the model again. */
   | { readonly type: 'loan-ended' }
   /** Answers `tally`: the metrics of an evaluation's batch are added up. */
@@ -171,6 +171,10 @@ export type Effect =
       readonly evaluation?: EvaluationBatch | undefined;
       /** Whether the worker reads its samples itself. */
       readonly hasData?: boolean;
+      /** The rounds that the WORK hands out beyond its own. */
+      readonly ahead?: readonly Cursor[];
+      /** Whether an earlier WORK has handed these shards out, so that a START suffices. */
+      readonly isHandedOut?: true;
       /**
        * Networks of `sends` of which the worker has an earlier version, and so the frozen weights.
        */
@@ -181,7 +185,7 @@ export type Effect =
       readonly do: 'lend';
       readonly to: PeerId;
       readonly round: number;
-      readonly message: Omit<Draft<Loan>, 'type' | 'networks' | keyof Fence>;
+      readonly message: Omit<Draft<Loan>, 'type' | 'networks' | 'updates' | keyof Fence>;
     }
   /** Send a member these segments of the model, as far as it has so many. */
   | {
@@ -194,13 +198,14 @@ export type Effect =
       readonly before: number;
     }
   /**
-   * Send each member of a loan its shards of a round, with their samples. Answered by `fed` before
-   * any other event.
+   * Send each member of a loan its shards of a round, with their samples, and of the rounds `ahead`.
+   * Answered by `fed` before any other event.
    */
   | {
       readonly do: 'feed';
       readonly loan: number;
       readonly cursor: Cursor;
+      readonly ahead: readonly Cursor[];
       readonly shares: readonly {
         readonly to: PeerId;
         readonly seat: number;

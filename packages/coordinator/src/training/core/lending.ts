@@ -3,6 +3,7 @@
  * the same bits (docs/guides/clusters.md).
  */
 import { deviceKindOf, maximumMembers } from '@lockstep/shared';
+import { describeHandingOut } from './ahead.ts';
 import { isStepBoundary } from './cursor.ts';
 import type { Lending } from './plan.ts';
 import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
@@ -15,8 +16,8 @@ const longRoundMs = 1000;
 
 export interface Choice {
   readonly way: 'star' | 'replicas';
-  /** Why, as the end of a sentence. */
-  readonly why: string;
+  /** The way and its reason, in sentences for people. */
+  readonly reason: string;
 }
 
 /**
@@ -46,21 +47,8 @@ export function mayLend(state: State): boolean {
   if (state.restStep === cursor.step + 1) return false;
   const choice = choose(state, plan.lending);
   if (choice === undefined) return false;
-  if (choice.way !== state.choice?.way || choice.why !== state.choice.why) {
-    const how =
-      choice.way === 'star'
-        ? 'The coordinator averages the gradients (a star)'
-        : 'Each worker updates a replica of the model';
-    effects.push({
-      do: 'record',
-      entry: {
-        event: 'topology',
-        way: choice.way,
-        reason: `${how}: ${choice.why}.`,
-        round: cursor.round,
-      },
-    });
-  }
+  if (choice.reason !== state.choice?.reason)
+    effects.push({ do: 'record', entry: { event: 'topology', ...choice, round: cursor.round } });
   state.choice = choice;
   return (
     choice.way === 'replicas' &&
@@ -74,8 +62,14 @@ export function mayLend(state: State): boolean {
 function choose(state: State, { topology, prefersStar }: Lending): Choice | undefined {
   const { run, auditRate } = state.plan;
   const workers = readyWorkers(state).slice(0, run.shardCount);
-  const star = (why: string): Choice => ({ way: 'star', why });
-  const replicas = (why: string): Choice => ({ way: 'replicas', why });
+  const star = (why: string): Choice => ({
+    way: 'star',
+    reason: `The coordinator averages the gradients (a star): ${why}. ${describeHandingOut(state, workers)}`,
+  });
+  const replicas = (why: string): Choice => ({
+    way: 'replicas',
+    reason: `Each worker updates a replica of the model: ${why}.`,
+  });
   if (topology === 'star') return star('--topology star asks for it');
   if (run.privacy !== undefined) return star('it adds the noise of differential privacy');
   if (auditRate > 0) return star('it compares them for --audit');

@@ -22,7 +22,7 @@ const lending = {
 function emit(state: State, event: Event, nowMs = state.nowMs): Effect[] {
   const effects = step(state, event, nowMs);
   const answers = effects.flatMap((effect): Event[] => {
-    if (effect.do === 'feed') return [{ type: 'fed' }];
+    if (effect.do === 'feed') return [{ type: 'fed', round: effect.cursor.round }];
     if (effect.do === 'commit') return [{ type: 'committed' }];
     if (effect.do === 'take-back' || effect.do === 'write-off') return [{ type: 'loan-ended' }];
     return effect.do === 'send-model' ? [received(state, effect.to, 1, { isWhole: true })] : [];
@@ -401,7 +401,7 @@ test('the default takes replicas on GPUs, between hosts and for one quick worker
     while (state.choice === undefined)
       emit(state, { ...result(state, 'a', [0, 1, 2, 3]), computeSeconds } as Event);
     assert.equal(state.loan !== undefined, state.choice.way === 'replicas');
-    return `${state.choice.way}: ${state.choice.why}`;
+    return `${state.choice.way}: ${state.choice.reason.replace(/^.*?: /, '')}`;
   };
   const ofGan = { lending: { ...lending, topology: 'auto', prefersStar: true } } as const;
   assert.match(choiceOf(['a', 'b'], 'cuda', onGpu), /^replicas: .* stay on the GPU/);

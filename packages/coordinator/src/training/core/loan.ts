@@ -1,6 +1,6 @@
 /**
  * A loan: workers keep replicas of the model, add up their gradients among themselves, and each
- * applies the same update. The coordinator hands out rounds a few ahead, and commits one when every
+ * applies the same update. The coordinator hands out rounds ahead, and commits one when every
  * member has reported it. Its own copy stays as it was lent, until `loan-end.ts`.
  */
 import {
@@ -9,14 +9,8 @@ import {
   modelSegmentsUnderWay,
   type RoundReport,
 } from '@lockstep/shared';
-import {
-  advance,
-  type Cursor,
-  firstEvaluation,
-  isDue,
-  isGridDue,
-  isStepBoundary,
-} from './cursor.ts';
+import { pausesAfterStep, roundsAfter } from './ahead.ts';
+import { advance, type Cursor, isStepBoundary } from './cursor.ts';
 import type { Event } from './events.ts';
 import { wantedMembers } from './lending.ts';
 import { learn, median } from './pace.ts';
@@ -26,10 +20,15 @@ import { findDifference } from './replicas.ts';
 import type { Difference, Loan, State, Worker } from './state.ts';
 
 /**
- * How many rounds are handed out and not yet committed, at most: no member should wait for its
- * samples.
+ * More rounds are handed out while fewer than so many are not yet committed: no member should wait
+ * for its samples.
  */
 export const roundsAhead = 4;
+/**
+ * How long members compute for the rounds of one message, at most. A worker that joins waits as
+ * long, and so does a change of shares.
+ */
+const longestAheadMs = 250;
 
 /**
  * A loan ends after a minute, which is the most that the death of all members costs; later if
@@ -82,6 +81,7 @@ export function beginLoan(state: State): void {
       checksum: undefined,
     };
     worker.deadlineMs = sendsModel ? nowMs + plan.workerTimeoutMs : Infinity;
+    worker.handedOut = undefined;
     for (const network of plan.networks) delete worker.holds[network];
     effects.push({
       do: 'lend',
@@ -156,18 +156,28 @@ export function feed(state: State, loan: Loan): void {
   const slowness = members.map(({ pace }) => pace.slowness);
   const shares = assignShards(all, slowness, all.length).map((shards, index) => {
     const { peer, seat, hasData } = members[index]!;
-    return { to: peer, seat, shards, hasData: hasData && plan.phases[cursor.phase]!.readsData };
+    return { to: peer, seat, shards, hasData };
   });
+  const isMeasured = loan.measuredStep === cursor.step;
+  const ahead =
+    isMeasured || shares.some(({ hasData }) => !hasData) ? [] : plainRounds(state, cursor);
   loan.isFeeding = true;
-  loan.fed = advance(plan, cursor);
+  loan.fed = advance(plan, ahead.at(-1) ?? cursor);
   state.effects.push({
     do: 'feed',
     loan: loan.id,
     cursor,
+    ahead,
     shares,
-    isMeasured: loan.measuredStep === cursor.step,
+    isMeasured,
     isLast: isHandedOut(loan),
   });
+}
+
+/** The rounds to hand out with the one at `cursor`. A loan's last step takes messages of its own. */
+function plainRounds(state: State, cursor: Cursor): Cursor[] {
+  const limit = Math.floor(longestAheadMs / (state.computeMs ?? Infinity));
+  return roundsAfter(state, cursor, limit).filter((each) => !pausesAfterStep(state, each));
 }
 
 /** Whether every round of the loan has been handed out. */
@@ -181,14 +191,7 @@ export function isHandedOut({ stage, fed }: Loan): boolean {
  */
 function isLastStep(state: State, { fed, lentMs, members }: Loan): boolean {
   const { plan, nowMs } = state;
-  const after: Cursor = { ...fed, step: fed.step + 1 };
-  if (
-    after.step === state.restStep ||
-    isDue(plan, after, plan.checkpointEverySteps) ||
-    isGridDue(plan, after) ||
-    firstEvaluation(plan, after) !== undefined
-  )
-    return true;
+  if (pausesAfterStep(state, fed)) return true;
   const isCheckpointDue =
     state.checkpointDue || nowMs - state.checkpointedMs >= (plan.checkpointEveryMs ?? Infinity);
   if (isCheckpointDue && !state.checkpointUnderway) return true;
@@ -201,11 +204,10 @@ function isLastStep(state: State, { fed, lentMs, members }: Loan): boolean {
  * A round has left. The wait for a member that had nothing to do begins now: reading the samples
  * may have taken long.
  */
-export function takeFed({ loan, nowMs, plan }: State): void {
+export function takeFed({ loan, nowMs, plan }: State, round: number): void {
   loan!.isFeeding = false;
   for (const worker of loan!.members)
-    if (worker.replica!.round === loan!.fed.round - 1)
-      worker.deadlineMs = nowMs + plan.workerTimeoutMs;
+    if (worker.replica!.round === round) worker.deadlineMs = nowMs + plan.workerTimeoutMs;
 }
 
 /** Keeps a member's report until the round is committed. */

@@ -58,6 +58,7 @@ export function greet(state: State, event: Hello): void {
     ...identity,
     contact: undefined,
     hasData: false,
+    hasMailbox: false,
     hasDeviceReplica: false,
     replicaFault: undefined,
     replica: undefined,
@@ -67,6 +68,7 @@ export function greet(state: State, event: Hello): void {
     deadlineMs: state.nowMs + state.plan.workerTimeoutMs,
     holds: {},
     work: undefined,
+    handedOut: undefined,
     pace: { slowness: 1, recent: [] },
     reliability: {
       streak: 0,
@@ -168,7 +170,8 @@ export function admit(
   }
   worker.isReady = true;
   worker.contact = event.contact;
-  worker.hasData = dataSha256 !== undefined;
+  worker.hasData = dataSha256 !== undefined || event.hasSamples === true;
+  worker.hasMailbox = event.hasMailbox === true;
   state.isNormInBlocks ??= event.isNormInBlocks === true;
   worker.hasDeviceReplica = event.hasDeviceReplica === true && state.isNormInBlocks;
   worker.replicaFault = replicaFault;

@@ -45,4 +45,6 @@ function takeBack(state: State, worker: Worker, lacks: readonly string[]): void 
   const { shards } = worker.work!;
   if (!isOwed(state, shards, worker.peer)) unassign(state, shards);
   worker.work = undefined;
+  // The WORK that handed rounds out may be the one that it could not use.
+  worker.handedOut = undefined;
 }

@@ -1,5 +1,6 @@
 /** The whole state of the coordinator's core. */
 import type { Contact, Failure, Hello, PeerId, RoundReport, Stop } from '@lockstep/shared';
+import type { HandedOut } from './ahead.ts';
 import type { Audit } from './audit.ts';
 import type { Cursor, EvaluationBatch } from './cursor.ts';
 import type { Effect, Payload, TaskKind } from './events.ts';
@@ -99,8 +100,10 @@ export interface Worker extends Omit<Hello, 'type' | 'region'> {
   /** Whether the worker has built its networks and may compute: false between WELCOME and READY. */
   isReady: boolean;
   contact: Contact | undefined;
+  /** Whether it finds the samples of a round itself: in shared memory, or in its own `--data`. */
   hasData: boolean;
   /** As READY has them. */
+  hasMailbox: boolean;
   hasDeviceReplica: boolean;
   replicaFault: string | undefined;
   replica: Replica | undefined;
@@ -111,6 +114,7 @@ export interface Worker extends Omit<Hello, 'type' | 'region'> {
   /** The version of each network's weights that the worker was sent last. */
   readonly holds: Record<string, number>;
   work: Work | undefined;
+  handedOut: HandedOut | undefined;
   readonly pace: WorkerPace;
   readonly reliability: Reliability;
   /** How often the worker has asked for a WORK again (NEED) since its last result. */

@@ -1,8 +1,9 @@
 /**
  * The coordinator's core: one event in, effects out. What each event does, and then what follows
- * from the new state. Workers join and leave in `membership.ts`, get shards in `assign.ts` and
- * answer in `answers.ts`; a round ends in `rounds.ts`, and the run in `end.ts`. Where `lending.ts`
- * chooses replicas, rounds run in `loan.ts` until `loan-end.ts`.
+ * from the new state. Workers join and leave in `membership.ts`, get shards in `assign.ts`
+ * (mostly those that `ahead.ts` has told them of) and answer in `answers.ts`; a round ends in
+ * `rounds.ts`, and the run in `end.ts`. Where `lending.ts` chooses replicas, rounds run in `loan.ts`
+ * until `loan-end.ts`.
  */
 import { assign, beginTask } from './assign.ts';
 import { senderOf, takeResult, takeSegment } from './answers.ts';
@@ -64,7 +65,7 @@ function handle(state: State, event: Event): void {
     case 'need':
       return takeNeed(state, event);
     case 'fed':
-      return takeFed(state);
+      return takeFed(state, event.round);
     case 'loan-ended':
       return closeLoan(state);
     case 'malformed':

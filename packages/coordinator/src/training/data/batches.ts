@@ -2,8 +2,8 @@
  * The samples of rounds: which they are follows from the cursor, and they are in memory before
  * their round begins.
  */
-import type { DataInput } from '@lockstep/shared';
-import { batchBytes, createIdStream, createSampleReader, type Dataset } from '@lockstep/data';
+import { createIdStream, type DataInput } from '@lockstep/shared';
+import { batchBytes, createSampleReader, type Dataset, fieldOf, isCaption } from '@lockstep/data';
 import type { Cursor } from '../core/cursor.ts';
 import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
 
@@ -28,10 +28,21 @@ export interface Batch {
   readonly poisson?: PoissonBatch | undefined;
 }
 
+/** All training samples, for workers that keep them. */
+export interface SampleTable {
+  readonly count: number;
+  /** Each input that a phase reads, once. */
+  readonly inputs: readonly DataInput[];
+  /** Copies the rows of an input with these ids to `memory`. */
+  read(input: DataInput, ids: Uint32Array, memory: Uint8Array): void;
+}
+
 /** Batches of training data or, by another kind of position, of the samples for evaluations. */
 export interface Batches<Position = Cursor, Found = Batch | undefined> {
   /** The most bytes that a batch takes, in whole float32. */
   readonly bytes: number;
+  /** Absent if workers must be sent the samples of each round. */
+  readonly table?: SampleTable | undefined;
   /**
    * Resolves once the batch at this position is in memory; undefined if it is now. Rejects
    * (`data-invalid`) if data cannot be read.
@@ -44,13 +55,37 @@ export interface Batches<Position = Cursor, Found = Batch | undefined> {
   at(position: Position): Found;
 }
 
+type ResidentData = Pick<Dataset, 'count' | 'fields' | 'read'>;
+
+/** Most bytes of samples that are kept in shared memory, and on each GPU: CIFAR-10 has 150 MB. */
+const maximumTableBytes = 2 ** 28;
+
+/**
+ * The samples of a dataset in memory as a table. Undefined if that would be too large, or if a
+ * sample is not the same each time that it is read: captions are chosen, and media augmented.
+ */
+export function tableOf(
+  inputsByPhase: readonly (readonly DataInput[])[],
+  dataset: ResidentData,
+): SampleTable | undefined {
+  const inputs = [...new Map(inputsByPhase.flat().map((input) => [input.name, input])).values()];
+  const bytes = inputs.reduce((sum, { rowBytes }) => sum + rowBytes * dataset.count, 0);
+  const varies = inputs
+    .flatMap((input) => fieldOf(input, dataset) ?? [])
+    .some((field) => field.medium !== undefined || isCaption(field));
+  if (bytes === 0 || bytes > maximumTableBytes || varies) return undefined;
+  const read: SampleTable['read'] = (input, ids, memory) =>
+    void createSampleReader([input], dataset).read([ids], memory);
+  return { count: dataset.count, inputs, read };
+}
+
 /**
  * Cuts batches from a dataset that is in memory. `inputs`: what each phase reads. With a `sampler`,
  * `batchSize` is the largest.
  */
 export function createResidentBatches(
   inputs: readonly (readonly DataInput[])[],
-  dataset: Pick<Dataset, 'count' | 'fields' | 'read'>,
+  dataset: ResidentData,
   { seed, batchSize }: { readonly seed: number; readonly batchSize: number },
   sampler?: PoissonSampler,
 ): Batches {
@@ -60,16 +95,21 @@ export function createResidentBatches(
   );
   return {
     bytes: batchBytes(inputs, batchSize),
+    // Workers must not know which samples a private run draws.
+    table: sampler === undefined ? tableOf(inputs, dataset) : undefined,
     until: () => undefined,
     at({ phase, samplePosition }) {
       const reader = readers[phase];
       if (reader === undefined) return undefined;
       const poisson = sampler?.(samplePosition);
-      const ids = poisson?.ids ?? stream.idsAt(samplePosition, batchSize);
-      const random = poisson?.random ?? stream.randomAt(samplePosition, batchSize);
+      // Only drawn if a worker is sent samples.
+      let ids = poisson?.ids;
+      let random = poisson?.random;
       return {
         poisson,
         gather(ranges, memory) {
+          ids ??= stream.idsAt(samplePosition, batchSize);
+          random ??= stream.randomAt(samplePosition, batchSize);
           const cut = (all: Uint32Array): Uint32Array[] =>
             ranges.map(({ start, end }) => all.subarray(start, end));
           return reader.read(cut(ids), memory, cut(random));

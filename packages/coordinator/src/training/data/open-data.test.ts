@@ -246,16 +246,16 @@ test('what is not finite is warned of before training, and remembered for the en
   assert.deepEqual([said, data.flaw()], [[[sentence, true]], sentence]);
 });
 
-test('large batches of data in memory are read ahead too, and hold the same samples', async (t) => {
+test('large batches of data in memory are read ahead too, unless workers can keep it, and hold the same samples', async (t) => {
   const mnist = {
     name: 'mnist',
     real: { shape: [784], range: [0, 1] },
     phases: [{ inputs: ['real'] }],
   } as unknown as Recipe;
-  const firstRows = async (size: number): Promise<{ isReadAhead: boolean; rows: number[] }> => {
+  const firstRows = async (size: number, isPrivate?: true) => {
     const data = await openData({
       ...reading([]),
-      request: { path: undefined, split: 'train' },
+      request: { path: undefined, split: 'train', isPrivate },
       recipe: mnist,
       batchSizeFor: () => size,
     });
@@ -272,7 +272,8 @@ test('large batches of data in memory are read ahead too, and hold the same samp
       .gather([{ start: 4, end: 8 }], new Uint8Array(batches.bytes));
     return { isReadAhead: waiting !== undefined, rows: [...rows] };
   };
-  const [small, large] = [await firstRows(128), await firstRows(2048)];
+  const [small, large] = [await firstRows(128, true), await firstRows(2048, true)];
   assert.deepEqual([small.isReadAhead, large.isReadAhead], [false, true]);
+  assert.deepEqual(await firstRows(2048), small);
   assert.deepEqual(large.rows, small.rows);
 });

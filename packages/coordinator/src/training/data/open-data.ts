@@ -36,7 +36,7 @@ import {
 import type { Plan } from '../core/plan.ts';
 import type { Options } from '../../options/option-table.ts';
 import type { PoissonBatch, PoissonSampler } from '../privacy/mechanism.ts';
-import { type Batches, createResidentBatches } from './batches.ts';
+import { type Batches, createResidentBatches, tableOf } from './batches.ts';
 import type { ThreadAnswer, ThreadData, ThreadRequest } from './data-thread.ts';
 import { fileMarksOf } from './file-marks.ts';
 import { createReadAhead, slotCount } from './read-ahead.ts';
@@ -150,7 +150,7 @@ export function tableChoicesOf(
 /**
  * Batches of this size are read ahead even from data in memory: to gather their samples takes a
  * millisecond for each MB, for which all workers of a star would wait. Smaller ones are not worth a
- * thread's start, and its second copy of the data.
+ * thread's start, and its second copy of the data; nor is data that workers can keep (`tableOf`).
  */
 const leastReadAheadBytes = 2 ** 20;
 
@@ -170,7 +170,9 @@ export async function openData({ batchSizeFor, ...opening }: OpenDataOptions): P
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
     const fileMarks = await fileMarksOf(dataset.paths);
     const isReadAhead =
-      !dataset.isResident || batchBytes(inputs, reading.batchSize) >= leastReadAheadBytes;
+      !dataset.isResident ||
+      (batchBytes(inputs, reading.batchSize) >= leastReadAheadBytes &&
+        (request.isPrivate === true || tableOf(inputs, dataset) === undefined));
     return {
       ...(isReadAhead
         ? await openInThread(dataset, inputs, reading)

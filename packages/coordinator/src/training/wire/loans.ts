@@ -17,7 +17,7 @@ import type { Trainer } from '../arithmetic/trainer.ts';
 import type { Do } from '../core/events.ts';
 import { roundsAhead } from '../core/loan.ts';
 import type { Plan } from '../core/plan.ts';
-import { asFlat, copied } from './outbound.ts';
+import { aheadFor, asFlat, copied, positionFor } from './outbound.ts';
 
 export interface FramedMessage {
   readonly frames: Frames;
@@ -31,7 +31,8 @@ export function loanMessage({ to, round, message }: Do<'lend'>, plan: Plan, mode
     return { name, optimizer: optimizer.spec, slots: Object.keys(slots), scalars };
   });
   const { runId, term } = plan;
-  return encode({ type: 'loan', runId, term, peer: to, round, ...message, networks });
+  const updates = plan.phases.map((phase) => phase.updates);
+  return encode({ type: 'loan', runId, term, peer: to, round, ...message, networks, updates });
 }
 
 /** The MODEL messages for one member. `segments`: all of the model's. */
@@ -58,7 +59,7 @@ export function* modelMessages(
 
 /** The ROUND for one member. `timed`: whether it is to say when it did what. */
 export function* roundMessage(
-  { loan, cursor, isMeasured, isLast }: Do<'feed'>,
+  { loan, cursor, ahead, isMeasured, isLast }: Do<'feed'>,
   { to: peer, seat, shards, hasData }: Do<'feed'>['shares'][number],
   {
     plan,
@@ -72,7 +73,7 @@ export function* roundMessage(
     readonly timed: boolean;
   },
 ): Chunked<FramedMessage> {
-  const { round, step, phase, samplePosition } = cursor;
+  const { round, step, phase } = cursor;
   const samples = trainer.samplesAt(cursor, hasData ? [] : shards);
   // A place in shared memory for each round that may be under way. A round that is handed out again
   // may have other shards.
@@ -91,9 +92,9 @@ export function* roundMessage(
       shards,
       payload,
     } as const),
-    updates: plan.phases[phase]!.updates,
     sampleBytes: samples.length,
-    samplePosition: hasData ? samplePosition : undefined,
+    samplePosition: positionFor(plan, cursor, hasData),
+    ahead: aheadFor(plan, ahead, hasData),
     isMeasured: isMeasured || undefined,
     isLast: isLast || undefined,
     timed: timed || undefined,

@@ -1,5 +1,5 @@
 /**
- * WORK messages: the core's decision that a worker computes shards, and the tensors that it needs
+ * WORK and START messages: the core's decision that a worker computes shards, and the tensors that it needs
  * for them.
  */
 import {
@@ -9,6 +9,7 @@ import {
   movedLength,
   oneThread,
   type Chunked,
+  type RoundAhead,
   type ShortFormat,
   type Threads,
   type Work,
@@ -16,6 +17,7 @@ import {
 import type { Network } from '../arithmetic/model.ts';
 import type { Trainer } from '../arithmetic/trainer.ts';
 import { roundedWeights, weightsToSend } from '../arithmetic/sent-weights.ts';
+import type { Cursor } from '../core/cursor.ts';
 import type { Do } from '../core/events.ts';
 import type { Plan } from '../core/plan.ts';
 import { weightFormat } from '../core/versions.ts';
@@ -134,8 +136,27 @@ function namesOf(networks: readonly { readonly name: string }[]): string[] | und
   return networks.length === 0 ? undefined : networks.map(({ name }) => name);
 }
 
+/** Where the batch of a round begins, for a worker that has the data, if the round reads any. */
+export function positionFor({ phases }: Plan, cursor: Cursor, hasData = false): number | undefined {
+  return hasData && phases[cursor.phase]!.readsData ? cursor.samplePosition : undefined;
+}
+
+/** The field `ahead` of a WORK or a ROUND. */
+export function aheadFor(
+  plan: Plan,
+  cursors: readonly Cursor[] = [],
+  hasData = false,
+): RoundAhead[] | undefined {
+  if (cursors.length === 0) return undefined;
+  return cursors.map((cursor) => {
+    const { step, phase } = cursor;
+    const samplePosition = positionFor(plan, cursor, hasData);
+    return samplePosition === undefined ? { step, phase } : { step, phase, samplePosition };
+  });
+}
+
 /**
- * Returns a WORK message. `load`: the fields that describe its tensors. `timed`: whether the worker
+ * Returns a WORK, or the START that stands for it. `load`: the fields that describe its tensors. `timed`: whether the worker
  * is to say when it did what.
  */
 export function workMessage(
@@ -144,9 +165,11 @@ export function workMessage(
   load: Omit<Load, 'flats'> & Pick<Work, 'payload'>,
   timed: boolean,
 ) {
-  const { do: _, to: peer, seat: __, held: ___, cursor, evaluation, hasData, ...order } = effect;
-  const { runId, term, gridSamples, pictureSet, pictureClass, interpolates, styling, writing } =
-    plan;
+  const { to: peer, cursor, evaluation, hasData, workId, task, shards, versions, sends } = effect;
+  const { runId, term } = plan;
+  const common = { runId, term, peer, round: cursor.round, workId, versions, sends, ...load };
+  if (effect.isHandedOut) return { type: 'start', ...common, timed: timed || undefined } as const;
+  const { gridSamples, pictureSet, pictureClass, interpolates, styling, writing } = plan;
   const request = {
     pictures: gridSamples,
     pictureSet,
@@ -157,16 +180,14 @@ export function workMessage(
   };
   return {
     type: 'work',
-    runId,
-    term,
-    peer,
-    round: cursor.round,
-    ...order,
+    ...common,
+    task,
+    shards,
     phase: evaluation?.evaluation ?? cursor.phase,
     rows: evaluation && { start: evaluation.start, count: evaluation.count },
-    ...(order.task === 'generate' ? { ...request, strength: plan.strength } : { pictures: 0 }),
-    ...load,
-    samplePosition: hasData ? cursor.samplePosition : undefined,
+    ...(task === 'generate' ? { ...request, strength: plan.strength } : { pictures: 0 }),
+    samplePosition: positionFor(plan, cursor, hasData),
+    ahead: aheadFor(plan, effect.ahead, hasData),
     timed: timed || undefined,
   } as const;
 }

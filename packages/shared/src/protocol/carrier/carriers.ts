@@ -1,12 +1,13 @@
 /**
  * Which carrier two processes use, and the coordinator's carriers: one region of shared memory for
- * all workers, and a reader for that of each.
+ * all workers, and a reader and a mailbox for that of each.
  */
 import { type Chunked, ready } from '../../numbers/chunked.ts';
-import type { PeerId } from '../transport/transport.ts';
+import type { Frames, PeerId } from '../transport/transport.ts';
 import type { Carrier } from './carrier.ts';
 import { inlineCarrier } from './inline.ts';
-import type { CarrierChoice, CarrierName } from './payload.ts';
+import { type Mailbox, openMailbox } from './mailbox.ts';
+import type { CarrierChoice, CarrierName, SharedSlot } from './payload.ts';
 import {
   createRegion,
   openRegion,
@@ -55,7 +56,11 @@ export function createCarriers(choice: CarrierChoice) {
   const own = choice === 'inline' ? undefined : createRegion();
   const readers = new Map<PeerId, RegionReader>();
   const settled = new Map<PeerId, Carrier>();
+  const mailboxes = new Map<PeerId, Mailbox>();
+  let receive: ((peer: PeerId, frames: Frames) => void) | undefined;
   const forget = (peer: PeerId): void => {
+    mailboxes.get(peer)?.close();
+    mailboxes.delete(peer);
     readers.get(peer)?.close();
     readers.delete(peer);
     settled.delete(peer);
@@ -68,6 +73,25 @@ export function createCarriers(choice: CarrierChoice) {
     share: (key: string, length: number): Chunked<SharedFlat | undefined> =>
       own?.reserve(key, length) ?? ready(undefined),
     /**
+     * Has `fill` write an array into shared memory, where it stays as it is for all workers. Returns
+     * its place; undefined if memory is not shared, or ran out.
+     */
+    *publish(
+      key: string,
+      length: number,
+      fill: (flat: Float32Array) => Chunked<void>,
+    ): Chunked<SharedSlot | undefined> {
+      const shared = own && (yield* own.reserve(key, length));
+      if (shared === undefined) return undefined;
+      yield* fill(shared.flat);
+      const slot = yield* own!.put(key, 0, shared.flat);
+      return slot && { offset: slot.offset, sequence: slot.sequence, length };
+    },
+    /** Has `received` called with each message that a worker puts into its mailbox. */
+    listen: (received: (peer: PeerId, frames: Frames) => void): void => void (receive = received),
+    /** Puts a message into a worker's mailbox. False if it has to go over ZeroMQ. */
+    post: (peer: PeerId, frames: Frames): boolean => mailboxes.get(peer)?.post(frames) === true,
+    /**
      * Opens the shared memory that a worker offers in its HELLO. Returns the coordinator's own
      * offer for WELCOME: undefined unless that worked.
      */
@@ -78,7 +102,12 @@ export function createCarriers(choice: CarrierChoice) {
       const reader = openRegion(offer, 'write');
       if (reader === undefined) return undefined;
       readers.set(peer, reader);
-      return own.offer;
+      const mailbox = openMailbox(reader.mailbox(), 'coordinator', (frames) =>
+        receive?.(peer, frames),
+      );
+      if (mailbox === undefined) return own.offer;
+      mailboxes.set(peer, mailbox);
+      return mailbox.connect(offer) ? { ...own.offer, doorbell: mailbox.doorbell } : own.offer;
     },
     /**
      * Decides, at a worker's READY, how tensors travel between it and the coordinator: through

@@ -6,6 +6,14 @@ export interface RegionOffer {
   readonly pid: number;
   readonly descriptor: number;
   readonly token: string;
+  /** The descriptor of the pipe that wakes the process, if it has a mailbox. */
+  readonly doorbell?: number;
+}
+
+/** The descriptors of a pipe, neither of which blocks. */
+export interface Pipe {
+  readonly readEnd: number;
+  readonly writeEnd: number;
 }
 
 /** A system's calls for files in memory that processes share. */
@@ -22,4 +30,6 @@ export interface MemoryCalls {
   /** Maps the first bytes of a file, and returns their address. */
   readonly map: (descriptor: number, bytes: number, isWritable: boolean) => bigint | undefined;
   readonly unmap: (address: bigint, bytes: number) => void;
+  /** Returns the two ends of a new pipe. Absent where other processes could not open it. */
+  readonly createPipe?: () => Pipe | undefined;
 }

@@ -10,7 +10,7 @@ import { closeSync, fstatSync, writeSync } from 'node:fs';
 import { type Chunked, partLength } from '../../numbers/chunked.ts';
 import { loadKoffi } from '../../program/koffi.ts';
 import { system } from '../../program/system.ts';
-import type { MemoryCalls, RegionOffer } from './memory-calls.ts';
+import type { MemoryCalls, Pipe, RegionOffer } from './memory-calls.ts';
 import { linuxCalls } from './memory-file-linux.ts';
 import { windowsCalls } from './memory-file-windows.ts';
 
@@ -61,6 +61,11 @@ export function createMemoryFile(token: string): number | undefined {
  */
 export function memoryFilePath(offer: RegionOffer): string | undefined {
   return systemCalls()?.pathOf(offer);
+}
+
+/** Creates a pipe that other processes open as they do a file in memory. Only Linux has such. */
+export function createPipe(): Pipe | undefined {
+  return systemCalls()?.createPipe?.();
 }
 
 const zeros = new Uint8Array(2 ** 20);

@@ -10,6 +10,10 @@ const count = z.int().min(0);
 const maximumFlats = 4096;
 const ofFlats = <T extends z.ZodType>(item: T) => z.array(item).max(maximumFlats).readonly();
 
+/** Where a flat array lies in the sender's shared memory. */
+export const sharedSlot = z.object({ offset: count, sequence: count, length: count });
+export type SharedSlot = z.infer<typeof sharedSlot>;
+
 export const payload = z.discriminatedUnion('carrier', [
   /**
    * Tensors in the message itself: after the header, one frame of little-endian float32 for each
@@ -33,7 +37,7 @@ export const payload = z.discriminatedUnion('carrier', [
   /** Tensors in the sender's shared memory: each flat array lies in a slot of its own. */
   z.object({
     carrier: z.literal('shm'),
-    slots: ofFlats(z.object({ offset: count, sequence: count, length: count })),
+    slots: ofFlats(sharedSlot),
   }),
 ]);
 export type Payload = z.infer<typeof payload>;

@@ -11,7 +11,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, constants, openSync, readSync, statSync, writeSync } from 'node:fs';
-import { inParts, type Chunked } from '../../numbers/chunked.ts';
+import { atOnce, inParts, type Chunked } from '../../numbers/chunked.ts';
 import type { LentFlat } from './carrier.ts';
 import type { RegionOffer } from './memory-calls.ts';
 import {
@@ -67,6 +67,10 @@ const slotAlignmentBytes = 65_536;
  * sequence number, a float64: whole numbers up to 2^53.
  */
 const guardBytes = 64;
+
+/** Where a region's first page has room for a mailbox, behind the token. */
+const mailboxStart = 64;
+const mailboxLength = (slotAlignmentBytes - mailboxStart) / 4;
 
 export type RegionWriter = NonNullable<ReturnType<typeof createRegion>>;
 
@@ -153,6 +157,15 @@ export function createRegion() {
       slot.version = version;
       return slot;
     },
+    /** Makes the memory for this process's mailbox. Undefined if memory ran out. */
+    mailbox(): Float32Array | undefined {
+      try {
+        atOnce(growMemoryFile(descriptor, slotAlignmentBytes));
+      } catch {
+        return undefined;
+      }
+      return views(mailboxStart, mailboxLength);
+    },
     close: () => closeSync(descriptor),
   };
 }
@@ -213,6 +226,8 @@ function readerOf(descriptor: number, views: Views) {
       flat.set(there);
       return holds(reference) ? flat : undefined;
     },
+    /** The memory of the other process's mailbox, if it has made one. */
+    mailbox: (): Float32Array | undefined => views(mailboxStart, mailboxLength),
     close: () => closeSync(descriptor),
   };
 }

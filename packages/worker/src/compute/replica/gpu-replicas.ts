@@ -38,7 +38,7 @@ export function gpuReplicas(
         if (disagreement !== undefined)
           return fault(`Its GPU does not compute as the coordinator does: ${disagreement}`);
         gpu = opened;
-        device.memory.use(gpu);
+        device.use(gpu, warn);
         return { hasDeviceReplica: true };
       } catch (error) {
         return fault(

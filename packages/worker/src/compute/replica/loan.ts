@@ -128,7 +128,7 @@ async function trainRound(
   tools: RoundTools,
 ): Promise<Draft<RoundReport>> {
   const { run, replica, order, clock, observer } = tools;
-  const { round, phase, shards, samples, samplePosition, step, updates, isMeasured, timed } = next;
+  const { round, phase, shards, samples, table, samplePosition, step, isMeasured, timed } = next;
   const startMs = clock.nowMs();
   const shardsMs: number[] = [];
   const shardDone = timed && ((): void => void shardsMs.push(clock.nowMs()));
@@ -137,6 +137,7 @@ async function trainRound(
     phase,
     shards,
     samples,
+    table,
     shardDone,
     ...(samplePosition === undefined ? {} : { samplePosition }),
   });
@@ -158,7 +159,7 @@ async function trainRound(
       shardSizes(run.batchSize, run.shardCount),
     );
     const update = {
-      networks: updates,
+      networks: order.updates[phase]!,
       step,
       factor,
       isMeasured,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { permutation, streams } from '@lockstep/shared';
 import fc from 'fast-check';
-import { createIdStream } from './stream.ts';
+import { createIdStream } from './id-stream.ts';
 
 const seeds = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const sizes = fc.integer({ min: 1, max: 60 });

@@ -2,7 +2,7 @@
  * The order in which a run reads its samples: a permutation for each epoch, which follows from the
  * seed, so that runs can resume.
  */
-import { permutation, sequence, streams } from '@lockstep/shared';
+import { permutation, sequence, streams } from './rng.ts';
 
 interface IdStream {
   /** The ids of the `count` samples that the run reads from `position` on, in its order. */
