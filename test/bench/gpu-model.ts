@@ -1,7 +1,6 @@
 /**
- * A program for the stand-in: prints, as JSON, the `seconds` that an A100 is predicted to compute
- * for one shard of each round of a step (`roofline.ts`), its `rounds`, and the `gradientBytes` of
- * these. Argument: the config.json of a run of a built-in recipe.
+ * A program for the stand-in: prints what a step of a run is made of (`Modelled`), as JSON.
+ * Argument: the config.json of a run of a built-in recipe.
  */
 import { readFileSync } from 'node:fs';
 import { builtInRecipe } from '@lockstep/models';
@@ -20,6 +19,7 @@ import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tf
 import { recordableOps } from '../../packages/tensorflow/src/backends/compile/trace.ts';
 import { record } from '../../packages/tensorflow/src/backends/recording/recording.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import type { Modelled } from './gpu-prediction.ts';
 import { type Kernel, kernelsOfGraph } from './roofline.ts';
 
 const config = JSON.parse(readFileSync(process.argv[2]!, 'utf8')) as {
@@ -64,15 +64,17 @@ for (const [network, manifest] of Object.entries(compute.manifests))
   );
 
 let [seconds, rounds, gradientBytes] = [0, 0, 0];
+const phases: Modelled['phases'][number][] = [];
 for (const [phase, spec] of recipe.phases.entries()) {
   const samples = new Uint8Array(
     sampleBytes(sampleBlocks(dataInputsOf(recipe, spec), run.batchSize / run.shardCount)),
   );
-  const { flats } = await compute.gradient({ phase, round: 0, shards: [0], samples });
+  const { flats, outcomes } = await compute.gradient({ phase, round: 0, shards: [0], samples });
+  phases.push({ length: flats[0]!.length, outcome: outcomes[0]! });
   rounds += spec.repeat ?? 1;
   gradientBytes += (spec.repeat ?? 1) * flats[0]!.byteLength;
   seconds += (spec.repeat ?? 1) * kernels.reduce((sum, each) => sum + each.seconds, 0);
 }
-console.log(JSON.stringify({ seconds, rounds, gradientBytes }));
+const modelled: Modelled = { seconds, rounds, gradientBytes, manifests: compute.manifests, phases };
 // Native libraries keep threads of their own.
-process.exit();
+process.stdout.write(JSON.stringify(modelled), () => process.exit());

@@ -1,40 +1,22 @@
 /**
- * What a step with the defaults costs the host, on the stand-in for NVIDIA's driver
- * (test/gpu/stand-in), and what that predicts for A100s.
- *
- * Real programs train on TensorFlow's real CUDA build. Processor times are measured; the GPU's time
- * is a model (`gpu-prediction.ts`).
+ * A step with the defaults for GPUs, on the stand-in for NVIDIA's driver (test/gpu/stand-in), whose
+ * kernels take as long as predicted for an A100. Real programs train on TensorFlow's real CUDA
+ * build, and `gpu-step.ts` measures their wall time. This file has the models, and the tables.
  */
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import type { Execution, RecipeArguments } from '@lockstep/shared';
 import { shapes, writeEmptyLlama, writeLongChats } from '../gpu/stand-in/language-models.ts';
-import {
-  type Counts,
-  countsBetween,
-  countsOf,
-  standIn,
-  withoutCuda,
-} from '../gpu/stand-in/stand-in.ts';
-import { bins, serve, type Serving, temporaryDirectory } from './coordinator.ts';
-import {
-  a100,
-  busySeconds,
-  ddpSeconds,
-  predictedSeconds,
-  type Shape,
-  type StepCosts,
-} from './gpu-prediction.ts';
+import { withoutCuda } from '../gpu/stand-in/stand-in.ts';
+import { temporaryDirectory } from './coordinator.ts';
+import { a100, ddpSeconds } from './gpu-prediction.ts';
+import { measureStep, type Step } from './gpu-step.ts';
 import { smolLm } from './lora.ts';
 import type { Options } from './options.ts';
-import { mainThreadSeconds, processorSeconds } from './process-usage.ts';
-import { flagsOf, kill, lastLines, type Program, root, start } from './processes.ts';
+import { flagsOf, lastLines, root, start } from './processes.ts';
 import { peer } from './pytorch.ts';
 import type { Report } from './report.ts';
-import { kernelsOfHlo } from './roofline.ts';
-import { median, whole } from './statistics.ts';
+import { whole } from './statistics.ts';
 import { flagsFor } from './subjects.ts';
 
 /**
@@ -69,29 +51,23 @@ const largeModels: Partial<
   '8b-xla': { size: '8b', execution: 'xla' },
 };
 
-const patienceMs = 900_000;
-const pollMs = 100;
-
-interface Measured {
+interface Measured extends Omit<Step, 'modelled'> {
   readonly subject: Subject;
   readonly workers: number;
-  readonly batchSize: number;
-  readonly shape: Shape;
-  readonly costs: StepCosts;
-  /**
-   * Of the forward and backward passes of a step. Undefined for other subjects than `largeModels`,
-   * and without PEFT.
-   */
-  readonly peftSeconds: number | undefined;
+  /** Of PyTorch's step. Undefined for `largeModels` without PEFT. */
+  readonly peerSeconds: number | undefined;
 }
 
-/** What `gpu-model.ts` prints. */
-type Modelled = Pick<Shape, 'rounds' | 'gradientBytes'> & { readonly seconds: number };
-
-const notes = [
-  `The model: each operation takes the longest of its arithmetic at ${a100.flopsPerSecond / 1e12} TFLOP/s (twice that in 16 bits), its memory traffic at ${a100.memoryBytesPerSecond / 1e12} TB/s, and ${a100.kernelSeconds * 1e6} µs. A launch costs the worker ${a100.launchSeconds * 1e6} µs more than on the stand-in, and copies move ${a100.busBytesPerSecond / 1e9} GB/s.`,
-  "A step is the longer of the worker's and the GPU's time, and the copies. Replicas copy in both directions at once, and wait twice a round for a message; in a star, the coordinator's main thread comes on top. Returns of the model are left out.",
-];
+function notesOf({ slowdown }: Options, results: readonly Measured[]): string[] {
+  const scaled = ` This host is taken for ${slowdown} times as slow as the one that is predicted (\`--slowdown\`): the stand-in's times are stretched by that, and a step's time is divided by it. Processor times are as measured.`;
+  const replayed =
+    'This host lacks a core for each worker. So one is real, and each other answers after a time that the real one took in a recent round, drawn at random: a round waits for the slowest. They run the real protocol, on the same cores.';
+  return [
+    `The model: each operation takes the longest of its arithmetic at ${a100.flopsPerSecond / 1e12} TFLOP/s (twice that in 16 bits), its memory traffic at ${a100.memoryBytesPerSecond / 1e12} TB/s, and ${a100.kernelSeconds * 1e6} µs. A launch costs the worker ${a100.launchSeconds * 1e6} µs, and copies move ${a100.busBytesPerSecond / 1e9} GB/s.`,
+    `A step is wall time, without grids and checkpoints.${slowdown === 1 ? '' : scaled}`,
+    ...(results.some(({ isReplayed }) => isReplayed) ? [replayed] : []),
+  ];
+}
 const peerNotes = {
   gpu: 'PyTorch is DDP under the same model, at its best: a host that costs nothing, and a ring over PCIe that hides behind the backward pass.',
   'gpu-llama':
@@ -121,14 +97,13 @@ async function compare(
   ...[options, say]: Parameters<Benchmark>
 ): Promise<Report> {
   const title =
-    'A step with the defaults for GPUs, on the stand-in. Counts and processor times are measured, the rest is predicted.';
+    "A step with the defaults for GPUs, on the stand-in. The GPU's times are predicted, and all else is measured.";
   if (withoutCuda !== false)
     return { name, title, tables: [], notes: [`Skipped: ${withoutCuda}.`], results: [] };
   const results: Measured[] = [];
   const isWanted = (each: Subject): boolean =>
     options.rows?.includes(each) ?? (!options.quick || quickOnes.includes(each));
   for (const subject of offered.filter(isWanted)) {
-    const known: { modelled?: Modelled } = {};
     // The MNIST GANs keep the star with several workers, so they are measured in both ways.
     const topologiesOf = (workers: number): string[] =>
       isMnistGan(subject) && workers > 1 ? ['auto', 'mesh'] : ['auto'];
@@ -137,7 +112,7 @@ async function compare(
     );
     for (const row of rows) {
       say(`${subject}, workers ${row.workers}`);
-      const measured = await measure(subject, row, options, known);
+      const measured = await measure(subject, row, options);
       results.push(measured);
       say(`  ${JSON.stringify(measured)}`);
     }
@@ -145,8 +120,8 @@ async function compare(
   const ms = (seconds: number): string =>
     seconds < 0.1 ? (1000 * seconds).toFixed(1) : whole(1000 * seconds);
   const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1);
-  const nameOf = ({ subject, batchSize, workers, shape }: Measured): string =>
-    `${subject}, batch ${batchSize}, ${workers} GPU${workers > 1 ? 's' : ''}${shape.way === 'star' ? ', star' : ''}`;
+  const nameOf = ({ subject, batchSize, workers, way }: Measured): string =>
+    `${subject}, batch ${batchSize}, ${workers} GPU${workers > 1 ? 's' : ''}${way === 'star' ? ', star' : ''}`;
   const first = ({ subject }: Measured): Measured =>
     results.find((each) => each.subject === subject)!;
   const measured = results.map((each) => {
@@ -172,19 +147,14 @@ async function compare(
     ];
   });
   const predicted = results.map((each) => {
-    const { costs, shape, batchSize } = each;
-    const seconds = predictedSeconds(costs, shape);
-    const speedUp = (predictedSeconds(first(each).costs, first(each).shape) / seconds).toFixed(1);
-    const passes = each.subject in largeModels ? each.peftSeconds : costs.deviceSeconds;
-    const ofPeer =
-      passes === undefined ? '-' : ms(ddpSeconds({ ...costs, deviceSeconds: passes }, shape));
+    const { costs, batchSize, peerSeconds } = each;
     return [
       nameOf(each),
-      ms(busySeconds(costs, shape)),
-      ms(seconds),
-      whole(batchSize / seconds),
-      speedUp,
-      ofPeer,
+      ms(costs.busyNanoseconds / 1e9),
+      ms(costs.stepSeconds),
+      whole(batchSize / costs.stepSeconds),
+      (first(each).costs.stepSeconds / costs.stepSeconds).toFixed(1),
+      peerSeconds === undefined ? '-' : ms(peerSeconds),
     ];
   });
   return {
@@ -210,7 +180,7 @@ async function compare(
         rows: predicted,
       },
     ],
-    notes: [...notes, peerNotes[name]],
+    notes: [...notesOf(options, results), peerNotes[name]],
     results,
   };
 }
@@ -258,164 +228,30 @@ async function writeChats(directory: string): Promise<string> {
   return file;
 }
 
-/** `known`: the model of the subject's step, once it has been found. */
 async function measure(
   subject: Subject,
-  { workers, topology }: { workers: number; topology: string },
-  { repeats, python }: Options,
-  known: { modelled?: Modelled },
+  row: { readonly workers: number; readonly topology: string },
+  options: Options,
 ): Promise<Measured> {
   const { path, remove } = await temporaryDirectory();
-  const environment = await standIn(path, { gpus: workers });
-  const flags = flagsOf({
-    workers,
-    topology,
-    steps: 1_000_000,
-    'join-timeout': patienceMs / 1000,
-    'worker-timeout': patienceMs / 1000,
-  });
-  const enter = ['env', `PATH=${environment['PATH']}`];
-  const coordinator = await serve(
-    [...(await flagsOfSubject(subject, path)), ...flags],
-    `ipc://${path}/coordinator`,
-    path,
-    { enter },
-  );
+  const { workers } = row;
+  const flags = await flagsOfSubject(subject, path);
   const isXla = largeModels[subject]?.execution === 'xla';
-  const dumping = isXla
-    ? { XLA_FLAGS: `--xla_dump_to=${path}/hlo --xla_dump_hlo_module_re=cluster` }
-    : {};
-  const programs = Array.from({ length: workers }, (_, index) =>
-    start(
-      process.execPath,
-      [bins.worker, ...flagsOf({ gpu: index, connect: coordinator.endpoint })],
-      {
-        environment: { ...environment, ...dumping },
-      },
-    ),
-  );
-  const samples: Omit<StepCosts, 'deviceSeconds'>[] = [];
-  try {
-    let before = await usageAfter(subjects[subject], coordinator, programs, path);
-    for (let repeat = 0; repeat < repeats; repeat += 1) {
-      const after = await usageAfter(before.steps + subjects[subject], coordinator, programs, path);
-      const steps = after.steps - before.steps;
-      const counts = countsBetween(before.counts, after.counts, steps);
-      const workerSeconds =
-        (after.workerSeconds - before.workerSeconds) / steps - counts.ownNanoseconds / 1e9;
-      samples.push({
-        ...counts,
-        workerSeconds,
-        coordinatorSeconds: (after.coordinatorSeconds - before.coordinatorSeconds) / steps,
-        mainThreadSeconds: (after.mainSeconds - before.mainSeconds) / steps,
-      });
-      before = after;
-    }
-  } finally {
-    await Promise.all(programs.map(({ child, ended }) => kill(child, ended, 0)));
-    await coordinator.stop();
-  }
-  const config = join(path, 'run/config.json');
-  const { batchSize, shards: all } = JSON.parse(await readFile(config, 'utf8')) as {
-    batchSize: number;
-    shards: number;
-  };
-  const { seconds: ofGraph, ...step } = (known.modelled ??= await modelled(config, environment));
-  const seconds = isXla ? await secondsOfXla(join(path, 'hlo')) : ofGraph;
-  const way = /"way":"(star|replicas)"/.exec(
-    await readFile(join(path, 'run/events.jsonl'), 'utf8'),
-  )![1] as Shape['way'];
-  const shape = { way, workers, shards: Math.ceil(all / workers), ...step };
-  const ofPeft =
+  const run = { ...row, flags, directory: path, steps: subjects[subject], isXla };
+  const { modelled, ...step } = await measureStep(run, options);
+  const shardSeconds =
     subject in largeModels
-      ? await secondsOfPeft(python, join(path, 'model'), batchSize / all, await recomputes(config))
-      : undefined;
+      ? await secondsOfPeft(
+          options.python,
+          join(path, 'model'),
+          step.batchSize / step.shards,
+          await recomputes(join(path, 'run/config.json')),
+        )
+      : modelled.seconds;
   await remove();
-  const names = Object.keys(samples[0]!) as (keyof (typeof samples)[number])[];
-  const medians = Object.fromEntries(
-    names.map((name) => [name, median(samples.map((each) => each[name]))]),
-  );
-  const costs = { ...medians, deviceSeconds: shape.shards * seconds } as StepCosts;
-  return {
-    subject,
-    workers,
-    batchSize,
-    shape,
-    costs,
-    peftSeconds: ofPeft && shape.shards * ofPeft,
-  };
-}
-
-/**
- * Waits until so many steps are done. Returns what has been used by the end of a step: of one
- * worker, the mean of all.
- */
-async function usageAfter(
-  wanted: number,
-  coordinator: Serving,
-  workers: readonly Program[],
-  directory: string,
-) {
-  const deadlineMs = performance.now() + patienceMs;
-  const pids = workers.map(({ child }) => child.pid!);
-  // From the file: a scrape would cost the coordinator processor time, and may be 250 ms old.
-  const countSteps = async (): Promise<number> =>
-    (await readFile(join(directory, 'run/losses.jsonl'), 'utf8').catch(() => '')).split('\n')
-      .length - 1;
-  while ((await countSteps()) < wanted) {
-    coordinator.check();
-    const ended = workers.find(({ child }) => child.exitCode !== null || child.signalCode !== null);
-    if (ended !== undefined || performance.now() > deadlineMs)
-      throw new Error(`A worker does not train:\n${lastLines(ended ?? workers[0]!)}`);
-    await sleep(pollMs);
-  }
-  // At the same place in a step each time: a large model has few steps in a repeat.
-  const earlier = await countSteps();
-  let steps = earlier;
-  while (steps === earlier && performance.now() < deadlineMs) {
-    await sleep(1);
-    steps = await countSteps();
-  }
-  const counts: Counts = countsOf(directory, pids[0]!);
-  const [workerSeconds, coordinatorSeconds] = await Promise.all([
-    processorSeconds(pids),
-    processorSeconds([coordinator.pid]),
-  ]);
-  return {
-    steps,
-    counts,
-    workerSeconds: workerSeconds! / pids.length,
-    coordinatorSeconds: coordinatorSeconds!,
-    mainSeconds: (await mainThreadSeconds(coordinator.pid))!,
-  };
-}
-
-async function modelled(
-  config: string,
-  environment: Readonly<Record<string, string>>,
-): Promise<Modelled> {
-  const file = fileURLToPath(new URL('gpu-model.ts', import.meta.url));
-  const program = start(
-    process.execPath,
-    ['--conditions=source', '--import', 'tsx', file, config],
-    { environment },
-  );
-  if ((await program.ended).code !== 0)
-    throw new Error(`The model of the GPU failed:\n${lastLines(program)}`);
-  return JSON.parse(program.stdout()) as Modelled;
-}
-
-/** Of one shard, by what XLA has compiled for it. */
-async function secondsOfXla(dump: string): Promise<number> {
-  const modules = (await readdir(dump)).filter((name) =>
-    name.endsWith('gpu_after_optimizations.txt'),
-  );
-  if (modules.length !== 1)
-    throw new Error(`XLA has compiled a shard in ${modules.length} pieces, and not in one.`);
-  return kernelsOfHlo(await readFile(join(dump, modules[0]!), 'utf8')).reduce(
-    (sum, { seconds }) => sum + seconds,
-    0,
-  );
+  const peerSeconds =
+    shardSeconds && ddpSeconds(Math.ceil(step.shards / workers) * shardSeconds, workers, modelled);
+  return { subject, workers, ...step, peerSeconds };
 }
 
 async function recomputes(config: string): Promise<boolean> {

@@ -53,7 +53,7 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
     run: stragglers,
   },
   gpu: {
-    about: 'what a step asks of a GPU and of its host, on the stand-in, and what that predicts',
+    about: 'the time of a step on a stand-in whose kernels take as long as predicted for an A100',
     run: gpu,
   },
   'gpu-llama': {
@@ -88,6 +88,7 @@ ${Object.entries(benchmarks)
   --constants FILE   write that for coordinator plan
   --steps N          training steps that are measured [600]
   --compute-ms N     how long a phase takes the workers of observation [2]
+  --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
                      large [star,checkpoints,mesh], or models of gpu and fit

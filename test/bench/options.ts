@@ -26,6 +26,8 @@ export interface Options {
   readonly steps: number;
   /** How long a worker of `observation` sleeps for each phase, instead of computing. */
   readonly computeMs: number;
+  /** How many times slower this host is than the one for which `gpu` predicts. */
+  readonly slowdown: number;
   /** Speeds of the links that `links` measures, in megabits a second. */
   readonly speeds: readonly number[];
   /** Names of the rows that `links`, `large` and `gpu` measure; undefined: all. */
@@ -89,6 +91,7 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     threads: values.threads?.split(',').map((each) => whole('--threads', each, maximum.threads)),
     steps: whole('--steps', values.steps ?? (quick ? '40' : '600'), maximum.steps),
     computeMs: whole('--compute-ms', values['compute-ms'] ?? '2', maximum.computeMs),
+    slowdown: factor('--slowdown', values.slowdown ?? '1'),
     speeds: (values.speeds ?? '100,1000')
       .split(',')
       .map((each) => whole('--speeds', each, maximum.speed)),
@@ -115,6 +118,7 @@ function parse(args: readonly string[]) {
     threads: text,
     steps: text,
     'compute-ms': text,
+    slowdown: text,
     speeds: text,
     rows: text,
     recipe: text,
@@ -137,6 +141,11 @@ function whole(name: string, value: string, most: number): number {
   const number = Number(value);
   if (/^\d+$/.test(value) && number >= 1 && number <= most) return number;
   throw usage(`${name} takes whole numbers from 1 to ${most}, not '${value}'.`);
+}
+
+function factor(name: string, value: string): number {
+  if (/^\d+(\.\d+)?$/.test(value) && Number(value) > 0) return Number(value);
+  throw usage(`${name} takes a number above 0, such as 1.5, not '${value}'.`);
 }
 
 function recipe(name: string): SubjectName {

@@ -62,16 +62,36 @@ export function kernelsOfGraph(
   const shapeOf = (source: string): Shape =>
     shapes.get(source.replace(/-[a-z]+$/, '').replace('-', ':')) ?? [];
   const { nodes } = rewritten(recorded, options);
+  const typesOf = ({ attr }: GraphNode): (number | undefined)[] =>
+    ['SrcT', 'DstT'].map((key) => (attr[key] ?? attr['T'])?.type);
+  return kernelsOfNodes(nodes, shapeOf, typesOf);
+}
+
+type Node = Pick<GraphNode, 'name' | 'op' | 'input'>;
+
+/**
+ * One kernel for each operation of a graph. `typesOf`: the TF_DataTypes that a node reads and
+ * writes. `called`: the kernels of a node that calls a function, and undefined for any other.
+ */
+export function kernelsOfNodes<Each extends Node>(
+  nodes: readonly Each[],
+  shapeOf: (source: string) => Shape,
+  typesOf: (node: Each) => readonly (number | undefined)[],
+  called: (node: Each) => readonly Kernel[] | undefined = () => undefined,
+): Kernel[] {
   const viewed = new Set(nodes.flatMap(({ op, input }) => (op === 'Bitcast' ? input : [])));
-  return nodes.flatMap(({ name, op, input, attr }) => {
+  return nodes.flatMap((node) => {
+    const { name, op, input } = node;
     if (views.includes(op) || (op === 'Slice' && viewed.has(name))) return [];
+    if (called(node) !== undefined) return called(node)!;
     const [inputs, output] = [
       input.filter((source) => !source.startsWith('^')).map(shapeOf),
       shapeOf(name),
     ];
-    const [read, written] = ['SrcT', 'DstT'].map(
-      (key) => typeBytes[(attr[key] ?? attr['T'])?.type ?? 0] ?? 4,
-    ) as [number, number];
+    const [read, written] = typesOf(node).map((type) => typeBytes[type ?? 0] ?? 4) as [
+      number,
+      number,
+    ];
     // These read only what they write.
     const touched = op === 'GatherV2' || op === 'Slice' ? [output] : inputs;
     const bytes =

@@ -77,7 +77,7 @@ async function fallbacks(computes: boolean): Promise<string> {
 export async function buildStandIn(computes: boolean): Promise<string> {
   const files = (await readdir(sources, { recursive: true }))
     .filter((name) => /\.(cc|h)$/.test(name))
-    .filter((name) => (computes ? name !== 'counting.cc' : !name.startsWith('computing/')))
+    .filter((name) => !(computes ? /^(counting|timing)\./ : /^computing\//).test(name))
     .toSorted()
     .map((name) => join(sources, name));
   const hash = createHash('sha256');

@@ -1,6 +1,7 @@
 /**
  * The work of a GPU, counted and not done: a process takes the time that it would take beside an
- * infinitely fast GPU. Parameters that are not read are left out.
+ * infinitely fast GPU, or beside the one that `timing.h` plays. Parameters that are not read are left
+ * out.
  */
 #include <time.h>
 
@@ -10,6 +11,7 @@
 #include <mutex>
 
 #include "machine.h"
+#include "timing.h"
 
 namespace {
 
@@ -59,6 +61,22 @@ int loadModule(Handle *module) { return canLoadModules() ? newHandle(module) : n
 /** The handle of all CUDA graphs: XLA checks that a capture ends with the graph it began with. */
 char oneGraph;
 
+int launchOn(Handle stream, size_t threads = 0) {
+  return timing::queueKernel(stream, threads), launch();
+}
+
+/** A handle of cuBLAS or cuDNN. */
+struct Library {
+  int mathMode;
+  Handle stream;
+};
+
+int productOn(Library *library, int type) {
+  return timing::queueKernel(library->stream), product(type);
+}
+
+int waitFor(Handle work) { return timing::waitFor(work), synchronize(); }
+
 }  // namespace
 
 extern "C" {
@@ -70,20 +88,22 @@ int cuMemHostUnregister(void *address) { return unregisterPinned(address); }
 
 int cuMemcpyHtoD_v2(void *to, void *from, size_t bytes) { return copyToDevice(to, from, bytes); }
 int cuMemcpyDtoH_v2(void *to, void *from, size_t bytes) { return copyToHost(to, from, bytes); }
-int cuMemcpyHtoDAsync_v2(void *to, void *from, size_t bytes) {
-  return copyToDevice(to, from, bytes);
+int cuMemcpyHtoDAsync_v2(void *to, void *from, size_t bytes, Handle stream) {
+  return timing::queueUpload(stream, bytes), copyToDevice(to, from, bytes);
 }
-int cuMemcpyDtoHAsync_v2(void *to, void *from, size_t bytes) { return copyToHost(to, from, bytes); }
-int cudaMemcpyAsync(void *to, void *from, size_t bytes, int direction) {
+int cuMemcpyDtoHAsync_v2(void *to, void *from, size_t bytes, Handle stream) {
+  return timing::queueDownload(stream, bytes), copyToHost(to, from, bytes);
+}
+int cudaMemcpyAsync(void *to, void *from, size_t bytes, int direction, Handle stream) {
   enum { toDevice = 1, toHost = 2 };
-  if (direction == toDevice) return copyToDevice(to, from, bytes);
-  return direction == toHost ? copyToHost(to, from, bytes) : launch();
+  if (direction == toDevice) return cuMemcpyHtoDAsync_v2(to, from, bytes, stream);
+  return direction == toHost ? cuMemcpyDtoHAsync_v2(to, from, bytes, stream) : launchOn(stream);
 }
-int cuMemcpyDtoDAsync_v2() { return launch(); }
-int cuMemcpyAsync() { return launch(); }
-int cuMemsetD8Async() { return launch(); }
-int cuMemsetD32Async() { return launch(); }
-int cudaMemsetAsync() { return launch(); }
+int cuMemcpyDtoDAsync_v2(void *, void *, size_t, Handle stream) { return launchOn(stream); }
+int cuMemcpyAsync(void *, void *, size_t, Handle stream) { return launchOn(stream); }
+int cuMemsetD8Async(void *, int, size_t, Handle stream) { return launchOn(stream); }
+int cuMemsetD32Async(void *, int, size_t, Handle stream) { return launchOn(stream); }
+int cudaMemsetAsync(void *, int, size_t, Handle stream) { return launchOn(stream); }
 
 int cuStreamCreate(Handle *stream) { return newHandle(stream); }
 int cuStreamCreateWithPriority(Handle *stream) { return newHandle(stream); }
@@ -92,11 +112,15 @@ int cuLaunchHostFunc(Handle, void (*function)(void *), void *argument) {
   return success;
 }
 int cuEventCreate(Handle *event) { return newHandle(event); }
-int cuEventQuery() { return health(); }
-int cuEventSynchronize() { return synchronize(); }
-int cuStreamSynchronize() { return synchronize(); }
-int cudaStreamSynchronize() { return synchronize(); }
-int cuCtxSynchronize() { return synchronize(); }
+int cuEventRecord(Handle event, Handle stream) { return timing::record(event, stream), success; }
+int cuStreamWaitEvent(Handle stream, Handle event) {
+  return timing::queueWait(stream, event), success;
+}
+int cuEventQuery(Handle event) { return timing::isDone(event) ? health() : notReady; }
+int cuEventSynchronize(Handle event) { return waitFor(event); }
+int cuStreamSynchronize(Handle stream) { return waitFor(stream); }
+int cudaStreamSynchronize(Handle stream) { return waitFor(stream); }
+int cuCtxSynchronize() { return timing::waitForAll(), synchronize(); }
 
 int cuModuleLoadData(Handle *module) { return loadModule(module); }
 int cuModuleLoadDataEx(Handle *module) { return loadModule(module); }
@@ -115,8 +139,17 @@ int cuModuleGetGlobal_v2(void **address, size_t *bytes) {
   *bytes = largestBytes;
   return success;
 }
-int cuLaunchKernel(Handle function) { return function == nullptr ? newerPtx : launch(); }
-int cuLaunchKernelEx() { return launch(); }
+int cuLaunchKernel(Handle function, unsigned blocks, int, int, unsigned threads, int, int, int,
+                   Handle stream) {
+  return function == nullptr ? newerPtx : launchOn(stream, size_t(blocks) * threads);
+}
+/** The beginning of a CUlaunchConfig. */
+struct LaunchConfiguration {
+  Size grid, block;
+  unsigned sharedBytes;
+  Handle stream;
+};
+int cuLaunchKernelEx(LaunchConfiguration *given) { return launchOn(given->stream); }
 
 Handle __cudaRegisterFatBinary() { return calloc(1, 64); }
 int cudaFuncGetAttributes(KernelAttributes *attributes) {
@@ -124,7 +157,7 @@ int cudaFuncGetAttributes(KernelAttributes *attributes) {
   return success;
 }
 int cudaGetFuncBySymbol(Handle *function, Handle symbol) { return *function = symbol, success; }
-int cudaLaunchKernel() { return launch(); }
+int cudaLaunchKernel(Handle, Size, Size, Handle, size_t, Handle stream) { return launchOn(stream); }
 
 // XLA records its launches in CUDA graphs, node by node or by capturing a stream. Every graph is
 // said to have one node.
@@ -144,24 +177,31 @@ int cuGraphAddMemcpyNode(Handle *node) { return newHandle(node); }
 int cuGraphAddMemsetNode(Handle *node) { return newHandle(node); }
 int cuGraphAddEmptyNode(Handle *node) { return newHandle(node); }
 int cuGraphInstantiateWithFlags(Handle *executable) { return newHandle(executable); }
-int cuGraphLaunch() { return launch(); }
+int cuGraphLaunch(Handle, Handle stream) { return launchOn(stream); }
 
 int cublasCreate_v2(Handle *handle) { return newHandle(handle); }
-int cublasGetMathMode(int *handle, int *mode) { return *mode = *handle, success; }
-int cublasSetMathMode(int *handle, int mode) { return *handle = mode, success; }
-int cublasSgemv_v2() { return launch(); }
-int cublasSgemm_v2() { return product(0); }
-int cublasSgemmBatched() { return product(0); }
-int cublasSgemmStridedBatched() { return product(0); }
+int cublasGetMathMode(Library *library, int *mode) { return *mode = library->mathMode, success; }
+int cublasSetMathMode(Library *library, int mode) { return library->mathMode = mode, success; }
+int cublasSetStream_v2(Library *library, Handle stream) {
+  return library->stream = stream, success;
+}
+int cublasSgemv_v2(Library *library) { return launchOn(library->stream); }
+int cublasSgemm_v2(Library *library) { return productOn(library, 0); }
+int cublasSgemmBatched(Library *library) { return productOn(library, 0); }
+int cublasSgemmStridedBatched(Library *library) { return productOn(library, 0); }
 /** The parameters of a product, up to the type of its first factor. */
-#define PRODUCT Handle, int, int, int, int, int, Handle, Handle, int type
-int cublasSgemmEx(PRODUCT) { return product(type); }
-int cublasGemmEx(PRODUCT) { return product(type); }
-int cublasGemmBatchedEx(PRODUCT) { return product(type); }
-int cublasGemmStridedBatchedEx(PRODUCT) { return product(type); }
-int cublasLtMatmul() { return launch(); }
+#define PRODUCT Library *library, int, int, int, int, int, Handle, Handle, int type
+int cublasSgemmEx(PRODUCT) { return productOn(library, type); }
+int cublasGemmEx(PRODUCT) { return productOn(library, type); }
+int cublasGemmBatchedEx(PRODUCT) { return productOn(library, type); }
+int cublasGemmStridedBatchedEx(PRODUCT) { return productOn(library, type); }
+#define FIVE_PARAMETERS Handle, Handle, Handle, Handle, Handle
+int cublasLtMatmul(FIVE_PARAMETERS, FIVE_PARAMETERS, FIVE_PARAMETERS, Handle stream) {
+  return launchOn(stream);
+}
 
 int cudnnCreate(Handle *handle) { return newHandle(handle); }
+int cudnnSetStream(Library *library, Handle stream) { return library->stream = stream, success; }
 int cudnnCreateTensorDescriptor(Handle *descriptor) { return newHandle(descriptor); }
 int cudnnCreateFilterDescriptor(Handle *descriptor) { return newHandle(descriptor); }
 int cudnnCreateConvolutionDescriptor(Handle *descriptor) { return newHandle(descriptor); }
@@ -173,12 +213,12 @@ int cudnnBackendGetAttribute(Handle, int which, int type, int64_t room, int64_t 
                              int64_t *values) {
   return describeOnlyEngine(which, type, room, count, values);
 }
-int cudnnBackendExecute() { return launch(); }
-int cudnnPoolingForward() { return launch(); }
-int cudnnPoolingBackward() { return launch(); }
-int cudnnTransformTensor() { return launch(); }
-int cudnnBatchNormalizationForwardInference() { return launch(); }
-int cudnnBatchNormalizationForwardTrainingEx() { return launch(); }
-int cudnnBatchNormalizationBackwardEx() { return launch(); }
+int cudnnBackendExecute(Library *it) { return launchOn(it->stream); }
+int cudnnPoolingForward(Library *it) { return launchOn(it->stream); }
+int cudnnPoolingBackward(Library *it) { return launchOn(it->stream); }
+int cudnnTransformTensor(Library *it) { return launchOn(it->stream); }
+int cudnnBatchNormalizationForwardInference(Library *it) { return launchOn(it->stream); }
+int cudnnBatchNormalizationForwardTrainingEx(Library *it) { return launchOn(it->stream); }
+int cudnnBatchNormalizationBackwardEx(Library *it) { return launchOn(it->stream); }
 
 }  // extern "C"

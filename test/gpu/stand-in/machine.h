@@ -64,6 +64,8 @@ enum Counter {
   peakDeviceBytes,
   pinnedBytes,
   openedGpus,
+  busyNanoseconds,
+  resultAtNanoseconds,
   isBroken,
   counterCount
 };

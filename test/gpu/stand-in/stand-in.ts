@@ -4,13 +4,26 @@
  * all of its host code: loader, placer, checks of determinism, compilers and copies.
  *
  * By default kernels are counted, not run, and every result is zero: that shows errors, launches
- * and bytes, and what a step costs the host. With `computes` the CPU runs them (computing/).
+ * and bytes, and what a step costs the host. With `timing` they take the predicted time
+ * (timing.h), and with `computes` the CPU runs them (computing/).
  */
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { readdir, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { isOlder } from '@lockstep/shared';
 import { buildStandIn, replacedLibraries, tensorflowForCuda } from './build.ts';
+
+/** How long a GPU that does not compute takes. Times of its kernels come from test/bench. */
+export interface Timing {
+  /** Stretches all of its times, for a host that is so many times slower than the one predicted. */
+  readonly slowdown: number;
+  /** The host's time in the driver, for a kernel or a copy. */
+  readonly launchSeconds: number;
+  /** The least time of a kernel or a copy. */
+  readonly kernelSeconds: number;
+  readonly memoryBytesPerSecond: number;
+  readonly busBytesPerSecond: number;
+}
 
 export interface Machine {
   readonly gpus: number;
@@ -22,6 +35,8 @@ export interface Machine {
   readonly busyGpus: readonly number[];
   /** Whether kernels give true numbers. */
   readonly computes: boolean;
+  /** Absent: its work takes no time. */
+  readonly timing?: Timing;
   /** Decides which work of a GPU that computes runs late, and which early. */
   readonly seed: number;
 }
@@ -42,7 +57,9 @@ export const oneA100: Machine = {
  * that a GPU makes by itself. `products`: those of cuBLAS, and `products16` those among them with
  * factors of 16 bits. `peakDeviceBytes`: the most memory that it had at a time. `pinnedBytes`:
  * the host's memory that is pinned now. `openedGpus`: a bit for each GPU that it asked for a
- * context.
+ * context. With `timing`, `busyNanoseconds`: the time of its kernels, without the slowdown; and
+ * `resultAtNanoseconds`: when the results of the last function began to arrive, by the monotonic
+ * clock.
  */
 const counterNames = [
   'launches',
@@ -58,6 +75,8 @@ const counterNames = [
   'peakDeviceBytes',
   'pinnedBytes',
   'openedGpus',
+  'busyNanoseconds',
+  'resultAtNanoseconds',
 ] as const;
 export type Counts = Readonly<Record<(typeof counterNames)[number], number>>;
 
@@ -126,7 +145,14 @@ export async function standIn(
     STAND_IN_BUSY_GPUS: machine.busyGpus.join(),
     STAND_IN_SEED: String(machine.seed),
     ...(computes ? computingVariables() : {}),
+    ...(machine.timing && { STAND_IN_TIMING: inNanoseconds(machine.timing).join(' ') }),
   };
+}
+
+function inNanoseconds(timing: Timing): number[] {
+  const times = [timing.launchSeconds, timing.kernelSeconds].map((seconds) => seconds * 1e9);
+  const rates = [timing.memoryBytesPerSecond, timing.busBytesPerSecond].map((rate) => rate / 1e9);
+  return [timing.slowdown, ...times, ...rates];
 }
 
 function nvidiaSmi(

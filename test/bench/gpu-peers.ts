@@ -1,0 +1,160 @@
+/**
+ * The other workers of a run on a timed stand-in, for a host that lacks a core for each. They are
+ * Lockstep's own runtime, mailbox and mesh, in one process. In place of computing, each waits as
+ * long as the one real worker took in a recent round of that phase, drawn at random: so a round
+ * waits for the slowest of all, as it would for real ones.
+ *
+ * Arguments: the endpoint, their number, the directory of the stand-in, the real worker's process
+ * id, and a file with what `gpu-model.ts` prints.
+ */
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import {
+  connect,
+  cover,
+  createLog,
+  notRounded,
+  type RunSettings,
+  sequence,
+  systemClock,
+} from '@lockstep/shared';
+import type { Compute } from '../../packages/worker/src/compute/compute.ts';
+import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
+import type { GradientJob } from '../../packages/worker/src/compute/shard-gradients.ts';
+import { openListener } from '../../packages/worker/src/mesh/listener.ts';
+import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
+import { runWorker } from '../../packages/worker/src/runtime.ts';
+import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
+import { countsOf } from '../gpu/stand-in/stand-in.ts';
+import type { Modelled } from './gpu-prediction.ts';
+
+const [endpoint, count, directory, pid, file] = process.argv.slice(2) as [string, ...string[]];
+const { manifests, phases } = JSON.parse(readFileSync(file!, 'utf8')) as Modelled;
+
+/** By the clock of the stand-in. */
+const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+const realResultAtMs = (): number => countsOf(directory!, Number(pid)).resultAtNanoseconds / 1e6;
+
+/** How many times of the real worker are kept for a phase, and how many of its first are left out. */
+const timesKept = 100;
+const timesSkipped = 3;
+const times = phases.map(() => ({ seen: 0, recentMs: [] as number[] }));
+const random = sequence(1, 0, 0, 0);
+let latest: Readonly<Record<'round' | 'phase' | 'startMs' | 'formerAnswerMs', number>> | undefined;
+let answerMs = 0;
+
+/** Notes what the real worker took for the last round, when the next begins. */
+function beginRound({ round, phase }: GradientJob): void {
+  if (round === latest?.round) return;
+  if (latest !== undefined && (times[latest.phase]!.seen += 1) > timesSkipped) {
+    const { recentMs } = times[latest.phase]!;
+    recentMs.push(Math.max(0, realResultAtMs() - latest.startMs));
+    if (recentMs.length > timesKept) recentMs.shift();
+  }
+  latest = { round, phase, startMs: nowMs(), formerAnswerMs: answerMs };
+}
+
+const dueMs = new Set<{ readonly atMs: number }>();
+const idle = new Int32Array(new SharedArrayBuffer(4));
+
+/** Timers are only good to a millisecond. So the thread sleeps, until the next of all is due. */
+async function until(atMs: number): Promise<void> {
+  const own = { atMs };
+  dueMs.add(own);
+  for (await nextTurn(); nowMs() < atMs; await nextTurn()) {
+    const isNext = [...dueMs].every((other) => other.atMs >= atMs);
+    // One that has not begun the round yet must hear of it soon.
+    const longestMs = dueMs.size < expected ? 0.05 : Infinity;
+    if (isNext) Atomics.wait(idle, 0, 0, Math.min(longestMs, atMs - nowMs()));
+  }
+  dueMs.delete(own);
+  expected = dueMs.size === 0 ? Number(count) : dueMs.size;
+}
+let expected = Number(count);
+
+async function replay(job: GradientJob, { shardCount }: RunSettings) {
+  beginRound(job);
+  const { recentMs } = times[job.phase]!;
+  if (recentMs.length > 0) await until(latest!.startMs + recentMs[random() % recentMs.length]!);
+  // Until its times are known, they answer when it has.
+  else while (realResultAtMs() <= latest!.formerAnswerMs) await sleep(1);
+  answerMs = nowMs();
+  const { length, outcome } = phases[job.phase]!;
+  const outcomes = job.shards.map((shard) => ({ ...outcome, shard }));
+  return { length, outcomes, nodes: cover(job.shards, shardCount) };
+}
+
+/** A replica whose arithmetic and copies are a GPU's, and cost the host nothing. All is zero. */
+function replicaOf(run: RunSettings): Replica {
+  const nothing = (): void => {};
+  return {
+    write: async () => {},
+    read: async ({ start, end }) => new Float32Array(end - start),
+    resume: async () => true,
+    async gradient(job) {
+      const { outcomes, ...shape } = await replay(job, run);
+      const copies = { reduce: nothing, write: nothing, copied: async () => {} };
+      return {
+        outcomes,
+        copiedBytes: undefined,
+        sums: { ...shape, ...copies, rounded: notRounded, read: (_, __, box) => box() },
+        update: async ({ networks, isMeasured }) =>
+          networks.map((name) => {
+            const measured = isMeasured === true ? 0 : undefined;
+            return { name, gradientNorm: 0, updateNorm: measured, weightNorm: measured };
+          }),
+        close: nothing,
+      };
+    },
+    dispose: nothing,
+  };
+}
+
+function computeOf(run: RunSettings): Compute {
+  const unused = (): Promise<never> => Promise.reject(new Error('the benchmark only trains'));
+  return {
+    manifests,
+    longestGradient: Math.max(...phases.map(({ length }) => length)),
+    rounded: phases.map(() => notRounded),
+    setWeights: () => {},
+    async gradient(job, memory) {
+      const { length, ...answer } = await replay(job, run);
+      return { ...answer, flats: answer.nodes.map((_, sum) => memory!(sum, length)!) };
+    },
+    isNormInBlocks: true,
+    checkReplica: async () => ({ hasDeviceReplica: true }),
+    createReplica: async () => replicaOf(run),
+    generate: unused,
+    evaluate: unused,
+    describe: unused,
+    fingerprint: async () => '0'.repeat(64),
+    dispose: () => {},
+  };
+}
+
+const outcomes = Array.from({ length: Number(count) }, (_, index) => {
+  const peer = `peer-${index}`;
+  return runWorker({
+    endpoint,
+    connect: (events) => connect(endpoint, peer, events),
+    identity: {
+      peer,
+      name: peer,
+      host: hostname(),
+      pid: process.pid,
+      backend: 'cuda',
+      device: 'none',
+    },
+    reconnectTimeoutMs: 60_000,
+    stopTimeoutMs: 25_000,
+    sharing: createSharing(),
+    openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
+    createCompute: async (run) => computeOf(run),
+    clock: systemClock,
+    log: createLog({ level: 'error' }),
+    stopRequested: new Promise(() => {}),
+  });
+});
+console.error((await Promise.race(outcomes)).reason);
+process.exit(1);
