@@ -17,6 +17,7 @@ test('names, types and labels are an interface: dashboards and alerts hold on to
     'gauge lockstep_run_planned_steps{}',
     'gauge lockstep_run_stage{stage}',
     'gauge lockstep_run_outcome{outcome}',
+    'gauge lockstep_run_collapsed{sign}',
     'gauge lockstep_run_remaining_seconds{}',
     'counter lockstep_steps_total{}',
     'counter lockstep_images_total{}',
