@@ -350,7 +350,7 @@ const changeableTable = {
     check: stepsOrEpoch,
   },
   qualityImages: {
-    defaultDescription: 'up to 4096 for the MNIST GANs',
+    defaultDescription: '1024 or 2048 in long runs of the MNIST GANs',
     describe:
       'Number of images that each evaluation generates, and scores by fid and coverage (0: none)',
     check: whole(0, mostQualityImages),

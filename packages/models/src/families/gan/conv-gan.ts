@@ -113,7 +113,7 @@ function recipeFor({ real, samples, settings }: RecipeArguments<Settings>): Reci
       generator: { ...optimizer, average: { decay: 0.999, warmup: true } },
       discriminator: optimizer,
     },
-    qualityImages: 4096,
+    qualityImages: 2048,
     generate: ({ networks, z }) => networks.generator(z),
   });
 }

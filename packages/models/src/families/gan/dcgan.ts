@@ -49,7 +49,7 @@ export function dcgan(width: number): RecipeFunction {
       },
       phases: ganPhases,
       optimizers: { generator: optimizer, discriminator: optimizer },
-      qualityImages: 4096,
+      qualityImages: 2048,
       generate: ({ networks, z }) => networks.generator(z),
     });
   });
