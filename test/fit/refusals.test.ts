@@ -29,6 +29,28 @@ class Forgetful extends tf.layers.Layer {
   }
 }
 
+class Coin extends tf.layers.Layer {
+  static className = 'Coin';
+  override call(inputs: Tensor | Tensor[], { training }: { training?: boolean }): Tensor {
+    return tf.mul([inputs].flat()[0]!, training === true && Math.random() < 1e-9 ? 0 : 1);
+  }
+}
+
+/** Its inner layer gets weights at its first use, which are not among the model's. */
+class Residual extends tf.layers.Layer {
+  static className = 'Residual';
+  private readonly inner = tf.layers.dense({ units: 1 });
+  override call(inputs: Tensor | Tensor[]): Tensor {
+    return tf.add([inputs].flat()[0]!, this.inner.apply(inputs) as Tensor);
+  }
+}
+
+class Scaled {
+  readonly scale = 2;
+  readonly loss = (target: Tensor, output: Tensor): Tensor =>
+    tf.mul(tf.sub(target, output), this.scale);
+}
+
 const hidden = new WeakMap<object, number>();
 const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: FitArgs]> = {
   'a model that is not compiled': [() => tf.sequential(), /^Compile the model/],
@@ -80,11 +102,32 @@ const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: Fi
     () => withLayers(new Forgetful({ factor: 2, name: 'mine' })),
     /^Workers cannot rebuild the layer 'mine': its 'factor' is 2 in the script, and 1 when/,
   ],
+  'a loss that counts its calls': [
+    () => {
+      let calls = 0;
+      return dense(sgd, {
+        loss: (_: Tensor, output: Tensor) => tf.mul(output, (calls += 1) > 1000 ? 2 : 1),
+      });
+    },
+    /^The variable 'calls', which 'loss' uses, changes whenever the model is computed/,
+  ],
+  'a layer that tosses a coin': [
+    () => withLayers(new Coin({ name: 'mine' })),
+    /^The layer 'mine' calls Math\.random\(\)/,
+  ],
+  'a layer that builds another at its first use': [
+    () => withLayers(new Residual({ name: 'mine' })),
+    /^The layer 'mine' holds a weight that is not among those of the model/,
+  ],
+  'a loss that uses this': [
+    () => dense(sgd, { loss: new Scaled().loss }),
+    /^The loss uses 'this' of the code around it/,
+  ],
   'a loss that only the script has': [
     () => {
       const model = dense(sgd);
-      (model as unknown as { model: LayersModel }).model.lossFunctions[0] =
-        tf.metrics.meanAbsoluteError;
+      (model as unknown as { model: LayersModel }).model.lossFunctions[0] = (target, output) =>
+        tf.add(tf.squaredDifference(target, output), 100);
       return model;
     },
     /^Workers compute the loss [\d.]+ for the first samples, and the script's model/,

@@ -11,6 +11,18 @@ export interface CallbackArgs {
   readonly yieldEvery?: ConstructorParameters<Tf['CustomCallback']>[1];
 }
 
+/** What every callback of TF.js has. Anything else is a set of some hooks. */
+const methods = [
+  'setParams',
+  'setModel',
+  'onTrainBegin',
+  'onTrainEnd',
+  'onEpochBegin',
+  'onEpochEnd',
+  'onBatchBegin',
+  'onBatchEnd',
+] as const;
+
 /** Whether a callback does anything before or after a batch. */
 function needsBatches(tf: Tf, callback: Callback): boolean {
   const hasOwn = (base: Pick<Callback, Hook>): boolean =>
@@ -30,9 +42,9 @@ export function createCallbacks(
 ) {
   const given = [args.callbacks ?? []].flat() as Partial<Callback>[];
   const all = given.map((each) =>
-    each.setParams === undefined
-      ? new tf.CustomCallback(each as never, args.yieldEvery)
-      : (each as Callback),
+    methods.every((name) => typeof each[name] === 'function')
+      ? (each as Callback)
+      : new tf.CustomCallback(each as never, args.yieldEvery),
   );
   for (const callback of all) {
     callback.setParams(params as never);

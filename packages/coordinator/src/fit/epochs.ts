@@ -90,7 +90,8 @@ class EpochLoop {
     call.model.stopTraining = false;
     for (let epoch = initialEpoch; epoch < epochs && !call.model.stopTraining; epoch += 1) {
       call.lastStep =
-        trainer.steps + (epochs - epoch) * (data.batchCount ?? data.params.steps ?? 1);
+        trainer.steps +
+        Math.ceil(epochs - epoch) * Math.max(1, data.batchCount ?? data.params.steps ?? 1);
       const recorded = await journal?.recordedEpoch(epoch);
       const skipped = recorded && journal!.usingWeights;
       await callbacks.call('onEpochBegin', [epoch, {}], skipped);
@@ -100,6 +101,9 @@ class EpochLoop {
         ...this.named(meansOf(record.validation), 'val_'),
         ...this.named(meansOf(record.batches)),
       };
+      for (const [name, value] of Object.entries(logs))
+        if (!Number.isFinite(value))
+          warnOnce(`'${name}' of an epoch is not finite. Does it divide by zero?`);
       if (recorded === undefined) this.bar.endEpoch(logs);
       await callbacks.call('onEpochEnd', [epoch, logs], skipped);
       await history.onEpochEnd(epoch, logs);

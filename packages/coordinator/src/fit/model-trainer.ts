@@ -3,8 +3,9 @@
  * for the next call. No result depends on whether they were kept.
  */
 import { lossAndMetrics } from '@lockstep/models';
-import { type LayersModel, LockstepError, sha256, type Tf } from '@lockstep/shared';
-import { chooseSharding, type Sharding } from './differences.ts';
+import { type LayersModel, sha256, type Tf } from '@lockstep/shared';
+import { conform } from './conform.ts';
+import { checkRealTargets, chooseSharding, type Sharding } from './differences.ts';
 import { type DrivenRun, type Results, startDrivenRun } from './driven-run.ts';
 import { createMirror, type Mirror } from './mirror.ts';
 import {
@@ -16,6 +17,8 @@ import {
 } from './model-recipe.ts';
 import { warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
+import { OrderLength } from './order-length.ts';
+import { refuseOwnState } from './own-state.ts';
 import {
   type Field,
   type Rows,
@@ -48,10 +51,16 @@ interface Workers {
   readonly run: DrivenRun;
   readonly sharding: Sharding;
   readonly mirror: Mirror;
+  readonly orderLength: OrderLength;
 }
 
 /** Relative difference of two losses from which models differ: more than a GPU's TF32 explains. */
 const lossTolerance = 0.01;
+
+/** The first batch of so many calls is checked in the script, which slows `trainOnBatch`. */
+const mostCheckedCalls = 8;
+/** The longest run that the option `steps` allows: more than any script reaches. */
+const mostSteps = 2 ** 31;
 
 /** Splits batches into orders: those of the usual size go together, and may end with another. */
 function inOrders(batches: readonly Rows[], batchSize: number, mayEndWithOther: boolean): Rows[][] {
@@ -64,17 +73,6 @@ function inOrders(batches: readonly Rows[], batchSize: number, mayEndWithOther: 
   return orders;
 }
 
-function checkFields(wanted: readonly Field[], { fields }: Rows): void {
-  const text = ({ dtype, shape }: Field): string => `${dtype} [${['n', ...shape].join(', ')}]`;
-  const index =
-    fields === wanted ? -1 : fields.findIndex((field, at) => text(field) !== text(wanted[at]!));
-  if (index !== -1)
-    throw new LockstepError(
-      'data-invalid',
-      `All batches of a call need the same types and shapes, validation included: one has ${text(fields[index]!)} where the first had ${text(wanted[index]!)}. Pad sequences to one length, and cast tensors to one type.`,
-    );
-}
-
 export class ModelTrainer {
   /** The steps that the model has had. They key shuffling and noise. */
   steps: number;
@@ -85,6 +83,7 @@ export class ModelTrainer {
   private starting: DrivenRun | undefined;
   private closing: Promise<void> | undefined;
   private call: Call | undefined;
+  private checkedCalls = 0;
   /** Hashes of the recipes for which workers have computed the script's loss. */
   private readonly verified = new Set<string>();
 
@@ -93,24 +92,42 @@ export class ModelTrainer {
     this.steps = steps;
   }
 
-  /** Trains on batches, and leaves the result in the script's model. Returns that of each batch. */
+  /**
+   * Trains on batches, and leaves the result in the script's model. Returns that of each batch, of
+   * which there are fewer if the script sets `stopTraining` meanwhile.
+   */
   async train(
     call: Call,
-    batches: readonly Rows[],
+    given: readonly Rows[],
     onStep: (results: Results) => void = () => {},
   ): Promise<Results[]> {
-    const { run, mirror } = await this.prepare(call, batches, true);
+    const isFirst = call.first === undefined;
+    const batches = this.conformed(call, given);
+    const { run, mirror, sharding, orderLength } = await this.prepare(call, batches, true);
+    if (isFirst && (this.checkedCalls += 1) <= mostCheckedCalls)
+      unwatched(() => checkRealTargets(this.tf, call.model, batches[0]!, sharding));
     const all: Results[][] = [];
-    for (const order of inOrders(batches, call.batchSize, false)) {
-      all.push(await run.train(order, mirror.push(call.model), onStep));
-      mirror.pull(call.model, order.length);
-      this.steps += order.length;
-    }
+    for (const alike of inOrders(batches, call.batchSize, false))
+      for (let start = 0; start < alike.length;) {
+        if (all.length > 0 && call.model.stopTraining) return all.flat();
+        const order = alike.slice(start, (start += orderLength.steps));
+        const startMs = performance.now();
+        let trainedMs = startMs;
+        const results = await run.train(order, mirror.push(call.model), (each) => {
+          trainedMs = performance.now();
+          onStep(each);
+        });
+        all.push(results);
+        mirror.pull(call.model, order.length);
+        this.steps += order.length;
+        orderLength.note(order.length, trainedMs - startMs, performance.now() - trainedMs);
+      }
     return all.flat();
   }
 
   /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
-  async evaluate(call: Call, batches: readonly Rows[]): Promise<[Results, number][]> {
+  async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
+    const batches = this.conformed(call, given);
     const { run, mirror, sharding } = await this.prepare(call, batches, false);
     if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
       warnOnce(
@@ -132,6 +149,11 @@ export class ModelTrainer {
     await (this.closing = run?.close(reason) ?? this.closing);
   }
 
+  private conformed(call: Call, batches: readonly Rows[]): Rows[] {
+    const { fields } = call.first ?? batches[0]!;
+    return unwatched(() => batches.map((rows) => conform(this.tf, call.model, fields, rows)));
+  }
+
   /** Returns workers that have the script's model as it is now, and take these batches. */
   private async prepare(call: Call, batches: readonly Rows[], trains: boolean): Promise<Workers> {
     this.call = call;
@@ -142,10 +164,8 @@ export class ModelTrainer {
       refuse(
         `${change} has changed during training, and workers still have what it was. Change it between two calls, such as those of a loop with epochs: 1.`,
       );
-    for (const rows of batches) {
-      checkFields(first.fields, rows);
-      if (trains) call.batchSize = Math.max(call.batchSize, rows.ids.length);
-    }
+    if (trains)
+      for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
     const key = JSON.stringify([specsOf(first.fields), call.batchSize, call.options]);
     const kept = this.workers;
     if (
@@ -167,6 +187,7 @@ export class ModelTrainer {
     const { fields } = call.first!;
     options.signal?.throwIfAborted();
     const recipe = recipeText(tf, model, { batchSize, data: specsOf(fields) });
+    unwatched(() => refuseOwnState(tf, model, fields, batchSize));
     const sharding = unwatched(() => chooseSharding(tf, model, fields, batchSize, options.shards));
     const firstRound = this.steps;
     const { signal: _, ...lasting } = options;
@@ -179,21 +200,26 @@ export class ModelTrainer {
       options: lasting,
       metricNames: metricNames(model),
       firstRound,
-      expectedSteps: () => Math.max(this.call!.lastStep, this.steps) - firstRound,
+      expectedSteps: () =>
+        Math.min(mostSteps, Math.max(this.call!.lastStep, this.steps) - firstRound),
       announce: (sentence) => this.call!.announce(sentence),
     }));
     try {
       const mirror = createMirror(tf, model, await run.ready);
       if (!this.verified.has(sha256(recipe))) {
+        // Two samples are two shards, whose mean is the script's loss only if that is a mean.
+        const few = unwatched(() => checkRealTargets(tf, model, sliceRows(rows, 0, 2), sharding))
+          ? 2
+          : 1;
         const probe = {
-          ...sliceRows(rows, 0, sharding.isMean ? 2 : batchSize),
+          ...sliceRows(rows, 0, sharding.isMean ? few : batchSize),
           fields: withoutClassWeights(rows.fields),
         };
         const theirs = run.evaluate([probe], mirror.push(model), false);
         await compareLosses(tf, model, probe, theirs);
         this.verified.add(sha256(recipe));
       }
-      return { run, sharding, mirror };
+      return { run, sharding, mirror, orderLength: new OrderLength() };
     } catch (error) {
       await run.close();
       throw error;
@@ -213,7 +239,9 @@ async function compareLosses(
   const compute = (): number =>
     tf.tidy(() => {
       const batch = tensorsOf(tf, rows);
-      const outputs = model.predictOnBatch(model.inputs.map((_, index) => batch[`x${index}`]!));
+      const inputs = model.inputs.map((_, index) => batch[`x${index}`]!);
+      // `predictOnBatch` would insist on the size of a `batchInputShape`, which `model.fit` does not.
+      const outputs = model.predict(inputs, { batchSize: rows.ids.length });
       return lossAndMetrics(tf, model, [outputs].flat(), batch)[0].dataSync()[0]!;
     });
   const [[theirs], ours] = await Promise.all([

@@ -36,18 +36,31 @@ function libraryOf(tf: Tf): ReadonlyMap<unknown, string> {
   return paths;
 }
 
+function compiles(expression: string): boolean {
+  try {
+    return Boolean(new Script(`(${expression})`));
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Whether an arrow function uses the `this` of the code around it. `new.target` is bound wherever
+ * `this` is, and is a syntax error elsewhere.
+ */
+function usesOuterThis(expression: string): boolean {
+  const replaced = expression.replace(/(?<![\w$#]|[^.]\.)this(?![\w$])/g, 'new.target');
+  // A function that is no arrow makes `new.target` valid, unless `this` was the name of a property.
+  return (
+    replaced !== expression && !compiles(replaced) && compiles(`function () { (${replaced}); }`)
+  );
+}
+
 const expressions = new WeakMap<object, string | undefined>();
 
 /** A function's source as an expression; undefined if it has none, as a bound or native one. */
 function expressionOf(value: object): string | undefined {
   const source = Function.prototype.toString.call(value);
-  const compiles = (text: string): boolean => {
-    try {
-      return Boolean(new Script(`(${text})`));
-    } catch {
-      return false;
-    }
-  };
   // The source of a method is an expression only within an object.
   if (!expressions.has(value))
     expressions.set(value, [source, `Object.values({ ${source} })[0]`].find(compiles));
@@ -136,7 +149,14 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
     cannot: (why: string) => never,
   ): string {
     const expression =
-      expressionOf(value) ?? cannot('is a bound or native function, or uses import.meta');
+      expressionOf(value) ??
+      refuse(
+        `${what} is a bound or native function, or uses import.meta, so it cannot be sent to workers. In place of a bound method, write a function that uses plain values, as after const { scale } = this.`,
+      );
+    if (usesOuterThis(expression))
+      refuse(
+        `${what} uses 'this' of the code around it, which cannot be sent to workers. Take the values out before the function, as in const { scale } = this, and use those.`,
+      );
     const methods = value.prototype ?? {};
     if (!isOwnClass(value) && Object.keys(methods).length > 0)
       return cannot('is a class that was compiled to ES5');

@@ -16,7 +16,8 @@ const levels: Partial<Record<RecordEntry['event'], keyof Log>> = {
   'rate-lowered': 'info',
 };
 
-export function createLogSink(log: Log): RunSink {
+/** `isDriven`: the program that drives the run judges its evaluations itself. */
+export function createLogSink(log: Log, isDriven = false): RunSink {
   return sinkOf({
     record({ entry }) {
       // The progress sink logs each wait once.
@@ -48,7 +49,7 @@ export function createLogSink(log: Log): RunSink {
       );
       log.info(`${about}: ${shown.join(', ')}.`);
       for (const [name, value] of stats)
-        if (!Number.isFinite(value))
+        if (!Number.isFinite(value) && !isDriven)
           log.warn(
             `${about}: ${name} is ${value}, and null in evaluations.jsonl. Check the recipe's metrics.`,
           );

@@ -108,7 +108,12 @@ export function createRecorder(options: RecorderOptions) {
     record: ({ entry }) => directory.appendEvent(entry),
   });
   // The times of a worker that leaves are counted before the metrics end its series.
-  const reporters = [times, metrics, createLogSink(log), createProgressSink(options, throughput)];
+  const reporters = [
+    times,
+    metrics,
+    createLogSink(log, plan.isDriven),
+    createProgressSink(options, throughput),
+  ];
   const sinks: readonly RunSink[] = [own, ...reporters, roster, ...options.sinks];
 
   return {

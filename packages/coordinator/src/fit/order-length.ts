@@ -1,0 +1,19 @@
+/** The script's model is at most about this far behind its training, unless it is large. */
+const usualMs = 2000;
+/** Training goes on at least this many times as long as it takes to bring the model back. */
+const trainingPerReturn = 50;
+const growth = 8;
+
+/**
+ * Decides how many steps an order has. The script's model gets its weights only after each, and a
+ * timer or a handler of Ctrl-C may read them at any time. No result depends on the length.
+ */
+export class OrderLength {
+  steps = growth;
+
+  /** Takes note of an order: how long its steps took, and then the return of the model. */
+  note(steps: number, trainingMs: number, returnMs: number): void {
+    const fitting = (steps * Math.max(usualMs, trainingPerReturn * returnMs)) / trainingMs;
+    this.steps = Math.max(1, Math.min(Math.max(growth * steps, this.steps), Math.floor(fitting)));
+  }
+}

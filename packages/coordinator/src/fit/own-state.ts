@@ -1,0 +1,56 @@
+/**
+ * Refuses code of a script that does something else in each call. Workers record a step once and
+ * repeat it, so a counter would stand still, and a coin be tossed once.
+ */
+import type { LayersModel, Tf } from '@lockstep/shared';
+import { describeModel, firstChange } from './model-recipe.ts';
+import { layerProbes, lossProbe, type Probe, runProbe } from './probes.ts';
+import type { Field } from './rows.ts';
+import { refuse } from './script-tf.ts';
+
+/* oxlint-disable no-restricted-properties -- The script's calls are watched, and no number is used. */
+/** Whether `run` calls Math.random, other than through TF.js's operations, which workers seed. */
+function callsRandom(tf: Tf, run: () => void): boolean {
+  const { random } = Math;
+  let hasCalled = false;
+  Math.random = (): number => {
+    const scope = tf.engine().state.activeScope as { readonly name: string } | null;
+    hasCalled ||= scope?.name.endsWith(tf.OP_SCOPE_SUFFIX) !== true;
+    return random();
+  };
+  try {
+    run();
+  } finally {
+    Math.random = random;
+  }
+  return hasCalled;
+}
+/* oxlint-enable no-restricted-properties */
+
+export function refuseOwnState(
+  tf: Tf,
+  model: LayersModel,
+  fields: readonly Field[],
+  batchSize: number,
+): void {
+  const probes: (readonly [subject: string, probe: Probe])[] = [
+    ['A loss or a metric', lossProbe(tf, model, fields, 1)],
+    ...layerProbes(tf, model).map(([{ name }, probe]) => [`The layer '${name}'`, probe] as const),
+  ];
+  const callAll = (): void => {
+    for (const [subject, probe] of probes)
+      if (callsRandom(tf, () => runProbe(tf, probe, 2) ?? runProbe(tf, probe, batchSize)))
+        refuse(
+          `${subject} calls Math.random(), and workers would repeat its first result in every step. Draw a number for each sample with tf.randomUniform, and compute with that tensor.`,
+        );
+  };
+  // The first call may fill a cache, or build a layer within a layer, which `describeModel` refuses.
+  callAll();
+  const before = describeModel(tf, model);
+  callAll();
+  const change = firstChange(before, describeModel(tf, model));
+  if (change !== undefined)
+    refuse(
+      `${change} changes whenever the model is computed, and on workers it would stand still. Change it from outside, between two calls, such as those of a loop with epochs: 1.`,
+    );
+}

@@ -1,0 +1,123 @@
+/** Calls the losses, metrics and own layers of a script's model on made-up numbers, to judge them. */
+import { allLayers, isOwnClass, type Layer, lossAndMetrics } from '@lockstep/models';
+import { elementCount, inputRows, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
+import { type Field, type Rows, tensorsOf } from './rows.ts';
+
+/** Some code of the script, with arguments for it. */
+export interface Probe {
+  /** Makes arguments with so many samples. */
+  make(samples: number): Tensor[];
+  compute(tensors: Tensor[]): Tensor[];
+}
+
+/** Made-up numbers from 0 to below 1, the same in every call. */
+function madeUp(
+  tf: Tf,
+  samples: number,
+  shape: readonly (number | null)[],
+  stream: number,
+): Tensor {
+  const sizes = shape.map((size) => size ?? 2);
+  const spec = { shape: [elementCount(sizes)], distribution: 'uniform' } as const;
+  return tf.tensor(inputRows(spec, 1, stream, 0, 0, samples).slice(), [samples, ...sizes]);
+}
+
+const targetsIn = (fields: readonly Field[]): Field[] =>
+  fields.filter(({ name }) => !name.startsWith('x'));
+
+function probeOfTargets(
+  tf: Tf,
+  model: LayersModel,
+  targets: readonly Field[],
+  makeTargets: (samples: number) => Tensor[],
+): Probe {
+  const output = (samples: number, index: number): Tensor => {
+    const known = targets[index]!.shape;
+    const shape = model.outputs[index]!.shape.slice(1).map(
+      (size, axis) => size ?? known[axis] ?? null,
+    );
+    return tf.add(tf.mul(madeUp(tf, samples, shape, targets.length + index), 0.9), 0.05);
+  };
+  return {
+    make: (samples) => [
+      ...makeTargets(samples),
+      ...model.outputs.map((_, index) => output(samples, index)),
+    ],
+    compute: (tensors) =>
+      lossAndMetrics(
+        tf,
+        model,
+        tensors.slice(targets.length),
+        Object.fromEntries(targets.map(({ name }, index) => [name, tensors[index]])),
+      ),
+  };
+}
+
+/** The loss and the metrics for targets of 0 and 1, but `padding` in the last samples. */
+export function lossProbe(
+  tf: Tf,
+  model: LayersModel,
+  fields: readonly Field[],
+  padding: number,
+): Probe {
+  const targets = targetsIn(fields);
+  return probeOfTargets(tf, model, targets, (samples) =>
+    targets.map(({ shape, dtype }, index) => {
+      const padded = Math.floor((3 * samples) / 8);
+      const values = tf.round(madeUp(tf, samples - padded, shape, index));
+      return tf.cast(tf.concat([values, tf.mul(tf.ones([padded, ...shape]), padding)]), dtype);
+    }),
+  );
+}
+
+/** The loss and the metrics for the targets of the first of these real samples. */
+export function realLossProbe(tf: Tf, model: LayersModel, { fields, ids }: Rows): Probe {
+  const targets = targetsIn(fields);
+  return probeOfTargets(tf, model, targets, (samples) =>
+    Object.values(tensorsOf(tf, { fields: targets, ids: ids.subarray(0, samples) })),
+  );
+}
+
+/** The first output, in training, of each layer that is the script's own. */
+export function layerProbes(tf: Tf, model: LayersModel): [Layer, Probe][] {
+  return allLayers(model).flatMap((layer): [Layer, Probe][] => {
+    const shapes = layer.inboundNodes[0]?.inputShapes as (number | null)[][] | undefined;
+    if (!isOwnClass(layer.constructor) || shapes === undefined || 'layers' in layer) return [];
+    const probe: Probe = {
+      make: (samples) => shapes.map((shape, index) => madeUp(tf, samples, shape.slice(1), index)),
+      compute: (inputs) => [layer.call(inputs, { training: true })].flat().slice(0, 1),
+    };
+    return [[layer, probe]];
+  });
+}
+
+/** Samples from the first number to before the second. */
+export type Part = readonly [start: number, end: number];
+
+/**
+ * Computes a probe's numbers for each part of one batch; by default for all of it. Undefined if the
+ * code throws, which it may do for made-up samples.
+ */
+export function runProbe(
+  tf: Tf,
+  probe: Probe,
+  samples: number,
+  parts: readonly Part[] = [[0, samples]],
+): number[][] | undefined {
+  try {
+    return tf.tidy(() => {
+      const whole = probe.make(samples);
+      return parts.map(([start, end]) =>
+        probe
+          .compute(whole.map((each) => tf.slice(each, start, end - start)))
+          .flatMap((each) => [...each.dataSync()]),
+      );
+    });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether numbers differ by more than rounding. Those that are not finite do not. */
+export const differ = (left: number, right: number): boolean =>
+  Math.abs(left - right) > 1e-3 * Math.abs(left) + 1e-6;
