@@ -45,7 +45,7 @@ case $status in 0 | "$stopped") wait "$workers" ;; esac
 # scancel, the time limit and a preemption all send SIGTERM, and Slurm would queue even a cancelled job again: so ask it what has happened.
 if [ "$status" = "$stopped" ]; then
   case "$signal $(scontrol show job "$SLURM_JOB_ID")" in
-    USR2*JobState=RUNNING* | *JobState=RUNNING*\ PreemptTime=[0-9]* | *Reason=TimeLimit*) scontrol requeue "$SLURM_JOB_ID" ;;
+    USR2*JobState=RUNNING* | USR2*JobState=SIGNALING* | *JobState=RUNNING*\ PreemptTime=[0-9]* | *Reason=TimeLimit*) scontrol requeue "$SLURM_JOB_ID" ;;
   esac
 fi
 exit "$status"

@@ -104,7 +104,7 @@ async function submitted(t: TestContext, run: Slurm['run'], pauseMs: number, ...
 function stateAfterwards(run: Slurm['run'], job: string, log: Program): Promise<string> {
   return eventually(log, 'the end of a life of the job', async () => {
     const state = await run('squeue', '-h', '--states=all', `--job=${job}`, '-o', '%T');
-    return !['RUNNING', 'COMPLETING', 'STOPPED'].includes(state) && state;
+    return !['RUNNING', 'SIGNALING', 'COMPLETING', 'STOPPED'].includes(state) && state;
   });
 }
 
