@@ -30,8 +30,8 @@ trap 'signal=TERM; kill -USR2 "$coordinator" 2> /dev/null' TERM
 
 # A worker that dies is done without; when all of them have, they are started again for as long as there is a coordinator.
 while kill -0 "$coordinator" 2> /dev/null; do
-  # srun does not take over how many processors a task of the job has.
-  srun --job-name=workers --kill-on-bad-exit=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} "$lockstep" slurm worker "${defaults[@]}" "$@"
+  # srun does not take over how many processors a task of the job has. Workers end with 0 once the run is over: new ones would wait in vain.
+  srun --job-name=workers --kill-on-bad-exit=0 ${SLURM_CPUS_PER_TASK:+--cpus-per-task="$SLURM_CPUS_PER_TASK"} "$lockstep" slurm worker "${defaults[@]}" "$@" && break
   sleep 1
 done &
 workers=$!
