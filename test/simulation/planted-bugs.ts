@@ -40,7 +40,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/answers.ts`,
     find: "if (event.workId !== worker.work?.id) return 'unasked';",
     replace: 'if (event.workId !== worker.work?.id) return undefined;',
-    world: 116,
+    world: 98,
   },
   {
     name: 'a worker that owes an answer never times out',
@@ -54,7 +54,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/membership.ts`,
     find: 'dismiss(state, peer, `No answer within ${seconds} s.`);',
     replace: '',
-    world: 116,
+    world: 76,
   },
   {
     name: 'a WORK does not move the deadline of its worker',
@@ -68,7 +68,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/gathering.ts`,
     find: 'state.joinDeadlineMs = state.nowMs + plan.joinTimeoutMs;',
     replace: '',
-    world: 44,
+    world: 23,
   },
   {
     name: 'the join time-out fails a run that has workers enough',
@@ -111,7 +111,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/pace.ts`,
     find: '    work.shards = [];\n',
     replace: '',
-    world: 12,
+    world: 6,
   },
   {
     name: 'a late worker that has answered gets no work any more',
@@ -202,7 +202,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${training}/model.ts`,
     find: 'optimizer.restore(before.optimizer);',
     replace: 'void before;',
-    world: 61,
+    world: 7,
   },
   {
     name: 'a commit does not wait until a checkpoint has read the model',
@@ -251,7 +251,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'packages/coordinator/src/session/serve.ts',
     find: '[name, version]',
     replace: '[name, version * 0]',
-    world: 61,
+    world: 7,
   },
   {
     name: 'the coordinator sets its timer once only',
@@ -274,14 +274,14 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'if (!isCurrent(state, order) || workId <= state.newestWorkId) return [];',
     replace:
       "if (!isCurrent(state, order)) return [];\n  if (workId <= state.newestWorkId) return [{ do: 'compute', order }];",
-    world: 116,
+    world: 236,
   },
   {
     name: 'a worker that was given up for a while does not come back',
     file: 'packages/worker/src/core/membership.ts',
     find: "return seek(state, nowMs, [{ do: 'log', sentence }, { do: 'hello' }]);",
     replace: "return seek(state, nowMs, [{ do: 'log', sentence }]);",
-    world: 134,
+    world: 76,
   },
   {
     name: 'a worker computes two orders at once',
@@ -323,7 +323,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'packages/coordinator/src/reporting/loss-lines.ts',
     find: 'if (step <= writtenStep) return false;',
     replace: '',
-    world: 54,
+    world: 39,
   },
   {
     name: 'the checksums of replicas are not compared',
@@ -372,18 +372,21 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/membership.ts`,
     find: 'if (shards.length === 0 || isOwed(state, shards)) return;',
     replace: 'if (shards.length === 0 || isOwed(state, shards) || worker.handedOut) return;',
+    world: 4,
   },
   {
     name: 'a worker that freezes in a round that was handed out is waited for without end',
     file: `${core}/ahead.ts`,
     find: 'handedOut.round += 1;',
     replace: 'handedOut.round += 1;\n    worker.deadlineMs = Infinity;',
+    world: 1,
   },
   {
     name: 'after a join, the others go on with the shards that were handed out to them',
     file: `${core}/ahead.ts`,
     find: 'shards.join() === handedOut.shards.join()',
     replace: 'shards.length <= handedOut.shards.length',
+    world: 8,
   },
   {
     name: 'after a resume, the rounds that are handed out count their samples from that start',
@@ -391,24 +394,20 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'return { ahead };',
     replace:
       'const skipped = state.startStep * state.plan.run.batchSize;\n  return { ahead: ahead.map((each) => ({ ...each, samplePosition: each.samplePosition - skipped })) };',
+    world: 12,
   },
   {
     name: 'a round that is handed out ahead takes the samples of the first one',
     file: 'packages/worker/src/core/ahead.ts',
     find: 'round: message.round + 1,',
     replace: 'round: message.round + 1, samplePosition: _,',
-  },
-  {
-    name: 'a loan hands out its last step ahead, and goes on past it',
-    file: `${core}/loan.ts`,
-    find: '.filter((each) => !pausesAfterStep(state, each))',
-    replace: '',
+    world: 4,
   },
   {
     name: 'a cut connection is cut again, and the client is never told',
     file: 'test/simulation/memory-transport.ts',
     find: 'deliveries.splice(0, deliveries.length - (ended ? 1 : 0))',
     replace: 'deliveries.splice(0)',
-    world: 35,
+    world: 4,
   },
 ];

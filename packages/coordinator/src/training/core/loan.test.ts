@@ -129,6 +129,15 @@ const lentTo = (effects: Effect[]): string[] =>
   );
 
 describe('a loan', () => {
+  test('hands out a quarter of a second in one message to members with the samples, up to its last step', () => {
+    const state = create({ lending, totalSteps: 100, checkpointEverySteps: 20 });
+    join(state, ['a', 'b'], 'wasm', { hasSamples: true });
+    const fed = only(train(state, 39), 'feed').map(
+      ({ cursor, ahead, isLast }) => `${cursor.round}+${ahead.length}${isLast ? ' last' : ''}`,
+    );
+    assert.deepEqual(fed, ['4+25', '30+7', '38+0', '39+0 last']);
+  });
+
   test('hands out four rounds ahead, and commits a round when every member has reported it', () => {
     const state = lent(['a', 'b']);
     assert.equal(state.loan!.fed.round, 4);
