@@ -223,7 +223,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/membership.ts`,
     find: 'isOlder(identity, namesake) ? peer : namesake.peer',
     replace: 'namesake.peer',
-    world: 8,
+    world: 173,
   },
   {
     name: 'a run resumed within a step forgets the stats of its first rounds',
@@ -235,8 +235,8 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a checkpoint is written before the lines of losses.jsonl that it counts on',
     file: 'packages/coordinator/src/session/serve.ts',
-    find: 'directory\n        .flush()\n        .then(() => store.write(',
-    replace: '(store.write(',
+    find: 'directory.flush().then(',
+    replace: 'Promise.resolve().then(',
     world: 9,
   },
   {
