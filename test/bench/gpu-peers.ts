@@ -36,7 +36,9 @@ const { manifests, phases } = JSON.parse(readFileSync(file!, 'utf8')) as Modelle
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 const realResultAtMs = (): number => countsOf(directory!, Number(pid)).resultAtNanoseconds / 1e6;
 
-/** How many times of the real worker are kept for a phase, and how many of its first are left out. */
+/**
+ * How many times of the real worker are kept for a phase, and how many of its first are left out.
+ */
 const timesKept = 100;
 const timesSkipped = 3;
 const times = phases.map(() => ({ seen: 0, recentMs: [] as number[] }));

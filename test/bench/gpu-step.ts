@@ -1,5 +1,7 @@
-/** Trains on a timed stand-in, and measures the wall time of a step, and what it asks of the host. */
-import { readFile, writeFile } from 'node:fs/promises';
+/**
+ * Trains on a timed stand-in, and measures the wall time of a step, and what it asks of the host.
+ */
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -76,6 +78,9 @@ export async function measureStep(run: Run, { repeats, slowdown }: Options): Pro
     const usage = (steps: number): ReturnType<typeof usageAfter> =>
       usageAfter(steps, coordinator, { programs, real }, directory);
     const samples: StepCosts[] = [];
+    await usage(1);
+    if (isReplayed)
+      await yieldBackground([coordinator.pid, ...programs.map(({ child }) => child.pid!)]);
     for (let before = await usage(run.steps); samples.length < repeats;) {
       const after = await usage(before.steps + run.steps);
       samples.push(costsBetween(before, after, slowdown));
@@ -119,6 +124,19 @@ async function startPeers(
   await writeFile(file, JSON.stringify(modelled));
   const given = [endpoint, workers - 1, directory, child.pid, file].map(String);
   return start(process.execPath, [...withSources, fileOf('gpu-peers.ts'), ...given]);
+}
+
+/**
+ * A host with several GPUs has spare cores for V8's compiler and collector. Here they get what is
+ * idle, so that a thread that wakes never waits for them.
+ */
+async function yieldBackground(pids: readonly number[]): Promise<void> {
+  for (const pid of pids)
+    for (const thread of await readdir(`/proc/${pid}/task`)) {
+      const name = await readFile(`/proc/${pid}/task/${thread}/comm`, 'utf8');
+      if (Number(thread) !== pid && /^(node|V8Worker)$/m.test(name))
+        await start('chrt', ['--idle', '--pid', '0', thread]).ended;
+    }
 }
 
 type Usage = Awaited<ReturnType<typeof usageAfter>>;

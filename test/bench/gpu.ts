@@ -186,7 +186,7 @@ async function compare(
 }
 
 async function flagsOfSubject(subject: Subject, directory: string): Promise<string[]> {
-  if (isMnistGan(subject)) return flagsOf({ recipe: subject });
+  if (isMnistGan(subject)) return flagsOf({ recipe: subject, 'quality-images': 0 });
   const large = largeModels[subject];
   if (large !== undefined) {
     const [model, data] = [
