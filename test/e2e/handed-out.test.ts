@@ -1,4 +1,6 @@
-/** Rounds of a star that are handed out ahead, with real processes, mailboxes and shared samples. */
+/**
+ * Rounds of a star that are handed out ahead, with real processes, mailboxes and shared samples.
+ */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { errorTable } from '@lockstep/shared';

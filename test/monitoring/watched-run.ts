@@ -19,7 +19,8 @@ export const settings = [
 
 /**
  * Matches questions that may have no answer: most machines that run tests have no GPU, the run is
- * not private and does not score its images, and no worker leaves by itself. All others must have one.
+ * not private and does not score its images, and no worker leaves by itself. All others must have
+ * one.
  */
 export const unanswered = /: (GPU|Which GPUs|Privacy budget|FID of|Coverage of|Workers that left)/;
 

@@ -18,7 +18,9 @@ function convert(field: Field, { dtype, shape }: Field): Field | undefined {
 /** The batches of tensors share their fields, which are converted once. */
 const converted = new WeakMap<readonly Field[], readonly Field[]>();
 
-/** Throws `data-invalid` for a batch that has other numbers, or another loss, in the wanted form. */
+/**
+ * Throws `data-invalid` for a batch that has other numbers, or another loss, in the wanted form.
+ */
 export function conform(tf: Tf, model: LayersModel, wanted: readonly Field[], rows: Rows): Rows {
   const { fields, ids } = rows;
   const isOther = (field: Field, index: number): boolean =>

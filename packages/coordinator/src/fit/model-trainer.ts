@@ -240,7 +240,8 @@ async function compareLosses(
     tf.tidy(() => {
       const batch = tensorsOf(tf, rows);
       const inputs = model.inputs.map((_, index) => batch[`x${index}`]!);
-      // `predictOnBatch` would insist on the size of a `batchInputShape`, which `model.fit` does not.
+      // `predictOnBatch` would insist on the size of a `batchInputShape`, which `model.fit` does
+      // not.
       const outputs = model.predict(inputs, { batchSize: rows.ids.length });
       return lossAndMetrics(tf, model, [outputs].flat(), batch)[0].dataSync()[0]!;
     });

@@ -44,7 +44,8 @@ export function refuseOwnState(
           `${subject} calls Math.random(), and workers would repeat its first result in every step. Draw a number for each sample with tf.randomUniform, and compute with that tensor.`,
         );
   };
-  // The first call may fill a cache, or build a layer within a layer, which `describeModel` refuses.
+  // The first call may fill a cache, or build a layer within a layer, which `describeModel`
+  // refuses.
   callAll();
   const before = describeModel(tf, model);
   callAll();

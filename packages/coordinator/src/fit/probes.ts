@@ -1,4 +1,6 @@
-/** Calls the losses, metrics and own layers of a script's model on made-up numbers, to judge them. */
+/**
+ * Calls the losses, metrics and own layers of a script's model on made-up numbers, to judge them.
+ */
 import { allLayers, isOwnClass, type Layer, lossAndMetrics } from '@lockstep/models';
 import { elementCount, inputRows, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
 import { type Field, type Rows, tensorsOf } from './rows.ts';

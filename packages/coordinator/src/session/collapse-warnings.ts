@@ -30,7 +30,9 @@ interface Reporters {
   readonly log: Pick<Log, 'warn'>;
 }
 
-/** Shows the watch the losses (as a sink) and the evaluations (as a judge) of a running training. */
+/**
+ * Shows the watch the losses (as a sink) and the evaluations (as a judge) of a running training.
+ */
 export function followCollapse(
   watch: CollapseWatch,
   { directory, metrics, log }: Reporters,

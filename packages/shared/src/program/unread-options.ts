@@ -1,13 +1,16 @@
 /**
  * Warnings about options that were given and have no effect. They are not refused, since scripts
- * override a default by repeating its flag, and the environment is shared with other programs. Pure.
+ * override a default by repeating its flag, and the environment is shared with other programs.
+ * Pure.
  */
 import { flagOf, type OptionTable } from './option-table.ts';
 
 /** Settings of npm itself that have the name of an option. */
 const settingsOfNpm = new Set(['audit', 'force', 'include', 'json', 'key']);
 
-/** The values that were typed for each option, in order. `words`: a command line that was accepted. */
+/**
+ * The values that were typed for each option, in order. `words`: a command line that was accepted.
+ */
 function typedValues(words: readonly string[], table: OptionTable): Map<string, string[]> {
   const typed = new Map<string, string[]>();
   for (const [index, word] of words.entries()) {

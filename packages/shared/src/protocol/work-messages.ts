@@ -1,6 +1,6 @@
 /**
- * WORK, START and RESULT: the messages of every training step. Evaluations and pictures are ordered and
- * answered with them, too.
+ * WORK, START and RESULT: the messages of every training step. Evaluations and pictures are ordered
+ * and answered with them, too.
  */
 import { z } from 'zod';
 import { mostWords } from '../recipe/captions.ts';
@@ -152,9 +152,9 @@ export const work = z.object({
 export type Work = z.infer<typeof work>;
 
 /**
- * START, from the coordinator through the worker's mailbox: compute the next of the rounds that your
- * last WORK has handed out ahead. It says where the new weights are, and its RESULT takes the same
- * way back.
+ * START, from the coordinator through the worker's mailbox: compute the next of the rounds that
+ * your last WORK has handed out ahead. It says where the new weights are, and its RESULT takes the
+ * same way back.
  */
 export const start = work
   .pick({

@@ -1,6 +1,6 @@
 /**
- * A round on a GPU: the inputs of a worker's shards go up together, and calls compute their gradients
- * and add them in the tree of `tree.ts`.
+ * A round on a GPU: the inputs of a worker's shards go up together, and calls compute their
+ * gradients and add them in the tree of `tree.ts`.
  */
 import {
   foldTree,

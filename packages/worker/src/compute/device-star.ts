@@ -27,15 +27,17 @@ interface OpenRound {
   begun?: BegunCalls | undefined;
 }
 
-/** What a job says of the next round: nothing, or its shards if their samples are at hand. */
-export type Outlook = { readonly next: ShardsToSum | undefined } | undefined;
+/**
+ * For a job that has rounds ahead: finds the shards of the next one, if their samples are at hand.
+ */
+export type Outlook = (() => ShardsToSum | undefined) | undefined;
 
 export function createDeviceStar(device: Device, context: ComputeContext) {
   const { backend, recipe, held } = context;
   const weights = createDeviceWeights(device, context);
   const graphs = createGraphs(device, context);
   /** The next round: first as its job has told of it, and then begun. */
-  let expected: ShardsToSum | undefined;
+  let expected: Outlook;
   let ahead: OpenRound | undefined;
 
   function close(open: OpenRound | undefined): void {
@@ -79,7 +81,7 @@ export function createDeviceStar(device: Device, context: ComputeContext) {
           open.begun === undefined
             ? await open.round.makeCalls()
             : { ...open.begun.launch(), metrics: open.combined!.metrics };
-        expected = outlook?.next;
+        expected = outlook;
         const sums = downloadSums(device, all.shards, results, memory);
         if (open.combined !== undefined) all.shards.forEach(() => all.shardDone?.());
         return sums;
@@ -90,9 +92,10 @@ export function createDeviceStar(device: Device, context: ComputeContext) {
     },
     /** Launches the early stage of the next round. False if that round has no such stage yet. */
     beginAhead(): boolean {
-      const [all, combined] = [expected, expected && graphs.find(expected)];
-      if (all === undefined || combined === undefined) return false;
+      const all = expected?.();
       expected = undefined;
+      const combined = all && graphs.find(all);
+      if (all === undefined || combined === undefined) return false;
       try {
         ahead = { all, round: openRound(device, context, all), combined };
         device.memory.wait();
@@ -118,7 +121,9 @@ function isSame(prepared: ShardsToSum, given: ShardsToSum): boolean {
   );
 }
 
-/** The combined calls of rounds, each cut where it needs the weights that the round before updates. */
+/**
+ * The combined calls of rounds, each cut where it needs the weights that the round before updates.
+ */
 function createGraphs(device: Device, { recipe }: ComputeContext) {
   const updatesByRound = recipe.phases.flatMap((phase) =>
     Array.from({ length: phase.repeat ?? 1 }, () => updatedNetworks(phase)),

@@ -1,4 +1,6 @@
-/** What becomes of the sums of a round on a GPU: a star downloads them, and a replica keeps them. */
+/**
+ * What becomes of the sums of a round on a GPU: a star downloads them, and a replica keeps them.
+ */
 import { free, type ShardOutcome, type Tf } from '@lockstep/shared';
 import type { CallResults, LateInputs } from '@lockstep/tensorflow';
 import type { ComputeContext } from './compute.ts';

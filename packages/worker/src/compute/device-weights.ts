@@ -1,7 +1,7 @@
 /**
- * New weights for a GPU in a star. It copies them from the coordinator's shared memory straight into
- * the tensors that it computes with: the host touches none of them, and calls that are prepared with
- * those tensors stay valid.
+ * New weights for a GPU in a star. It copies them from the coordinator's shared memory straight
+ * into the tensors that it computes with: the host touches none of them, and calls that are
+ * prepared with those tensors stay valid.
  */
 import { isSharedMemory, movedLength } from '@lockstep/shared';
 import { type DeviceFlat, gpuFailure } from '@lockstep/tensorflow';

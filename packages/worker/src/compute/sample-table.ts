@@ -31,8 +31,8 @@ export function createTableReader(
   const streams = new WeakMap<SampleTable, ReturnType<typeof createIdStream>>();
 
   /**
-   * Returns the function that finds a shard's samples. Undefined if the job has them elsewhere. Rows
-   * are copied only when their `bytes` are read, which a GPU that has the table does not need.
+   * Returns the function that finds a shard's samples. Undefined if the job has them elsewhere.
+   * Rows are copied only when their `bytes` are read, which a GPU that has the table does not need.
    */
   function fieldsOf({
     phase,
@@ -58,7 +58,9 @@ export function createTableReader(
 
   return {
     fieldsOf,
-    /** The samples of these shards, ascending, as a WORK would carry them. Undefined as `fieldsOf`. */
+    /**
+     * The samples of these shards, ascending, as a WORK would carry them. Undefined as `fieldsOf`.
+     */
     samplesOf(job: Place, shards: readonly number[]): Uint8Array | undefined {
       const ofShard = fieldsOf(job);
       if (ofShard === undefined) return undefined;

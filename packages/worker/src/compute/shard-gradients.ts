@@ -136,11 +136,13 @@ export function createGradient(
     { weights }: ShardsToSum,
   ): Outlook {
     if (next === undefined) return undefined;
-    const job = { ...next, round: round + 1, shards, table, samples: new Uint8Array(0) };
-    const lacksSamples =
-      dataInputsOf(recipe, recipe.phases[next.phase]!).length > 0 &&
-      tableReader.fieldsOf(job) === undefined;
-    return { next: lacksSamples ? undefined : shardsOf(job, weights) };
+    return () => {
+      const job = { ...next, round: round + 1, shards, table, samples: new Uint8Array(0) };
+      const lacksSamples =
+        dataInputsOf(recipe, recipe.phases[next.phase]!).length > 0 &&
+        tableReader.fieldsOf(job) === undefined;
+      return lacksSamples ? undefined : shardsOf(job, weights);
+    };
   }
 
   async function compute<Found>(job: GradientJob, sum: (all: ShardsToSum) => Promise<Found>) {

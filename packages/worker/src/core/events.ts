@@ -61,7 +61,9 @@ export interface WorkTensors {
   readonly averages: Readonly<Record<string, Float32Array>>;
   /** Samples of the message's shards as bytes, in ascending shard order (`sampleBlocks`). */
   readonly samples: Uint8Array;
-  /** Where the samples are if the message has a `samplePosition`, unless in the worker's `--data`. */
+  /**
+   * Where the samples are if the message has a `samplePosition`, unless in the worker's `--data`.
+   */
   readonly table?: SampleTable | undefined;
 }
 

@@ -31,7 +31,9 @@ export interface State {
   /** Highest number of a WORK or a loan in this term of the coordinator; 0 before the first. */
   newestWorkId: number;
   computing: Pick<Order, 'term' | 'workId' | 'isStarted'> | undefined;
-  /** The last round of a star that the worker was given, with those that are handed out after it. */
+  /**
+   * The last round of a star that the worker was given, with those that are handed out after it.
+   */
   handedOut: Pick<Order, 'round' | 'phase' | 'shards' | 'ahead'> | undefined;
   /**
    * The loan that the worker is a member of, until the next WORK but a `return`: the round that its

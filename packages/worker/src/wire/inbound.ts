@@ -59,9 +59,9 @@ export function* receive(pieces: Pieces, receiver: Receiver): Chunked<Event | un
 }
 
 /**
- * Reads a WORK or a START without copying its tensors. Shared memory is written again only when the round is
- * over for this worker (committed, or its shards reassigned): what it still computes from there is
- * dropped.
+ * Reads a WORK or a START without copying its tensors. Shared memory is written again only when the
+ * round is over for this worker (committed, or its shards reassigned): what it still computes from
+ * there is dropped.
  */
 function* readWork(
   { payload, ...work }: Work | StartMessage,

@@ -32,7 +32,8 @@ export function createEarlyHealth(): EarlyHealth {
         import.meta.url,
       );
       const thread = new Worker(program, { workerData: { metricsHost, metricsPort } });
-      // The run's own server reports a port that is taken, if the run needs one: a complete run does not.
+      // The run's own server reports a port that is taken, if the run needs one: a complete run
+      // does not.
       thread.on('error', () => {});
       open = { metricsHost, metricsPort, thread };
     },

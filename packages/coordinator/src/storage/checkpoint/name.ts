@@ -30,7 +30,9 @@ export function comparePositions(a: Position, b: Position): number {
   return a.step - b.step || a.roundsIntoStep - b.roundsIntoStep;
 }
 
-/** The newest step up to `last` after which one of these checkpoints was written, if there is one. */
+/**
+ * The newest step up to `last` after which one of these checkpoints was written, if there is one.
+ */
 export function newestStepUpTo(names: readonly string[], last: number): number | undefined {
   const steps = names.flatMap((name) => {
     const position = parseCheckpointName(name);

@@ -3,9 +3,9 @@
  * go through them by themselves (`loan.ts`). In a star each waits for new weights, which a START in
  * the worker's mailbox announces, and the worker meanwhile does what needs none of them.
  *
- * In a star this promises nothing. Each round is assigned when it begins, as if none had been handed
- * out, and a worker whose shards turn out otherwise gets a WORK, which replaces what it was told.
- * So workers that die, freeze or join need no rules of their own here.
+ * In a star this promises nothing. Each round is assigned when it begins, as if none had been
+ * handed out, and a worker whose shards turn out otherwise gets a WORK, which replaces what it was
+ * told. So workers that die, freeze or join need no rules of their own here.
  */
 import { maximumRoundsAhead } from '@lockstep/shared';
 import {
@@ -18,7 +18,9 @@ import {
 } from './cursor.ts';
 import type { State, Worker } from './state.ts';
 
-/** The rounds that a worker of a star was told of, and has not begun: from `round` to `endRound`. */
+/**
+ * The rounds that a worker of a star was told of, and has not begun: from `round` to `endRound`.
+ */
 export interface HandedOut {
   readonly shards: readonly number[];
   round: number;
@@ -56,9 +58,9 @@ function whyNotAhead({ plan }: State, { hasMailbox }: Worker): string | undefine
 }
 
 /**
- * Notes that a worker of a star gets these shards of the task under way, and returns how it is told:
- * by a START if it expects just them, or by a WORK, perhaps with rounds `ahead`. `isCopy`: they are
- * another worker's, which it will hardly get again.
+ * Notes that a worker of a star gets these shards of the task under way, and returns how it is
+ * told: by a START if it expects just them, or by a WORK, perhaps with rounds `ahead`. `isCopy`:
+ * they are another worker's, which it will hardly get again.
  */
 export function handOut(
   state: State,

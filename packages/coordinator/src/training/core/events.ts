@@ -198,8 +198,8 @@ export type Effect =
       readonly before: number;
     }
   /**
-   * Send each member of a loan its shards of a round, with their samples, and of the rounds `ahead`.
-   * Answered by `fed` before any other event.
+   * Send each member of a loan its shards of a round, with their samples, and of the rounds
+   * `ahead`. Answered by `fed` before any other event.
    */
   | {
       readonly do: 'feed';

@@ -174,7 +174,9 @@ export function feed(state: State, loan: Loan): void {
   });
 }
 
-/** The rounds to hand out with the one at `cursor`. A loan's last step takes messages of its own. */
+/**
+ * The rounds to hand out with the one at `cursor`. A loan's last step takes messages of its own.
+ */
 function plainRounds(state: State, cursor: Cursor): Cursor[] {
   const limit = Math.floor(longestAheadMs / (state.computeMs ?? Infinity));
   return roundsAfter(state, cursor, limit).filter((each) => !pausesAfterStep(state, each));

@@ -2,8 +2,8 @@
  * The coordinator's core: one event in, effects out. What each event does, and then what follows
  * from the new state. Workers join and leave in `membership.ts`, get shards in `assign.ts`
  * (mostly those that `ahead.ts` has told them of) and answer in `answers.ts`; a round ends in
- * `rounds.ts`, and the run in `end.ts`. Where `lending.ts` chooses replicas, rounds run in `loan.ts`
- * until `loan-end.ts`.
+ * `rounds.ts`, and the run in `end.ts`. Where `lending.ts` chooses replicas, rounds run in
+ * `loan.ts` until `loan-end.ts`.
  */
 import { assign, beginTask } from './assign.ts';
 import { senderOf, takeResult, takeSegment } from './answers.ts';

@@ -1,6 +1,6 @@
 /**
- * WORK and START messages: the core's decision that a worker computes shards, and the tensors that it needs
- * for them.
+ * WORK and START messages: the core's decision that a worker computes shards, and the tensors that
+ * it needs for them.
  */
 import {
   copyInParts,
@@ -156,8 +156,8 @@ export function aheadFor(
 }
 
 /**
- * Returns a WORK, or the START that stands for it. `load`: the fields that describe its tensors. `timed`: whether the worker
- * is to say when it did what.
+ * Returns a WORK, or the START that stands for it. `load`: the fields that describe its tensors.
+ * `timed`: whether the worker is to say when it did what.
  */
 export function workMessage(
   effect: Do<'assign'>,

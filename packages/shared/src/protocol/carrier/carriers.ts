@@ -73,8 +73,8 @@ export function createCarriers(choice: CarrierChoice) {
     share: (key: string, length: number): Chunked<SharedFlat | undefined> =>
       own?.reserve(key, length) ?? ready(undefined),
     /**
-     * Has `fill` write an array into shared memory, where it stays as it is for all workers. Returns
-     * its place; undefined if memory is not shared, or ran out.
+     * Has `fill` write an array into shared memory, where it stays as it is for all workers.
+     * Returns its place; undefined if memory is not shared, or ran out.
      */
     *publish(
       key: string,

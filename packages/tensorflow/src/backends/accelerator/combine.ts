@@ -68,8 +68,9 @@ const bytesOf = (arrays: readonly Float32Array[]): Buffer =>
   Buffer.concat(arrays.map((each) => Buffer.from(each.buffer, each.byteOffset, each.byteLength)));
 
 /**
- * Returns the inputs with a little noise on the weights. A layer that starts at zero would otherwise
- * hide all differences in the gradients before it. The noise is positive, as variances must stay.
+ * Returns the inputs with a little noise on the weights. A layer that starts at zero would
+ * otherwise hide all differences in the gradients before it. The noise is positive, as variances
+ * must stay.
  */
 function withShiftedWeights(tf: Tf, inputs: readonly Tensor[], { weights }: LateInputs): Tensor[] {
   return inputs.map((tensor, index) => {

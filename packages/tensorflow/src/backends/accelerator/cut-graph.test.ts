@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { cutGraph } from './cut-graph.ts';
 
-/** Cuts a graph whose lines are `name op inputs...`, with the inputs `x` and `w`. `w` comes late. */
+/**
+ * Cuts a graph whose lines are `name op inputs...`, with the inputs `x` and `w`. `w` comes late.
+ */
 function cut(lines: string[], outputs: string[]) {
   const nodes = ['x Placeholder', 'w Placeholder', ...lines].map((line) => {
     const [name, op, ...input] = line.split(' ') as [string, string, ...string[]];

@@ -72,8 +72,8 @@ export function openStages(
 }
 
 /**
- * Replaces the first call of a phase by two. Those of further shards stay whole, since the GPU would
- * have to hold the early activations of them all.
+ * Replaces the first call of a phase by two. Those of further shards stay whole, since the GPU
+ * would have to hold the early activations of them all.
  */
 function withFirstPhaseCut(
   { open, typesOf }: Functions,
