@@ -115,9 +115,11 @@ test('with replicas it shows how each computes, exchanges and applies, and the r
   for (const pid of [2, 3])
     assert.deepEqual([count('exchange', pid), count('apply', pid)], [20, 20]);
   assert.deepEqual(
-    [count('discriminator', 1), count('generator', 1), count('step 10', 1), count('hand out', 1)],
-    [10, 10, 1, 20],
+    [count('discriminator', 1), count('generator', 1), count('step 10', 1)],
+    [10, 10, 1],
   );
+  // One message may hand out several rounds, but for those of a loan's last step.
+  assert.ok(count('hand out', 1) >= 8 && count('hand out', 1) <= 20);
   // After steps 4, 5, 8 and 10, and perhaps for a checkpoint that had to wait for the one before.
   assert.ok(count('return', 1) >= 4);
 });

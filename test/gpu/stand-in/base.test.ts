@@ -16,7 +16,7 @@ import {
 import { writeBase } from '../../e2e/made-up-base.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 
-test('a base is uploaded once', { skip: withoutCuda }, async (t) => {
+test('a base is uploaded once, and so is the data', { skip: withoutCuda }, async (t) => {
   const directory = await temporaryDirectory(t);
   const cache = { XDG_CACHE_HOME: join(directory, 'cache') };
   const [width, layers] = [2048, 9];
@@ -38,9 +38,11 @@ test('a base is uploaded once', { skip: withoutCuda }, async (t) => {
   const { uploadedBytes, downloadedBytes } = countsOf(directory, child.pid!);
   const counts = `${uploadedBytes} bytes up and ${downloadedBytes} down in ${(await run.losses()).length} steps; the base has ${baseBytes}`;
   t.diagnostic(counts);
+  // The GPU keeps MNIST too.
+  const onceBytes = baseBytes + 60_000 * 784;
   assert.ok(
-    uploadedBytes >= baseBytes &&
-      uploadedBytes < 1.5 * baseBytes &&
+    uploadedBytes >= onceBytes &&
+      uploadedBytes < onceBytes + baseBytes / 2 &&
       downloadedBytes < baseBytes / 2,
     counts,
   );
