@@ -53,6 +53,7 @@ const stateOf = (stage: State['stage'], stages: Readonly<Record<string, string>>
     stage,
     workers: workersOf(stages),
     cursor: { step: 7 },
+    givenUp: [],
     plan: { run: { shardCount: 2 }, workersWanted: 2 },
   }) as unknown as State;
 const recorderOf = (parts: Partial<RecorderOptions>) =>
