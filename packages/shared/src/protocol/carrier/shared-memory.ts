@@ -105,11 +105,11 @@ export function createRegion() {
   };
   /** The file has at least so many bytes. It never shrinks, and asking takes a system call. */
   let grownBytes = 0;
-  function* grow({ offset, capacity }: Slot): Chunked<void> {
+  const grow = function* ({ offset, capacity }: Slot): Chunked<void> {
     const bytes = offset + guardBytes + capacity;
     if (bytes > grownBytes) yield* growMemoryFile(descriptor, bytes);
     grownBytes = Math.max(grownBytes, bytes);
-  }
+  };
   const note = (slot: Slot, number: number): void =>
     void writeSync(descriptor, Float64Array.of(number), 0, 8, slot.offset);
   const beginWriting = (slot: Slot): void => {
