@@ -46,6 +46,17 @@ export function carrierBetween(
   };
 }
 
+/** What the coordinator has opened of one worker's shared memory. */
+interface Link {
+  /** Names the worker's region. */
+  readonly token: string;
+  readonly reader: RegionReader;
+  readonly mailbox: Mailbox | undefined;
+  /** The coordinator's own offer to this worker. */
+  readonly answer: RegionOffer;
+  carrier: Carrier;
+}
+
 export type Carriers = ReturnType<typeof createCarriers>;
 
 /**
@@ -54,16 +65,24 @@ export type Carriers = ReturnType<typeof createCarriers>;
  */
 export function createCarriers(choice: CarrierChoice) {
   const own = choice === 'inline' ? undefined : createRegion();
-  const readers = new Map<PeerId, RegionReader>();
-  const settled = new Map<PeerId, Carrier>();
-  const mailboxes = new Map<PeerId, Mailbox>();
+  const links = new Map<PeerId, Link>();
   let receive: ((peer: PeerId, frames: Frames) => void) | undefined;
   const forget = (peer: PeerId): void => {
-    mailboxes.get(peer)?.close();
-    mailboxes.delete(peer);
-    readers.get(peer)?.close();
-    readers.delete(peer);
-    settled.delete(peer);
+    links.get(peer)?.mailbox?.close();
+    links.get(peer)?.reader.close();
+    links.delete(peer);
+  };
+  const link = (peer: PeerId, offer: RegionOffer): Link | undefined => {
+    // To write, since gradients are added where they lie.
+    const reader = openRegion(offer, 'write');
+    if (reader === undefined) return undefined;
+    const mailbox = openMailbox(reader.mailbox(), 'coordinator', (frames) =>
+      receive?.(peer, frames),
+    );
+    const doorbell = mailbox?.connect(offer) === true ? { doorbell: mailbox.doorbell } : {};
+    const answer = { ...own!.offer, ...doorbell };
+    links.set(peer, { token: offer.token, reader, mailbox, answer, carrier: inlineCarrier });
+    return links.get(peer);
   };
   return {
     /**
@@ -90,41 +109,35 @@ export function createCarriers(choice: CarrierChoice) {
     /** Has `received` called with each message that a worker puts into its mailbox. */
     listen: (received: (peer: PeerId, frames: Frames) => void): void => void (receive = received),
     /** Puts a message into a worker's mailbox. False if it has to go over ZeroMQ. */
-    post: (peer: PeerId, frames: Frames): boolean => mailboxes.get(peer)?.post(frames) === true,
+    post: (peer: PeerId, frames: Frames): boolean =>
+      links.get(peer)?.mailbox?.post(frames) === true,
     /**
      * Opens the shared memory that a worker offers in its HELLO. Returns the coordinator's own
      * offer for WELCOME: undefined unless that worked.
      */
     greet(peer: PeerId, offer: RegionOffer | undefined): RegionOffer | undefined {
+      const known = links.get(peer);
+      // After two HELLOs in a row, a worker's READY tells what it could open of the first offer.
+      if (known !== undefined && known.token === offer?.token) return known.answer;
       forget(peer);
-      if (own === undefined || offer === undefined) return undefined;
-      // To write, since gradients are added where they lie.
-      const reader = openRegion(offer, 'write');
-      if (reader === undefined) return undefined;
-      readers.set(peer, reader);
-      const mailbox = openMailbox(reader.mailbox(), 'coordinator', (frames) =>
-        receive?.(peer, frames),
-      );
-      if (mailbox === undefined) return own.offer;
-      mailboxes.set(peer, mailbox);
-      return mailbox.connect(offer) ? { ...own.offer, doorbell: mailbox.doorbell } : own.offer;
+      return own && offer && link(peer, offer)?.answer;
     },
     /**
      * Decides, at a worker's READY, how tensors travel between it and the coordinator: through
      * shared memory if the worker could open the coordinator's, too.
      */
     settle(peer: PeerId, chosen: CarrierName): void {
-      const reader = readers.get(peer);
-      const carrier = carrierBetween(own, reader);
-      if (reader !== undefined && carrier.name === chosen) settled.set(peer, carrier);
+      const known = links.get(peer);
+      if (known !== undefined)
+        known.carrier = chosen === 'shm' ? carrierBetween(own, known.reader) : inlineCarrier;
     },
-    of: (peer: PeerId): Carrier => settled.get(peer) ?? inlineCarrier,
+    of: (peer: PeerId): Carrier => links.get(peer)?.carrier ?? inlineCarrier,
     /** Closes the shared memory of workers that are no longer `present`. */
     retain(present: { has(peer: PeerId): boolean }): void {
-      for (const peer of readers.keys()) if (!present.has(peer)) forget(peer);
+      for (const peer of links.keys()) if (!present.has(peer)) forget(peer);
     },
     close(): void {
-      for (const peer of readers.keys()) forget(peer);
+      for (const peer of links.keys()) forget(peer);
       own?.close();
     },
   };
