@@ -1,7 +1,8 @@
 /**
  * An optimizer's state of one network, in a WebAssembly memory: kernels update it in place. A
  * replica keeps weights and gradient in the same memory. The coordinator's lie in memory that it
- * shares with workers (docs/decisions/memory.md), and are copied here block by block.
+ * shares with workers (docs/decisions/memory.md), and are seen through windows, or copied here
+ * block by block.
  *
  * WebAssembly's limit of 4 GiB allows two flats of `maximumWeights` elements.
  */
@@ -15,6 +16,7 @@ import {
   scratch,
   type Workspace,
 } from './workspace.ts';
+import { fitsWindow } from './windows.ts';
 
 /**
  * Updates `count` weights. `weights` and `gradient` are addresses, `offset` the bytes before the
@@ -69,7 +71,9 @@ export function createResidentFlats<Name extends string>(
   const flatBytes = wholeLanes(length) * 4;
   const content = `The optimizer of a network of ${length} parameters (${names.join(', ')})`;
   const place = beside && placeBeside(beside, names.length * wholeLanes(length));
-  const workspace = place?.workspace ?? createWorkspace(content, names.length * flatBytes);
+  const workspace =
+    place?.workspace ??
+    createWorkspace(content, names.length * flatBytes, beside !== undefined && fitsWindow(beside));
   const addressOf = (index: number): number => (place?.start ?? restStart) + index * flatBytes;
   const byName = <T>(valueOf: (index: number) => T): Readonly<Record<Name, T>> =>
     Object.fromEntries(names.map((name, index) => [name, valueOf(index)])) as Record<Name, T>;
@@ -93,12 +97,13 @@ export function createResidentFlats<Name extends string>(
         throw new Error(
           `a gradient of ${gradient.length} elements cannot update ${weights.length} weights`,
         );
+      const [changed, direction] = [workspace.view(weights), workspace.view(gradient)];
       for (let start = from; start < to; start += blockLength) {
         const end = Math.min(to, start + blockLength);
         updateBlock(
           workspace,
-          weights.subarray(start, end),
-          gradient.subarray(start, end),
+          changed.subarray(start, end),
+          direction.subarray(start, end),
           start * 4,
           update,
           limit,

@@ -11,15 +11,18 @@ import { blockLength, reaches, scratch, workspaceOf } from './workspace.ts';
  * `rounded` says. `start` is where a block of that format begins.
  */
 export function sumPart(
-  target: Float32Array,
+  given: Float32Array,
   sources: readonly Float32Array[],
   rounded: Rounded,
   start: number,
   end: number,
 ): void {
-  const workspace = workspaceOf(target);
+  const workspace = workspaceOf(given);
+  const target = workspace.view(given);
   const { kernels, source } = workspace;
-  const [first, ...others] = sources.map((flat) => ({ flat, isReached: reaches(workspace, flat) }));
+  const [first, ...others] = sources
+    .map((flat) => (flat === given ? target : workspace.view(flat)))
+    .map((flat) => ({ flat, isReached: reaches(workspace, flat) }));
   // Block by block, so that the target's block stays in the cache for all sources.
   for (let from = start, to = start; from < end; from = to) {
     const isRounded = from < rounded.count;
@@ -52,8 +55,9 @@ export function squaredNorm(flat: Float32Array): number {
 }
 
 export function* squaredNormInParts(flat: Float32Array): Chunked<number> {
+  const seen = scratch().view(flat);
   const laneSums = new Float64Array(lanes);
-  yield* inParts(flat.length, (start, end) => addSquares(flat.subarray(start, end), laneSums));
+  yield* inParts(flat.length, (start, end) => addSquares(seen.subarray(start, end), laneSums));
   return sumOfLanes(laneSums);
 }
 
@@ -65,10 +69,14 @@ export const normBlockLength = 8192;
  * once, where eight long sums would take seconds.
  */
 export function* squaredNormInBlocks(flat: Float32Array): Chunked<number> {
+  const seen = scratch().view(flat);
+  const laneSums = new Float64Array(lanes);
   let sum = 0;
   yield* inParts(flat.length, (from, to) => {
-    for (let start = from; start < to; start += normBlockLength)
-      sum += squaredNorm(flat.subarray(start, start + normBlockLength));
+    for (let start = from; start < to; start += normBlockLength) {
+      addSquares(seen.subarray(start, start + normBlockLength), laneSums.fill(0));
+      sum += sumOfLanes(laneSums);
+    }
   });
   return sum;
 }

@@ -3,6 +3,7 @@
  * block.
  */
 import { createKernels, maximumBytes } from './module.ts';
+import { createWindows, windowsBytes } from './windows.ts';
 
 /**
  * Elements that a kernel works on at a time: enough to make calls cheap, few enough for the
@@ -27,13 +28,16 @@ export type Workspace = ReturnType<typeof createWorkspace>;
  * Creates a memory for copies of two blocks, `target` and `source`, with `restBytes` behind them.
  * Arguments and errors: `createKernels`.
  */
-export function createWorkspace(content: string, restBytes = 0) {
-  const { kernels, buffer } = createKernels(restStart + restBytes, content);
+export function createWorkspace(content: string, restBytes = 0, hasWindows = false) {
+  const bytes = restStart + restBytes + (hasWindows ? windowsBytes : 0);
+  const { kernels, buffer } = createKernels(bytes, content);
   const blockAt = (start: number): Float32Array => new Float32Array(buffer, start, blockLength);
   // `sums`: eight sums that a kernel computes side by side.
   return {
     kernels,
     buffer,
+    /** Returns an array of shared memory as the kernels reach it, if they can (`windows.ts`). */
+    view: hasWindows ? createWindows(buffer) : (flat: Float32Array) => flat,
     sums: new Float64Array(buffer, 0, 8),
     target: blockAt(firstBlock),
     source: blockAt(firstBlock + blockBytes),
@@ -47,7 +51,7 @@ let made: Workspace | undefined;
  * and call nothing else in between.
  */
 export function scratch(): Workspace {
-  return (made ??= createWorkspace('Scratch memory'));
+  return (made ??= createWorkspace('Scratch memory', 0, true));
 }
 
 /** Memory in a workspace: `start` is its address. */

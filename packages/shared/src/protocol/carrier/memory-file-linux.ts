@@ -12,6 +12,7 @@ import type { MemoryCalls } from './memory-calls.ts';
  */
 const [MFD_CLOEXEC, MFD_ALLOW_SEALING, MFD_NOEXEC_SEAL] = [1, 2, 8];
 const [PROT_READ, PROT_WRITE, MAP_SHARED] = [1, 2, 1];
+const [MREMAP_MAYMOVE, MREMAP_FIXED] = [1, 2];
 const [F_ADD_SEALS, F_GET_SEALS, F_SEAL_SHRINK] = [1033, 1034, 2];
 const [O_NONBLOCK, O_CLOEXEC] = [0o4000, 0o2000000];
 
@@ -33,6 +34,7 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
     ...numbers: number[]
   ) => bigint;
   const munmap = library.func('int munmap(void *, size_t)');
+  const mremap = library.func('void *mremap(void *, size_t, size_t, int, void *)');
   const pipe2 = library.func('int pipe2(int *, int)');
   /** The result of mmap on failure: (void *) -1. */
   const mapFailed = 2n ** BigInt(8 * ffi.sizeof('void *')) - 1n;
@@ -67,6 +69,9 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
       return address === mapFailed ? undefined : address;
     },
     unmap: (address, bytes) => void munmap(address, bytes),
+    // An old size of 0 leaves the first mapping as it is.
+    mapAgain: (source, target) =>
+      mremap(source, 0, source.length, MREMAP_MAYMOVE | MREMAP_FIXED, target) !== mapFailed,
     createPipe() {
       const ends = new Int32Array(2);
       if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) !== 0) return undefined;

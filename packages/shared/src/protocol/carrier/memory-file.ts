@@ -8,6 +8,7 @@
  */
 import { closeSync, fstatSync, writeSync } from 'node:fs';
 import { type Chunked, partLength } from '../../numbers/chunked.ts';
+import { allowWindows } from '../../numbers/kernels/windows.ts';
 import { loadKoffi } from '../../program/koffi.ts';
 import { system } from '../../program/system.ts';
 import type { MemoryCalls, Pipe, RegionOffer } from './memory-calls.ts';
@@ -117,6 +118,7 @@ export function viewMemoryFile(descriptor: number, access: 'read' | 'write'): Vi
     if (address === undefined) return;
     memory = calls.view(address, bytes);
     accessOfBuffers.set(memory, access);
+    if (access === 'write' && calls.mapAgain !== undefined) allowWindows(memory, calls.mapAgain);
     mapped.register(memory, { address, bytes });
   };
   return (offset, length) => {
