@@ -11,6 +11,8 @@ import type { Dataset, Field, Split } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
 import { readIdxHeader } from './idx.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import type { DataDecisions } from '../common/understanding.ts';
+import { isTransposed, withTransposedImages } from './orientation.ts';
 
 const prefixes: Readonly<Record<Split, readonly string[]>> = {
   train: ['train'],
@@ -31,25 +33,31 @@ export function openIdxDirectory(
   split: Split,
   directory: string,
   names: readonly string[],
+  stored?: DataDecisions,
 ): Promise<Dataset> {
   const files = names.filter(isIdx);
   const sets = [...new Set(files.map(setOf))];
   if (sets.length === 1 || sets.includes(''))
-    return openIdx(split, directory, sets.includes('') ? '' : sets[0]);
+    return openIdx(split, directory, sets.includes('') ? '' : sets[0], stored);
   refuseData(
     `${directory} holds several data sets: ${sets.map((set) => set.slice(0, -1)).join(', ')}. Name the one that you want: ${adviceToRead(join(directory, files[0]!), `${sets[0]}*`)}.`,
   );
 }
 
 /** Opens a split of the data set to which an IDX file belongs. */
-export function openIdxOf(path: string, split: Split): Promise<Dataset> {
-  return openIdx(split, dirname(path), setOf(basename(path)));
+export function openIdxOf(path: string, split: Split, stored?: DataDecisions): Promise<Dataset> {
+  return openIdx(split, dirname(path), setOf(basename(path)), stored);
 }
 
 /**
  * Opens a split of the IDX files in a directory, or of the bundled MNIST. Throws `data-invalid`.
  */
-export async function openIdx(split: Split, given?: string, set = ''): Promise<Dataset> {
+export async function openIdx(
+  split: Split,
+  given?: string,
+  set = '',
+  stored?: DataDecisions,
+): Promise<Dataset> {
   const directory = given ?? bundledMnist();
   const images = await find(directory, set, split, 'images');
   if (images === undefined)
@@ -59,9 +67,7 @@ export async function openIdx(split: Split, given?: string, set = ''): Promise<D
   const labels = await find(directory, set, split, 'labels');
   return withFiles(labels === undefined ? [images] : [images, labels], (files) => {
     const dataset = datasetOf(given === undefined ? 'MNIST' : `IDX files in ${directory}`, files);
-    const note =
-      'The images of EMNIST are stored with rows and columns exchanged, and read as they are stored.';
-    return /^emnist/i.test(set) ? { ...dataset, notes: [note] } : dataset;
+    return isTransposed(set, stored) ? withTransposedImages(dataset) : dataset;
   });
 }
 

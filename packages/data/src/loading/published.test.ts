@@ -9,7 +9,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { Dataset, Split } from '../common/dataset.ts';
+import type { DataDecisions } from '../common/understanding.ts';
 import { openDataset } from './open-dataset.ts';
+import { asStored } from './testing.ts';
 import { idx, refused, valuesOf, writeFiles } from '../testing.ts';
 
 let directory: string;
@@ -31,7 +33,19 @@ test('EMNIST: several sets in one directory, of which one file names one', async
   await writeFiles(directory, files('letters', 1));
   const dataset = await open();
   assert.deepEqual([valuesOf(dataset, 'label'), valuesOf(dataset, 'image').length], [[1, 26], 8]);
-  assert.match(dataset.notes!.join(), /rows and columns exchanged/);
+  const upright = [1, 3, 2, 4, 5, 7, 6, 8];
+  for (const each of [dataset, await open('.', 'test')])
+    assert.deepEqual(valuesOf(each, 'image'), upright);
+  const resume = (understood: DataDecisions) =>
+    openDataset({ path: directory, split: 'train', understood });
+  assert.deepEqual(valuesOf(await resume(asStored(dataset.decisions)), 'image'), upright);
+  // A run of 0.9.0 has no decision on it.
+  const former = await resume(asStored());
+  assert.deepEqual(valuesOf(former, 'image'), [1, 2, 3, 4, 5, 6, 7, 8]);
+  assert.notEqual(
+    former.computeSha256(() => {}),
+    dataset.computeSha256(() => {}),
+  );
   assert.equal((await open('.', 'test')).count, 2);
   await writeFiles(directory, files('digits', 7));
   await assert.rejects(
@@ -45,6 +59,40 @@ test('EMNIST: several sets in one directory, of which one file names one', async
     [7, 26],
   );
 });
+
+const pixelNames = Array.from({ length: 81 }, (_, index) => `pixel${index}`);
+const pixelsIn = (row: number) => pixelNames.map((_, index) => (row + index) % 256);
+const tables: Record<string, [string[], (row: number) => unknown[], number[]?]> = {
+  "pandas' index": [
+    ['', 'label', ...pixelNames],
+    (row) => [row + 300, row, ...pixelsIn(row)],
+    [0, 1],
+  ],
+  'an index that was read and saved again': [
+    ['', 'Unnamed: 0', ...pixelNames, 'class'],
+    (row) => [row, row, ...pixelsIn(row), 5],
+    [5, 5],
+  ],
+  'an id and no label': [['id', ...pixelNames], (row) => [row, ...pixelsIn(row)]],
+  'a file name at the end': [
+    ['label', ...pixelNames, 'file 2'],
+    (row) => [row, ...pixelsIn(row), `${row}.png`],
+    [0, 1],
+  ],
+};
+for (const [name, [names, cellsOf, labels]] of Object.entries(tables))
+  test(`a table of pixels with ${name}`, async () => {
+    const text = [names, cellsOf(0), cellsOf(1)].map((cells) => `${cells.join()}\n`).join('');
+    await writeFiles(directory, { 'train.csv': Buffer.from(text), 'test.csv': Buffer.from(text) });
+    const dataset = await open();
+    assert.match(dataset.decisions!.map(({ summary }) => summary).join(), /neither pixels nor/);
+    const understood = asStored(dataset.decisions);
+    const resumed = await openDataset({ path: directory, split: 'train', understood });
+    for (const each of [dataset, resumed, await open('.', 'test')]) {
+      assert.deepEqual(valuesOf(each, 'image'), [...pixelsIn(0), ...pixelsIn(1)]);
+      assert.deepEqual(each.fields.length > 1 ? valuesOf(each, 'label') : undefined, labels);
+    }
+  });
 
 test('QMNIST: labels are the first of several numbers', async () => {
   const labels = Buffer.alloc(2 * 8 * 4, 1);

@@ -52,8 +52,14 @@ type Files = Omit<FoundArrays, 'reader'> & {
 };
 
 const readers = {
-  idx: { reads: isIdx, open: ({ path }, { split }) => openIdxOf(path, split) },
-  idxFolder: { open: ({ folder, names }, { split }) => openIdxDirectory(split, folder, names) },
+  idx: {
+    reads: isIdx,
+    open: ({ path }, { split, understood }) => openIdxOf(path, split, understood),
+  },
+  idxFolder: {
+    open: ({ folder, names }, { split, understood }) =>
+      openIdxDirectory(split, folder, names, understood),
+  },
   cifar: { open: ({ folder, names }) => openCifar(cifarAmong(names)!, folder, names) },
   npz: {
     reads: (name) => /\.npz$/i.test(name),

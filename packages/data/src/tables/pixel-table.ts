@@ -1,6 +1,7 @@
 /** Reads tables whose rows are the pixels of one square grey image, with or without its label. */
 import type { DataKind } from '../common/data-kind.ts';
 import { type Column, columnInMemory } from '../common/file-dataset.ts';
+import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { forEachRow, quoted, refuseTable, type Table } from './table.ts';
 import type { Header, Row } from './table-rows.ts';
@@ -36,7 +37,56 @@ export function isPixelTable(
   if (areNumbered && !((isLarge || wanted === 'pictures') && areBytes())) return false;
   const pixels = names.filter((_, column) => column !== label);
   if (isLarge && (wanted === 'pictures' || pixels.every((name) => /\d/.test(name)))) return true;
-  return pixels.every((name) => /pixel|^px?[ _-]?\d|^\d+([x._-]\d+)?$/i.test(name));
+  return pixels.every(isPixelName);
+}
+
+const isPixelName = (name: string): boolean => /pixel|^px?[ _-]?\d|^\d+([x._-]\d+)?$/i.test(name);
+const isLabelName = (name: string): boolean => /^(label|class|target|digit)$/i.test(name);
+const isSquare = (count: number): boolean => count > 1 && Number.isInteger(Math.sqrt(count));
+/** pandas saves its index without a name, and calls that column `Unnamed: 0` when it reads it. */
+const isIndexName = (name: string): boolean =>
+  /^(|unnamed: \d+|column[ _]?\d+|(image|row)?[ _]?id|index)$/i.test(name);
+
+/**
+ * Guesses which columns of a table of pixels are neither pixels nor their label, such as an index.
+ * Returns their positions: none for another table, and if it is unclear which is the label.
+ */
+export function guessFurtherColumns({ names, hasNames, areNumbered }: Header): number[] {
+  const others = [...names.keys()].filter((column) => !isPixelName(names[column]!));
+  const pixels = names.length - others.length;
+  if (!hasNames || areNumbered || pixels < certainPixels || !isSquare(pixels)) return [];
+  const label = others.find((column) => isLabelName(names[column]!));
+  if (label !== undefined) return others.filter((column) => column !== label);
+  const indexes = others.filter((column) => isIndexName(names[column]!));
+  return others.length - indexes.length <= 1 ? indexes : [];
+}
+
+export const furtherColumnsTopic = 'further columns';
+
+export function decisionOnFurtherColumns({ names }: Header, columns: readonly number[]): Decision {
+  const shown = columns.map((column) => `${column + 1} (${quoted(names[column]!)})`);
+  const subject = columns.length === 1 ? 'column' : 'columns';
+  return {
+    topic: furtherColumnsTopic,
+    summary: `Left out, as neither pixels nor their label: ${subject} ${shortList(shown)}.`,
+    value: columns,
+  };
+}
+
+export function withoutColumns(table: Table, columns: readonly number[]): Table {
+  if (columns.length === 0) return table;
+  const kept = (cells: readonly string[]): string[] =>
+    cells.filter((_, column) => !columns.includes(column));
+  function* narrowed(rows: Iterable<Row>): Generator<Row> {
+    for (const row of rows) yield { ...row, cells: kept(row.cells) };
+  }
+  return {
+    ...table,
+    names: kept(table.names),
+    async *portions() {
+      for await (const rows of table.portions()) yield narrowed(rows);
+    },
+  };
 }
 
 /**
@@ -44,8 +94,7 @@ export function isPixelTable(
  * they make no square.
  */
 function labelColumn(names: readonly string[], isLabelLast = false): number | undefined {
-  const isSquare = (count: number): boolean => count > 1 && Number.isInteger(Math.sqrt(count));
-  const named = names.findIndex((name) => /^(label|class|target|digit)$/i.test(name));
+  const named = names.findIndex(isLabelName);
   if (named < 0 && isSquare(names.length)) return -1;
   return isSquare(names.length - 1)
     ? named < 0 && isLabelLast
@@ -136,12 +185,18 @@ export function pixelsOfRow(
   count: number,
   isLabelLast: boolean,
 ): (row: Row) => Uint8Array {
-  const { path, names } = table;
+  const further = guessFurtherColumns(table);
+  const narrow = withoutColumns(table, further);
+  const { path, names } = narrow;
   const label = labelColumn(names, isLabelLast);
   if (label === undefined || names.length - Number(label >= 0) !== count)
     refuseTable(
       path,
-      `the model answers for images of ${count} pixels, and it has ${names.length} columns. Give --data a folder of images`,
+      `the model answers for images of ${count} pixels, and it has ${table.names.length} columns. Give --data a folder of images`,
     );
-  return (row) => Uint8Array.from(bytesOf(table, row).filter((_, column) => column !== label));
+  return (row) => {
+    const cells = row.cells.filter((_, column) => !further.includes(column));
+    const values = bytesOf(narrow, { ...row, cells });
+    return Uint8Array.from(values.filter((_, column) => column !== label));
+  };
 }

@@ -4,6 +4,7 @@
  */
 import { stat } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
 import { commandFor, LockstepError, shellWord } from '@lockstep/shared';
 import type { DataKind } from '../common/data-kind.ts';
 import type { DataRequest, TableChoices } from '../common/data-request.ts';
@@ -25,7 +26,17 @@ import {
   remarksOn,
 } from './describe-table.ts';
 import { type Evidence, inferSchema } from './infer-schema.ts';
-import { endsWithLabel, hasLastLabel, isPixelTable, lastLabel, readPixels } from './pixel-table.ts';
+import {
+  decisionOnFurtherColumns,
+  endsWithLabel,
+  furtherColumnsTopic,
+  guessFurtherColumns,
+  hasLastLabel,
+  isPixelTable,
+  lastLabel,
+  readPixels,
+  withoutColumns,
+} from './pixel-table.ts';
 import { privateRulesFor } from './private-columns.ts';
 import { readTable } from './read-table.ts';
 import { firstRows, forEachRow, identityOf, quoted, refuseTable, type Table } from './table.ts';
@@ -86,6 +97,9 @@ export async function openTable(
     );
   const stored = storedValue(options.understood, 'columns', tableSchema);
   const layout = storedValue(options.understood, layoutTopic, storedLayout);
+  const storedFurther =
+    options.understood &&
+    (storedValue(options.understood, furtherColumnsTopic, z.array(z.int())) ?? []);
   const facts = await Promise.all(
     paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
   );
@@ -94,6 +108,7 @@ export async function openTable(
   const key = JSON.stringify([
     identityOf(paths, facts).stamp,
     options.understood?.reading,
+    storedFurther,
     readsIndependently(options),
     stored,
     layout,
@@ -124,10 +139,15 @@ export async function openTable(
     isDecided
       ? hasLastLabel(options.understood!.decisions)
       : !missesLastLabel && endsWithLabel(table);
+  // Whoever asks for numbers, or names a target, has a use for further columns.
+  const further =
+    storedFurther ??
+    (wanted === 'numbers' || target !== undefined ? [] : guessFurtherColumns(table));
+  const narrow = withoutColumns(table, further);
   const read =
     stored === undefined &&
-    (isDecided || (await holdsPixels(table, wanted, hasTarget, takesAllForPixels)))
-      ? await pixelsOf(table, await isLabelLast())
+    (isDecided || (await holdsPixels(narrow, wanted, hasTarget, takesAllForPixels)))
+      ? await pixelsOf(table, further, await isLabelLast())
       : await columnsOf(table, stored, options);
   const dataset = { ...read, decisions: [...decisionsOnLayout(table), ...(read.decisions ?? [])] };
   latest = { key, wanted, dataset: new WeakRef(dataset) };
@@ -162,13 +182,18 @@ async function holdsPixels(
   );
 }
 
-async function pixelsOf(table: Table, isLabelLast: boolean): Promise<Dataset> {
-  const dataset = withFormerSha256(
-    datasetOf(table, await readPixels(table, isLabelLast)),
-    table,
-    [],
-    undefined,
-  );
+async function pixelsOf(
+  table: Table,
+  further: readonly number[],
+  isLabelLast: boolean,
+): Promise<Dataset> {
+  const columns = await readPixels(withoutColumns(table, further), isLabelLast);
+  const dataset = withFormerSha256(datasetOf(table, columns), table, [], undefined);
+  if (further.length > 0)
+    return {
+      ...distinguished(dataset, `without the columns ${further.join()}`),
+      decisions: [decisionOnFurtherColumns(table, further)],
+    };
   return isLabelLast
     ? { ...distinguished(dataset, 'with the label last'), decisions: [lastLabel] }
     : dataset;
@@ -312,15 +337,16 @@ async function openTestTable(
 ): Promise<Dataset> {
   const table = await readTable(paths, choices?.sheet, understood);
   const schema = schemaOf(training);
+  const further = guessFurtherColumns(table);
   const hasPixels = await holdsPixels(
-    table,
+    withoutColumns(table, further),
     'pictures',
     false,
     formerMistakes(understood).takesAllForPixels,
   );
   if (schema === undefined)
     return hasPixels
-      ? pixelsOf(table, hasLastLabel(training.decisions))
+      ? pixelsOf(table, further, hasLastLabel(training.decisions))
       : refuseData(`${table.path} does not hold pixels, as ${training.source} does.`);
   const names = fieldNames(schema.columns);
   const indexes = findColumns(
