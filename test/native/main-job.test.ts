@@ -64,6 +64,8 @@ test(
     const events = await run.events();
     assert.equal((await run.evaluations()).length, 10);
     assert.ok(events.every(({ event }) => event !== 'collapsed'));
+    const alerts = 'ALERTS{alertname=~"LockstepQualityCollapsed|LockstepLossBlownUp"}';
+    assert.deepEqual(await prometheus.instant(`count_over_time(${alerts}[2h])`), []);
 
     const scores = await scoreDigits(
       join(run.directory, 'model/generator-average'),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { groupBySize, typicalSize } from './axes.ts';
+import { groupBySize, powersOfTen, typicalSize } from './axes.ts';
 
 const groups = (sizes: Record<string, number>): string[] =>
   groupBySize(new Map(Object.entries(sizes))).map((names) => names.join(''));
@@ -16,4 +16,10 @@ test('curves of like size share an axis, in their own order, and there are four 
 
 test('the size of a curve is that of most of its values', () => {
   assert.deepEqual([typicalSize([900, -2, null, 1, 2, 3]), typicalSize([null])], [2, 0]);
+});
+
+test('a logarithmic axis has a few powers of ten, also for the norms of a collapsed GAN', () => {
+  assert.deepEqual(powersOfTen(0.1, 100), [0.1, 1, 10, 100]);
+  assert.deepEqual(powersOfTen(1e-34, 1e11), [1e-34, 1e-26, 1e-18, 1e-10, 1e-2, 1e6]);
+  assert.deepEqual(powersOfTen(2, 3), []);
 });

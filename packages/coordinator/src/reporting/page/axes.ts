@@ -37,3 +37,15 @@ export function groupBySize(sizes: ReadonlyMap<string, number>): string[][] {
   }
   return [...groups.values()];
 }
+
+const mostTicks = 6;
+
+/** The ticks of a logarithmic axis. uPlot's own never end below 1e-32, as after a collapse. */
+export function powersOfTen(lowest: number, highest: number): number[] {
+  const first = Math.ceil(Math.log10(lowest) - 1e-9);
+  const count = Math.floor(Math.log10(highest) + 1e-9) - first + 1;
+  const stride = Math.ceil(count / mostTicks);
+  return Array.from({ length: Math.ceil(count / stride) }, (_, index) =>
+    Number(`1e${first + index * stride}`),
+  );
+}

@@ -4,7 +4,7 @@
  */
 import UPlot from 'uplot';
 import type { Curves } from '../live/messages.ts';
-import { groupBySize, typicalSize } from './axes.ts';
+import { groupBySize, powersOfTen, typicalSize } from './axes.ts';
 import { byId, element, setText } from './elements.ts';
 import { formatFigure, formatTick, perSecond } from './format.ts';
 import type { Run } from './runs.ts';
@@ -271,8 +271,6 @@ const styleOf =
   (name: string, alpha = '') =>
   () =>
     getComputedStyle(document.documentElement).getPropertyValue(name).trim() + alpha;
-const powersOfTen = (_: UPlot, splits: readonly number[]): (number | null)[] =>
-  splits.map((split) => (Number.isInteger(Math.log10(split)) ? split : null));
 
 function optionsOf(
   { isLogarithmic = false }: ChartKind,
@@ -309,9 +307,10 @@ function optionsOf(
         size: 52,
         gap: 4,
         values: (_, splits) => splits.map(formatTick),
-        ...(isLogarithmic
-          ? { filter: powersOfTen, grid: { ...axis.grid, filter: powersOfTen } }
-          : {}),
+        ...(isLogarithmic && {
+          splits: (_, __, lowest, highest) => powersOfTen(lowest, highest),
+          filter: (_, splits) => splits,
+        }),
       },
     ],
     series: [

@@ -12,3 +12,7 @@ test('numbers beside a curve differ where the curve does', () => {
     '',
   ]);
 });
+
+test('a tick that is too long for its axis has an exponent', () => {
+  assert.deepEqual([3e9, -1.5e6, 1e-26, 0].map(formatTick), ['3e9', '-1.5e6', '1e-26', '0']);
+});

@@ -20,9 +20,13 @@ const ticks = new Intl.NumberFormat('en', { maximumSignificantDigits: 6 });
 
 /**
  * A number beside a curve: 0.0005 for a learning rate, of which three decimals would make 0.001.
+ * One that the axis has no room for gets an exponent.
  */
 export function formatTick(value: number | null): string {
-  return value === null ? '' : ticks.format(value);
+  if (value === null) return '';
+  const size = Math.abs(value);
+  const fits = size < 1e6 && (size >= 1e-5 || size === 0);
+  return fits ? ticks.format(value) : Number(value.toPrecision(3)).toExponential().replace('+', '');
 }
 
 export function formatMilliseconds(seconds: number | undefined): string {
