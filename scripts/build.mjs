@@ -68,6 +68,7 @@ const programs = {
   outputs: { index: 'index' },
   coordinator: {
     index: 'index',
+    node: 'node',
     main: 'main',
     'data-thread': 'training/data/data-thread',
     'health-thread': 'reporting/http/health-thread',

@@ -62,6 +62,18 @@ test('a metric of 0/0 is warned of once, by its name in the history', async (t) 
   assert.doesNotMatch(lines.join(), /evaluations\.jsonl/);
 });
 
+test('a metric of 0/0 beside a loss for a whole batch is NaN in validation too', async (t) => {
+  warningsOf(t);
+  const importance = tf.abs(normal([32, 1], 3));
+  const model = dense(sgd, {
+    loss: (target, output) => tf.mul(tf.squaredDifference(target, output), importance),
+    metrics: [(_: Tensor, output: Tensor): Tensor => tf.div(tf.mul(output, 0), 0)],
+  });
+  const { history } = await fit(model, x, y, { ...quiet, validationData: [x, y], lockstep });
+  const values = Object.values(history).map(([value]) => Number.isFinite(value));
+  assert.deepEqual(values, [true, false, true, false]);
+});
+
 test('validation may have another rank and type than the batches, unless that changes its loss', async () => {
   const [counts, labels] = [ids([32, 3], 3, 5), ids([32], 2, 4)];
   const dataset = tf.data.generator(function* () {

@@ -143,7 +143,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'fit',
-    seconds: 20,
+    seconds: 45,
     tests: ['test/fit/'],
     covers: [
       ...sources('coordinator', 'fit training'),

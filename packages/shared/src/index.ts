@@ -39,7 +39,7 @@ export type {
 export { isSharedMemory } from './protocol/carrier/memory-file.ts';
 export { createRegion, openRegion } from './protocol/carrier/shared-memory.ts';
 export type { Clock, Timer } from './program/clock.ts';
-export { systemClock } from './program/clock.ts';
+export { backgroundClock, systemClock } from './program/clock.ts';
 export type { ErrorCode, ErrorEntry } from './program/errors.ts';
 export type { ExportedRun } from './protocol/exported-run.ts';
 export type {

@@ -28,6 +28,7 @@ export { gpuFailure } from './backends/gpu-failure.ts';
 export { loadBackend, type LoadedBackend, type Skipped } from './backends/index.ts';
 export { trainKnownStep } from './backends/known-step.ts';
 export { loadTensorFlow, type TensorFlowOptions } from './backends/load-tensorflow.ts';
+export { requireForScript } from './backends/native-library.ts';
 export { explainRefusal } from './backends/refused-on-gpu.ts';
 export { useArithmetic } from './backends/use-arithmetic.ts';
 export { repairKernels } from './wasm-kernels/index.ts';

@@ -16,25 +16,21 @@ export interface Context {
 }
 
 const known = new WeakMap<LayersModel, { readonly tf: Tf; readonly trainer: ModelTrainer }>();
-/** The trainers that may have workers, the one that was used last at the end. */
-const active = new Set<ModelTrainer>();
-const busy = new Set<ModelTrainer>();
+/** The journals that may have unsaved steps, and the calls under way. */
 const journals = new Set<Journal>();
+let callCount = 0;
 let idleTimer: NodeJS.Timeout | undefined;
 
-/** Most models that keep idle workers: enough for a GAN, and a bound for a search over models. */
-const mostKept = 3;
 /**
- * Workers end when the script has made no call for so many ticks, and then the script can end. A
- * script that computes between two calls delays the ticks, and so keeps its workers.
+ * Journals are saved when the script has made no call for so many ticks. A script that computes
+ * between two calls delays the ticks.
  */
-const [idleTicks, tickMs] = [10, 100];
+const idleTicks = 10;
+const tickMs = 100;
 
-function closeWhenIdle(ticks = idleTicks): void {
-  if (ticks > 0) return void (idleTimer = setTimeout(closeWhenIdle, tickMs, ticks - 1));
-  for (const trainer of active) void trainer.close();
+function saveWhenIdle(ticks = idleTicks): void {
+  if (ticks > 0) return void (idleTimer = setTimeout(saveWhenIdle, tickMs, ticks - 1));
   for (const journal of journals) journal.saveLater();
-  active.clear();
   journals.clear();
 }
 
@@ -59,15 +55,9 @@ export async function inCall<Result>(
   internalsOf(model).isTraining = true;
   options.signal?.addEventListener('abort', abort);
   clearTimeout(idleTimer);
-  busy.add(trainer);
-  active.delete(trainer);
-  active.add(trainer);
+  callCount += 1;
   let journal: Journal | undefined;
   try {
-    for (const old of [...active].slice(0, -mostKept).filter((each) => !busy.has(each))) {
-      active.delete(old);
-      await old.close();
-    }
     journal = options.runDir === undefined ? undefined : await openJournal(options.runDir);
     if (journal !== undefined) journals.add(journal);
     const call = {
@@ -87,7 +77,8 @@ export async function inCall<Result>(
     await journal?.release();
     options.signal?.removeEventListener('abort', abort);
     internalsOf(model).isTraining = false;
-    busy.delete(trainer);
-    if (busy.size === 0) closeWhenIdle();
+    trainer.release();
+    callCount -= 1;
+    if (callCount === 0 && journals.size > 0) saveWhenIdle();
   }
 }

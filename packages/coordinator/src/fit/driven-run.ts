@@ -16,19 +16,33 @@ import { createRunFolder } from './run-folder.ts';
 /** The loss of a batch, and then its metrics. */
 export type Results = readonly number[];
 
+/** The call that a run serves, as far as it reports to it. */
+export interface Caller {
+  /** The steps that are still to come, for progress reports. */
+  readonly stepsLeft: () => number;
+  /** Called with what people want to know of the run's start: where it can be watched or joined. */
+  readonly announce: (sentence: string) => void;
+  readonly log: FitOptions['log'];
+}
+
+/** Where in a model's training an order lies. */
+export interface Position {
+  /** The steps that the model has had, which key its noise. */
+  readonly round: number;
+  readonly batchSize: number;
+  readonly sharding: Sharding;
+  readonly changed: Order['changed'];
+}
+
 export interface RunSetup {
   readonly recipe: string;
   readonly fields: readonly Field[];
   readonly metricNames: readonly string[];
-  readonly batchSize: number;
-  readonly sharding: Sharding;
   readonly options: FitOptions;
-  readonly firstRound: number;
   /** The samples in an epoch, or their estimate, for progress reports. */
   readonly samples: number;
-  readonly expectedSteps: () => number;
-  /** Called with what people want to know of the run's start: where it can be watched or joined. */
-  readonly announce: (sentence: string) => void;
+  readonly first: Omit<Position, 'changed'>;
+  readonly caller: Caller;
 }
 
 export type DrivenRun = ReturnType<typeof startDrivenRun>;
@@ -49,15 +63,79 @@ function inScriptError(error: unknown): unknown {
   return new LockstepError(error.code, sentence, { cause: error });
 }
 
+/** The batches of the order under way, and the step of the first. */
+interface Feed {
+  batches: readonly Rows[];
+  step: number;
+  position: Omit<Position, 'changed'>;
+}
+
+/** Lets the run read the batches of each order as its data. */
+function dataOf({ fields, samples }: RunSetup, feed: Feed): Pick<Driver, 'data' | 'heldOut'> {
+  let memory = new Uint8Array(0);
+  const batchOf = (rows: Rows): Batch => ({
+    size: rows.ids.length === feed.position.batchSize ? undefined : rows.ids.length,
+    gather(ranges) {
+      const bytes = rows.ids.length * sampleBytesOf(fields);
+      if (memory.length < bytes) memory = new Uint8Array(bytes);
+      return gather(rows, ranges, memory);
+    },
+  });
+  const inMemory = { bytes: 0, until: () => undefined, close: async () => {} };
+  const source = 'the tensors of a script';
+  return {
+    data: {
+      ...inMemory,
+      source,
+      count: samples,
+      fields: fields.map(({ name, shape, dtype }) => ({ name, shape, dtype })),
+      sha256: sha256(source),
+      filesSha256: sha256(source),
+      flaw: () => undefined,
+      batches: () => ({
+        ...inMemory,
+        at: ({ step }) => batchOf(filled(feed.batches[step - feed.step]!, feed.position.sharding)),
+      }),
+    },
+    heldOut: {
+      ...inMemory,
+      counts: [feed.position.batchSize],
+      at({ start }) {
+        const { batches, position } = feed;
+        const index = Math.min(start / position.batchSize, batches.length - 1);
+        return batchOf(sliceRows(batches[index]!, start - index * position.batchSize));
+      },
+    },
+  };
+}
+
+/** Keeps the process alive while a run is needed. It is at first. */
+function createNeed() {
+  const alive = setInterval(() => {}, 2 ** 30);
+  let wake = (): void => {};
+  return {
+    whenNeeded: async (): Promise<void> =>
+      alive.hasRef() ? undefined : new Promise((resolve) => (wake = resolve)),
+    setNeeded(isNeeded: boolean): void {
+      if (!isNeeded) return void alive.unref();
+      alive.ref();
+      wake();
+    },
+    end: (): void => clearInterval(alive),
+  };
+}
+
+/** The longest run that the option `steps` allows: more than any script reaches. */
+const mostSteps = 2 ** 31;
+
 /** Starts the run, and its workers. Its methods must not overlap, and `ready` comes first. */
 export function startDrivenRun(setup: RunSetup) {
-  const { batchSize, sharding, metricNames } = setup;
-  const bytes =
-    sampleBytesOf(setup.fields) *
-    Math.max(batchSize, sharding.fewestSamples * sharding.shards ** 2, 2);
-  /** The batches of the present order, and the step of the first. */
-  let batches: readonly Rows[] = [];
-  let step = 0;
+  const { metricNames, options } = setup;
+  const feed: Feed = { batches: [], step: 0, position: setup.first };
+  const { whenNeeded, setNeeded, end } = createNeed();
+  // Workers of other hosts may join at any time, and so need an answer.
+  const isInBackground = options.spawn !== false && options.keys === undefined;
+  let { caller } = setup;
   let onResults: (results: Results, index: number) => boolean = () => true;
   let carryOut: (order: Order) => void;
   let waiting: { resolve(network: Network): void; reject(error: unknown): void };
@@ -67,43 +145,18 @@ export function startDrivenRun(setup: RunSetup) {
       ? new Promise((resolve, reject) => (waiting = { resolve, reject }))
       : Promise.reject(failure.error);
 
-  const batchOf = (rows: Rows): Batch => ({
-    size: rows.ids.length === batchSize ? undefined : rows.ids.length,
-    gather: (ranges, memory) => gather(rows, ranges, memory),
-  });
-  const inMemory = { bytes, until: () => undefined, close: async () => {} };
-  const hash = sha256('the tensors of a script');
   const driver: Driver = {
-    firstRound: setup.firstRound,
-    expectedSteps: setup.expectedSteps,
-    data: {
-      ...inMemory,
-      source: 'the tensors of a script',
-      count: setup.samples,
-      fields: setup.fields.map(({ name, shape, dtype }) => ({ name, shape, dtype })),
-      sha256: hash,
-      filesSha256: hash,
-      flaw: () => undefined,
-      batches: () => ({
-        ...inMemory,
-        at: (cursor) => batchOf(filled(batches[cursor.step - step]!, sharding)),
-      }),
-    },
-    heldOut: {
-      ...inMemory,
-      counts: [batchSize],
-      at({ start }) {
-        const index = Math.min(start / batchSize, batches.length - 1);
-        return batchOf(sliceRows(batches[index]!, start - index * batchSize));
-      },
-    },
-    announce: (link) => setup.announce(`Live page at ${link}`),
+    ...dataOf(setup, feed),
+    firstRound: setup.first.round,
+    expectedSteps: () => Math.min(mostSteps, feed.step + caller.stepsLeft()),
+    whenNeeded: isInBackground ? whenNeeded : undefined,
+    announce: (link) => caller.announce(`Live page at ${link}`),
     rest(model, next) {
       carryOut = next;
       waiting.resolve(model.get('model')!);
     },
     trained: (at, { loss, metrics }) =>
-      void onResults([loss, ...metricNames.map((name) => metrics[name]!)], at - step),
+      void onResults([loss, ...metricNames.map((name) => metrics[name]!)], at - feed.step),
     evaluated: ({ metrics }) =>
       onResults(
         ['loss', ...metricNames].map((name) => metrics[name]!),
@@ -113,28 +166,39 @@ export function startDrivenRun(setup: RunSetup) {
 
   const ready = rested();
   const stop = new AbortController();
-  const ended = run(setup, driver, stop.signal).catch((error: unknown) => {
-    failure = { error: inScriptError(error) };
-    waiting.reject(failure.error);
-  });
+  const ended = run(setup, driver, () => caller, stop.signal)
+    .catch((error: unknown) => {
+      failure = { error: inScriptError(error) };
+      waiting.reject(failure.error);
+    })
+    .finally(end);
 
-  async function order(given: readonly Rows[], wanted: Order): Promise<void> {
-    batches = given;
+  async function order(
+    batches: readonly Rows[],
+    position: Position,
+    work: Pick<Order, 'steps' | 'evaluatedSamples'>,
+  ): Promise<void> {
+    const { round, batchSize, sharding, changed } = position;
+    Object.assign(feed, { batches, position });
     const done = rested();
-    if (failure === undefined) carryOut(wanted);
+    if (failure === undefined)
+      carryOut({ round, batch: { batchSize, shardCount: sharding.shards }, changed, ...work });
     await done;
-    batches = [];
-    step += wanted.steps;
+    Object.assign(feed, { batches: [], step: feed.step + work.steps });
   }
 
   return {
     /** Resolves with the run's model once the workers are ready. It lives as long as the run. */
     ready,
+    /** Whether the script can end while the run is not needed. */
+    isInBackground,
+    setNeeded,
     isAlive: (): boolean => failure === undefined && !stop.signal.aborted,
-    /** Trains on batches of the run's size, or on a single smaller one. Returns their results. */
+    serve: (next: Caller): void => void (caller = next),
+    /** Trains on batches of the position's size, or on one smaller. Returns their results. */
     async train(
-      given: readonly Rows[],
-      changed: Order['changed'],
+      batches: readonly Rows[],
+      position: Position,
       onStep: (results: Results, index: number) => void,
     ): Promise<Results[]> {
       const all: Results[] = [];
@@ -143,13 +207,13 @@ export function startDrivenRun(setup: RunSetup) {
         all[index] = results;
         return true;
       };
-      await order(given, { steps: given.length, evaluatedSamples: 0, changed });
+      await order(batches, position, { steps: batches.length, evaluatedSamples: 0 });
       return all;
     },
-    /** Returns the means over batches of the run's size, of which the last may have any. */
+    /** Returns the means over batches of the position's size, of which the last may have any. */
     async evaluate(
-      given: readonly Rows[],
-      changed: Order['changed'],
+      batches: readonly Rows[],
+      position: Position,
       isReported: boolean,
     ): Promise<Results> {
       let means!: Results;
@@ -157,34 +221,41 @@ export function startDrivenRun(setup: RunSetup) {
         means = results;
         return isReported;
       };
-      const evaluatedSamples = given.reduce((sum, { ids }) => sum + ids.length, 0);
-      await order(given, { steps: 0, evaluatedSamples, changed });
+      const evaluatedSamples = batches.reduce((sum, { ids }) => sum + ids.length, 0);
+      await order(batches, position, { steps: 0, evaluatedSamples });
       return means;
     },
     /** Ends the run and its workers. A call that is under way rejects with `reason`. */
     close(reason?: unknown): Promise<void> {
+      setNeeded(true);
       stop.abort(reason);
       return ended;
     },
   };
 }
 
-/** Shorter than the time for which idle workers are kept, so that no warning is lost. */
 const warningDelayMs = 900;
 
 /** Rejects when the run has ended: a driven run never completes. */
-async function run(setup: RunSetup, driver: Driver, signal: AbortSignal): Promise<void> {
-  const { options, sharding } = setup;
+async function run(
+  setup: RunSetup,
+  driver: Driver,
+  caller: () => Caller,
+  signal: AbortSignal,
+): Promise<void> {
+  const { options, first } = setup;
   const folder = createRunFolder(options.runDir);
   const recipe = join(folder.path, 'recipe.cjs');
   let hasFailed = false;
   // A warning waits a moment: if the run fails, its error says the same once.
   const warn = (sentence: string): void => {
     const tell = (): void => void (hasFailed || warnOnce(inScriptTerms(sentence)));
-    setTimeout(tell, warningDelayMs).unref();
+    setTimeout(tell, warningDelayMs);
   };
   // Without local workers, the log says how to start some.
-  const info = options.spawn === false ? setup.announce : () => {};
+  const info = (sentence: string): void => {
+    if (options.spawn === false) caller().announce(sentence);
+  };
   const listener: Log = { debug: () => {}, info, warn, error: warn };
   try {
     writeFileSync(recipe, setup.recipe);
@@ -196,9 +267,10 @@ async function run(setup: RunSetup, driver: Driver, signal: AbortSignal): Promis
     const fixed = {
       recipe,
       runDir: join(folder.path, 'run'),
-      shards: sharding.shards,
+      shards: first.sharding.shards,
       checkpointEvery: 0,
-      steps: Math.max(1, setup.expectedSteps()),
+      steps: Math.max(1, driver.expectedSteps()),
+      log: (line: string) => caller().log?.(line),
     };
     await runInProgram({ ...usual, ...options, ...fixed, signal }, { driver, listener });
   } catch (error) {

@@ -2,7 +2,14 @@
 import { setImmediate } from 'node:timers/promises';
 import { type LayersModel, LockstepError, permutation, streams, type Tf } from '@lockstep/shared';
 import { warnOnce } from './notices.ts';
-import { readBatch, readTensors, type Rows, sampleBytesOf, sliceRows } from './rows.ts';
+import {
+  readBatch,
+  type Reading,
+  readTensors,
+  type Rows,
+  sampleBytesOf,
+  sliceRows,
+} from './rows.ts';
 
 export type Batches = Iterable<Rows> | AsyncIterable<Rows>;
 
@@ -101,24 +108,24 @@ export async function* readDataset(
   model: LayersModel,
   opening: Promise<DatasetIterator>,
   count: number | undefined,
-  classWeight?: unknown,
+  reading: Reading = {},
 ): AsyncIterable<Rows> {
+  let { hasHead = false } = reading;
   for await (const value of valuesOf(opening, count)) {
-    yield await readBatch(tf, model, value, classWeight);
+    yield await readBatch(tf, model, value, { ...reading, hasHead });
+    hasHead = false;
     // The run shares this thread, and must get to answer its workers.
     await setImmediate();
   }
 }
 
-interface DatasetReading extends Pick<EpochData, 'batchCount' | 'validation'> {
-  readonly classWeight: unknown;
-}
+type DatasetReading = Reading & Pick<EpochData, 'batchCount' | 'validation'>;
 
 export async function datasetEpochs(
   tf: Tf,
   model: LayersModel,
   dataset: Dataset,
-  { batchCount, validation, classWeight }: DatasetReading,
+  { batchCount, validation, ...reading }: DatasetReading,
 ): Promise<EpochData> {
   // TF.js opens one iterator in any case, which counts where each has another seeded order.
   const lasting = await dataset.iterator();
@@ -132,7 +139,7 @@ export async function datasetEpochs(
     },
     batchCount,
     rows: undefined,
-    batches: () => readDataset(tf, model, open(), batchCount, classWeight),
+    batches: () => readDataset(tf, model, open(), batchCount, reading),
     async skip(count) {
       const opening = open();
       await opening;

@@ -33,6 +33,15 @@ export interface FitDatasetArgs<T> extends ModelFitDatasetArgs<T>, LockstepArgs 
 
 type Tensors = Parameters<LayersModel['fit']>[0];
 
+type Method = (...args: never[]) => unknown;
+/** A model of another TF.js 4, whose classes are other types. Its methods type the arguments. */
+type AnyModel = Readonly<Record<'fit' | 'fitDataset' | 'trainOnBatch', Method>>;
+type Argument<
+  Model extends AnyModel,
+  Name extends keyof AnyModel,
+  Index extends number,
+> = Parameters<Model[Name]>[Index];
+
 /** TensorFlow.js's default for training and for validation. */
 const usualBatchSize = 32;
 
@@ -49,17 +58,19 @@ const usualBatchSize = 32;
  * const [x, y] = [tf.randomNormal([256, 3]), tf.randomNormal([256, 1])];
  * const history = await fit(model, x, y, { epochs: 5, validationSplit: 0.1 });
  */
-export function fit(
-  model: LayersModel,
-  x: Tensors,
-  y: Tensors,
-  args: FitArgs = {},
-): Promise<History> {
-  return inCall(model, args.lockstep ?? {}, async (context) => {
-    const { tf, call } = context;
+export function fit(model: LayersModel, x: Tensors, y: Tensors, args?: FitArgs): Promise<History>;
+export function fit<Model extends AnyModel>(
+  model: Model,
+  x: Argument<Model, 'fit', 0>,
+  y: Argument<Model, 'fit', 1>,
+  args?: Argument<Model, 'fit', 2> & LockstepArgs,
+): ReturnType<Model['fit']>;
+export function fit(model: AnyModel, x: unknown, y: unknown, args: FitArgs = {}): Promise<History> {
+  return inCall(model as LayersModel, args.lockstep ?? {}, async (context) => {
+    const { tf, call, trainer } = context;
     const [batchSize, split] = [args.batchSize ?? usualBatchSize, args.validationSplit ?? 0];
     checkCount('batchSize', batchSize);
-    let rows = await readTensors(tf, call.model, [x, y], args);
+    let rows = await readTensors(tf, call.model, [x, y], { ...args, hasHead: trainer.isChecking });
     let held: Rows | undefined;
     if ((args.validationData?.length ?? 0) > 0)
       held = await readValidation(tf, call.model, args.validationData!);
@@ -92,9 +103,20 @@ export function fitDataset<T extends TensorContainer>(
   model: LayersModel,
   dataset: data.Dataset<T>,
   args: FitDatasetArgs<T>,
+): Promise<History>;
+export function fitDataset<Model extends AnyModel>(
+  model: Model,
+  dataset: Dataset,
+  args: Argument<Model, 'fitDataset', 1> & LockstepArgs,
+): ReturnType<Model['fitDataset']>;
+export function fitDataset(
+  model: AnyModel,
+  dataset: Dataset,
+  given: LockstepArgs,
 ): Promise<History> {
-  return inCall(model, args?.lockstep ?? {}, async (context) => {
-    const { tf, call } = context;
+  const args = given as FitDatasetArgs<TensorContainer>;
+  return inCall(model as LayersModel, args?.lockstep ?? {}, async (context) => {
+    const { tf, call, trainer } = context;
     const [batchCount, validationBatches] = [
       args?.batchesPerEpoch ?? undefined,
       args?.validationBatches ?? undefined,
@@ -104,14 +126,22 @@ export function fitDataset<T extends TensorContainer>(
     checkCount('validationBatches', validationBatches ?? 1);
     if ((args as FitArgs).validationSplit)
       throw new LockstepError('usage', 'fitDataset has no validationSplit: use validationData.');
-    const given = args.validationData ?? undefined;
-    const held = Array.isArray(given) ? await readValidation(tf, call.model, given) : undefined;
+    const validationData = args.validationData ?? undefined;
+    const held = Array.isArray(validationData)
+      ? await readValidation(tf, call.model, validationData)
+      : undefined;
     const validation =
       held === undefined
-        ? given &&
-          (() => readDataset(tf, call.model, (given as Dataset).iterator(), validationBatches))
+        ? validationData &&
+          (() =>
+            readDataset(tf, call.model, (validationData as Dataset).iterator(), validationBatches))
         : () => inBatches(held, args.validationBatchSize ?? usualBatchSize);
-    const reading = { batchCount, validation, classWeight: args.classWeight };
+    const reading = {
+      batchCount,
+      validation,
+      classWeight: args.classWeight,
+      hasHead: trainer.isChecking,
+    };
     return runEpochs(context, await datasetEpochs(tf, call.model, dataset, reading), args);
   });
 }
@@ -133,11 +163,23 @@ export function trainOnBatch(
   model: LayersModel,
   x: Tensors,
   y: Tensors,
+  args?: LockstepArgs,
+): Promise<number | number[]>;
+export function trainOnBatch<Model extends AnyModel>(
+  model: Model,
+  x: Argument<Model, 'trainOnBatch', 0>,
+  y: Argument<Model, 'trainOnBatch', 1>,
+  args?: LockstepArgs,
+): Promise<number | number[]>;
+export function trainOnBatch(
+  model: AnyModel,
+  x: unknown,
+  y: unknown,
   args: LockstepArgs = {},
 ): Promise<number | number[]> {
-  return inCall(model, args.lockstep ?? {}, async (context) => {
+  return inCall(model as LayersModel, args.lockstep ?? {}, async (context) => {
     const { tf, call, trainer } = context;
-    const rows = await readTensors(tf, call.model, [x, y]);
+    const rows = await readTensors(tf, call.model, [x, y], { hasHead: trainer.isChecking });
     const size = rows.ids.length;
     call.batchSize = call.samples = trainer.largestBatch = Math.max(trainer.largestBatch, size);
     // The journal has it as an epoch of one batch.

@@ -4,7 +4,6 @@ import { atOnce, elementCount, type LayersModel, oneThread, type Tf } from '@loc
 import type { Network } from '../training/arithmetic/model.ts';
 import { prepareToChange } from '../training/arithmetic/sent-weights.ts';
 import type { Order } from '../training/core/events.ts';
-import { weightNames } from './model-recipe.ts';
 import { assign, learningRateOf, optimizerState, setIterations } from './script-optimizer.ts';
 import { refuse } from './script-tf.ts';
 
@@ -17,8 +16,11 @@ interface Place {
   readonly kind: 'trained' | 'moving average' | 'frozen';
 }
 
-function placesOf(model: LayersModel, { manifest }: Network): Map<Weight, Place> {
-  const names = weightNames(model);
+function placesOf(
+  model: LayersModel,
+  { manifest }: Network,
+  names: readonly string[],
+): Map<Weight, Place> {
   const parameters = new Map(
     [...manifest.parameters, ...(manifest.state?.parameters ?? [])].map((each) => [
       each.name,
@@ -40,9 +42,17 @@ function placesOf(model: LayersModel, { manifest }: Network): Map<Weight, Place>
   return new Map(places);
 }
 
-/** The methods take the compiled model: a script may compile the same layers again. */
-export function createMirror(tf: Tf, first: LayersModel, network: Network) {
-  const places = placesOf(first, network);
+/**
+ * Pairs a model's weights with those of these `names` in a run's network. The methods take the
+ * compiled model: a script may compile the same layers again.
+ */
+export function createMirror(
+  tf: Tf,
+  first: LayersModel,
+  network: Network,
+  names: readonly string[],
+) {
+  const places = placesOf(first, network, names);
   /** The data that each variable had when it last equalled the run's. Assigning replaces it. */
   let seen = new Map<Variable, object>();
   const isChanged = (variable: Variable): boolean => seen.get(variable) !== variable.dataId;

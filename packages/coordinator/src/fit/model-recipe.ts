@@ -8,7 +8,7 @@ import {
   maximumRecipeBytes,
   weightsInOrder,
 } from '@lockstep/models';
-import { type LayersModel, sizeText, type Tf } from '@lockstep/shared';
+import { type LayersModel, sha256, sizeText, type Tf } from '@lockstep/shared';
 import { optimizerSpec } from './script-optimizer.ts';
 import { internalsOf, refuse, trainedWeights } from './script-tf.ts';
 import { createSourceWriter, tfName } from './source-writer.ts';
@@ -117,6 +117,38 @@ export function describeModel(tf: Tf, model: LayersModel): Description {
 /** Names the first thing in which two descriptions differ; undefined if they are equal. */
 export function firstChange(before: Description, now: Description): string | undefined {
   return Object.keys({ ...before, ...now }).find((name) => before[name] !== now[name]);
+}
+
+/** A name that TF.js has made up, such as `dense_Dense3`, and its part before the counter. */
+const countedName = /^(\w+_[A-Z]\w*?|input|model|sequential_)\d+$/;
+
+/**
+ * Hashes all that workers must know of a model to train it. Neither initializers count, since
+ * weights come from the script, nor the counters in the names that TF.js gives.
+ */
+export function modelKey(tf: Tf, model: LayersModel, description: Description): string {
+  const config = createSourceWriter(tf, new Set());
+  const withoutInitializers = (value: unknown): unknown => {
+    if (Array.isArray(value)) return value.map(withoutInitializers);
+    if (value?.constructor !== Object) return value;
+    const fields = Object.entries(value).filter(([field]) => !field.endsWith('Initializer'));
+    return Object.fromEntries(fields.map(([field, each]) => [field, withoutInitializers(each)]));
+  };
+  const text = JSON.stringify([
+    description,
+    config.write(
+      withoutInitializers({ ...model.getConfig(), name: '' }),
+      'The result of getConfig()',
+    ),
+    config.statements(),
+  ]);
+  const names = allLayers(model).map(({ name }) => name);
+  const numbers = new Map(
+    names.filter((name) => countedName.test(name)).map((name, index) => [name, index]),
+  );
+  if (numbers.size === 0) return sha256(text);
+  const anyName = new RegExp(`(?<![A-Za-z\\d])(${[...numbers.keys()].join('|')})(?!\\d)`, 'g');
+  return sha256(text.replace(anyName, (name) => name.replace(/\d+$/, `#${numbers.get(name)}`)));
 }
 
 /** Writes the recipe file that trains a model on batches of this size and these fields. */

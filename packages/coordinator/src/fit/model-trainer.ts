@@ -1,34 +1,30 @@
 /**
- * Trains one model of a script on batches. It starts workers when they are needed, and keeps them
- * for the next call. No result depends on whether they were kept.
+ * Trains one model of a script on batches, with workers of the pool. No result depends on what they
+ * have computed before.
  */
-import { lossAndMetrics } from '@lockstep/models';
-import { type LayersModel, sha256, type Tf } from '@lockstep/shared';
+import type { LayersModel, Tf } from '@lockstep/shared';
+import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
 import { checkRealTargets, chooseSharding, type Sharding } from './differences.ts';
-import { type DrivenRun, type Results, startDrivenRun } from './driven-run.ts';
-import { createMirror, type Mirror } from './mirror.ts';
+import { type Caller, type Position, type Results, startDrivenRun } from './driven-run.ts';
+import { createMirror } from './mirror.ts';
 import {
   describeModel,
   type Description,
   firstChange,
   metricNames,
+  modelKey,
   recipeText,
+  weightNames,
 } from './model-recipe.ts';
 import { warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
 import { OrderLength } from './order-length.ts';
 import { refuseOwnState } from './own-state.ts';
-import {
-  type Field,
-  type Rows,
-  sliceRows,
-  specsOf,
-  tensorsOf,
-  withoutClassWeights,
-} from './rows.ts';
+import { type Field, type Rows, specsOf } from './rows.ts';
 import { refuse } from './script-tf.ts';
 import { unwatched } from './weight-watch.ts';
+import { acquireRun, closeRun, makeRoomForRun, type PooledRun, releaseRun } from './worker-pool.ts';
 
 /** One call of `fit`, `fitDataset` or `trainOnBatch`. */
 export interface Call {
@@ -44,23 +40,8 @@ export interface Call {
   announce: (sentence: string) => void;
 }
 
-interface Workers {
-  /** Equal for calls that these workers can serve, if the model's description is equal too. */
-  readonly key: string;
-  description: Description;
-  readonly run: DrivenRun;
-  readonly sharding: Sharding;
-  readonly mirror: Mirror;
-  readonly orderLength: OrderLength;
-}
-
-/** Relative difference of two losses from which models differ: more than a GPU's TF32 explains. */
-const lossTolerance = 0.01;
-
 /** The first batch of so many calls is checked in the script, which slows `trainOnBatch`. */
 const mostCheckedCalls = 8;
-/** The longest run that the option `steps` allows: more than any script reaches. */
-const mostSteps = 2 ** 31;
 
 /** Splits batches into orders: those of the usual size go together, and may end with another. */
 function inOrders(batches: readonly Rows[], batchSize: number, mayEndWithOther: boolean): Rows[][] {
@@ -79,17 +60,21 @@ export class ModelTrainer {
   /** The largest batch that `trainOnBatch` has had. */
   largestBatch = 0;
   private readonly tf: Tf;
-  private workers: Workers | undefined;
-  private starting: DrivenRun | undefined;
-  private closing: Promise<void> | undefined;
-  private call: Call | undefined;
+  /** The run of the call under way. */
+  private pooled: PooledRun | undefined;
+  /** The model as it was last described, and its `modelKey`. */
+  private known: { readonly description: Description; readonly key: string } | undefined;
+  private orderLength = new OrderLength();
   private checkedCalls = 0;
-  /** Hashes of the recipes for which workers have computed the script's loss. */
-  private readonly verified = new Set<string>();
 
   constructor(tf: Tf, steps: number) {
     this.tf = tf;
     this.steps = steps;
+  }
+
+  /** Whether the next call compares its first samples' loss on the workers and in the script. */
+  get isChecking(): boolean {
+    return this.checkedCalls < mostCheckedCalls;
   }
 
   /**
@@ -103,9 +88,18 @@ export class ModelTrainer {
   ): Promise<Results[]> {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
-    const { run, mirror, sharding, orderLength } = await this.prepare(call, batches, true);
-    if (isFirst && (this.checkedCalls += 1) <= mostCheckedCalls)
-      unwatched(() => checkRealTargets(this.tf, call.model, batches[0]!, sharding));
+    for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
+    const { run, mirror, position } = await this.prepare(call, batches[0]!);
+    if (isFirst && this.isChecking) {
+      const { tf } = this;
+      const { sharding } = position('nothing');
+      this.checkedCalls += 1;
+      await compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
+        run.evaluate([rows], position(mirror.push(call.model)), false),
+      );
+      unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
+    }
+    const { orderLength } = this;
     const all: Results[][] = [];
     for (const alike of inOrders(batches, call.batchSize, false))
       for (let start = 0; start < alike.length;) {
@@ -113,7 +107,7 @@ export class ModelTrainer {
         const order = alike.slice(start, (start += orderLength.steps));
         const startMs = performance.now();
         let trainedMs = startMs;
-        const results = await run.train(order, mirror.push(call.model), (each) => {
+        const results = await run.train(order, position(mirror.push(call.model)), (each) => {
           trainedMs = performance.now();
           onStep(each);
         });
@@ -128,25 +122,32 @@ export class ModelTrainer {
   /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
   async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
     const batches = this.conformed(call, given);
-    const { run, mirror, sharding } = await this.prepare(call, batches, false);
-    if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
+    const { run, mirror, position } = await this.prepare(call, batches[0]!);
+    if (
+      !position('nothing').sharding.isMean &&
+      batches.some(({ ids }) => ids.length > call.batchSize)
+    )
       warnOnce(
         `Validation runs in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
       );
     const all: [Results, number][] = [];
     for (const order of inOrders(batches, call.batchSize, true)) {
       const samples = order.reduce((sum, { ids }) => sum + ids.length, 0);
-      all.push([await run.evaluate(order, mirror.push(call.model), true), samples]);
+      all.push([await run.evaluate(order, position(mirror.push(call.model)), true), samples]);
     }
     return all;
   }
 
-  /** Ends the workers. A call that is under way rejects with `reason`. */
+  /** Ends the workers of the call under way, which rejects with `reason`. */
   async close(reason?: unknown): Promise<void> {
-    const run = this.starting ?? this.workers?.run;
-    this.workers = undefined;
-    // New workers may need the ports of those that are still ending.
-    await (this.closing = run?.close(reason) ?? this.closing);
+    const { pooled } = this;
+    if (pooled !== undefined) await closeRun(pooled, reason);
+  }
+
+  /** Gives the workers back to the pool, at the end of a call. */
+  release(): void {
+    if (this.pooled?.run.isAlive() === true) releaseRun(this.pooled);
+    this.pooled = undefined;
   }
 
   private conformed(call: Call, batches: readonly Rows[]): Rows[] {
@@ -154,105 +155,83 @@ export class ModelTrainer {
     return unwatched(() => batches.map((rows) => conform(this.tf, call.model, fields, rows)));
   }
 
-  /** Returns workers that have the script's model as it is now, and take these batches. */
-  private async prepare(call: Call, batches: readonly Rows[], trains: boolean): Promise<Workers> {
-    this.call = call;
-    const description = describeModel(this.tf, call.model);
-    const first = (call.first ??= { description, fields: batches[0]!.fields });
-    const change = firstChange(first.description, description);
+  /** Returns a run that can train the script's model as it is now, on batches like this one. */
+  private async prepare(call: Call, { fields }: Rows) {
+    const { tf } = this;
+    const { model, batchSize } = call;
+    const description = describeModel(tf, model);
+    const change = call.first && firstChange(call.first.description, description);
     if (change !== undefined)
       refuse(
         `${change} has changed during training, and workers still have what it was. Change it between two calls, such as those of a loop with epochs: 1.`,
       );
-    if (trains)
-      for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
-    const key = JSON.stringify([specsOf(first.fields), call.batchSize, call.options]);
-    const kept = this.workers;
-    if (
-      kept?.key === key &&
-      kept.run.isAlive() &&
-      firstChange(kept.description, description) === undefined
-    )
-      return kept;
-    await this.close();
-    const started = await this.start(call, batches[0]!);
-    // The script's layers have been called since, and may have filled caches.
-    first.description = describeModel(this.tf, call.model);
-    return (this.workers = { ...started, key, description: first.description });
-  }
-
-  private async start(call: Call, rows: Rows): Promise<Omit<Workers, 'key' | 'description'>> {
-    const { tf } = this;
-    const { model, options, batchSize, samples } = call;
-    const { fields } = call.first!;
-    options.signal?.throwIfAborted();
-    const recipe = recipeText(tf, model, { batchSize, data: specsOf(fields) });
-    unwatched(() => refuseOwnState(tf, model, fields, batchSize));
-    const sharding = unwatched(() => chooseSharding(tf, model, fields, batchSize, options.shards));
-    const firstRound = this.steps;
-    const { signal: _, ...lasting } = options;
-    const run = (this.starting = startDrivenRun({
-      recipe,
-      fields,
+    if (call.first === undefined) {
+      call.first = { description, fields };
+      await this.acquire(call);
+    }
+    const pooled = this.pooled!;
+    const sharding = this.shardingOf(call, pooled.shardings);
+    const position = (changed: Position['changed']): Position => ({
+      round: this.steps,
       batchSize,
       sharding,
-      samples,
-      options: lasting,
-      metricNames: metricNames(model),
-      firstRound,
-      expectedSteps: () =>
-        Math.min(mostSteps, Math.max(this.call!.lastStep, this.steps) - firstRound),
-      announce: (sentence) => this.call!.announce(sentence),
-    }));
-    try {
-      const mirror = createMirror(tf, model, await run.ready);
-      if (!this.verified.has(sha256(recipe))) {
-        // Two samples are two shards, whose mean is the script's loss only if that is a mean.
-        const few = unwatched(() => checkRealTargets(tf, model, sliceRows(rows, 0, 2), sharding))
-          ? 2
-          : 1;
-        const probe = {
-          ...sliceRows(rows, 0, sharding.isMean ? few : batchSize),
-          fields: withoutClassWeights(rows.fields),
-        };
-        const theirs = run.evaluate([probe], mirror.push(model), false);
-        await compareLosses(tf, model, probe, theirs);
-        this.verified.add(sha256(recipe));
-      }
-      return { run, sharding, mirror, orderLength: new OrderLength() };
-    } catch (error) {
-      await run.close();
-      throw error;
-    } finally {
-      this.starting = undefined;
-    }
-  }
-}
-
-/** Refuses a model whose loss for a few samples is another in the script than on the workers. */
-async function compareLosses(
-  tf: Tf,
-  model: LayersModel,
-  rows: Rows,
-  evaluation: Promise<Results>,
-): Promise<void> {
-  const compute = (): number =>
-    tf.tidy(() => {
-      const batch = tensorsOf(tf, rows);
-      const inputs = model.inputs.map((_, index) => batch[`x${index}`]!);
-      // `predictOnBatch` would insist on the size of a `batchInputShape`, which `model.fit` does
-      // not.
-      const outputs = model.predict(inputs, { batchSize: rows.ids.length });
-      return lossAndMetrics(tf, model, [outputs].flat(), batch)[0].dataSync()[0]!;
+      changed,
     });
-  const [[theirs], ours] = await Promise.all([
-    evaluation,
-    Promise.resolve().then(() => unwatched(compute)),
-  ]);
-  const isClose = Math.abs(theirs! - ours) <= lossTolerance * Math.abs(ours) + 1e-5;
-  // A model that draws noise outside of training differs from itself, and cannot be compared.
-  if (!isClose && Number.isFinite(ours) && unwatched(compute) === ours)
-    refuse(
-      `Workers compute the loss ${theirs} for the first samples, and the script's model ${ours}, so they have another model. Does a layer or a loss depend on something that is neither in getConfig() nor in a variable?`,
-    );
+    return { run: pooled.run, mirror: pooled.mirror!, position };
+  }
+
+  /** Takes a run from the pool, or starts one. */
+  private async acquire(call: Call): Promise<void> {
+    const { tf } = this;
+    const { model, options } = call;
+    const first = call.first!;
+    if (this.known === undefined || firstChange(this.known.description, first.description)) {
+      unwatched(() => refuseOwnState(tf, model, first.fields, call.batchSize));
+      // The script's layers have been called, and may have filled caches.
+      const description = (first.description = describeModel(tf, model));
+      this.known = { description, key: modelKey(tf, model, description) };
+      this.orderLength = new OrderLength();
+      this.checkedCalls = Math.min(this.checkedCalls, mostCheckedCalls - 1);
+    }
+    const { signal: _, log, ...lasting } = options;
+    const key = JSON.stringify([this.known.key, specsOf(first.fields), lasting]);
+    const caller = {
+      stepsLeft: () => Math.max(0, call.lastStep - this.steps),
+      announce: (sentence: string) => call.announce(sentence),
+      log,
+    };
+    const pooled = (this.pooled =
+      acquireRun(key, this) ?? (await this.start(call, { key, options: lasting }, caller)));
+    pooled.run.serve(caller);
+    const network = await pooled.run.ready;
+    if (pooled.user !== this || pooled.mirror === undefined)
+      pooled.mirror = createMirror(tf, model, network, pooled.weightNames);
+    pooled.user = this;
+  }
+
+  private async start(
+    call: Call,
+    { key, options }: Pick<PooledRun, 'key' | 'options'>,
+    caller: Caller,
+  ): Promise<PooledRun> {
+    const { model, batchSize, samples } = call;
+    const { fields } = call.first!;
+    const recipe = recipeText(this.tf, model, { batchSize, data: specsOf(fields) });
+    const shardings = new Map<number, Sharding>();
+    const first = { round: this.steps, batchSize, sharding: this.shardingOf(call, shardings) };
+    await makeRoomForRun(this);
+    call.options.signal?.throwIfAborted();
+    const setup = { recipe, fields, samples, options, first, caller };
+    const run = startDrivenRun({ ...setup, metricNames: metricNames(model) });
+    return { key, options, run, weightNames: weightNames(model), shardings, user: this };
+  }
+
+  private shardingOf({ model, first, batchSize, options }: Call, known: Map<number, Sharding>) {
+    if (!known.has(batchSize))
+      known.set(
+        batchSize,
+        unwatched(() => chooseSharding(this.tf, model, first!.fields, batchSize, options.shards)),
+      );
+    return known.get(batchSize)!;
+  }
 }

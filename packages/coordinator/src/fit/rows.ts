@@ -14,7 +14,11 @@ export interface Field extends Pick<NumberSpec, 'shape' | 'dtype'> {
   /** `x0`, ... for inputs, `y0`, ... for targets, and `w0`, ... for their class weights. */
   readonly name: string;
   readonly values: Float32Array | Int32Array;
+  /** The first `headLength` samples as nested lists, which TF.js has made. Only if asked for. */
+  readonly head?: readonly unknown[];
 }
+
+export const headLength = 8;
 
 /** Some samples of these fields. */
 export interface Rows {
@@ -38,8 +42,9 @@ export const sampleBytesOf = (fields: readonly Field[]): number =>
 
 /** Without `isCopied`, the values may be the arrays that the script has made the tensors from. */
 async function rowsOf(
+  tf: Tf,
   tensors: Readonly<Record<string, readonly (Tensor | null)[]>>,
-  { isCopied = false } = {},
+  { isCopied = false, hasHead = false } = {},
 ): Promise<Rows> {
   const count = tensors['x']![0]!.shape[0];
   const fields: Field[] = [];
@@ -61,12 +66,24 @@ async function rowsOf(
         shape: shape.slice(1),
         dtype: dtype === 'int32' ? dtype : 'float32',
         values,
+        ...(hasHead && { head: await headOf(tf, tensor) }),
       });
     }
   return { fields, ids: Uint32Array.from({ length: count }, (_, id) => id) };
 }
 
-export interface Weighting {
+async function headOf(tf: Tf, tensor: Tensor): Promise<unknown[]> {
+  const head = tf.slice(tensor, 0, Math.min(headLength, tensor.shape[0]));
+  try {
+    return (await head.array()) as unknown[];
+  } finally {
+    head.dispose();
+  }
+}
+
+export interface Reading {
+  /** Whether the fields get a `head`. */
+  readonly hasHead?: boolean;
   readonly sampleWeight?: unknown;
   readonly classWeight?: unknown;
 }
@@ -76,7 +93,7 @@ export async function readTensors(
   tf: Tf,
   model: LayersModel,
   [inputs, targets]: readonly unknown[],
-  { sampleWeight, classWeight }: Weighting = {},
+  { sampleWeight, classWeight, hasHead = false }: Reading = {},
 ): Promise<Rows> {
   const [x, y, w] = await internalsOf(model).standardizeUserData(
     inputs,
@@ -86,7 +103,7 @@ export async function readTensors(
     false,
   );
   try {
-    return await rowsOf({ x, y, w: w ?? [] });
+    return await rowsOf(tf, { x, y, w: w ?? [] }, { hasHead });
   } finally {
     const given = tf.tensor_util.getTensorsInContainer([inputs, targets] as Tensor[]);
     for (const tensor of [...x, ...y, ...(w ?? [])])
@@ -99,7 +116,7 @@ export async function readBatch(
   tf: Tf,
   model: LayersModel,
   batch: unknown,
-  classWeight?: unknown,
+  { classWeight, hasHead = false }: Reading = {},
 ): Promise<Rows> {
   const listed = (key: 'xs' | 'ys', names: readonly string[]): Tensor[] => {
     const given = (batch as Record<string, Record<string, unknown> | undefined>)[key];
@@ -117,7 +134,7 @@ export async function readBatch(
   const [x, y] = [listed('xs', model.inputNames), listed('ys', model.outputNames)];
   try {
     // Batches are read ahead, and a generator may fill the same array for the next one.
-    const { fields, ids } = await rowsOf({ x, y }, { isCopied: true });
+    const { fields, ids } = await rowsOf(tf, { x, y }, { isCopied: true, hasHead });
     const weighted = classWeight
       ? (await readTensors(tf, model, [x, y], { classWeight })).fields
       : [];

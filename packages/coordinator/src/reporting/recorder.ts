@@ -52,7 +52,7 @@ export type Recorder = ReturnType<typeof createRecorder>;
 export function createRecorder(options: RecorderOptions) {
   const { plan, metrics, log, clock, directory } = options;
   const stats = createStepStats(options.resumed?.partial as PartialRecord | undefined, clock.nowMs);
-  const images = imagesPerStep(plan.phases, plan.run.batchSize);
+  const images = (): number => imagesPerStep(plan.phases, plan.run.batchSize);
   const throughput = createThroughput(images, clock.nowMs);
   const spent = epsilonAfter(plan);
   const times = createWorkerTimes(metrics, log, clock.nowMs);
@@ -89,7 +89,7 @@ export function createRecorder(options: RecorderOptions) {
       throughput.advance(step);
       const line = {
         step,
-        images: step * images,
+        images: step * images(),
         ...record,
         ...(spent && { privacy: { epsilon: spent(step) } }),
       };
@@ -97,7 +97,7 @@ export function createRecorder(options: RecorderOptions) {
       emit({
         do: 'report-step',
         line,
-        images,
+        images: images(),
         seconds,
         rate: throughput.estimate(plan.totalSteps),
       });

@@ -9,7 +9,10 @@ import { addPoint, burnInSteps, createThroughput, type Point } from './throughpu
  */
 function runFor(steps: number, stepMs: (step: number) => number, first = 0) {
   let nowMs = 5_000;
-  const throughput = createThroughput(100, () => nowMs);
+  const throughput = createThroughput(
+    () => 100,
+    () => nowMs,
+  );
   throughput.begin(first);
   for (let step = first + 1; step <= first + steps; step += 1) {
     nowMs += stepMs(step);
@@ -27,8 +30,20 @@ function runFor(steps: number, stepMs: (step: number) => number, first = 0) {
 
 test('nothing is known before the first commit', () => {
   const unknown = { imagesPerSecond: undefined, remainingSeconds: undefined };
-  assert.deepEqual(createThroughput(100, () => 0).estimate(10), unknown);
-  assert.deepEqual(createThroughput(100, () => 0).totals(), { seconds: 0, imagesPerSecond: 0 });
+  assert.deepEqual(
+    createThroughput(
+      () => 100,
+      () => 0,
+    ).estimate(10),
+    unknown,
+  );
+  assert.deepEqual(
+    createThroughput(
+      () => 100,
+      () => 0,
+    ).totals(),
+    { seconds: 0, imagesPerSecond: 0 },
+  );
   const run = runFor(0, () => 10);
   assert.deepEqual(run.at(0, 10), unknown);
   assert.deepEqual(run.totals(), { seconds: 0, imagesPerSecond: 0 });

@@ -32,7 +32,7 @@ const resolutionMs = windowMs / 60;
  */
 export const burnInSteps = 10;
 
-export function createThroughput(imagesPerStep: number, nowMs: () => number) {
+export function createThroughput(imagesPerStep: () => number, nowMs: () => number) {
   let start: Point | undefined;
   let afterBurnIn: Point | undefined;
   let endOfWarmUp: Point | undefined;
@@ -70,7 +70,7 @@ export function createThroughput(imagesPerStep: number, nowMs: () => number) {
       const remainingSeconds = isMeasured()
         ? Math.max(0, totalSteps - recent.at(-1)!.step) / rate
         : undefined;
-      return { imagesPerSecond: rate * imagesPerStep, remainingSeconds };
+      return { imagesPerSecond: rate * imagesPerStep(), remainingSeconds };
     },
     /**
      * Training time and mean speed for summary.json. The speed leaves out the first ten steps,
@@ -82,7 +82,8 @@ export function createThroughput(imagesPerStep: number, nowMs: () => number) {
       const from =
         afterBurnIn === undefined || afterBurnIn.step === last.step ? start : afterBurnIn;
       const seconds = (last.nowMs - from.nowMs) / 1000;
-      const imagesPerSecond = seconds > 0 ? ((last.step - from.step) * imagesPerStep) / seconds : 0;
+      const imagesPerSecond =
+        seconds > 0 ? ((last.step - from.step) * imagesPerStep()) / seconds : 0;
       return { seconds: (last.nowMs - start.nowMs) / 1000, imagesPerSecond };
     },
   };

@@ -6,6 +6,8 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { findOutputKind } from '@lockstep/outputs';
 import {
+  backgroundClock,
+  type Clock,
   commandFor,
   createCarriers,
   createThreads,
@@ -96,6 +98,10 @@ export interface SessionOptions extends Console {
 
 const workerGraceMs = 800;
 
+const isInBackground = ({ driver }: SessionOptions): boolean => driver?.whenNeeded !== undefined;
+const clockOf = (session: SessionOptions): Clock =>
+  isInBackground(session) ? backgroundClock : systemClock;
+
 /** Functions that stop the servers, locks and local workers of a run, the last one first. */
 type Ends = (() => unknown)[];
 
@@ -120,7 +126,7 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       async () => keys?.close(),
     );
     const { endpoint } = transport;
-    const { plan, start, previewer } = await planOf(session, endpoint);
+    const { plan, start, previewer } = await planOf(session, endpoint, () => served);
     reporting = await startReporting(session, plan, start.cursor.step, () => served, ends);
     const { http, metrics, progress, sinks } = reporting;
     const { recipe, dataset, heldOut } = prepared;
@@ -166,10 +172,10 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
       carriers: createCarriers(options.carrier),
       // All cores: local workers wait while the weights are updated.
       threads: createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
-      clock: systemClock,
+      clock: clockOf(session),
       learningRate: options.learningRate,
       trace: options.trace
-        ? createTrace({ plan, directory: directory.path, clock: systemClock, log })
+        ? createTrace({ plan, directory: directory.path, clock: clockOf(session), log })
         : undefined,
       participants: (workers) => localWorkers?.watch(workers.values()),
     });
@@ -278,6 +284,7 @@ async function startReporting(
       ...live.routes,
     },
     warn: log.warn,
+    isInBackground: isInBackground(session),
   });
   ends.push(http.close, lastScrape.wait, live.end);
   const tensorboard = {
@@ -299,10 +306,10 @@ async function startReporting(
 }
 
 async function bind(
-  { options, keys, log }: SessionOptions,
+  { options, keys, driver, log }: SessionOptions,
   refused: NonNullable<ListenOptions['refused']>,
 ): Promise<ZmqServer> {
-  if (keys === undefined) return listen(options.bind, { refused });
+  if (keys === undefined) return listen(options.bind, { refused, whenNeeded: driver?.whenNeeded });
   const transport = await listenWithKeys(options.bind, {
     keys: keys.server,
     encryption: options.encrypt,
@@ -333,6 +340,7 @@ async function planOf(
     log,
   }: SessionOptions,
   endpoint: string,
+  served: () => RunServices | undefined,
 ) {
   const { recipe, heldOut } = prepared;
   const { recipeFile, evaluateEvery } = prepared.plan;
@@ -393,17 +401,29 @@ async function planOf(
   const hasPreview = async (step: number): Promise<boolean> =>
     previewer !== undefined && exists(join(directory.path, previewPath(step, previewer.format)));
   const start = await startOf(plan, checkpoint, hasPreview, directory);
-  return { ...(driver === undefined ? { plan, start } : drivenBy(driver, plan, start)), previewer };
+  return {
+    ...(driver === undefined ? { plan, start } : drivenBy(driver, plan, start, served)),
+    previewer,
+  };
 }
 
 /** The plan and the start of a run that a program drives. Its workers end with it. */
-function drivenBy(driver: Driver, planned: Plan, start: Start): { plan: Plan; start: Start } {
+function drivenBy(
+  driver: Driver,
+  planned: Plan,
+  start: Start,
+  served: () => RunServices | undefined,
+): { plan: Plan; start: Start } {
   const plan = {
     ...planned,
     isDriven: true,
     isOneJob: true,
     get totalSteps() {
       return driver.expectedSteps();
+    },
+    // Orders change the batch.
+    get run() {
+      return (served()?.runtime.state.plan ?? planned).run;
     },
   };
   const cursor = { ...start.cursor, round: driver.firstRound };
@@ -432,6 +452,7 @@ async function startWorkers(
     say: log.warn,
     gaveUp: runtime.spawnGaveUp,
     gaveUpOne: (failure) => runtime.emit({ type: 'worker-given-up', ...failure }),
-    clock: systemClock,
+    clock: clockOf(session),
+    isInBackground: isInBackground(session),
   });
 }

@@ -19,6 +19,11 @@ export interface Driver {
   readonly data: OpenData;
   /** Has the samples that the present order evaluates. */
   readonly heldOut: HeldOut;
+  /**
+   * Given for a run in the background, which does not keep the process alive: the program does,
+   * while it needs the run. Resolves when it does, and only then are messages read.
+   */
+  readonly whenNeeded?: (() => Promise<void>) | undefined;
   /** Called with the address of the live page, once it is served. */
   announce(link: string): void;
   /**

@@ -12,6 +12,8 @@ export interface Clock {
 export interface Timer {
   /** Has no effect after the callback has run. */
   cancel(): void;
+  /** Lets the process end before the timer is due. */
+  unref?(): void;
 }
 
 export const systemClock: Clock = {
@@ -22,6 +24,16 @@ export const systemClock: Clock = {
       return { cancel: () => clearImmediate(turn) };
     }
     const timer = setTimeout(callback, delayMs);
-    return { cancel: () => clearTimeout(timer) };
+    return { cancel: () => clearTimeout(timer), unref: () => void timer.unref() };
+  },
+};
+
+/** As `systemClock`, but a timer does not keep the process alive. */
+export const backgroundClock: Clock = {
+  ...systemClock,
+  after(delayMs, callback) {
+    const timer = systemClock.after(delayMs, callback);
+    timer.unref?.();
+    return timer;
   },
 };

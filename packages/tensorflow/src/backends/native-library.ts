@@ -7,6 +7,7 @@ import {
   type Installation,
   nativeCommand,
   type NativeKind,
+  tfjsNodePackages,
 } from '../store/installation.ts';
 import { tuneKernels } from './tensorflow-kernels/index.ts';
 import { backendName } from './tensorflow-kernels/node-op.ts';
@@ -38,6 +39,42 @@ const defaultLogLevel = '2';
  */
 let loadedPackage: string | undefined;
 
+/** Requires tfjs-node, or its twin for GPUs, on the libraries of an installation. */
+function requirePackage(
+  kind: NativeKind,
+  name: string,
+  installation: Installation | undefined,
+): void {
+  process.env['TF_CPP_MIN_LOG_LEVEL'] ??= defaultLogLevel;
+  restoreUtilFunctions(require('node:util') as Record<string, unknown>);
+  // Without an installation, the package may have an addon of its own.
+  if (installation === undefined) require(name);
+  else requireTfjsNode(findPackage(kind, name) ?? name, installation.libraries);
+  loadedPackage = name;
+}
+
+/**
+ * Loads tfjs-node for a script, as it is and with all cores, and returns its exports. Throws
+ * `backend-unavailable`.
+ */
+export function requireForScript(): unknown {
+  const name = tfjsNodePackages.tensorflow;
+  if (loadedPackage !== undefined && loadedPackage !== name) refuseSecond('tensorflow');
+  try {
+    requirePackage('tensorflow', name, findInstallation('tensorflow'));
+  } catch (cause) {
+    throw new LockstepError('backend-unavailable', sentenceOn('tensorflow', name, cause), {
+      cause,
+    });
+  }
+  return require(findPackage('tensorflow') ?? name);
+}
+
+function refuseSecond(backend: NativeKind): never {
+  const sentence = `Backend ${backend}: this process has loaded the TensorFlow of ${loadedPackage}, and can hold only one.`;
+  throw new LockstepError('backend-unavailable', sentence);
+}
+
 /**
  * Loads an npm package with TensorFlow as the backend of TF.js, with the kernels for `tunedFor`.
  * Throws `backend-unavailable`.
@@ -49,19 +86,11 @@ export async function loadNativePackage(
   tunedFor: NativeKind = backend,
   installation: Installation | undefined = findInstallation(backend),
 ): Promise<Tf> {
-  if (loadedPackage !== undefined && loadedPackage !== packageName) {
-    const sentence = `Backend ${backend}: this process has loaded the TensorFlow of ${loadedPackage}, and can hold only one.`;
-    throw new LockstepError('backend-unavailable', sentence);
-  }
+  if (loadedPackage !== undefined && loadedPackage !== packageName) refuseSecond(backend);
   Object.assign(process.env, fixedEnvironment, environment);
-  process.env['TF_CPP_MIN_LOG_LEVEL'] ??= defaultLogLevel;
-  restoreUtilFunctions(require('node:util') as Record<string, unknown>);
   const tf = require('@tensorflow/tfjs') as Tf;
   try {
-    // Without an installation, the package may have an addon of its own.
-    if (installation === undefined) require(packageName);
-    else requireTfjsNode(findPackage(backend, packageName) ?? packageName, installation.libraries);
-    loadedPackage = packageName;
+    requirePackage(backend, packageName, installation);
     if (!(await tf.setBackend(backendName))) throw new Error('its backend did not start');
     tuneKernels(tf, tunedFor);
     return tf;

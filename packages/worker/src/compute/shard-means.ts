@@ -63,7 +63,7 @@ export async function areMeansOfShards(
 
 /**
  * Tests whether the recipe counts none of these samples: adding them to others leaves the loss and
- * metrics of the others unchanged.
+ * metrics of the others unchanged. False if the recipe takes no other number of samples.
  */
 export async function countNothing(
   recipe: Recipe,
@@ -80,13 +80,17 @@ export async function countNothing(
     );
     return { others: rows, ...(await meansOf(2 * half, rows)) };
   };
-  // An embedding refuses negative numbers.
-  const { others, metrics } = await measure(fixedSamples).catch(() => measure(unitSamples));
-  const together = await meansOf(2 * half + count, joined(others, rows));
-  return Object.entries(metrics).every(
-    ([name, value]) =>
-      Math.abs(together.metrics[name]! - value) <= roundingTolerance * Math.abs(value),
-  );
+  try {
+    // An embedding refuses negative numbers.
+    const { others, metrics } = await measure(fixedSamples).catch(() => measure(unitSamples));
+    const together = await meansOf(2 * half + count, joined(others, rows));
+    return Object.entries(metrics).every(
+      ([name, value]) =>
+        Math.abs(together.metrics[name]! - value) <= roundingTolerance * Math.abs(value),
+    );
+  } catch {
+    return false;
+  }
 }
 
 /**

@@ -42,6 +42,8 @@ export interface HttpServerOptions {
   readonly linkUsed?: (link: string) => void;
   readonly warn: (sentence: string) => void;
   readonly limits?: Partial<typeof defaultLimits>;
+  /** Whether the process may end while the server or a connection is open. Default: false. */
+  readonly isInBackground?: boolean;
 }
 
 export type HttpServer = Awaited<ReturnType<typeof startHttpServer>>;
@@ -69,6 +71,7 @@ export async function startHttpServer(options: HttpServerOptions) {
   );
   server.maxConnections = limits.connections;
   const { address: host, port } = await listenHttp(server, options.host, options.port);
+  if (options.isInBackground === true) server.unref().on('connection', (socket) => socket.unref());
   server.on('error', (error) =>
     warn(`the metrics server met an error and goes on: ${error.message}`),
   );

@@ -55,7 +55,7 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
       hasWarned = true;
     }
     clearTimeout(timer);
-    if (clients.size > 0) timer = setTimeout(() => void update(), updateEveryMs);
+    if (clients.size > 0) timer = setTimeout(() => void update(), updateEveryMs).unref();
   }
   const update = (): Promise<void> => (updated = updated.then(refreshAndSend));
   const allClosed = async (durationMs: number): Promise<void> => {

@@ -41,6 +41,7 @@ function supervised(count = 1) {
       lives.push(life);
       return {
         pid,
+        unref() {},
         letGo: () => {},
         kill: () => ended({ ...crash, how: 'SIGKILL' }),
         exited: Promise.resolve(),

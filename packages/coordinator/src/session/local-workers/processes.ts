@@ -31,6 +31,8 @@ export interface SpawnOptions {
   /** Called for each worker that is not started again, while others still run. */
   readonly gaveUpOne?: (failure: Failure) => void;
   readonly clock: Clock;
+  /** Whether this process may end while workers run, which ends them too. Default: false. */
+  readonly isInBackground?: boolean;
 }
 
 /** A worker that is connected to the coordinator. */
@@ -125,7 +127,7 @@ function memoryAdvice(workers: number): string {
 function supervise(
   worker: LocalWorker,
   logPath: string,
-  { clock, say, launcher, workers }: SpawnOptions,
+  { clock, say, launcher, workers, isInBackground }: SpawnOptions,
   startProcess: typeof startWorkerProcess,
   giveUp: (end: End) => void,
 ) {
@@ -145,6 +147,7 @@ function supervise(
     isReady = false;
     isFruitful = false;
     process = startProcess(worker, launcher, logPath, say, ended);
+    if (isInBackground === true) process.unref();
     awaitConnection();
   }
   /** Kills the worker if it does not connect in time, for the first time or again. */

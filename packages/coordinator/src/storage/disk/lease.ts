@@ -126,8 +126,11 @@ function renewRegularly(
     }
     if (!isReleasedOrLost) timer = next();
   };
-  const next = (): ReturnType<Clock['after']> =>
-    clock.after(renewEveryMs, () => void (renewing = renewOrWarn()));
+  const next = (): ReturnType<Clock['after']> => {
+    const renewal = clock.after(renewEveryMs, () => void (renewing = renewOrWarn()));
+    renewal.unref?.();
+    return renewal;
+  };
   let timer = next();
   return {
     /** Resolves when another coordinator has taken the run directory over: this one must end. */

@@ -28,6 +28,7 @@ import type {
   Refuse,
   Result,
   RoundReport,
+  RunSettings,
   ShardOutcome,
   Stop,
   Stopped,
@@ -61,6 +62,10 @@ export interface Verdict {
 
 /** A program's next request to the run that it drives: steps, or an evaluation. */
 export interface Order {
+  /** The number of the first round, which keys its noise. Default: the run's next. */
+  readonly round?: number;
+  /** The batch size and its shards from now on. Default: as they are. */
+  readonly batch?: Pick<RunSettings, 'batchSize' | 'shardCount'>;
   readonly steps: number;
   readonly evaluatedSamples: number;
   /**

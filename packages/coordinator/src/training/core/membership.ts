@@ -145,9 +145,9 @@ export function admit(
   const { name, peer, host, pid, backend, device } = worker;
   const { round } = state.cursor;
   if (worker.isReady) return;
+  state.fingerprint ??= fingerprint;
   if (state.manifestKey === undefined) {
     state.manifestKey = manifestKey;
-    state.fingerprint = fingerprint;
     state.effects.push({ do: 'initialise', manifests });
     if (remark !== undefined)
       state.effects.push({
@@ -161,7 +161,7 @@ export function admit(
     return refuse(state, peer, 'recipe-mismatch', reason);
   }
   if (fingerprint !== state.fingerprint && !state.plan.allowMixedNumerics) {
-    const reason = `Its results differ in their last bits from those of the run (backend ${backend}, ${device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint!.slice(0, 12)}). Use the same --backend and kind of device everywhere, or give the coordinator --allow-mixed-numerics and give up equal bits.`;
+    const reason = `Its results differ in their last bits from those of the run (backend ${backend}, ${device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same --backend and kind of device everywhere, or give the coordinator --allow-mixed-numerics and give up equal bits.`;
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {

@@ -51,3 +51,18 @@ test('workers get the weights again, the frozen ones too, only if the program ha
   assert.deepEqual(evaluate('optimizer'), []);
   assert.deepEqual(evaluate('weights'), ['generator', 'discriminator']);
 });
+
+test('at another round, or with another batch, workers join anew and earlier answers do not count', () => {
+  const state = driven();
+  order(state, { steps: 1, round: 0 });
+  const late = result(state, 'a', [0, 1, 2, 3]);
+  completeStep(state);
+  const batch = { batchSize: 6, shardCount: 2 };
+  assert.deepEqual(kinds(order(state, { steps: 1, round: 0, batch })), ['bye']);
+  const joined = join(state, 'a');
+  assert.deepEqual(joined.find((each) => each.do === 'assign')!.shards, [0, 1]);
+  assert.deepEqual(kinds(step(state, late, 0)), ['count-dropped']);
+  step(state, result(state, 'a', [0, 1]), 0);
+  assert.deepEqual(kinds(step(state, { type: 'committed' }, 0)), ['complete-step', 'rest']);
+  assert.deepEqual(kinds(order(state, { steps: 1, round: 1, batch })), ['begin', 'assign']);
+});

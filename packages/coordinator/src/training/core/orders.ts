@@ -1,10 +1,13 @@
 /** A run that a program drives (`../driver.ts`): it carries out an order, and then rests. */
 import { firstBatchOf } from './cursor.ts';
 import type { Order } from './events.ts';
+import { dismiss } from './membership.ts';
 import { countUpdate } from './rounds.ts';
 import type { State } from './state.ts';
 
-export function takeOrder(state: State, { steps, evaluatedSamples, changed }: Order): void {
+export function takeOrder(state: State, order: Order): void {
+  const { steps, evaluatedSamples, changed } = order;
+  moveTo(state, order);
   state.isResting = false;
   state.restStep = state.cursor.step + steps;
   if (evaluatedSamples > 0) {
@@ -19,6 +22,29 @@ export function takeOrder(state: State, { steps, evaluatedSamples, changed }: Or
     // A worker that holds no version is sent the frozen weights too.
     if (changed === 'weights') for (const name of state.plan.networks) delete worker.holds[name];
   }
+}
+
+/**
+ * Goes on at another round or with another batch, if the order names one. The workers then join
+ * anew, as after a restart of the coordinator: so nothing that they were told before can count, and
+ * they prepare for the batch.
+ */
+function moveTo(state: State, { round = state.cursor.round, batch }: Order): void {
+  const { plan, cursor, workers } = state;
+  const run = { ...plan.run, ...batch };
+  const isResized = run.batchSize !== plan.run.batchSize || run.shardCount !== plan.run.shardCount;
+  if (round === cursor.round && !isResized) return;
+  for (const peer of workers.keys()) dismiss(state, peer, '');
+  workers.clear();
+  state.stage = 'starved';
+  state.joinDeadlineMs = state.nowMs + plan.joinTimeoutMs;
+  state.cursor = { ...cursor, round };
+  state.repeatedRound = undefined;
+  state.starUntil = { ...state.starUntil, round: 0 };
+  if (!isResized) return;
+  state.plan = { ...plan, run };
+  state.fingerprint = undefined;
+  state.pace.clear();
 }
 
 /** Lets a driven run rest if its order is carried out. Returns whether it rests. */

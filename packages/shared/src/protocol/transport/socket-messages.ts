@@ -30,13 +30,21 @@ const maximumIgnored = 65_536;
 
 /**
  * Sends and receives a server's messages. Nothing is received before `serve`. `flooded` is to
- * replace the socket (`moveTo`).
+ * replace the socket (`moveTo`). `whenNeeded`: as in `ListenOptions`.
  */
-export function createServerMessages(first: Router, flooded: () => void) {
+export function createServerMessages(
+  first: Router,
+  flooded: () => void,
+  whenNeeded?: () => Promise<void>,
+) {
   let router = first;
   let routes = createRoutes();
   let events: ServerEvents | undefined;
   let receiving: Promise<void> | undefined;
+  let endPause = (): void => {};
+  const pause =
+    whenNeeded &&
+    (() => new Promise<void>((resolve) => void whenNeeded().then((endPause = resolve))));
 
   const outbox = createOutbox<{ peer: PeerId; frames: Frames }>(
     ({ peer, frames }) => router.send([routes.to(peer), ...cut(frames)] as Buffer[]),
@@ -47,7 +55,7 @@ export function createServerMessages(first: Router, flooded: () => void) {
     send: (peer: PeerId, frames: Frames): void => outbox.put({ peer, frames }),
     serve(served: ServerEvents): void {
       events = served;
-      receiving = receive(router, routes, () => events, flooded);
+      receiving = receive(router, routes, () => events, flooded, pause);
     },
     /** Goes on with another socket, and reports every client of the last one `down`. */
     moveTo(next: Router): void {
@@ -55,7 +63,7 @@ export function createServerMessages(first: Router, flooded: () => void) {
       router = next;
       routes = createRoutes();
       if (events === undefined) return;
-      receiving = receive(router, routes, () => events, flooded);
+      receiving = receive(router, routes, () => events, flooded, pause);
       for (const peer of dropped) events.down(peer);
     },
     peers: () => routes.peers(),
@@ -65,7 +73,10 @@ export function createServerMessages(first: Router, flooded: () => void) {
       return outbox.drain();
     },
     /** Resolves when the socket, which was closed, gives no more messages. */
-    received: async (): Promise<void> => receiving,
+    async received(): Promise<void> {
+      endPause();
+      await receiving;
+    },
   };
 }
 
@@ -75,6 +86,7 @@ async function receive(
   routes: Routes,
   events: () => ServerEvents | undefined,
   flooded: () => void,
+  pause: (() => Promise<void>) | undefined,
 ): Promise<void> {
   const backlog = createBacklog(() => events()?.backlogBytes?.() ?? Infinity);
   /** Connections that have sent too much, by routing id. */
@@ -133,7 +145,7 @@ async function receive(
   }
 
   let busySinceMs: number | undefined;
-  for await (const message of router) {
+  for await (const message of pause === undefined ? router : withPauses(router, pause)) {
     busySinceMs ??= performance.now();
     const isTurn = isTurnDue(message);
     deliver(message);
@@ -141,6 +153,21 @@ async function receive(
     if (events()?.backlogBytes === undefined) continue;
     if (performance.now() - busySinceMs > behindAfterMs) await catchUp();
     if (!isReadable()) busySinceMs = undefined;
+  }
+}
+
+/** How long a socket that may pause waits for a message: so much later can the process end. */
+const quietMs = 50;
+
+/** Yields a socket's messages, and awaits `pause` whenever none has come for a while. */
+async function* withPauses(router: Router, pause: () => Promise<void>): AsyncIterable<Buffer[]> {
+  router.receiveTimeout = quietMs;
+  while (!router.closed) {
+    const message = await router.receive().catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EAGAIN') throw error;
+    });
+    if (message !== undefined) yield message;
+    else if (!router.closed) await pause();
   }
 }
 

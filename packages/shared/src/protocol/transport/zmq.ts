@@ -86,6 +86,11 @@ export interface ListenOptions {
   readonly keys?: ServerKeys | ServerPassword | undefined;
   /** Called with the reason of every handshake that failed. */
   readonly refused?: (why: HandshakeRefusal) => void;
+  /**
+   * For a socket without keys that must not keep the process alive, as a pending `receive` does.
+   * After a pause in the messages, it reads on when this has resolved. `refused` is not called.
+   */
+  readonly whenNeeded?: (() => Promise<void>) | undefined;
 }
 
 export interface ZmqServer extends ServerTransport {
@@ -98,11 +103,12 @@ export interface ZmqServer extends ServerTransport {
 
 export async function listen(
   endpoint: string,
-  { keys, refused = () => {} }: ListenOptions = {},
+  { keys, refused = () => {}, whenNeeded }: ListenOptions = {},
 ): Promise<ZmqServer> {
   requireVersion();
   const security = keys === undefined ? undefined : await createServerSecurity(keys);
-  const open = (at: string): Promise<Router> => openRouter(at, security, refused);
+  const open = (at: string): Promise<Router> =>
+    openRouter(at, security, whenNeeded === undefined ? refused : undefined);
   /** Closes what answers for keys, which would keep the process running. */
   const giveUp = (error: unknown): never => {
     security?.close();
@@ -118,6 +124,7 @@ export async function listen(
   const messages = createServerMessages(
     router,
     () => void (isClosing || dropAll().catch(() => {})),
+    whenNeeded,
   );
   const shut = (): Promise<void> => {
     router.linger = 0;
@@ -169,16 +176,18 @@ async function openOnceFree(open: () => Promise<Router>): Promise<Router> {
   }
 }
 
+/** Without `refused`, nothing waits for the socket's events. */
 async function openRouter(
   endpoint: string,
   security: ServerSecurity | undefined,
-  refused: (why: HandshakeRefusal) => void,
+  refused: ListenOptions['refused'],
 ): Promise<Router> {
   const own = { ipv6: isIPv6(endpoint), mandatory: true, sendTimeout: 0 };
   const router = new Router({ ...commonOptions, ...own, ...security?.options });
   setDisconnectMessage(router);
   let bindFailure: Error | undefined;
   const watching = (async () => {
+    if (refused === undefined) return;
     for await (const event of retryInterrupted(() => router.events)) {
       if (event.type === 'bind:error') bindFailure = event.error;
       const why = refusalOf(event);

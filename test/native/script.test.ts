@@ -1,0 +1,21 @@
+/** `lockstep/node` gives a script tfjs-node, which npm has installed without its addon. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { launch, temporaryDirectory } from '../e2e/harness.ts';
+import { requireBuild } from './tensorflow.ts';
+
+test('a script has file:// and decodeImage', async (t) => {
+  if (!requireBuild(t)) return;
+  const script = `
+    import { node } from '@lockstep/coordinator/node';
+    import * as tf from '@tensorflow/tfjs-node';
+    const url = 'file://' + process.argv[1];
+    await tf.sequential({ layers: [tf.layers.dense({ units: 2, inputShape: [1] })] }).save(url);
+    const model = await tf.loadLayersModel(url + '/model.json');
+    const png = await tf.node.encodePng(tf.tensor3d([1, 2, 3, 4, 5, 6], [1, 2, 3], 'int32'));
+    console.log(tf.getBackend(), model.countParams(), node.decodeImage(png).dataSync().join());`;
+  const command = [process.execPath, '--input-type=module', '--eval', script] as const;
+  const { exited, output } = launch(t, [...command, await temporaryDirectory(t)]);
+  assert.equal((await exited).code, 0, output());
+  assert.match(output(), /^tensorflow 4 1,2,3,4,5,6$/m);
+});
