@@ -7,7 +7,7 @@ import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
 import { checkRealTargets, chooseSharding, type Sharding } from './differences.ts';
 import { type Caller, type Position, type Results, startDrivenRun } from './driven-run.ts';
-import { createMirror } from './mirror.ts';
+import { createWeightSync } from './weight-sync.ts';
 import {
   describeModel,
   type Description,
@@ -89,13 +89,13 @@ export class ModelTrainer {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
-    const { run, mirror, position } = await this.prepare(call, batches[0]!);
+    const { run, sync, position } = await this.prepare(call, batches[0]!);
     if (isFirst && this.isChecking) {
       const { tf } = this;
       const { sharding } = position('nothing');
       this.checkedCalls += 1;
       await compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
-        run.evaluate([rows], position(mirror.push(call.model)), false),
+        run.evaluate([rows], position(sync.push(call.model)), false),
       );
       unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }
@@ -107,12 +107,12 @@ export class ModelTrainer {
         const order = alike.slice(start, (start += orderLength.steps));
         const startMs = performance.now();
         let trainedMs = startMs;
-        const results = await run.train(order, position(mirror.push(call.model)), (each) => {
+        const results = await run.train(order, position(sync.push(call.model)), (each) => {
           trainedMs = performance.now();
           onStep(each);
         });
         all.push(results);
-        mirror.pull(call.model, order.length);
+        sync.pull(call.model, order.length);
         this.steps += order.length;
         orderLength.note(order.length, trainedMs - startMs, performance.now() - trainedMs);
       }
@@ -122,7 +122,7 @@ export class ModelTrainer {
   /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
   async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
     const batches = this.conformed(call, given);
-    const { run, mirror, position } = await this.prepare(call, batches[0]!);
+    const { run, sync, position } = await this.prepare(call, batches[0]!);
     if (
       !position('nothing').sharding.isMean &&
       batches.some(({ ids }) => ids.length > call.batchSize)
@@ -133,7 +133,7 @@ export class ModelTrainer {
     const all: [Results, number][] = [];
     for (const order of inOrders(batches, call.batchSize, true)) {
       const samples = order.reduce((sum, { ids }) => sum + ids.length, 0);
-      all.push([await run.evaluate(order, position(mirror.push(call.model)), true), samples]);
+      all.push([await run.evaluate(order, position(sync.push(call.model)), true), samples]);
     }
     return all;
   }
@@ -177,7 +177,7 @@ export class ModelTrainer {
       sharding,
       changed,
     });
-    return { run: pooled.run, mirror: pooled.mirror!, position };
+    return { run: pooled.run, sync: pooled.sync!, position };
   }
 
   /** Takes a run from the pool, or starts one. */
@@ -204,8 +204,8 @@ export class ModelTrainer {
       acquireRun(key, this) ?? (await this.start(call, { key, options: lasting }, caller)));
     pooled.run.serve(caller);
     const network = await pooled.run.ready;
-    if (pooled.user !== this || pooled.mirror === undefined)
-      pooled.mirror = createMirror(tf, model, network, pooled.weightNames);
+    if (pooled.user !== this || pooled.sync === undefined)
+      pooled.sync = createWeightSync(tf, model, network, pooled.weightNames);
     pooled.user = this;
   }
 

@@ -4,7 +4,7 @@
  */
 import type { Sharding } from './differences.ts';
 import type { DrivenRun } from './driven-run.ts';
-import type { Mirror } from './mirror.ts';
+import type { WeightSync } from './weight-sync.ts';
 import type { FitOptions } from './options.ts';
 
 export interface PooledRun {
@@ -19,7 +19,7 @@ export interface PooledRun {
   /** The trainer whose model the run has. */
   user: object;
   /** Keeps that model equal to the run's. Undefined until the workers are ready. */
-  mirror?: Mirror;
+  sync?: WeightSync;
 }
 
 /** Most runs that are kept idle: enough for a GAN, and a bound for a search over layers. */

@@ -108,7 +108,7 @@ const usage = {
   name: 'coordinator',
   synopsis: '[COMMAND] [OPTIONS]',
   purpose:
-    'Trains a model on several workers: processes or GPUs, on one machine or many. The same seed gives the same weights, bit for bit, whatever the number of workers.',
+    "Trains a model on several workers: processes or GPUs, on one machine or many. The same seed gives the same weights, bit for bit, whatever the number of workers.\n\nTo train a GAN on MNIST with four GPUs, start 'coordinator --workers 4', and 'worker --gpu 0' for GPUs 0 to 3. Prometheus finds their metrics through port 9464.",
   commands: commandPurposes,
   groups,
   examples: [

@@ -299,7 +299,7 @@ const changeableTable = {
   },
   metricsPort: {
     default: 9464,
-    describe: 'HTTP port of the live page, metrics and health checks (0: any free)',
+    describe: 'HTTP port of the live page, Prometheus metrics and health checks (0: any free)',
     check: whole(0, 65535),
   },
   metricsHost: {
@@ -411,7 +411,7 @@ const changeableTable = {
   topology: {
     default: 'auto',
     describe:
-      'Who averages the gradients and updates the weights: the coordinator (star, a parameter server), every worker in a replica of its own (mesh, an all-reduce), or whichever is faster (auto). The weights are the same',
+      'Who averages the gradients and updates the weights: the coordinator (star, a parameter server), every worker in a replica of its own (mesh, an all-reduce), or as the recipe and the workers suggest (auto; see docs/guides/gpus.md). The weights are the same',
     check: choice(['auto', 'star', 'mesh'] as const),
   },
   threads: {

@@ -46,7 +46,7 @@ function placesOf(
  * Pairs a model's weights with those of these `names` in a run's network. The methods take the
  * compiled model: a script may compile the same layers again.
  */
-export function createMirror(
+export function createWeightSync(
   tf: Tf,
   first: LayersModel,
   network: Network,
@@ -119,4 +119,4 @@ export function createMirror(
   };
 }
 
-export type Mirror = ReturnType<typeof createMirror>;
+export type WeightSync = ReturnType<typeof createWeightSync>;
