@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fit, type FitOptions } from '@lockstep/coordinator';
 import { launch, root, temporaryDirectory } from '../e2e/harness.ts';
-import { needsProc, processesNaming } from '../e2e/processes.ts';
+import { needsProc, processesNaming, until } from '../e2e/processes.ts';
 import { lockstep, normal, quiet, tf, weightsOf } from './models.ts';
 
 function build(seed: number, activation: 'tanh' | 'relu' = 'tanh') {
@@ -72,6 +72,24 @@ test('a model that differs by more than made-up names gets its own workers', asy
   const { train, starts } = trainerWith({ ...lockstep, seed: 2 });
   await train(build(1, 'tanh'), 8);
   await train(build(1, 'relu'), 8);
+  assert.equal(starts(), 2);
+});
+
+test('workers that were stopped while idle are replaced', { skip: needsProc }, async (t) => {
+  const runDir = await temporaryDirectory(t);
+  const { train, starts } = trainerWith({ ...lockstep, runDir });
+  const model = build(1);
+  await train(model, 8);
+  const events = await until('the event of its joining', async () => {
+    const text = await readFile(join(runDir, 'workers-1/run/events.jsonl'), 'utf8');
+    return /"worker-joined".*"pid":(\d+)/.exec(text) ?? undefined;
+  });
+  process.kill(Number(events[1]), 'SIGTERM');
+  await until('the end of the run', async () => {
+    const log = await readFile(join(runDir, 'workers-1/run/events.jsonl'), 'utf8');
+    return log.includes('has ended') || undefined;
+  });
+  await train(model, 8);
   assert.equal(starts(), 2);
 });
 

@@ -136,6 +136,7 @@ export function startDrivenRun(setup: RunSetup) {
   // Workers of other hosts may join at any time, and so need an answer.
   const isInBackground = options.spawn !== false && options.keys === undefined;
   let { caller } = setup;
+  let hasWorkers = true;
   let onResults: (results: Results, index: number) => boolean = () => true;
   let carryOut: (order: Order) => void;
   let waiting: { resolve(network: Network): void; reject(error: unknown): void };
@@ -150,6 +151,10 @@ export function startDrivenRun(setup: RunSetup) {
     firstRound: setup.first.round,
     expectedSteps: () => Math.min(mostSteps, feed.step + caller.stepsLeft()),
     whenNeeded: isInBackground ? whenNeeded : undefined,
+    lostWorkers() {
+      hasWorkers = false;
+      setNeeded(true);
+    },
     announce: (link) => caller.announce(`Live page at ${link}`),
     rest(model, next) {
       carryOut = next;
@@ -193,7 +198,7 @@ export function startDrivenRun(setup: RunSetup) {
     /** Whether the script can end while the run is not needed. */
     isInBackground,
     setNeeded,
-    isAlive: (): boolean => failure === undefined && !stop.signal.aborted,
+    isAlive: (): boolean => hasWorkers && failure === undefined && !stop.signal.aborted,
     serve: (next: Caller): void => void (caller = next),
     /** Trains on batches of the position's size, or on one smaller. Returns their results. */
     async train(

@@ -450,7 +450,10 @@ async function startWorkers(
     launcher: await findLauncher(),
     logDirectory,
     say: log.warn,
-    gaveUp: runtime.spawnGaveUp,
+    gaveUp(failure) {
+      session.driver?.lostWorkers();
+      runtime.spawnGaveUp(failure);
+    },
     gaveUpOne: (failure) => runtime.emit({ type: 'worker-given-up', ...failure }),
     clock: clockOf(session),
     isInBackground: isInBackground(session),

@@ -24,6 +24,8 @@ export interface Driver {
    * while it needs the run. Resolves when it does, and only then are messages read.
    */
   readonly whenNeeded?: (() => Promise<void>) | undefined;
+  /** Called when the last local worker has ended for good, and so the run will. */
+  lostWorkers(): void;
   /** Called with the address of the live page, once it is served. */
   announce(link: string): void;
   /**
