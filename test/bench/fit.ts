@@ -65,7 +65,7 @@ export async function fit(
   const about = {
     name: 'fit',
     title:
-      "A script with Lockstep's `fit` and its default workers, and with `model.fit` on the same TensorFlow and all cores. Rates are those of the second and third epoch.",
+      "A script with Lockstep's `fit` and its default workers, and with `model.fit` on the same TensorFlow and all cores.",
   };
   const fault = await backendFault('tensorflow');
   if (fault !== undefined)
@@ -113,7 +113,7 @@ export async function fit(
         : []),
       ...((rows?.includes('calls') ?? true) ? [await tableOfCalls(repeats)] : []),
     ],
-    notes: [],
+    notes: chosen.length > 0 ? ['Rates are those of the second and third epoch.'] : [],
     results,
   };
 }

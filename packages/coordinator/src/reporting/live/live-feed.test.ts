@@ -126,7 +126,10 @@ test(
   },
 );
 
-test('a page that does not take what it is told is cut off', patience, async () => {
+test('a page that does not take what it is told is cut off', patience, async (t) => {
+  // In place of a server, which keeps the process alive.
+  const alive = setInterval(() => {}, 1000);
+  t.after(() => clearInterval(alive));
   const events = Array.from({ length: 50_000 }, (_, index) => ({
     time: 't',
     event: 'e',
