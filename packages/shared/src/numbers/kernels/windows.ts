@@ -7,8 +7,11 @@
  */
 import { partLength } from '../chunked.ts';
 
-/** Maps the pages of `source` over those of `target`. Returns whether it could. */
-export type MapAgain = (source: Uint8Array, target: Uint8Array) => boolean;
+/**
+ * Maps the pages of `source` over those of `target`; without it, private ones. Returns whether it
+ * could.
+ */
+export type MapAgain = (target: Uint8Array, source?: Uint8Array) => boolean;
 
 /** Windows begin and end at multiples of this: no system has larger pages. */
 const pageBytes = 65_536;
@@ -41,22 +44,28 @@ interface Window {
  * it is seen through one, which is valid as long as the array; or else the array itself.
  */
 export function createWindows(memory: ArrayBuffer): (flat: Float32Array) => Float32Array {
-  const windows: Window[] = [];
+  const windows = Array<Window | undefined>(windowCount).fill(undefined);
   const addressOf = (index: number): number => memory.byteLength - (index + 1) * windowBytes;
+  // A window would keep all the shared memory of a process that has ended.
+  const closing = new FinalizationRegistry<[index: number, MapAgain]>(([index, mapAgain]) => {
+    mapAgain(new Uint8Array(memory, addressOf(index), windowBytes));
+    windows[index] = undefined;
+  });
 
   /** Returns the index of a new window, or -1. */
   function open({ buffer, byteOffset }: Float32Array): number {
-    const unused = windows.findIndex(({ source }) => source.deref() === undefined);
-    const index = unused < 0 ? windows.length : unused;
-    if (index === windowCount) return -1;
+    const index = windows.indexOf(undefined);
+    if (index < 0) return -1;
     const start = byteOffset - (byteOffset % pageBytes);
     const end = Math.min(buffer.byteLength, start + windowBytes);
     const target = new Uint8Array(memory, addressOf(index), end - start);
-    if (!mappers.get(buffer)!(new Uint8Array(buffer, start, end - start), target)) {
+    const mapAgain = mappers.get(buffer)!;
+    if (!mapAgain(target, new Uint8Array(buffer, start, end - start))) {
       mappers.delete(buffer);
       return -1;
     }
     windows[index] = { source: new WeakRef(buffer), start, end };
+    closing.register(buffer, [index, mapAgain]);
     return index;
   }
 
@@ -64,8 +73,10 @@ export function createWindows(memory: ArrayBuffer): (flat: Float32Array) => Floa
     const { buffer, byteOffset, byteLength, length } = flat;
     if (!fitsWindow(flat)) return flat;
     const found = windows.findIndex(
-      ({ source, start, end }) =>
-        start <= byteOffset && byteOffset + byteLength <= end && source.deref() === buffer,
+      (each) =>
+        each?.source.deref() === buffer &&
+        each.start <= byteOffset &&
+        byteOffset + byteLength <= each.end,
     );
     const index = found < 0 ? open(flat) : found;
     if (index < 0) return flat;

@@ -12,6 +12,7 @@ import type { MemoryCalls } from './memory-calls.ts';
  */
 const [MFD_CLOEXEC, MFD_ALLOW_SEALING, MFD_NOEXEC_SEAL] = [1, 2, 8];
 const [PROT_READ, PROT_WRITE, MAP_SHARED] = [1, 2, 1];
+const [MAP_PRIVATE, MAP_FIXED, MAP_ANONYMOUS] = [2, 0x10, 0x20];
 const [MREMAP_MAYMOVE, MREMAP_FIXED] = [1, 2];
 const [F_ADD_SEALS, F_GET_SEALS, F_SEAL_SHRINK] = [1033, 1034, 2];
 const [O_NONBLOCK, O_CLOEXEC] = [0o4000, 0o2000000];
@@ -30,7 +31,7 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
     argument: number,
   ) => number;
   const mmap = library.func('void *mmap(void *, size_t, int, int, int, long)') as (
-    address: null,
+    address: Uint8Array | null,
     ...numbers: number[]
   ) => bigint;
   const munmap = library.func('int munmap(void *, size_t)');
@@ -69,9 +70,15 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
       return address === mapFailed ? undefined : address;
     },
     unmap: (address, bytes) => void munmap(address, bytes),
-    // An old size of 0 leaves the first mapping as it is.
-    mapAgain: (source, target) =>
-      mremap(source, 0, source.length, MREMAP_MAYMOVE | MREMAP_FIXED, target) !== mapFailed,
+    mapAgain(target, source) {
+      const privately = MAP_PRIVATE | MAP_FIXED | MAP_ANONYMOUS;
+      const address: unknown =
+        source === undefined
+          ? mmap(target, target.length, PROT_READ | PROT_WRITE, privately, -1, 0)
+          : // An old size of 0 leaves the first mapping as it is.
+            mremap(source, 0, source.length, MREMAP_MAYMOVE | MREMAP_FIXED, target);
+      return address !== mapFailed;
+    },
     createPipe() {
       const ends = new Int32Array(2);
       if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) !== 0) return undefined;
