@@ -7,7 +7,6 @@ import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
 import { checkRealTargets, chooseSharding, type Sharding } from './differences.ts';
 import { type Caller, type Position, type Results, startDrivenRun } from './driven-run.ts';
-import { createWeightSync } from './weight-sync.ts';
 import {
   describeModel,
   type Description,
@@ -23,6 +22,7 @@ import { OrderLength } from './order-length.ts';
 import { refuseOwnState } from './own-state.ts';
 import { type Field, type Rows, specsOf } from './rows.ts';
 import { refuse } from './script-tf.ts';
+import { createWeightSync } from './weight-sync.ts';
 import { unwatched } from './weight-watch.ts';
 import { acquireRun, closeRun, makeRoomForRun, type PooledRun, releaseRun } from './worker-pool.ts';
 
@@ -89,13 +89,12 @@ export class ModelTrainer {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
-    const { run, sync, position } = await this.prepare(call, batches[0]!);
+    const { run, sync, sharding, position } = await this.prepare(call, batches[0]!);
     if (isFirst && this.isChecking) {
       const { tf } = this;
-      const { sharding } = position('nothing');
       this.checkedCalls += 1;
       await compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
-        run.evaluate([rows], position(sync.push(call.model)), false),
+        run.evaluate([rows], position(), false),
       );
       unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }
@@ -107,7 +106,7 @@ export class ModelTrainer {
         const order = alike.slice(start, (start += orderLength.steps));
         const startMs = performance.now();
         let trainedMs = startMs;
-        const results = await run.train(order, position(sync.push(call.model)), (each) => {
+        const results = await run.train(order, position(), (each) => {
           trainedMs = performance.now();
           onStep(each);
         });
@@ -122,18 +121,15 @@ export class ModelTrainer {
   /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
   async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
     const batches = this.conformed(call, given);
-    const { run, sync, position } = await this.prepare(call, batches[0]!);
-    if (
-      !position('nothing').sharding.isMean &&
-      batches.some(({ ids }) => ids.length > call.batchSize)
-    )
+    const { run, sharding, position } = await this.prepare(call, batches[0]!);
+    if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
       warnOnce(
         `Validation runs in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
       );
     const all: [Results, number][] = [];
     for (const order of inOrders(batches, call.batchSize, true)) {
       const samples = order.reduce((sum, { ids }) => sum + ids.length, 0);
-      all.push([await run.evaluate(order, position(sync.push(call.model)), true), samples]);
+      all.push([await run.evaluate(order, position(), true), samples]);
     }
     return all;
   }
@@ -171,13 +167,15 @@ export class ModelTrainer {
     }
     const pooled = this.pooled!;
     const sharding = this.shardingOf(call, pooled.shardings);
-    const position = (changed: Position['changed']): Position => ({
+    const sync = pooled.sync!;
+    // Each order first takes over what the script has changed.
+    const position = (): Position => ({
       round: this.steps,
       batchSize,
       sharding,
-      changed,
+      changed: sync.push(model),
     });
-    return { run: pooled.run, sync: pooled.sync!, position };
+    return { run: pooled.run, sync, sharding, position };
   }
 
   /** Takes a run from the pool, or starts one. */

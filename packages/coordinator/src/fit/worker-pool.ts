@@ -4,8 +4,8 @@
  */
 import type { Sharding } from './differences.ts';
 import type { DrivenRun } from './driven-run.ts';
-import type { WeightSync } from './weight-sync.ts';
 import type { FitOptions } from './options.ts';
+import type { WeightSync } from './weight-sync.ts';
 
 export interface PooledRun {
   /** Equal for the calls that it can serve. */

@@ -26,6 +26,12 @@ async function serve(t: TestContext, runs: readonly RunView[], warnings: string[
   return { feed, ...server };
 }
 
+/** For tests without a server, which would keep the process alive. */
+function stayAlive(t: TestContext): void {
+  const alive = setInterval(() => {}, 1000);
+  t.after(() => clearInterval(alive));
+}
+
 /** What a page hears, message by message. */
 async function listenTo(t: TestContext, url: string) {
   const abort = new AbortController();
@@ -127,9 +133,7 @@ test(
 );
 
 test('a page that does not take what it is told is cut off', patience, async (t) => {
-  // In place of a server, which keeps the process alive.
-  const alive = setInterval(() => {}, 1000);
-  t.after(() => clearInterval(alive));
+  stayAlive(t);
   const events = Array.from({ length: 50_000 }, (_, index) => ({
     time: 't',
     event: 'e',
@@ -146,7 +150,8 @@ test('a page that does not take what it is told is cut off', patience, async (t)
   await once(unread, 'close');
 });
 
-test('the end does not wait for such a page for ever', patience, async () => {
+test('the end does not wait for such a page for ever', patience, async (t) => {
+  stayAlive(t);
   const view: RunView = {
     path: '/',
     refresh: async () => {},
