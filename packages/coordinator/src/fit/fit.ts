@@ -46,6 +46,22 @@ type Argument<
 const usualBatchSize = 32;
 
 /**
+ * Trains as `model.fit` does, on many workers, with the types of the script's own TF.js 4.
+ *
+ * @example
+ * import * as tf from '@tensorflow/tfjs';
+ * import { fit } from 'lockstep';
+ *
+ * declare const model: tf.Sequential;
+ * await fit(model, tf.ones([8, 3]), tf.ones([8, 1]));
+ */
+export function fit<Model extends AnyModel>(
+  model: Model,
+  x: Argument<Model, 'fit', 0>,
+  y: Argument<Model, 'fit', 1>,
+  args?: Argument<Model, 'fit', 2> & LockstepArgs,
+): ReturnType<Model['fit']>;
+/**
  * Trains a compiled model as `model.fit(x, y, args)` does, on a worker for each GPU or core.
  * Afterwards the model and its optimizer hold the result.
  *
@@ -59,12 +75,6 @@ const usualBatchSize = 32;
  * const history = await fit(model, x, y, { epochs: 5, validationSplit: 0.1 });
  */
 export function fit(model: LayersModel, x: Tensors, y: Tensors, args?: FitArgs): Promise<History>;
-export function fit<Model extends AnyModel>(
-  model: Model,
-  x: Argument<Model, 'fit', 0>,
-  y: Argument<Model, 'fit', 1>,
-  args?: Argument<Model, 'fit', 2> & LockstepArgs,
-): ReturnType<Model['fit']>;
 export function fit(model: AnyModel, x: unknown, y: unknown, args: FitArgs = {}): Promise<History> {
   return inCall(model as LayersModel, args.lockstep ?? {}, async (context) => {
     const { tf, call, trainer } = context;
@@ -88,6 +98,22 @@ export function fit(model: AnyModel, x: unknown, y: unknown, args: FitArgs = {})
 }
 
 /**
+ * Trains as `model.fitDataset` does, on many workers, with the types of the script's own TF.js 4.
+ *
+ * @example
+ * import * as tf from '@tensorflow/tfjs';
+ * import { fitDataset } from 'lockstep';
+ *
+ * declare const model: tf.Sequential;
+ * const batch = { xs: tf.ones([8, 3]), ys: tf.ones([8, 1]) };
+ * await fitDataset(model, tf.data.array([batch]), { epochs: 1 });
+ */
+export function fitDataset<Model extends AnyModel>(
+  model: Model,
+  dataset: Dataset,
+  args: Argument<Model, 'fitDataset', 1> & LockstepArgs,
+): ReturnType<Model['fitDataset']>;
+/**
  * Trains a compiled model as `model.fitDataset(dataset, args)` does, on many workers.
  *
  * @example
@@ -104,11 +130,6 @@ export function fitDataset<T extends TensorContainer>(
   dataset: data.Dataset<T>,
   args: FitDatasetArgs<T>,
 ): Promise<History>;
-export function fitDataset<Model extends AnyModel>(
-  model: Model,
-  dataset: Dataset,
-  args: Argument<Model, 'fitDataset', 1> & LockstepArgs,
-): ReturnType<Model['fitDataset']>;
 export function fitDataset(
   model: AnyModel,
   dataset: Dataset,
@@ -147,6 +168,22 @@ export function fitDataset(
 }
 
 /**
+ * Trains as `model.trainOnBatch` does, on many workers, with the types of the script's own TF.js 4.
+ *
+ * @example
+ * import * as tf from '@tensorflow/tfjs';
+ * import { trainOnBatch } from 'lockstep';
+ *
+ * declare const model: tf.Sequential;
+ * await trainOnBatch(model, tf.ones([8, 3]), tf.ones([8, 1]));
+ */
+export function trainOnBatch<Model extends AnyModel>(
+  model: Model,
+  x: Argument<Model, 'trainOnBatch', 0>,
+  y: Argument<Model, 'trainOnBatch', 1>,
+  args?: LockstepArgs,
+): Promise<number | number[]>;
+/**
  * Makes one update as `model.trainOnBatch(x, y)` does, on many workers, which stay for the next
  * call. Resolves with the loss, or with a list of it and the metrics.
  *
@@ -163,12 +200,6 @@ export function trainOnBatch(
   model: LayersModel,
   x: Tensors,
   y: Tensors,
-  args?: LockstepArgs,
-): Promise<number | number[]>;
-export function trainOnBatch<Model extends AnyModel>(
-  model: Model,
-  x: Argument<Model, 'trainOnBatch', 0>,
-  y: Argument<Model, 'trainOnBatch', 1>,
   args?: LockstepArgs,
 ): Promise<number | number[]>;
 export function trainOnBatch(
