@@ -164,7 +164,9 @@ describe('same bits', { concurrency: false }, () => {
 
       const second = await startRun(t, { directory, args: ['--resume', ...threeInMessages] });
       assert.deepEqual(await outcomeOf(second), await undisturbed(t));
-      assert.equal(before + (await assertAllWorked(second, 3, 'inline')), steps * 2 * 4);
+      // The stop may fall between the answers of a round, whose shards are then computed again.
+      const repeated = before + (await assertAllWorked(second, 3, 'inline')) - steps * 2 * 4;
+      assert.ok(repeated >= 0 && repeated < 4, `${repeated} shards were computed twice`);
     },
   );
 });
