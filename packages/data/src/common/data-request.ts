@@ -123,3 +123,12 @@ export interface DataRequest extends DataChoices {
   /** The recipe that will read the data. It decides the size of images and the length of texts. */
   readonly recipe?: ReadingRecipe | undefined;
 }
+
+/** What a reader is told beside its part of the spec and its files. */
+export interface ReadOptions extends Pick<
+  DataRequest,
+  'path' | 'split' | 'recipe' | 'tokenizer' | 'packing' | 'fields' | 'holdOut' | 'isPrivate'
+> {
+  /** Whether each sample is read and split independently of the others, as privacy needs it. */
+  readonly isIndependent: boolean;
+}
