@@ -11,7 +11,8 @@ const [command, ...args] = process.argv.slice(2);
 const directory = mkdtempSync(join(tmpdir(), 'lockstep-output-'));
 process.on('exit', () => rmSync(directory, { recursive: true }));
 const path = join(directory, 'output.log');
-const [written, read] = [openSync(path, 'a'), openSync(path, 'r')];
+const written = openSync(path, 'a');
+const read = openSync(path, 'r');
 
 // A reader that has gone misses the rest, and the command goes on.
 process.stdout.on('error', () => {});

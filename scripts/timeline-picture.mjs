@@ -66,7 +66,8 @@ for (const { pid, tid } of lanes) {
     `<text x="8" y="${y + 14}" class="lane">${escape(`${nameOf('process_name', pid)}: ${nameOf('thread_name', pid, tid)}`)}</text>`,
   );
   for (const { span, depth: row } of rows) {
-    const [from, to] = [Math.max(left, x(span.ts)), Math.min(left + width, x(span.ts + span.dur))];
+    const from = Math.max(left, x(span.ts));
+    const to = Math.min(left + width, x(span.ts + span.dur));
     const colour = colours[span.name.split(' ')[0]] ?? fallback;
     const top = y + row * rowHeight;
     const title = `<title>${escape(`${span.name}: ${(span.dur / 1000).toFixed(2)} ms`)}</title>`;

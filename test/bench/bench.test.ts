@@ -40,7 +40,8 @@ async function bench(args: readonly string[]): Promise<{ code: number | null; ou
 test('measures, skips PyTorch by name where it is absent, and writes JSON and Markdown', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-test-'));
   t.after(() => rm(directory, { recursive: true, force: true }));
-  const [json, markdown] = [join(directory, 'results.json'), join(directory, 'page.md')];
+  const json = join(directory, 'results.json');
+  const markdown = join(directory, 'page.md');
   await writeFile(
     markdown,
     'before\n<!-- bench:synchronisation -->\n<!-- /bench:synchronisation -->\nafter\n',

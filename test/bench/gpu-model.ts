@@ -63,7 +63,9 @@ for (const [network, manifest] of Object.entries(compute.manifests))
     manifest.state && initialFlat(manifest.state, 1, streams.initialState),
   );
 
-let [seconds, rounds, gradientBytes] = [0, 0, 0];
+let seconds = 0;
+let rounds = 0;
+let gradientBytes = 0;
 const phases: Modelled['phases'][number][] = [];
 for (const [phase, spec] of recipe.phases.entries()) {
   const samples = new Uint8Array(

@@ -189,10 +189,8 @@ async function flagsOfSubject(subject: Subject, directory: string): Promise<stri
   if (isMnistGan(subject)) return flagsOf({ recipe: subject, 'quality-images': 0 });
   const large = largeModels[subject];
   if (large !== undefined) {
-    const [model, data] = [
-      await writeEmptyLlama(join(directory, 'model'), shapes[large.size]),
-      join(directory, 'chats.jsonl'),
-    ];
+    const model = await writeEmptyLlama(join(directory, 'model'), shapes[large.size]);
+    const data = join(directory, 'chats.jsonl');
     // Its rows are all zeros, and would be taken for tokens that were never trained.
     const settings = { set: 'tokens=none', execution: large.execution, 'evaluate-every': 0 };
     return flagsOf({ 'init-from': model, data: await writeLongChats(data, 600), ...settings });

@@ -183,10 +183,14 @@ function createLockstep(): Side {
 
 /** The coordinator's arithmetic as plain JavaScript loops: the same tree sum, checks and Adam. */
 function createPlain(): Side {
-  const [weights, m, v] = [wave(1, 0.1), new Float32Array(length), new Float32Array(length)];
+  const weights = wave(1, 0.1);
+  const m = new Float32Array(length);
+  const v = new Float32Array(length);
   const f = Math.fround;
-  const [b1, b2] = [f(0.9), f(0.999)];
-  let [accumulated1, accumulated2] = [b1, b2];
+  const b1 = f(0.9);
+  const b2 = f(0.999);
+  let accumulated1 = b1;
+  let accumulated2 = b2;
   return {
     weights,
     sum(flats) {
@@ -202,7 +206,8 @@ function createPlain(): Side {
       return squaredNormReference(flat);
     },
     update(gradient) {
-      const [r1, r2] = [f(1 - accumulated1), f(1 - accumulated2)];
+      const r1 = f(1 - accumulated1);
+      const r2 = f(1 - accumulated2);
       adamReference(weights, gradient, m, v, 1, {
         b1,
         b2,

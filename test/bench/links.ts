@@ -26,7 +26,8 @@ import type { Answer, Request } from './synchronisation-hub.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
 /** How long a worker of the rows "computing" sleeps in a step, over the GAN's two phases. */
-const [computingMs, phases] = [400, 2];
+const computingMs = 400;
+const phases = 2;
 
 interface Variant {
   readonly topology: 'star' | 'mesh';

@@ -36,7 +36,8 @@ interface Sample {
 export async function lora(options: Options, say: (line: string) => void): Promise<Report> {
   await build();
   const { python } = options;
-  const [model, steps] = [await fetchModel(smolLm, say), Math.min(mostSteps, options.steps)];
+  const model = await fetchModel(smolLm, say);
+  const steps = Math.min(mostSteps, options.steps);
   const pyTorch = await findPyTorch(python);
   const versions = await run(python, [
     '-c',

@@ -50,7 +50,8 @@ export function machineLine(machine: Machine): string {
 
 /** Cores that other programs may keep busy on a machine that counts as quiet. */
 const quietCores = 0.15;
-const [lookMs, longestWaitMs] = [2000, 600_000];
+const lookMs = 2000;
+const longestWaitMs = 600_000;
 
 /**
  * Waits until nothing else runs. It looks at the processors, since the load average remembers the

@@ -124,7 +124,8 @@ function pairOfRuns(shape: Shape): Contestant<Sample> {
   const watch = async (index: number) => {
     runs[index]!.watch(readEveryMs);
     await sleep(openingMs);
-    const [from, startMs] = [await usages(), performance.now()];
+    const from = await usages();
+    const startMs = performance.now();
     const to = await passed(from, steps);
     const seconds = (performance.now() - startMs) / 1000;
     runs[index]!.unwatch();

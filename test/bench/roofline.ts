@@ -84,10 +84,8 @@ export function kernelsOfNodes<Each extends Node>(
     const { name, op, input } = node;
     if (views.includes(op) || (op === 'Slice' && viewed.has(name))) return [];
     if (called(node) !== undefined) return called(node)!;
-    const [inputs, output] = [
-      input.filter((source) => !source.startsWith('^')).map(shapeOf),
-      shapeOf(name),
-    ];
+    const inputs = input.filter((source) => !source.startsWith('^')).map(shapeOf);
+    const output = shapeOf(name);
     const [read, written] = typesOf(node).map((type) => typeBytes[type ?? 0] ?? 4) as [
       number,
       number,
@@ -147,7 +145,8 @@ export function kernelsOfHlo(text: string): Kernel[] {
     // A fusion that looks up rows is counted as if it read the whole matrix.
     if (inner === undefined) return [kernel(op!, bytesOf([...inputs, ...outputs]))];
     // The second result of cuBLAS is its workspace.
-    const [result, factor] = [outputs[0]!, inputs[0]!];
+    const result = outputs[0]!;
+    const factor = inputs[0]!;
     const flops = 2 * elementCount(result.shape) * factor.shape[Number(inner)]!;
     return [kernel('cuBLAS', bytesOf([...inputs, result]), flops, factor.numberBytes)];
   });

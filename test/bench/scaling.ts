@@ -175,7 +175,8 @@ function memoryNote(carrier: string, rows: readonly Row[]): string[] {
       .filter((value) => value !== undefined);
     return known.length === 0 ? [] : [{ workers, megabytes: median(known) }];
   });
-  const [fewest, most] = [peaks[0], peaks.at(-1)];
+  const fewest = peaks[0];
+  const most = peaks.at(-1);
   if (fewest === undefined || most === undefined || most.workers === fewest.workers) return [];
   const growth = (most.megabytes - fewest.megabytes) / (most.workers - fewest.workers);
   return [

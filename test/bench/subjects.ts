@@ -44,7 +44,9 @@ const pictures = 2048;
  * Sizes of the labels and captions of generated data, as the networks in peers/pictures_network.py
  * have them.
  */
-const [classes, words, vocabulary] = [9, 11, 1792];
+const classes = 9;
+const words = 11;
+const vocabulary = 1792;
 
 /**
  * The coordinator's flags that train this network. Pictures have random pixels, in a directory that

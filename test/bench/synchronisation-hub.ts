@@ -56,7 +56,8 @@ async function main(
   // As the coordinator does: reused memory costs a sixth of fresh memory.
   const pool = createFlatPool(workers, createArena(workers + 1, elements));
   const peers: PeerId[] = [];
-  const [own, theirs] = [createKeyPair(), createKeyPair()];
+  const own = createKeyPair();
+  const theirs = createKeyPair();
   const keys = { secretKey: own.secretKey, allows: (key: string) => key === theirs.publicKey };
   const workerKeys: ClientKeys | null =
     encryption === 'none' ? null : { ...theirs, serverKey: own.publicKey };

@@ -327,7 +327,8 @@ describe(
     });
 
     test('shows colours, with a slider for each dimension where there are few', async (t) => {
-      const [height, width] = [4, 2];
+      const height = 4;
+      const width = 2;
       const data = join(await temporaryDirectory(t), 'data');
       await mkdir(data);
       const header = Buffer.from([

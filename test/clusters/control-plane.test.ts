@@ -77,15 +77,14 @@ test(
       ).status;
 
     // Stopped in order: 21. A recipe of another run: 17. The run is over: 0.
-    const [coordinator, worker] = [await runningPod('coordinator'), await runningPod('worker', 1)];
+    const coordinator = await runningPod('coordinator');
+    const worker = await runningPod('worker', 1);
     await end(coordinator, 21);
     await end(worker, 21);
     await end(await runningPod('worker', 2), 17);
     await end(await runningPod('worker', 3), 0);
-    const [nextCoordinator, nextWorker] = [
-      await runningPod('coordinator'),
-      await runningPod('worker', 1),
-    ];
+    const nextCoordinator = await runningPod('coordinator');
+    const nextWorker = await runningPod('worker', 1);
     assert.notEqual(nextCoordinator.metadata!.name, coordinator.metadata!.name);
     assert.notEqual(nextWorker.metadata!.name, worker.metadata!.name);
     const { failedIndexes, completedIndexes } = await until('both indexes', async () => {

@@ -26,12 +26,10 @@ export type Kubectl = (...args: readonly string[]) => Promise<string>;
 
 export async function startControlPlane(t: TestContext): Promise<Kubectl> {
   const directory = await temporaryDirectory(t);
-  const [client, peer, api, controllers] = [
-    await freePort(),
-    await freePort(),
-    await freePort(),
-    await freePort(),
-  ];
+  const client = await freePort();
+  const peer = await freePort();
+  const api = await freePort();
+  const controllers = await freePort();
   const file = (name: string): string => join(directory, name);
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
   await writeFile(file('accounts.key'), privateKey.export({ type: 'pkcs8', format: 'pem' }));

@@ -195,7 +195,8 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
       ...library,
       PATH: `${PATH!.split(':')[0]}:${environment.PATH}`,
     };
-    const [files, reference] = [await runFiles(t), await runFiles(t)];
+    const files = await runFiles(t);
+    const reference = await runFiles(t);
     const coordinator = join(root, 'node_modules/.bin/coordinator');
     const common = [
       '--recipe',

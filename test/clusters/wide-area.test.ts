@@ -23,7 +23,8 @@ import { resultOf } from '../e2e/replicas.ts';
 import { eventsNamed, recipeFile, stepsDone } from '../e2e/scenarios.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../monitoring/prometheus.ts';
 
-const [coordinatorPort, meshPort] = [5555, 5600];
+const coordinatorPort = 5555;
+const meshPort = 5600;
 const network = { megabits: 100, delayMs: 20, openPorts: [coordinatorPort, meshPort] };
 const patienceMs = 180_000;
 

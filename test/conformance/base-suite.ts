@@ -147,11 +147,9 @@ export async function checkQuantizedBase(t: TestContext, { tf, compile }: Backen
           values,
           `${bits} bits`,
         );
-        const [matrix, ids, x] = [
-          tf.tensor(values, shape),
-          tf.tensor([199, 0, 64], [3], 'int32'),
-          tf.randomNormal([3, 64], 0, 1, 'float32', 1),
-        ];
+        const matrix = tf.tensor(values, shape);
+        const ids = tf.tensor([199, 0, 64], [3], 'int32');
+        const x = tf.randomNormal([3, 64], 0, 1, 'float32', 1);
         const wanted = tf.grad((each) =>
           tf.sum(tf.tanh(tf.matMul(tf.add(each, tf.gather(matrix, ids)), matrix, false, true))),
         )(x);

@@ -54,8 +54,10 @@ const put = (writer: RegionWriter, ...args: Parameters<RegionWriter['put']>) =>
 const pairs: Record<string, Pair> = {
   inline: () => ({ sender: inlineCarrier, receiver: inlineCarrier }),
   shm: (t) => {
-    const [left, right] = [region(t), region(t)];
-    const [toLeft, toRight] = [openRegion(left.offer)!, openRegion(right.offer)!];
+    const left = region(t);
+    const right = region(t);
+    const toLeft = openRegion(left.offer)!;
+    const toRight = openRegion(right.offer)!;
     t.after(() => [toLeft, toRight].forEach((reader) => reader.close()));
     return { sender: carrierBetween(left, toRight), receiver: carrierBetween(right, toLeft) };
   },
@@ -213,7 +215,8 @@ describe('shared memory', () => {
   test('whoever opens a region to write can write into a flat that it was given', (t) => {
     const writer = region(t);
     const reference = put(writer, 'answer', 1, new Float32Array(10))!;
-    const [reader, adder] = [openRegion(writer.offer)!, openRegion(writer.offer, 'write')!];
+    const reader = openRegion(writer.offer)!;
+    const adder = openRegion(writer.offer, 'write')!;
     adder.take(reference, 10)!.fill(3);
     assert.deepEqual(reader.take(reference, 10), new Float32Array(10).fill(3));
     for (const each of [reader, adder]) each.close();

@@ -15,7 +15,8 @@ import { idx, npy as npyOf, warnings, writeFiles } from '../../packages/data/src
 import { temporaryDirectory } from '../e2e/harness.ts';
 
 const count = 6;
-const [side, channels] = [32, 3];
+const side = 32;
+const channels = 3;
 const imageBytes = side * side * channels;
 const images = Uint8Array.from(
   { length: count * imageBytes },

@@ -87,7 +87,8 @@ for (const medium of media)
         );
       }
       assert.equal((await output.preview(samples, format, 2)).ending, output.previewEnding);
-      const [scores, references] = [await output.loadScores(), { training: real, heldOut: real }];
+      const scores = await output.loadScores();
+      const references = { training: real, heldOut: real };
       const valuesOf = (set: typeof real): number[] =>
         scores.measure(set, references, format).map(({ value }) => value);
       assert.notDeepEqual(valuesOf({ samples, labels: [0, 0, 0] }), valuesOf(real));
@@ -101,10 +102,8 @@ for (const medium of media)
     test('a damaged file is read as far as it goes, or refused by its name', async (t) => {
       const { folder, path, dataset, reopen } = await setUp(t);
       const name = dataset.nameOf!(0);
-      const [whole, damaged] = [
-        await readFile(join(path, name)),
-        join(folder, `damaged${extname(name)}`),
-      ];
+      const whole = await readFile(join(path, name));
+      const damaged = join(folder, `damaged${extname(name)}`);
       const bits = sequence(2, 0, 0, 0);
       const below = (count: number): number => Math.floor(count * uniform(bits));
       const cut = [0, 5, 20, 50]

@@ -25,7 +25,8 @@ import { bytes, client, inbox, server, texts, type Transport, zmq } from './tran
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-transport-'));
 after(() => rm(directory, { recursive: true, force: true }));
 
-const [serverPair, workerPair] = [createKeyPair(), createKeyPair()];
+const serverPair = createKeyPair();
+const workerPair = createKeyPair();
 const clientKeys = { ...workerPair, serverKey: serverPair.publicKey };
 const serverKeys = {
   secretKey: serverPair.secretKey,

@@ -13,11 +13,9 @@ import { cacheIn, trainHere } from './here.ts';
 test('two workers, killed with their coordinator and resumed as three, give the adapter, losses and evaluations of one', async (t) => {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const [model, data, directory] = [
-    await writeTinyLlama(join(folder, 'model')),
-    join(folder, 'chats.jsonl'),
-    join(folder, 'run'),
-  ];
+  const model = await writeTinyLlama(join(folder, 'model'));
+  const data = join(folder, 'chats.jsonl');
+  const directory = join(folder, 'run');
   await writeFile(data, tinyChats(40));
   const steps = 21;
   const args = [

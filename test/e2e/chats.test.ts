@@ -16,10 +16,8 @@ const colours = { sky: 'blue', coal: 'black', rose: 'red' };
 async function setUp(t: TestContext, config = {}) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const [model, data] = [
-    await writeTinyLlama(join(folder, 'model'), { config }),
-    join(folder, 'chats.jsonl'),
-  ];
+  const model = await writeTinyLlama(join(folder, 'model'), { config });
+  const data = join(folder, 'chats.jsonl');
   const chats = Object.entries(colours).map(
     ([prompt, completion]) => `${JSON.stringify({ system: 'Name it', prompt, completion })}\n`,
   );
@@ -91,7 +89,8 @@ test('a model learns its chats, shows its answers beside those of the base, and 
 
 test('all weights learn plain text, in a copy of the recipe, and a later run goes on from them', async (t) => {
   const { folder, model } = await setUp(t);
-  const [data, recipe] = [join(folder, 'book.txt'), join(folder, 'mine.ts')];
+  const data = join(folder, 'book.txt');
+  const recipe = join(folder, 'mine.ts');
   await writeFile(data, 'the sky is blue. '.repeat(60));
   await writeFile(recipe, copyOf('llama'));
   const args = [

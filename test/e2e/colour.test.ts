@@ -10,7 +10,8 @@ import { PNG } from 'pngjs';
 import { temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
 
-const [height, width] = [4, 2];
+const height = 4;
+const width = 2;
 
 /** A recipe that learns nothing: its pictures are red for any weights. */
 const recipe = `import { red } from 'colours';

@@ -49,7 +49,8 @@ async function writePictures(directory: string): Promise<void> {
     for (let index = 0; index < perClass; index += 1) {
       const rgba = new Uint8Array(side * side * 4).fill(255);
       for (let pixel = 0; pixel < side * side; pixel += 1) {
-        const [x, y] = [pixel % side, Math.floor(pixel / side)];
+        const x = pixel % side;
+        const y = Math.floor(pixel / side);
         const isInside =
           label === 0 ? (x - 10 - (index % 12)) ** 2 + (y - 16) ** 2 < 49 : (y + index) % 8 < 4;
         rgba.set(

@@ -19,8 +19,10 @@ for (const [recipe, data, says] of [
       trainHere(t, {
         args: [...common, '--workers', workers, '--batch-size', '8', '--steps', '3'],
       });
-    const [one, two] = [await train('1'), await train('2')];
-    const [alone, together] = [await one.completed(), await two.completed()];
+    const one = await train('1');
+    const two = await train('2');
+    const alone = await one.completed();
+    const together = await two.completed();
     assert.match(one.output(), says);
     assert.deepEqual(together.weightsSha256, alone.weightsSha256);
     assert.deepEqual(await two.losses(), await one.losses());

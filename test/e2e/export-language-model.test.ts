@@ -17,7 +17,8 @@ const exported = (directory: string, to: string, ...args: string[]): Promise<num
 test('a run with LoRA is exported as an adapter unless another format is named', async (t) => {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const [model, data] = [await writeTinyLlama(join(folder, 'model')), join(folder, 'chats.jsonl')];
+  const model = await writeTinyLlama(join(folder, 'model'));
+  const data = join(folder, 'chats.jsonl');
   await writeFile(
     data,
     `${JSON.stringify({ system: 'Name it', prompt: 'sky', completion: 'blue' })}\n`.repeat(8),

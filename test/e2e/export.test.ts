@@ -92,7 +92,8 @@ describe('coordinator export', { concurrency: 1 }, () => {
     const disk = await mountSmallDisk(t, 8);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const run = await trainedRun(t);
-    const [filler, to] = [join(disk, 'filler'), join(disk, 'export')];
+    const filler = join(disk, 'filler');
+    const to = join(disk, 'export');
     // Room for the networks, but not for the page.
     await writeFile(filler, Buffer.alloc(7.5 * 2 ** 20));
     const failed = await exported(t, '--run-dir', run.directory, '--to', to);

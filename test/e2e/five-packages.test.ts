@@ -33,7 +33,8 @@ function readCalls(directory: string): (place: string, name: string) => number {
 
 test('an ordinary run calls the five packages that Lockstep was made for', async (t) => {
   const directory = await temporaryDirectory(t);
-  const [ofCoordinator, ofWorker] = [join(directory, 'coordinator'), join(directory, 'worker')];
+  const ofCoordinator = join(directory, 'coordinator');
+  const ofWorker = join(directory, 'worker');
   const steps = 3;
   const run = await startRun(t, {
     args: ['--steps', String(steps)],

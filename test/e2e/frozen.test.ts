@@ -126,7 +126,8 @@ test('a worker that joins late, and one that comes back after a kill, get the ba
 
 test('a run refers to its base: one that is gone or changed gets a sentence, and one that has moved is taken', async (t) => {
   const folder = await folderWithCache(t);
-  const [base, moved] = [writeBase(join(folder, 'base')), join(folder, 'moved')];
+  const base = writeBase(join(folder, 'base'));
+  const moved = join(folder, 'moved');
   const whole = await trainHere(t, {
     args: [...onBase, '--init-from', base, '--steps', '4', '--workers', '2'],
   });

@@ -20,11 +20,13 @@ const accuracyOf = async (run: Finished): Promise<number> =>
 
 test('the rows of a patient give no label away, and the run says that it overfits', async (t) => {
   const { data } = await setUp(t, 'visits.csv', visitsOf(300));
-  const flags = '--recipe numbers --hold-out 0.4 --steps 150 --evaluate-every 50 --shards 1 --batch-size 128 --learning-rate 0.01'; // prettier-ignore
+  const flags =
+    '--recipe numbers --hold-out 0.4 --steps 150 --evaluate-every 50 --shards 1 --batch-size 128 --learning-rate 0.01';
   const args = [...data, ...flags.split(' ')];
   const grouped = await trainHere(t, { args });
   const single = await trainHere(t, { args: [...args, '--group-by', 'none'] });
-  const [honest, leaked] = [await accuracyOf(grouped), await accuracyOf(single)];
+  const honest = await accuracyOf(grouped);
+  const leaked = await accuracyOf(single);
   t.diagnostic(`accuracy: ${honest} by patient, ${leaked} by row`);
   // 120 patients are held out, so the standard error is 0.046.
   assert.ok(Math.abs(honest - 0.5) < 0.12 && leaked > 0.85);
@@ -35,7 +37,8 @@ test('the rows of a patient give no label away, and the run says that it overfit
 
 test('the pairs of a prompt give no preference away', async (t) => {
   const { folder, data } = await setUp(t, 'pairs.jsonl', rankingsOf(60));
-  const flags = '--recipe dpo --hold-out 0.3 --epochs 8 --learning-rate 0.006 --evaluate-every 0 --shards 1 --grid-every 0'; // prettier-ignore
+  const flags =
+    '--recipe dpo --hold-out 0.3 --epochs 8 --learning-rate 0.006 --evaluate-every 0 --shards 1 --grid-every 0';
   const args = [
     ...data,
     '--init-from',
@@ -73,7 +76,10 @@ for (const [recipe, file, content] of [
       recipe === 'dpo' ? ['--init-from', await writeTinyLlama(join(folder, 'model'))] : [];
     const args = ['--resume', '--steps', '4', ...data, ...model];
     const run = await trainHere(t, { directory, args, inherits: true });
-    const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8')) as Record<string, unknown>; // prettier-ignore
+    const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8')) as Record<
+      string,
+      unknown
+    >;
     const { weightsSha256 } = await run.completed();
     assert.deepEqual(
       { weightsSha256, evaluation: (await run.evaluations()).at(-1) },

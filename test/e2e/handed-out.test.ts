@@ -65,7 +65,8 @@ describe('rounds that are handed out ahead', { skip: needsProc }, () => {
   test('take hardly a byte over ZeroMQ', async (t) => {
     const run = await startRun(t, { args: [...args, ...spawn(1), ...endless] });
     await stepsDone(run, 3);
-    const [before, from] = [await sentOverZeroMq(run), (await run.losses()).length];
+    const before = await sentOverZeroMq(run);
+    const from = (await run.losses()).length;
     await trainsOn(run, 40);
     const bytes = (await sentOverZeroMq(run)) - before;
     // A WORK alone has 300 bytes, and a step takes two rounds.

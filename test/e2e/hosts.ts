@@ -144,7 +144,8 @@ async function layCables(
 }
 
 function plugIn(pid: number, index: number, center: number, { megabits, delayMs }: Links): Host {
-  const [end, port] = [`end-${index}`, `port-${index}`];
+  const end = `end-${index}`;
+  const port = `port-${index}`;
   const address = `10.77.${index >> 8}.${(index & 255) + 1}`;
   if (delayMs === undefined)
     at(center, 'ip', 'link', 'add', 'name', port, 'type', 'veth', 'peer', 'name', end);

@@ -32,7 +32,8 @@ const get = async (url: string): Promise<{ code: number; type: string | null; te
 describe('HTTP of a run', { concurrency: false }, () => {
   test('health is answered while the reading of data holds the main thread', async (t) => {
     const place = await temporaryDirectory(t);
-    const [data, gate] = [join(place, 'data.mjs'), join(place, 'open')];
+    const data = join(place, 'data.mjs');
+    const gate = join(place, 'open');
     await writeFile(
       data,
       `import { existsSync } from 'node:fs';

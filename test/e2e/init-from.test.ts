@@ -88,7 +88,8 @@ describe('a run from the weights of another', { concurrency: false }, () => {
   }
 
   test('killed before its first checkpoint, is resumed from the same weights only; after one, without them', async (t) => {
-    const [from, directory] = [await source(t), join(await temporaryDirectory(t), 'run')];
+    const from = await source(t);
+    const directory = join(await temporaryDirectory(t), 'run');
     const killed = async (
       args: readonly string[],
       until: (run: Run) => Promise<void>,

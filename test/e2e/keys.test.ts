@@ -108,7 +108,8 @@ describe('keys', { concurrency: false }, () => {
   test('leave no empty file on a full disk, wherever it stops them, and are completed once it has room', async (t) => {
     const disk = await mountSmallDisk(t, 1);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
-    const [filler, directory] = [join(disk, 'filler'), join(disk, 'keys')];
+    const filler = join(disk, 'filler');
+    const directory = join(disk, 'keys');
     const make = () => refusal(t, 'coordinator', ['keys', '--keys', directory]);
     const sizes = async () =>
       Promise.all(
@@ -215,10 +216,13 @@ describe('keys', { concurrency: false }, () => {
     const run = await startRun(t, {
       args: [...quick, '--workers', '2', '--keys', keys, ...endless],
     });
-    const [kept, revoked] = [
-      await startWorker(t, run, ['--name', 'kept', '--key', join(keys, 'kept.key')]),
-      await startWorker(t, run, ['--name', 'revoked', '--key', join(keys, 'revoked.key')]),
-    ];
+    const kept = await startWorker(t, run, ['--name', 'kept', '--key', join(keys, 'kept.key')]);
+    const revoked = await startWorker(t, run, [
+      '--name',
+      'revoked',
+      '--key',
+      join(keys, 'revoked.key'),
+    ]);
     await stepsDone(run, 2);
     const list = join(keys, 'authorized-workers');
     await writeFile(list, (await readFile(list, 'utf8')).replace(/^revoked .*\n/m, ''));

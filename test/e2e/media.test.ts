@@ -29,7 +29,8 @@ async function command(t: TestContext, args: readonly string[], code = 0): Promi
 for (const { kind, usualRecipe, previewEnding, nouns } of allMedia)
   test(kind, async (t) => {
     const { folder, argsFor } = await writeRecipeData(t);
-    const [args, directory] = [[...argsFor(usualRecipe), ...shape], join(folder, 'run')];
+    const args = [...argsFor(usualRecipe), ...shape];
+    const directory = join(folder, 'run');
     const data = args[args.indexOf('--data') + 1]!;
     const spawned = [
       '--spawn',

@@ -36,10 +36,8 @@ const short = [
   '--steps',
   String(steps),
 ];
-const [mesh, star] = [
-  ['--topology', 'mesh'],
-  ['--topology', 'star'],
-];
+const mesh = ['--topology', 'mesh'];
+const star = ['--topology', 'star'];
 
 let reference: ReturnType<typeof resultOf> | undefined;
 const undisturbed = (t: TestContext) =>

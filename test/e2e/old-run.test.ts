@@ -90,7 +90,8 @@ for (const [name, starts] of [
 // A new run would find groups, test lists, a copied folder, an .m4a file and thumbnails there.
 for (const kind of ['images', 'sound', 'music', 'video'])
   test(`a run of 0.8.0 on ${kind} keeps its files and its split, and ends with its own weights`, async (t) => {
-    const [files, place] = [join(stored, 'sample-files'), await temporaryDirectory(t)];
+    const files = join(stored, 'sample-files');
+    const place = await temporaryDirectory(t);
     cacheIn(t, place);
     await writeFiles(place, unzipSync(await readFile(join(files, 'data.zip'))));
     const sources = ['--recipe', join(files, `${kind}.mjs`), '--data', join(place, kind)];

@@ -90,7 +90,8 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
   let weights: Summary['weightsSha256'];
 
   test('pnpm installs the tarball of a clean copy, whose programs train a recipe of two files', async () => {
-    const [copy, project] = [join(place, 'lockstep'), await makeProject('pnpm')];
+    const copy = join(place, 'lockstep');
+    const project = await makeProject('pnpm');
     await copyProject(copy);
     await linkPackages(copy);
     // Builds it, as npm does with a git URL, and leaves the tarball here.

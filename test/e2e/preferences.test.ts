@@ -129,11 +129,9 @@ test('DPO gives the same bits with 1, 2 and 3 workers, and refuses data without 
   ];
   const train = (...more: string[]) =>
     trainHere(t, { args: [...args, '--data', pairs, '--steps', '4', ...more] });
-  const [alone, two, begun] = [
-    await train(),
-    await train('--workers', '2'),
-    await train('--steps', '2', '--schedule-steps', '4'),
-  ];
+  const alone = await train();
+  const two = await train('--workers', '2');
+  const begun = await train('--steps', '2', '--schedule-steps', '4');
   const three = await trainHere(t, {
     directory: begun.directory,
     args: ['--resume', '--workers', '3', '--steps', '4'],
@@ -182,7 +180,8 @@ test('with --epsilon, a sample is one pair, and its preference is learned with t
   );
   const train = (workers: string) =>
     trainHere(t, { args: [...args, ...secretly, '--learning-rate', '0.01', '--workers', workers] });
-  const [one, two] = [await train('1'), await train('2')];
+  const one = await train('1');
+  const two = await train('2');
   assert.match(one.output(), / (\d+) pairs .* \1 rows/);
   assert.deepEqual((await one.summary()).weightsSha256, (await two.summary()).weightsSha256);
   const { metrics } = (await one.evaluations()).at(-1) as { metrics: { margin: number } };

@@ -11,7 +11,9 @@ import type { Privacy } from '@lockstep/shared';
 import { root, temporaryDirectory } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 
-const [planted, epsilon, steps] = [1000, 2, 4];
+const planted = 1000;
+const epsilon = 2;
+const steps = 4;
 
 /** `file`: a table, which is in memory, or a module, which a thread reads. */
 async function attack(
@@ -21,7 +23,8 @@ async function attack(
 ) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const [data, secret] = [join(folder, file), join(folder, 'secret')];
+  const data = join(folder, file);
+  const secret = join(folder, 'secret');
   const split = `{ length: ${planted}, read: (ids) => ({ id: Int32Array.from(ids, (id) => 2 * id) }) }`;
   const module = `export default { fields: { id: { shape: [], dtype: 'int32' } }, splits: { train: ${split} } };`;
   await writeFile(
@@ -61,7 +64,8 @@ async function attack(
  */
 function epsilonBound(members: readonly number[], others: readonly number[]): number {
   const rate = (scores: readonly number[], threshold: number, z: number): number => {
-    const [hits, count] = [scores.filter((score) => score > threshold).length, scores.length];
+    const hits = scores.filter((score) => score > threshold).length;
+    const count = scores.length;
     return (
       (hits + z ** 2 / 2 + z * Math.sqrt((hits * (count - hits)) / count + z ** 2 / 4)) /
       (count + z ** 2)

@@ -116,7 +116,8 @@ async function checkNeighbours<Sample>(
   const before = await see(samples);
   for (const [index, sample] of odd.entries()) {
     const at = (index * 389) % samples.length;
-    const [added, removed] = [Number(index % 4 !== 3), Number(index % 4 !== 2)];
+    const added = Number(index % 4 !== 3);
+    const removed = Number(index % 4 !== 2);
     const others = samples.toSpliced(at, removed);
     const after = await see(
       added ? others.toSpliced(index % 2 === 0 ? at : others.length, 0, sample) : others,
@@ -350,7 +351,8 @@ test('so are weights of the same table: read in another way, in a folder, grown,
     'split/test.csv': table(9),
     'new.csv': table(600, 1),
   });
-  const [data, short] = [join(folder, 'all.csv'), ['--recipe', 'numbers', '--steps', '1']];
+  const data = join(folder, 'all.csv');
+  const short = ['--recipe', 'numbers', '--steps', '1'];
   const { directory } = await trainHere(t, {
     args: ['--data', data, '--hold-out', '0.1', ...short],
   });

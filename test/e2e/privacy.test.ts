@@ -101,11 +101,9 @@ test('a run goes back and on with the same bits, and in no way that would spend 
     message: /same data, with epsilon 3/,
   });
 
-  const [config, secret, moved] = [
-    join(directory, 'config.json'),
-    join(directory, 'privacy-secret'),
-    join(folder, 'moved'),
-  ];
+  const config = join(directory, 'config.json');
+  const secret = join(directory, 'privacy-secret');
+  const moved = join(folder, 'moved');
   const text = await readFile(config, 'utf8');
   for (const change of [{ learningRate: 0.1 }, { epsilon: undefined }]) {
     await writeFile(config, JSON.stringify({ ...(JSON.parse(text) as object), ...change }));
@@ -158,7 +156,23 @@ test('a table in, a synthetic table out: with its words, numbers and their relat
     `kind,weight (kg),walk\nunicorn,4000,1\n${Array.from({ length: 6000 }, (_, index) => row(index)).join('\n')}\n`,
   );
   const run = await trainHere(t, {
-    args: ['--recipe', 'table', '--data', data, '--epsilon', '8', '--steps', '200', '--batch-size', '128', '--learning-rate', '0.03', '--set', 'width=16', 'bins=8'], // prettier-ignore
+    args: [
+      '--recipe',
+      'table',
+      '--data',
+      data,
+      '--epsilon',
+      '8',
+      '--steps',
+      '200',
+      '--batch-size',
+      '128',
+      '--learning-rate',
+      '0.03',
+      '--set',
+      'width=16',
+      'bins=8',
+    ],
   });
   assert.ok((await privacyOf(run)).statisticsNoise! > 1 && (await privacyOf(run)).epsilon <= 8);
   assert.doesNotMatch(
@@ -196,7 +210,8 @@ test('a table in, a synthetic table out: with its words, numbers and their relat
 
 test('LoRA on chats: a sample is one chat, and any number of workers gives the same adapter', async (t) => {
   const folder = await folderOf(t);
-  const [model, data] = [await writeTinyLlama(join(folder, 'model')), join(folder, 'chats.jsonl')];
+  const model = await writeTinyLlama(join(folder, 'model'));
+  const data = join(folder, 'chats.jsonl');
   await writeFile(data, tinyChats(40));
   const args = [
     '--recipe',
@@ -213,10 +228,8 @@ test('LoRA on chats: a sample is one chat, and any number of workers gives the s
     'context=64',
   ];
   const secretly = [...args, '--epsilon', '8', '--privacy-secret', join(folder, 'secret')];
-  const [one, three] = [
-    await trainHere(t, { args: secretly }),
-    await trainHere(t, { args: [...secretly, '--workers', '3'] }),
-  ];
+  const one = await trainHere(t, { args: secretly });
+  const three = await trainHere(t, { args: [...secretly, '--workers', '3'] });
   assert.equal((await privacyOf(one)).samples, 36);
   assert.match(one.output(), / (\d+) chats .* \1 rows/);
   assert.deepEqual(await weightsOf(one), await weightsOf(three));

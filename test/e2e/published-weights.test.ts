@@ -30,7 +30,9 @@ const tokenizer = {
 /** Writes a tiny GPT-2 with its tokenizer, a recipe of its size, and a text. */
 async function writeFiles(t: TestContext) {
   const folder = await temporaryDirectory(t);
-  const [model, text, recipe] = [folder, join(folder, 'book.txt'), join(folder, 'recipe.ts')];
+  const model = folder;
+  const text = join(folder, 'book.txt');
+  const recipe = join(folder, 'recipe.ts');
   writeGpt2(model, { layers: 1, heads: 2, width: 8, vocabulary: vocabulary.length, positions: 16 });
   await writeFile(join(model, 'tokenizer.json'), JSON.stringify(tokenizer));
   await writeFile(text, 'hi hi\nih hi\n'.repeat(200));

@@ -44,7 +44,8 @@ test('a copy of each built-in recipe, under another name, is given what the orig
   const { pairOf, choose } = await setUp(t);
   for (const name of recipeNames) {
     const { copy, args } = await pairOf(name);
-    const [original, copied] = [await choose(name, args), await choose(copy, args)];
+    const original = await choose(name, args);
+    const copied = await choose(copy, args);
     assert.deepEqual(
       [copied.given, copied.description.resolvedFlags.pictureSize],
       [original.given, original.description.resolvedFlags.pictureSize],

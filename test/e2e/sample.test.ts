@@ -114,10 +114,8 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
 
   test('a run without a test split is scored in the features of a ResNet, which is looked for before any picture is drawn', async (t) => {
     const folder = await temporaryDirectory(t);
-    const [data, cache] = [
-      join(folder, 'photos'),
-      { XDG_CACHE_HOME: folder, HF_HUB_CACHE: folder, HF_HUB_OFFLINE: '1' },
-    ];
+    const data = join(folder, 'photos');
+    const cache = { XDG_CACHE_HOME: folder, HF_HUB_CACHE: folder, HF_HUB_OFFLINE: '1' };
     await writePictures(data);
     const recipe = join(root, 'test/fixtures/any-pictures.mjs');
     const run = await trainHere(t, {

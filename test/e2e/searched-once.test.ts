@@ -94,10 +94,8 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
 
     listed.length = 0;
     const plan = JSON.parse(JSON.stringify(prepared.plan.request)) as DataPlan;
-    const [training, heldOut] = [
-      await openDataset(plan),
-      await openDataset({ ...plan, split: 'test' }),
-    ];
+    const training = await openDataset(plan);
+    const heldOut = await openDataset({ ...plan, split: 'test' });
     assert.deepEqual(
       [training.computeSha256(), heldOut.count > 0, listed],
       [prepared.dataset.sha256, true, []],

@@ -76,7 +76,10 @@ const csv = (columns: Cells, rows = 60): string =>
     Object.keys(columns),
     ...Array.from({ length: rows }, (_, row) => Object.values(columns).map((cell) => cell(row))),
   ].join('\n');
-const among = (...names: string[]) => (row: number): string => names[row % names.length]!; // prettier-ignore
+const among =
+  (...names: string[]) =>
+  (row: number): string =>
+    names[row % names.length]!;
 const homes = {
   town: among('Aurich', 'Borkum', 'Celle'),
   area: (row: number) => 40.5 + ((row * 37) % 100),
@@ -256,7 +259,8 @@ test('a generator of tables keeps what it has learned, and gets cells for new va
     ],
     [true, 'Aachen', 1],
   );
-  const [before, after] = [await firstLoss(same), await firstLoss(grown)];
+  const before = await firstLoss(same);
+  const after = await firstLoss(grown);
   assert.ok(after > before && after < 1.1 * before, `the losses are ${before} and ${after}`);
 });
 
@@ -482,7 +486,10 @@ test('a language model keeps its tokenizer and what it has learned, in whatever 
   const { write, train, goOn } = await setUp(t);
   const story = 'the sky is blue. '.repeat(120);
   const tiny = Object.entries({ layers: 1, heads: 1, width: 8, context: 8, vocabulary: 300 });
-  const recipe = changedCopy('gpt', tiny.map(([name, size]) => [new RegExp(`"${name}": \\d+`), `"${name}": ${size}`])); // prettier-ignore
+  const recipe = changedCopy(
+    'gpt',
+    tiny.map(([name, size]) => [new RegExp(`"${name}": \\d+`), `"${name}": ${size}`]),
+  );
   const sizes = ['--recipe', recipe, '--tokenizer', await write('.json', tokenizerJson())];
   const first = await train(
     '--data',
@@ -559,10 +566,8 @@ async function firstLoss(run: Finished): Promise<number> {
 
 test('LoRA goes on with its settings: from a run, from its best step, in a copy of the recipe, and from an adapter of PEFT', async (t) => {
   const { folder, write, train, goOn } = await setUp(t);
-  const [model, data] = [
-    await writeTinyLlama(join(folder, 'model')),
-    await write('.jsonl', tinyChats(24)),
-  ];
+  const model = await writeTinyLlama(join(folder, 'model'));
+  const data = await write('.jsonl', tinyChats(24));
   const settings = ['context=48', 'rank=4', 'alpha=64', 'modules=q_proj,v_proj', 'tokens=2,1'];
   const first = await train(
     '--init-from',
@@ -673,10 +678,8 @@ test('a default in a recipe file is its author’s choice, and named if the weig
       phases: [{ name: 'learn', updates: 'net', inputs: ['tokens'], loss: ({ tf, networks, tokens }) => ({ loss: tf.mul(tf.mean(networks.net(tokens)), settings.scale) }) }],
       optimizers: { net: { kind: 'sgd', learningRate: 0.1 } },
     }), { settings: { width: 8, scale: ${scale} } });`;
-  const [file, data] = [
-    await write('.mjs', recipe(1)),
-    await write('.txt', 'the sky is blue. '.repeat(40)),
-  ];
+  const file = await write('.mjs', recipe(1));
+  const data = await write('.txt', 'the sky is blue. '.repeat(40));
   const first = await train(
     '--recipe',
     file,

@@ -19,10 +19,8 @@ async function trained(
 ) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const [data, rows] = [
-    join(folder, 'table.csv'),
-    Array.from({ length: 400 }, (_, row) => rowOf(row)),
-  ];
+  const data = join(folder, 'table.csv');
+  const rows = Array.from({ length: 400 }, (_, row) => rowOf(row));
   await writeFile(data, [header, ...rows, ''].join('\n'));
   // With a fixed secret, a private run has the same noise each time.
   const secret = join(folder, 'secret');
@@ -188,7 +186,11 @@ test('a target stays positive whatever its scale, also in a private run, unless 
       .predict([-1e6, 39, 100, 1e6].map((age) => ({ age })))
       .finally(() => predictor.dispose());
     const prices = answers.map(({ prediction }) => Number(prediction));
-    assert.equal(prices.every((price) => price > 0), kind !== 'losses', `${kind}: ${prices.join()}`); // prettier-ignore
+    assert.equal(
+      prices.every((price) => price > 0),
+      kind !== 'losses',
+      `${kind}: ${prices.join()}`,
+    );
   }
 });
 

@@ -47,7 +47,8 @@ const trees = (first: number, count: number) =>
 for (const target of ['kind', 'height'] as const)
   test(`the evaluation of a model of the ${target} is what its answers for the test split give`, async (t) => {
     const place = await temporaryDirectory(t);
-    const [training, heldOut] = [trees(1, 150), trees(151, 50)];
+    const training = trees(1, 150);
+    const heldOut = trees(151, 50);
     // A class that the model has never seen is a wrong answer.
     heldOut[0]!.kind = 9;
     await writeFiles(place, { 'data/train.csv': csvOf(training), 'data/test.csv': csvOf(heldOut) });
@@ -95,7 +96,8 @@ for (const target of ['kind', 'height'] as const)
     close(metrics['baseline_balanced_accuracy'], 1 / 3);
 
     // Columns in another order and letter case, as a spreadsheet saves them in Germany.
-    const [rows, to] = [join(place, 'new.csv'), join(place, 'answers.csv')];
+    const rows = join(place, 'new.csv');
+    const to = join(place, 'answers.csv');
     await writeFile(rows, 'note;Height;SOIL;planted;step\n=1+1;104,5;sand;;1,5\n');
     const predicting = start(t, 'coordinator', [
       'predict',
@@ -172,7 +174,12 @@ test('a classifier answers for a folder of pictures of any size, and says which 
       }),
     );
   await writeFiles(place, {
-    ...Object.fromEntries([0, 1, 2, 3].flatMap((each) => [[`known/dark/${each}.png`, picture(each, 12)], [`known/light/${each}.png`, picture(255 - each, 12)]])), // prettier-ignore
+    ...Object.fromEntries(
+      [0, 1, 2, 3].flatMap((each) => [
+        [`known/dark/${each}.png`, picture(each, 12)],
+        [`known/light/${each}.png`, picture(255 - each, 12)],
+      ]),
+    ),
     'new/=a.png': picture(250, 30),
     'new/broken.png': 'no picture',
     'new/more/b.png': picture(1, 7),

@@ -144,12 +144,10 @@ describe('--wire bf16', { concurrency: false }, () => {
         sent: (to.sent - from.sent) / steps,
       };
     };
-    const [rounded, both, quarter, plain] = [
-      await perStep(bf16),
-      await perStep(bf16Both),
-      await perStep(eightBits),
-      await perStep([]),
-    ];
+    const rounded = await perStep(bf16);
+    const both = await perStep(bf16Both);
+    const quarter = await perStep(eightBits);
+    const plain = await perStep([]);
     for (const [name, { received, sent }] of Object.entries({
       bf16: rounded,
       'bf16-both': both,

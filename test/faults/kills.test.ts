@@ -19,7 +19,8 @@ import { play, steps, undisturbed } from './play.ts';
 import { longOnly } from '../form.ts';
 
 const repeats = 20;
-const [runs, killsOfEach] = [20, 5];
+const runs = 20;
+const killsOfEach = 5;
 /**
  * Number of steps of a run that is killed very often: more than can be done between so many kills.
  */

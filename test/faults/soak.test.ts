@@ -17,7 +17,8 @@ import { longOnly } from '../form.ts';
 const seconds = 600;
 const workers = ['a', 'b', 'c'];
 const megabyte = 2 ** 20;
-const [maxHeldGrowth, maxResidentGrowth] = [2 * megabyte, 5 * megabyte];
+const maxHeldGrowth = 2 * megabyte;
+const maxResidentGrowth = 5 * megabyte;
 
 interface Sample {
   /** Bytes that the coordinator holds after a garbage collection: heap and external memory. */

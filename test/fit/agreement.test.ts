@@ -16,7 +16,8 @@ import {
   weightsOf,
 } from './models.ts';
 
-const [x, y] = [normal([45, 3], 1), normal([45, 1], 2)];
+const x = normal([45, 3], 1);
+const y = normal([45, 1], 2);
 
 test('a classifier with validation, class weights and a regularizer, in turns with model.fit', async (t) => {
   const warnings = warningsOf(t);
@@ -41,7 +42,8 @@ test('a classifier with validation, class weights and a regularizer, in turns wi
     });
     return model;
   });
-  const [words, labels] = [ids([43, 3], 5, 1), ids([43], 3, 2)];
+  const words = ids([43, 3], 5, 1);
+  const labels = ids([43], 3, 2);
   // 34 samples: the last batch has fewer than there are shards.
   const args = {
     ...quiet,
@@ -160,9 +162,11 @@ test('a GAN by trainOnBatch: two models share layers, which one of them has froz
     both.compile({ optimizer: tf.train.adadelta(1), loss: 'meanSquaredError' });
     return { critic, both };
   };
-  const [ours, theirs] = [build(), build()];
+  const ours = build();
+  const theirs = build();
   theirs.both.setWeights(ours.both.getWeights());
-  const [noise, targets] = [normal([45, 2], 3), [ids([45, 1], 2, 4), normal([45, 2], 5)]];
+  const noise = normal([45, 2], 3);
+  const targets = [ids([45, 1], 2, 4), normal([45, 2], 5)];
   const leaks: number[] = [];
   for (let step = 0; step < 3; step += 1)
     for (const [name, inputs] of [
@@ -266,7 +270,8 @@ test('tensors that were cast are read by their values', async () => {
 });
 
 test('a generator may fill the same arrays for each batch', async () => {
-  const [inputs, targets] = [new Float32Array(15), new Float32Array(5)];
+  const inputs = new Float32Array(15);
+  const targets = new Float32Array(5);
   const dataset = tf.data.generator(function* () {
     for (let batch = 0; batch < 9; batch += 1) {
       inputs.set(x.dataSync().subarray(15 * batch, 15 * (batch + 1)));

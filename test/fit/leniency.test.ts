@@ -16,7 +16,8 @@ import {
   weightsOf,
 } from './models.ts';
 
-const [x, y] = [normal([32, 3], 1), normal([32, 1], 2)];
+const x = normal([32, 3], 1);
+const y = normal([32, 1], 2);
 const sgd = () => tf.train.sgd(0.1);
 
 test('a fixed batch size, a weight for each sample, endless epochs, and a callback with some hooks', async (t) => {
@@ -75,7 +76,8 @@ test('a metric of 0/0 beside a loss for a whole batch is NaN in validation too',
 });
 
 test('validation may have another rank and type than the batches, unless that changes its loss', async () => {
-  const [counts, labels] = [ids([32, 3], 3, 5), ids([32], 2, 4)];
+  const counts = ids([32, 3], 3, 5);
+  const labels = ids([32], 2, 4);
   const dataset = tf.data.generator(function* () {
     yield { xs: tf.cast(counts, 'int32'), ys: tf.clone(labels) };
   });

@@ -19,7 +19,8 @@ export const ids = (shape: number[], count: number, seed: number): Tfjs.Tensor =
 
 /** Two models with equal weights: one for Lockstep, and one for TensorFlow.js. */
 export function twins<Model extends Tfjs.LayersModel>(build: () => Model): [Model, Model] {
-  const [ours, theirs] = [build(), build()];
+  const ours = build();
+  const theirs = build();
   theirs.setWeights(ours.getWeights());
   return [ours, theirs];
 }

@@ -35,7 +35,8 @@ function trainerWith(options: FitOptions) {
   return {
     starts: () => starts,
     async train(model: ReturnType<typeof build>, batchSize: number) {
-      const [x, y] = [normal([2 * batchSize + 1, 3], 1), normal([2 * batchSize + 1, 1], 2)];
+      const x = normal([2 * batchSize + 1, 3], 1);
+      const y = normal([2 * batchSize + 1, 1], 2);
       const args = { verbose: 0, batchSize, validationData: [x, y] as [typeof x, typeof y] };
       const { history } = await fit(model, x, y, { ...args, lockstep: { ...options, log } });
       return { history, weights: weightsOf(model) };
@@ -55,7 +56,8 @@ test('models take turns with any batch size, to the bits of new workers', async 
   // One worker keeps a replica, and two train in a star.
   for (const workers of [1, 2]) {
     const kept = trainerWith({ ...lockstep, workers });
-    const [other, ours] = [build(1), build(2)];
+    const other = build(1);
+    const ours = build(2);
     await kept.train(other, 40);
     const found = [await kept.train(ours, 25)];
     await kept.train(other, 3);
@@ -95,7 +97,8 @@ test('workers that were stopped while idle are replaced', { skip: needsProc }, a
 
 test('two equal models can be trained at once', async () => {
   const options = { ...lockstep, seed: 3 };
-  const [x, y] = [normal([64, 3], 1), normal([64, 1], 2)];
+  const x = normal([64, 3], 1);
+  const y = normal([64, 1], 2);
   const models = [build(1), build(1)];
   await Promise.all(models.map((model) => fit(model, x, y, { ...quiet, lockstep: options })));
   assert.deepEqual(weightsOf(models[0]!), weightsOf(models[1]!));

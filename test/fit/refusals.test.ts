@@ -5,7 +5,8 @@ import type { LayersModel, Tensor } from '@tensorflow/tfjs';
 import { fit, type FitArgs } from '@lockstep/coordinator';
 import { dense, lockstep, normal, quiet, tf, weightsOf } from './models.ts';
 
-const [x, y] = [normal([16, 3], 1), normal([16, 1], 2)];
+const x = normal([16, 3], 1);
+const y = normal([16, 1], 2);
 const sgd = () => tf.train.sgd(0.1);
 
 function withLayers(...layers: unknown[]): LayersModel {

@@ -61,7 +61,8 @@ export const checkGradients: Check = async (
   // A recipe on a pretrained base needs files, which `checkRecipes` has.
   const recipes = subject.recipes.filter((name) => builtInRecipe(name).bases === undefined);
   const nextMs = sharing(timeoutMs);
-  const [own, other] = [await temporaryDirectory(), await temporaryDirectory()];
+  const own = await temporaryDirectory();
+  const other = await temporaryDirectory();
   const program = fileURLToPath(new URL('gradients.ts', import.meta.url));
   const compute = async (name: string, directory: string): Promise<string | undefined> => {
     const args = [
@@ -88,10 +89,8 @@ export const checkGradients: Check = async (
   const compare = async (recipe: string): Promise<Found> => {
     const subject = `gradients of ${recipe}`;
     try {
-      const [first, wanted] = [
-        await read(backend, own.path, recipe),
-        await read(reference, other.path, recipe),
-      ];
+      const first = await read(backend, own.path, recipe);
+      const wanted = await read(reference, other.path, recipe);
       const repeats = first.equals(await readFile(join(own.path, `${recipe}.second`)));
       const distance = relativeDistance(floatsOf(first), floatsOf(wanted));
       const bits = repeats ? 'Bits repeat' : 'Bits do NOT repeat';

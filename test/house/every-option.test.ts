@@ -68,7 +68,8 @@ for (const [program, table] of Object.entries(tables)) {
     for (const [name, spec] of Object.entries(table)) {
       const flag = flagOf(name);
       const [first, second] = valuesOf(name, spec);
-      const [one, other] = [`${flag}=${String(first)}`, `${flag}=${String(second)}`];
+      const one = `${flag}=${String(first)}`;
+      const other = `${flag}=${String(second)}`;
       const read = async (...argv: string[]): Promise<[unknown, string[]]> => {
         const warnings: string[] = [];
         const given = await parseCommandLine(argv, { [name]: spec }, usage, (each) =>

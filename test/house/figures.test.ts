@@ -98,7 +98,8 @@ test('the predictions for GPUs are those of the benchmarks', () => {
 
   const [, llama] = readResults('gpu-llama');
   for (const size of ['1b', '8b']) {
-    const [graph, xla] = [new RegExp(`^${size},`), new RegExp(`^${size}-xla,`)];
+    const graph = new RegExp(`^${size},`);
+    const xla = new RegExp(`^${size}-xla,`);
     const stepMs = readNumber(llama, graph, 'a step, ms');
     checkConclusion(
       benchmarks,

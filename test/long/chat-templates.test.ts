@@ -59,7 +59,8 @@ test(
   'prompts and answers are those of transformers, and hold the reasoning that it drops',
   { skip },
   async (t) => {
-    const [place, folder] = [await temporaryDirectory(t), await peer()];
+    const place = await temporaryDirectory(t);
+    const folder = await peer();
     const models = new Map<string, string>();
     for (const [name, template] of Object.entries(templates))
       models.set(`like ${name}`, await tokenizerWith(place, template));

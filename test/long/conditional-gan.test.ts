@@ -10,7 +10,9 @@ import { openIdx } from '@lockstep/data';
 import { refusal, startRun } from '../e2e/harness.ts';
 import { longOnly } from '../form.ts';
 
-const [digits, columns, pixels] = [10, 8, 784];
+const digits = 10;
+const columns = 8;
+const pixels = 784;
 const drawn = 10 * digits * columns;
 
 type Means = readonly Float64Array[];

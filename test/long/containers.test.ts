@@ -208,10 +208,12 @@ test('the image', patience, async (t) => {
   );
 
   await t.test("runs as Kubernetes's pods, with keys, and answers the probes", async () => {
-    const [runs, keys] = [await podman.ownDirectory('volume'), await podman.ownDirectory('keys')];
+    const runs = await podman.ownDirectory('volume');
+    const keys = await podman.ownDirectory('keys');
     execFileSync(process.execPath, [bins.coordinator, 'keys', '--keys', keys]);
     execFileSync('chown', ['-R', '10001:10001', keys]);
-    const [port, metrics] = [await freePort(), await freePort()];
+    const port = await freePort();
+    const metrics = await freePort();
     const steps = 60;
     const places = { runs, keys };
     const play = async (

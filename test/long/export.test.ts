@@ -56,7 +56,8 @@ interface Compared extends Record<
  * Fills a folder for export-peers.py. Resolves with the held-out loss that Lockstep computed last.
  */
 async function trainAndExport(t: TestContext, folder: string, family: Family): Promise<number> {
-  const [base, data] = [join(folder, 'base'), join(folder, 'data')];
+  const base = join(folder, 'base');
+  const data = join(folder, 'data');
   await writeFamily(base, family);
   await mkdir(data);
   await writeFile(join(data, 'train.jsonl'), tinyChats(100));

@@ -37,10 +37,8 @@ const calling = (name: string, given: object, more = {}) => ({
   ...more,
 });
 const result = { role: 'tool', tool_call_id: 'call00001', content: '{"at": "6:10"}' };
-const [system, answer] = [
-  { role: 'system', content: 'Be brief.' },
-  { role: 'assistant', content: 'At six.' },
-];
+const system = { role: 'system', content: 'Be brief.' };
+const answer = { role: 'assistant', content: 'At six.' };
 const tide = calling('tide', { port: 'Leer' });
 const linesOf = (chats: readonly object[]): string =>
   chats.map((each) => `${JSON.stringify(each)}\n`).join('');
@@ -57,11 +55,9 @@ async function exported(
   steps: number,
 ) {
   const place = await temporaryDirectory(t);
-  const [base, data, bot] = [
-    await tokenizerWith(place, template, eos),
-    join(place, 'chats.jsonl'),
-    join(place, 'bot'),
-  ];
+  const base = await tokenizerWith(place, template, eos);
+  const data = join(place, 'chats.jsonl');
+  const bot = join(place, 'bot');
   const names = ['tokenizer.json', 'tokenizer_config.json'];
   const own = await Promise.all(names.map((name) => readFile(join(base, name))));
   await writeTinyLlama(base, { config: { vocab_size: 320, max_position_embeddings: 4096 } });

@@ -35,10 +35,8 @@ test(
     const last = lines.slice(-10);
     const mean = (value: (line: Figures) => number): number =>
       last.reduce((sum, line) => sum + value(line), 0) / last.length;
-    const [distance, penalty] = [
-      mean(({ metrics }) => metrics.distance),
-      mean(({ metrics }) => metrics.penalty),
-    ];
+    const distance = mean(({ metrics }) => metrics.distance);
+    const penalty = mean(({ metrics }) => metrics.penalty);
     t.diagnostic(
       `distance ${distance.toFixed(2)}, at most ${largest.toFixed(2)}; penalty ${penalty.toFixed(3)}`,
     );

@@ -162,7 +162,8 @@ const redOf = (legends: readonly string[]): string[] =>
     (entry) => entry.endsWith('(red)') && !/^Stragglers: |: in quarantine = [1-9]/.test(entry),
   );
 
-const [noData, aNumber] = ['No data (plain)', /^(?!0 )[\d.]+( K)? \(plain\)$/];
+const noData = 'No data (plain)';
+const aNumber = /^(?!0 )[\d.]+( K)? \(plain\)$/;
 const podRun = 'lockstep/lockstep';
 
 test(
@@ -170,7 +171,8 @@ test(
   { skip: skipWithoutPrometheus || needsSignals },
   async (t) => {
     const directory = await temporaryDirectory(t);
-    const [tokenFile, token] = [join(directory, 'metrics.token'), 'a-token-of-some-length'];
+    const tokenFile = join(directory, 'metrics.token');
+    const token = 'a-token-of-some-length';
     await writeFile(tokenFile, `${token}\n`, { mode: 0o600 });
     const common = ['--recipe', await recipeFile(t, evaluated), '--metrics-token', tokenFile];
     const run = await startRun(t, { args: [...settings, ...common] });

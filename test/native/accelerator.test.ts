@@ -105,19 +105,15 @@ for (const [name, way] of ways)
     const loaded = await load(t);
     if (loaded === undefined) return;
     const recipe = builtInRecipe(name);
-    const [host, device] = [
-      await ready(backendFor(way, loaded.host), recipe, way),
-      await ready(backendFor(way, loaded.device), recipe, way),
-    ];
+    const host = await ready(backendFor(way, loaded.host), recipe, way);
+    const device = await ready(backendFor(way, loaded.device), recipe, way);
     for (const version of [1, 2])
       for (const [index, phase] of recipe.phases.entries()) {
         device.workAhead({ round: version, shards: [1, 2] });
         const together = await gradientOf(device, recipe, index, version);
         // As the coordinator adds what two workers send, one with three shards.
-        const [three, one] = [
-          await gradientOf(device, recipe, index, version, [0, 1, 2]),
-          await gradientOf(device, recipe, index, version, [3]),
-        ];
+        const three = await gradientOf(device, recipe, index, version, [0, 1, 2]);
+        const one = await gradientOf(device, recipe, index, version, [3]);
         const [left, third, fourth] = [...three.flats, ...one.flats];
         sumInto(third!, [third!, fourth!], device.rounded[index]);
         sumInto(left!, [left!, third!], device.rounded[index]);

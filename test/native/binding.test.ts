@@ -56,10 +56,8 @@ test('a borrowed array lives as long as a result that lies in it, and no longer'
   const make = () => {
     const values = arrayAt(binding.runtime.addressOf, 1024).fill(3);
     const input = tf.tensor(values);
-    const [part, sum] = [
-      tf.tidy(() => tf.slice(tf.reshape(input, [4, 256]), 2)),
-      tf.add(input, input),
-    ];
+    const part = tf.tidy(() => tf.slice(tf.reshape(input, [4, 256]), 2));
+    const sum = tf.add(input, input);
     input.dispose();
     return { memory: new WeakRef(values.buffer), part, sum };
   };

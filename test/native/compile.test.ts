@@ -74,10 +74,8 @@ for (const slope of [0, 0.2]) {
         networks,
         recipe.batchSize,
       );
-    const [eager, compiled] = [
-      evaluatorWith((phase) => phase),
-      evaluatorWith((phase) => compilePhase(tf, phase)),
-    ];
+    const eager = evaluatorWith((phase) => phase);
+    const compiled = evaluatorWith((phase) => compilePhase(tf, phase));
     for (const round of [0, 1, 2]) {
       const weights = Object.fromEntries(
         Object.entries(networks).map(([name, network]) => [
@@ -183,7 +181,9 @@ test('gan through XLA: within 1e-6 of the norm of eager, bits that differ from t
     const rows = rowsFor(recipe, phase.inputs, 9, 2);
     const run = (evaluator: Evaluator): ReturnType<Evaluator['phase']> =>
       evaluator.phase(index, 9, weights, rows, assert.fail);
-    const [wanted, found, repeated] = [await run(eager), await run(xla!), await run(again!)];
+    const wanted = await run(eager);
+    const found = await run(xla!);
+    const repeated = await run(again!);
     assertClose(found.flat, wanted.flat);
     assertClose(Float32Array.of(found.loss), Float32Array.of(wanted.loss));
     // If these were equal, TensorFlow would have left XLA out.
@@ -382,7 +382,8 @@ test('sessions are bounded, evicted ones are rebuilt correctly, and no tensor, s
   };
   const sessionsBefore = addonOf(tf).getNumOfSavedModels();
   gradientOf(1);
-  const [tensors, native] = [tf.memory().numTensors, addonOf(tf).getNumOfTensors()];
+  const tensors = tf.memory().numTensors;
+  const native = addonOf(tf).getNumOfTensors();
   for (let call = 0; call < 200; call += 1) {
     const rows = call < 100 ? 1 : 1 + (call % 7);
     assert.ok(Math.abs(gradientOf(rows) - rows / 3) < 1e-6);

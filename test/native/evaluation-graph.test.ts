@@ -8,7 +8,8 @@ import { createEvaluator } from '../../packages/worker/src/compute/evaluate.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { requireBuild } from './tensorflow.ts';
 
-const [shape, count] = [[8, 8, 3], 8];
+const shape = [8, 8, 3];
+const count = 8;
 
 const recipe = defineRecipe({
   name: 'evaluated',

@@ -27,7 +27,8 @@ import { cacheIn } from '../e2e/here.ts';
 import { relativeDistance } from '../numerics/setup.ts';
 import { requireBuild } from './tensorflow.ts';
 
-const [rows, length] = [2, 24];
+const rows = 2;
+const length = 24;
 
 /**
  * Returns the function that computes the gradient of a tiny Llama's adapter. `factor` multiplies

@@ -98,7 +98,8 @@ test('layers that draw noise: compiled equals eager bit for bit, in every round 
   const seen = new Set<string>();
   for (const round of [0, 1, 2]) {
     const job = { phase: 0, round, shards: [0, 1, 2], samples: new Uint8Array(0) };
-    const [wanted, found] = [await eager.gradient(job), await compiled.gradient(job)];
+    const wanted = await eager.gradient(job);
+    const found = await compiled.gradient(job);
     assert.deepEqual(found, wanted);
     seen.add(Buffer.from(wanted.flats[0]!.buffer).toString('hex'));
   }
@@ -129,7 +130,8 @@ for (const [name, load] of Object.entries(withState)) {
         shards: [0, 1, 2],
         samples: inputs.includes('real') ? samples : new Uint8Array(0),
       };
-      const [wanted, found] = [await eager.gradient(job), await compiled.gradient(job)];
+      const wanted = await eager.gradient(job);
+      const found = await compiled.gradient(job);
       const manifest = eager.manifests[updates as string]!;
       assert.equal(wanted.flats[0]!.length, answerLength([manifest]));
       assertClose(found.flats[0]!, wanted.flats[0]!);

@@ -78,7 +78,8 @@ test('only wide rows are padded, in compiled phases, and not in bfloat16', async
     withPrecision: () => running,
   };
   const isPadded = (backend: Backend, rows: number, units: number): boolean => {
-    const [x, kernel] = [tf.ones([rows, 8]), tf.ones([8, units])];
+    const x = tf.ones([rows, 8]);
+    const kernel = tf.ones([8, units]);
     const phase = backend.compile(product);
     const { nodes } = trace(nodeBackendOf(tf), [x, kernel], () => [
       phase({ weights: { net: [kernel] }, inputs: { x } }).gradient,

@@ -42,12 +42,10 @@ for (const name of ['gan', 'vae', 'classifier']) {
       );
       return compute;
     };
-    const [exact, tf32, rounded, again] = [
-      await ready('float32'),
-      await ready('tf32'),
-      await ready('bf16'),
-      await ready('bf16'),
-    ];
+    const exact = await ready('float32');
+    const tf32 = await ready('tf32');
+    const rounded = await ready('bf16');
+    const again = await ready('bf16');
     for (const [phase, each] of recipe.phases.entries()) {
       const samples = randomPixels(
         sampleBytes(sampleBlocks(dataInputsOf(recipe, each), run.batchSize)),

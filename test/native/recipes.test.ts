@@ -89,14 +89,13 @@ for (const [title, { load }] of Object.entries(recipes).filter(
     const recipe = await load();
     const on = (compile: Backend['compile']): Promise<Compute> =>
       ready({ name: 'tensorflow', device: '', tf, compile }, recipe);
-    const [eager, compiled] = [
-      await on((phase) => phase),
-      await on((phase) => compilePhase(tf, phase)),
-    ];
+    const eager = await on((phase) => phase);
+    const compiled = await on((phase) => compilePhase(tf, phase));
     for (const phase of recipe.phases.keys()) {
       for (const round of [phase, phase + 40]) {
         const job = wholeRound(recipe, phase, round, run);
-        const [found, wanted] = [await compiled.gradient(job), await eager.gradient(job)];
+        const found = await compiled.gradient(job);
+        const wanted = await eager.gradient(job);
         assert.deepEqual(found.flats, wanted.flats);
         assert.deepEqual([await sumOfTwo(compiled, recipe, job, run)], wanted.flats);
         for (const [shard, outcome] of found.outcomes.entries())

@@ -12,7 +12,9 @@ import { loadNative } from './tensorflow.ts';
 test('rows that were looked up get their gradients added up, one after the other', async (t) => {
   const tf = await loadNative(t);
   if (tf === undefined) return;
-  const [count, rows, width] = [5000, 7, 33];
+  const count = 5000;
+  const rows = 7;
+  const width = 33;
   const indices = Int32Array.from({ length: count }, (_, index) => (index * index) % rows);
   const dy = tf.randomNormal([count, width], 0, 1e3, 'float32', 1);
   const phase: PhaseFunction = ({ weights, inputs }) => ({

@@ -20,7 +20,8 @@ test('a flood of signals during products of matrices does no harm', async (t) =>
   const child = spawn(process.execPath, ['--conditions=source', '--import', 'tsx', program], {
     env: environment,
   });
-  let [output, errors] = ['', ''];
+  let output = '';
+  let errors = '';
   child.stdout.on('data', (text) => (output += String(text)));
   child.stderr.on('data', (text) => (errors += String(text)));
   const ended = once(child, 'close');

@@ -35,10 +35,8 @@ async function changed(
   how: Augmentation,
 ): Promise<number[]> {
   const tf = (await wasm()).tf;
-  const [pictures, all] = [
-    tf.tensor([...picture], [1, ...shape]),
-    tf.tensor([...dice], [1, augmentationNoiseSize]),
-  ];
+  const pictures = tf.tensor([...picture], [1, ...shape]);
+  const all = tf.tensor([...dice], [1, augmentationNoiseSize]);
   return Array.from(await augment(tf, pictures, all, how).data());
 }
 

@@ -41,7 +41,9 @@ export function samplesOf(recipe: Recipe, phase: number, count: number): Uint8Ar
  * them are clipped.
  */
 export async function bothSums(backend: Backend, recipe: Recipe, samples?: Uint8Array) {
-  const [count, seed, round] = [7, 2 ** 40 + 5, 3];
+  const count = 7;
+  const seed = 2 ** 40 + 5;
+  const round = 3;
   const phase = recipe.phases.findIndex((each) => dataInputsOf(recipe, each).length > 0);
   const job = { phase, round, samples: samples ?? samplesOf(recipe, phase, count) };
   const sampled = Array.from({ length: count }, (_, index) => index);

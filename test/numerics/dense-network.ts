@@ -54,7 +54,8 @@ export function forward(
   let current = input;
   let offset = 0;
   network.activations.forEach((activation, layer) => {
-    const [from, to] = [network.widths[layer]!, network.widths[layer + 1]!];
+    const from = network.widths[layer]!;
+    const to = network.widths[layer + 1]!;
     const bias = offset + from * to;
     const sum = new Float64Array(rows * to);
     for (let row = 0; row < rows; row += 1) {
@@ -85,7 +86,8 @@ export function backward(
   let end = gradient.length;
   let current = outputGradient;
   for (let layer = network.activations.length - 1; layer >= 0; layer -= 1) {
-    const [from, to] = [network.widths[layer]!, network.widths[layer + 1]!];
+    const from = network.widths[layer]!;
+    const to = network.widths[layer + 1]!;
     const rows = current.length / to;
     const bias = end - to;
     const offset = bias - from * to;

@@ -102,10 +102,8 @@ for (const { title, hasAdapter, tokens, ...wanted } of cases)
       const before = listed.map(({ name, shape }) =>
         hasAdapter ? noise(`${name} before`, shape, 0) : tf.zeros([...shape]),
       );
-      const [trained, batch] = [
-        listed.map(({ name, shape }) => noise(name, shape, 0)),
-        packedPairs(),
-      ];
+      const trained = listed.map(({ name, shape }) => noise(name, shape, 0));
+      const batch = packedPairs();
       const contextOf = (weights: Tensor[]) =>
         ({
           tf,

@@ -37,7 +37,8 @@ function plainLogits(tensors: Tensors): Rows {
   const norm = (name: string, input: readonly number[]): number[] => {
     const mean = input.reduce((sum, value) => sum + value, 0) / width;
     const variance = input.reduce((sum, value) => sum + (value - mean) ** 2, 0) / width;
-    const [gamma, beta] = [tensors[`${name}.weight`]!, tensors[`${name}.bias`]!];
+    const gamma = tensors[`${name}.weight`]!;
+    const beta = tensors[`${name}.bias`]!;
     return input.map(
       (value, index) =>
         ((value - mean) / Math.sqrt(variance + 1e-5)) * gamma[index]! + beta[index]!,

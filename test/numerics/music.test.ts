@@ -100,7 +100,10 @@ test('beyond the context, a token costs four positions on average, and has the l
     const whole = () =>
       logitsOf(tf, recipe, { composer: apply }, tf.tensor2d(tokens, [1, tokens.length], 'int32'));
     const found = await growing.next(tokens, count, position);
-    assert.deepEqual(found, tf.tidy(() => tf.slice(whole(), [0, position], [1, 1]).dataSync())); // prettier-ignore
+    assert.deepEqual(
+      found,
+      tf.tidy(() => tf.slice(whole(), [0, position], [1, 1]).dataSync()),
+    );
     return found;
   };
   const writing = {

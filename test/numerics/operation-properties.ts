@@ -130,9 +130,14 @@ function referenceOf(tf: Tf, name: string, args: readonly unknown[]): Reference 
     )
       return [];
     const direction = input.values.map(() => next() * 2 - 1);
-    const [before, after] = [-step, step].map(
-      (length) =>
-      dot(resultsWith(input, input.values.map((value, index) => value + length * direction[index]!))![0]!.values, weights), // prettier-ignore
+    const [before, after] = [-step, step].map((length) =>
+      dot(
+        resultsWith(
+          input,
+          input.values.map((value, index) => value + length * direction[index]!),
+        )![0]!.values,
+        weights,
+      ),
     ) as [number, number];
     // What float32 rounds away, and how far the slopes on both sides are apart.
     const rounding = (3e-7 * Math.hypot(1, ...values)) / step;
@@ -246,7 +251,12 @@ export async function operationProperties(
     it('all operations are called, and most calls are not refused', (t) => {
       const isUnchecked = (operation: string): boolean =>
         Object.values(unchecked).some((pattern) => pattern.test(operation));
-      assert.deepEqual(operationNames(tf).filter((operation) => !Object.hasOwn(operations, operation) && !isUnchecked(operation)), []); // prettier-ignore
+      assert.deepEqual(
+        operationNames(tf).filter(
+          (operation) => !Object.hasOwn(operations, operation) && !isUnchecked(operation),
+        ),
+        [],
+      );
       const calls = references.flatMap(([, each]) => each);
       const slopeCount = calls.reduce((sum, { slopes }) => sum + slopes.length, 0);
       t.diagnostic(

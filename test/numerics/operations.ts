@@ -64,7 +64,10 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
   const list = <T>(length: number, make: (index: number) => T): T[] =>
     Array.from({ length }, (_, index) => make(index));
   const shuffled = <T>(items: readonly T[]): T[] =>
-    items.map((item) => [next(), item] as const).toSorted((left, right) => left[0] - right[0]).map(([, item]) => item); // prettier-ignore
+    items
+      .map((item) => [next(), item] as const)
+      .toSorted((left, right) => left[0] - right[0])
+      .map(([, item]) => item);
   const sizeOf = (shape: readonly number[]): number =>
     shape.reduce((product, size) => product * size, 1);
 
@@ -105,10 +108,16 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     shuffled([...x.shape.keys()]).slice(0, int(1, x.shape.length));
   const each = (names: string, make: () => unknown[]) =>
     Object.fromEntries(names.split(' ').map((name) => [name, make]));
-  const withAny = (make: (x: Input) => unknown[], least = 1, most = 4) => (): unknown[] => { const x = any(least, most); return [x, ...make(x)]; }; // prettier-ignore
+  const withAny =
+    (make: (x: Input) => unknown[], least = 1, most = 4) =>
+    (): unknown[] => {
+      const x = any(least, most);
+      return [x, ...make(x)];
+    };
   const pair =
     (type: () => Dtype, left?: [number, number], right?: [number, number]) => (): unknown[] => {
-      const [sizes, first] = [shape(), type()];
+      const sizes = shape();
+      const first = type();
       return [
         tensor(within(sizes), first, left),
         tensor(within(sizes), pick(first, first, type()), right),
@@ -147,14 +156,12 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     ];
   };
   const product = (): [Input, Input, boolean, boolean] => {
-    const [batch, rows, shared, columns, flipA, flipB] = [
-      shape(0, 2),
-      int(1, 5),
-      int(1, 5),
-      int(1, 5),
-      flag(),
-      flag(),
-    ];
+    const batch = shape(0, 2);
+    const rows = int(1, 5);
+    const shared = int(1, 5);
+    const columns = int(1, 5);
+    const flipA = flag();
+    const flipB = flag();
     const type = pick<Dtype>('float32', 'float32', 'float32', 'int32');
     const a = tensor([...within(batch), ...(flipA ? [shared, rows] : [rows, shared])], type);
     return [
@@ -170,7 +177,8 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     ...pick([false, false], [true, false], [false, true]),
   ];
   const scattered = (): [Input, Input, number[]] => {
-    const [sizes, count] = [[4, ...shape(0, 2)], int(1, 4)];
+    const sizes = [4, ...shape(0, 2)];
+    const count = int(1, 4);
     return [
       new Input([count, 1], 'int32', shuffled([0, 1, 2, 3]).slice(0, count), true),
       tensor([count, ...sizes.slice(1)], dtype()),
@@ -210,9 +218,13 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     logicalNot: () => [tensor(shape(), 'bool')],
     bitwiseAnd: () => list(2, () => tensor([3, 2], 'int32', [0, 15])),
     prelu: withAny((x) => [tensor(within(x.shape))]),
-    addN: () => { const x = any(); return [[x, ...list(int(0, 2), () => tensor(x.shape, x.dtype))]]; }, // prettier-ignore
+    addN: () => {
+      const x = any();
+      return [[x, ...list(int(0, 2), () => tensor(x.shape, x.dtype))]];
+    },
     where() {
-      const [sizes, type] = [shape(), dtype()];
+      const sizes = shape();
+      const type = dtype();
       return [
         fixed(tensor(within(sizes), 'bool')),
         tensor(within(sizes), type),
@@ -224,7 +236,10 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
       'sum mean max min prod logSumExp euclideanNorm moments',
       withAny((x) => [pick<unknown>(undefined, axisOf(x), axesOf(x)), flag()]),
     ),
-    ...each('all any', () => { const x = tensor(shape(1), 'bool'); return [x, pick<unknown>(undefined, axesOf(x)), flag()]; }), // prettier-ignore
+    ...each('all any', () => {
+      const x = tensor(shape(1), 'bool');
+      return [x, pick<unknown>(undefined, axesOf(x)), flag()];
+    }),
     ...each(
       'argMax argMin',
       withAny((x) => [axisOf(x)]),
@@ -255,7 +270,10 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     transpose: withAny((x) => [pick(undefined, shuffled([...x.shape.keys()]))], 1, 5),
     reverse: withAny((x) => [pick<unknown>(undefined, axisOf(x), axesOf(x))]),
     tile: withAny((x) => [x.shape.map(() => int(1, 3))]),
-    broadcastTo: () => { const sizes = shape(); return [tensor(within(sizes), dtype()), sizes]; }, // prettier-ignore
+    broadcastTo: () => {
+      const sizes = shape();
+      return [tensor(within(sizes), dtype()), sizes];
+    },
     pad: withAny((x) => [
       x.shape.map(() => [int(0, 2), int(0, 2)]),
       x.dtype === 'bool' ? 0 : pick(0, 2),
@@ -264,8 +282,17 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
       x.shape.map((size) => list(2, () => int(0, Math.max(0, size - 1)))),
       pick('reflect', 'symmetric'),
     ]),
-    slice: withAny((x) => { const begin = x.shape.map((size) => int(0, size - 1)); return [begin, begin.map((start, axis) => pick(-1, int(1, x.shape[axis]! - start)))]; }), // prettier-ignore
-    stridedSlice: withAny(({ shape: sizes }) => [sizes.map((size) => int(-size, size)), sizes.map((size) => int(-size, size)), sizes.map(() => pick(1, 2, -1)), int(0, 15), int(0, 15)]), // prettier-ignore
+    slice: withAny((x) => {
+      const begin = x.shape.map((size) => int(0, size - 1));
+      return [begin, begin.map((start, axis) => pick(-1, int(1, x.shape[axis]! - start)))];
+    }),
+    stridedSlice: withAny(({ shape: sizes }) => [
+      sizes.map((size) => int(-size, size)),
+      sizes.map((size) => int(-size, size)),
+      sizes.map(() => pick(1, 2, -1)),
+      int(0, 15),
+      int(0, 15),
+    ]),
     concat() {
       const x = any(1);
       const axis = int(0, x.shape.length - 1);
@@ -274,9 +301,15 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
         axis - pick(0, x.shape.length),
       ];
     },
-    stack: () => { const x = any(0, 3); return [[x, tensor(x.shape, x.dtype)], int(0, x.shape.length)]; }, // prettier-ignore
+    stack: () => {
+      const x = any(0, 3);
+      return [[x, tensor(x.shape, x.dtype)], int(0, x.shape.length)];
+    },
     unstack: withAny((x) => [axisOf(x)]),
-    split: withAny((x) => { const axis = axisOf(x); return [pick<unknown>(x.shape.at(axis), [1, -1]), axis]; }), // prettier-ignore
+    split: withAny((x) => {
+      const axis = axisOf(x);
+      return [pick<unknown>(x.shape.at(axis), [1, -1]), axis];
+    }),
     gather() {
       const x = any(1, 3);
       const axis = int(0, x.shape.length - 1);
@@ -290,7 +323,10 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     },
     gatherND: withAny((x) => [indices([int(1, 3), int(1, x.shape.length)], Math.min(...x.shape))]),
     scatterND: scattered,
-    tensorScatterUpdate: () => { const [at, updates, sizes] = scattered(); return [tensor(sizes, updates.dtype), at, updates]; }, // prettier-ignore
+    tensorScatterUpdate: () => {
+      const [at, updates, sizes] = scattered();
+      return [tensor(sizes, updates.dtype), at, updates];
+    },
     sparseToDense: () => [new Input([2], 'int32', [0, 2], true), tensor([2], dtype()), [4]],
     unsortedSegmentSum: withAny((x) => [indices([x.shape[0]!], 3), 3], 1, 3),
     oneHot: () => [
@@ -338,8 +374,14 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
       int(1, 2),
       pick('same', 'valid'),
     ],
-    conv2d: () => { const x = images(); return [x, filter(x), ...sliding()]; }, // prettier-ignore
-    depthwiseConv2d: () => { const x = images(); return [x, filter(x, int(1, 2)), ...sliding()]; }, // prettier-ignore
+    conv2d: () => {
+      const x = images();
+      return [x, filter(x), ...sliding()];
+    },
+    depthwiseConv2d: () => {
+      const x = images();
+      return [x, filter(x, int(1, 2)), ...sliding()];
+    },
     separableConv2d: () => [
       images(2),
       tensor([...two(3), 2, 1]),
@@ -350,14 +392,20 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     'fused.conv2d': () => fused(images(), false),
     'fused.depthwiseConv2d': () => fused(images(), true),
     conv2dTranspose() {
-      const [x, window, strides, pad] = [images(), two(4), two(2), pick('same', 'valid')];
+      const x = images();
+      const window = two(4);
+      const strides = two(2);
+      const pad = pick('same', 'valid');
       const sides = [0, 1].map(
         (axis) =>
           (x.shape[axis + 1]! - 1) * strides[axis]! + (pad === 'same' ? strides : window)[axis]!,
       );
       return [x, tensor([...window, 2, x.shape[3]!]), [x.shape[0], ...sides, 2], strides, pad];
     },
-    conv3d: () => { const x = volume(); return [x, tensor([int(1, 2), ...two(3), x.shape[4]!, 2]), int(1, 2), pick('same', 'valid')]; }, // prettier-ignore
+    conv3d: () => {
+      const x = volume();
+      return [x, tensor([int(1, 2), ...two(3), x.shape[4]!, 2]), int(1, 2), pick('same', 'valid')];
+    },
     conv3dTranspose: () => [
       tensor([1, 2, 2, 2, 2]),
       tensor([2, 2, 2, 1, 2]),
@@ -365,7 +413,10 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
       2,
       pick('same', 'valid'),
     ],
-    dilation2d: () => { const x = images(); return [x, tensor([...two(3), x.shape[3]!]), two(2), pick('same', 'valid')]; }, // prettier-ignore
+    dilation2d: () => {
+      const x = images();
+      return [x, tensor([...two(3), x.shape[3]!]), two(2), pick('same', 'valid')];
+    },
     ...each('avgPool maxPool', () => [images(), two(3), two(3), padding()]),
     maxPoolWithArgmax: () => [images(), two(3), two(3), pick('same', 'valid'), flag()],
     pool: () => [
@@ -424,7 +475,13 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
       pick('bilinear', 'nearest'),
       pick(0, 2),
     ],
-    'image.transform': () => [images(), new Input([1, 8], 'float32', [...constant([6], [-1, 1]).values, 0, 0], true), pick('nearest', 'bilinear'), pick('constant', 'reflect', 'wrap', 'nearest'), pick(0, 2)], // prettier-ignore
+    'image.transform': () => [
+      images(),
+      new Input([1, 8], 'float32', [...constant([6], [-1, 1]).values, 0, 0], true),
+      pick('nearest', 'bilinear'),
+      pick('constant', 'reflect', 'wrap', 'nearest'),
+      pick(0, 2),
+    ],
 
     ...each(
       'losses.absoluteDifference losses.computeWeightedLoss losses.hingeLoss losses.huberLoss',
@@ -434,9 +491,15 @@ export function operationsWith(next: () => number): Readonly<Record<string, () =
     'losses.logLoss': loss([0.2, 0.8]),
     'losses.sigmoidCrossEntropy': () => [...loss()(), pick(0, 0.1)],
     'losses.softmaxCrossEntropy'() {
-      const [rows, classes] = [int(1, 3), int(2, 4)];
+      const rows = int(1, 3);
+      const classes = int(2, 4);
       // As in TensorFlow, the labels of a row must add up to 1.
-      const labels = new Input([rows, classes], 'float32', list(rows * classes, (index) => [0.25, 0.75][index % classes] ?? 0), true); // prettier-ignore
+      const labels = new Input(
+        [rows, classes],
+        'float32',
+        list(rows * classes, (index) => [0.25, 0.75][index % classes] ?? 0),
+        true,
+      );
       return [
         labels,
         tensor([rows, classes]),

@@ -64,7 +64,8 @@ test('a network that knows one picture has no loss, and draws it', () => {
   const networks = { change: knowing(picture) };
   const noise = tf.randomNormal([3, 4, 4, 1], 0, 1, 'float32', 2);
   const label = tf.tensor1d([0, 0, 0], 'int32');
-  const [place, dice] = [tf.tensor2d([[0.1], [0.5], [0.9]]), tf.tensor2d([[0], [0.5], [0.9]])];
+  const place = tf.tensor2d([[0.1], [0.5], [0.9]]);
+  const dice = tf.tensor2d([[0], [0.5], [0.9]]);
   const context = {
     tf,
     networks,

@@ -16,7 +16,8 @@ test('the SSIM of restored images is that of scikit-image', async () => {
     ssimOfRestored: number;
   };
   const { tf } = await wasm();
-  const [index, shape] = [Array.from({ length: 2 * 784 }, (_, at) => at), [2, 784] as const];
+  const index = Array.from({ length: 2 * 784 }, (_, at) => at);
+  const shape = [2, 784] as const;
   const real = tf.tensor2d(
     index.map((at) => (at % 97) / 97),
     [...shape],

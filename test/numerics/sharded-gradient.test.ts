@@ -54,7 +54,8 @@ test('however six shards are assigned, the coordinator gets the same bits', asyn
   const shardCount = 6;
   const compute = await readyCompute(recipe, batchSize, shardCount);
   const image = elementCount(recipe.real!.shape);
-  const [sizes, starts] = [shardSizes(batchSize, shardCount), shardStarts(batchSize, shardCount)];
+  const sizes = shardSizes(batchSize, shardCount);
+  const starts = shardStarts(batchSize, shardCount);
   const samplesOf = (shards: readonly number[]): Uint8Array =>
     Buffer.concat(
       shards.map((shard) =>

@@ -70,10 +70,8 @@ async function computeFor(t: TestContext, shape: number[], classes = 1, settings
 test('a modulated convolution is the one of the paper, which has a kernel for each sample', async () => {
   const { tf } = await wasm();
   tf.tidy(() => {
-    const [features, style] = [
-      tf.randomNormal([2, 5, 4, 3], 0, 1, 'float32', 1),
-      tf.randomNormal([2, 4], 0, 1, 'float32', 2),
-    ];
+    const features = tf.randomNormal([2, 5, 4, 3], 0, 1, 'float32', 1);
+    const style = tf.randomNormal([2, 4], 0, 1, 'float32', 2);
     const layer = modulatedConv2d(tf, { filters: 6, kernelSize: 3 });
     const found = tf.unstack(layer.apply([features, style]) as typeof features);
     const [kernel, , styleKernel] = layer.getWeights();
@@ -96,7 +94,8 @@ test('the adversarial loss reaches the generator after the warm start, and never
     const { gradients } = await computeFor(t, [16, 16, 3], 1, { warmStart: 5, adversarial });
     return { before: await gradients(4), after: await gradients(5) };
   };
-  const [without, strong] = [await gradientsFor(0), await gradientsFor(10)];
+  const without = await gradientsFor(0);
+  const strong = await gradientsFor(10);
   const changed = (when: 'before' | 'after') =>
     Object.keys(strong[when]).filter(
       (name) => relativeDistance(strong[when][name]!, without[when][name]!) > 0,
@@ -159,7 +158,9 @@ test('truncation, mixing and paths begin at the images of the same set', async (
     const [first, second] = await images(2, { truncation });
     return relativeDistance(first!, second!);
   };
-  const [none, half, whole] = [await spread(0), await spread(0.5), await spread(1)];
+  const none = await spread(0);
+  const half = await spread(0.5);
+  const whole = await spread(1);
   assert.ok(
     none < 0.1 * whole && none < half && half < whole,
     `only noise is left at 0: ${none}, ${half}, ${whole}`,

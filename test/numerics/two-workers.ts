@@ -47,7 +47,8 @@ export async function sumOfTwo(
   job: GradientJob,
   { batchSize, shardCount }: Batch,
 ): Promise<Float32Array> {
-  const [sizes, starts] = [shardSizes(batchSize, shardCount), shardStarts(batchSize, shardCount)];
+  const sizes = shardSizes(batchSize, shardCount);
+  const starts = shardStarts(batchSize, shardCount);
   const batch = batchIn(job.samples, dataInputsOf(recipe, recipe.phases[job.phase]!), batchSize);
   const sum = createTreeSum(shardCount, createFlatPool(shardCount));
   for (const shards of [[1], [0, 2]]) {

@@ -104,7 +104,8 @@ async function commit(
     },
     startOfRun,
   );
-  const [sizes, starts] = [shardSizes(batchSize, shardCount), shardStarts(batchSize, shardCount)];
+  const sizes = shardSizes(batchSize, shardCount);
+  const starts = shardStarts(batchSize, shardCount);
   for (const shards of assigned) {
     const own = Buffer.concat(
       shards.map((shard) =>

@@ -18,10 +18,8 @@ for (const [name, wire, percent] of cases) {
   test(`${name}: rounded for --wire ${wire}, a gradient moves by less than ${percent} %`, async (t) => {
     const recipe = builtInRecipe(name);
     for (const shardCount of [1, 4, 16]) {
-      const [exact, rounded] = [
-        await readyCompute(recipe, batchSize, shardCount),
-        await readyCompute(recipe, batchSize, shardCount, wire),
-      ];
+      const exact = await readyCompute(recipe, batchSize, shardCount);
+      const rounded = await readyCompute(recipe, batchSize, shardCount, wire);
       const shards = Array.from({ length: shardCount }, (_, shard) => shard);
       for (const [phase, { inputs, name: phaseName }] of recipe.phases.entries()) {
         const job = {
@@ -30,7 +28,8 @@ for (const [name, wire, percent] of cases) {
           shards,
           samples: inputs.includes('real') ? pixels : new Uint8Array(),
         };
-        const [expected, { flats }] = [await exact.gradient(job), await rounded.gradient(job)];
+        const expected = await exact.gradient(job);
+        const { flats } = await rounded.gradient(job);
         const distance = relativeDistance(flats[0]!, expected.flats[0]!);
         t.diagnostic(
           `${name}, ${phaseName}, ${shardCount} shards: relative error ${(100 * distance).toFixed(2)} %`,

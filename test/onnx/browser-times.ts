@@ -14,7 +14,8 @@ import { trainHere } from '../e2e/here.ts';
 import { writeRecipeData } from '../e2e/recipe-data.ts';
 import { outputOf, runtimeModules } from './runtimes.ts';
 
-const [loads, samples] = [3, 3];
+const loads = 3;
+const samples = 3;
 
 /** What a browser does to load a model and to make an image, as scripts of a page. */
 interface Way {

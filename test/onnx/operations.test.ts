@@ -61,7 +61,11 @@ function functionOf(tf: Tf, name: string, args: readonly unknown[]) {
       shape.length > 0 && (index === 0 || shape.join() === inputs[0]!.shape.join());
     const own =
       batch !== undefined && isLikeFirst && values.length > 0 ? shape.with(0, batch) : [...shape];
-    return tf.tensor(Array.from({ length: elementCount(own) }, (_, at) => values[at % values.length]!), own, dtype); // prettier-ignore
+    return tf.tensor(
+      Array.from({ length: elementCount(own) }, (_, at) => values[at % values.length]!),
+      own,
+      dtype,
+    );
   };
   return {
     inputsAt: (batch?: number) =>
@@ -109,7 +113,13 @@ async function exportCall(
       run,
       inputsFor: ({ batch }) => inputsAt(isFree ? batch : undefined),
     });
-    await writeModel(tf, folder, model, run, sizes.map((batch) => () => inputsAt(batch))); // prettier-ignore
+    await writeModel(
+      tf,
+      folder,
+      model,
+      run,
+      sizes.map((batch) => () => inputsAt(batch)),
+    );
     return model.kernels;
   } catch (error) {
     if (error instanceof LockstepError) return undefined;
@@ -129,7 +139,8 @@ test(
     const untried = new Set(Object.keys(translations));
     for (const [name, argsOf] of Object.entries(operations))
       for (let index = 0; index < callCount; index += 1) {
-        const [args, folder] = [argsOf(), join(directory, String(exported.length))];
+        const args = argsOf();
+        const folder = join(directory, String(exported.length));
         const free = index % 2 === 0 ? await exportCall(tf, folder, name, args, true) : undefined;
         const kernels = free ?? (await exportCall(tf, folder, name, args, false));
         if (kernels === undefined) continue;

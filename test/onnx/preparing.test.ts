@@ -52,14 +52,18 @@ for (const isCropped of [true, false]) {
     async (t) => {
       const shape = isCropped ? ([8, 8, 3] as const) : ([6, 10, 3] as const);
       const pairs = Array.from({ length: 60 }, (): [Entry, Entry] => {
-        const [height, width] = [1 + (bits() % 50), 1 + (bits() % 50)];
+        const height = 1 + (bits() % 50);
+        const width = 1 + (bits() % 50);
         const rgba = Uint8Array.from({ length: height * width * 4 }, () => bits() % 256);
         const scaled = new Uint8Array(elementCount(shape));
         scaleInto({ width, height, rgba }, shape, isCropped, scaled);
         // Only the mean of an even number of pixels can be half-way between two bytes, where
         // rounding errors decide.
         const tolerance = (isCropped ? Math.min(height, width) : height * width) % 2 === 0 ? 1 : 0;
-        return [{ dims: [1, height, width, 3], data: [...rgba].filter((_, at) => at % 4 < 3) }, { dims: [1, ...shape], data: [...scaled], tolerance }]; // prettier-ignore
+        return [
+          { dims: [1, height, width, 3], data: [...rgba].filter((_, at) => at % 4 < 3) },
+          { dims: [1, ...shape], data: [...scaled], tolerance },
+        ];
       });
       const x: Port = { name: 'x', type: 'uint8', shape: ['batch', 'height', 'width', 3] };
       const y: Port = { name: 'y', type: 'float32', shape: ['batch', ...shape] };

@@ -16,7 +16,11 @@ import { noRuntime, outputOf, python, runtimeModules } from './runtimes.ts';
 
 const coordinator = (...args: string[]): Promise<string> =>
   outputOf(process.execPath, bins.coordinator, ...args);
-const rowsOf = (csv: string): string[][] => csv.trimEnd().split('\n').map((line) => line.split(',')); // prettier-ignore
+const rowsOf = (csv: string): string[][] =>
+  csv
+    .trimEnd()
+    .split('\n')
+    .map((line) => line.split(','));
 
 /** Trains on the file or folder `data` among `files`, and exports the run. */
 async function exportOf(
@@ -170,7 +174,9 @@ const exampleIn = async (directory: string): Promise<Example> =>
 function png(width: number, height: number, kind: number): Buffer {
   const image = new PNG({ width, height });
   for (let at = 0; at < image.data.length; at += 1) {
-    const [x, y, channel] = [(at >> 2) % width, Math.floor(at / 4 / width), at % 4];
+    const x = (at >> 2) % width;
+    const y = Math.floor(at / 4 / width);
+    const channel = at % 4;
     image.data[at] =
       channel < 3
         ? ((kind % 2 === 0 ? x : y) * (11 + 5 * channel) + 40 * kind) % 256
@@ -187,7 +193,14 @@ const photos = Object.fromEntries(
     png(30 + kind, 25, kind),
   ]),
 );
-const sizes = [[16, 16], [32, 32], [47, 31], [33, 90], [9, 7], [640, 427]] as const; // prettier-ignore
+const sizes = [
+  [16, 16],
+  [32, 32],
+  [47, 31],
+  [33, 90],
+  [9, 7],
+  [640, 427],
+] as const;
 const newPhotos = Object.fromEntries(
   sizes.map(([width, height], kind) => [`new/${kind}.png`, png(width, height, kind)]),
 );

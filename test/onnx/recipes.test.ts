@@ -218,10 +218,8 @@ test(
 );
 
 test('an operation without a translation is refused by its name, and nothing is written', async (t) => {
-  const [runDir, to] = [
-    await ownRun(t, 'tf.atan2(networks.line(z), z)'),
-    await temporaryDirectory(t),
-  ];
+  const runDir = await ownRun(t, 'tf.atan2(networks.line(z), z)');
+  const to = await temporaryDirectory(t);
   const exporting = exportModel(['--run-dir', runDir, '--format', 'onnx', '--to', to]);
   await assert.rejects(exporting, {
     code: 'recipe-invalid',

@@ -94,11 +94,13 @@ test('training, predict and read_table.py read the same values', { skip: noRunti
     [await written('said.csv', (row) => `${row % 7}:${row}.5`, 'sep=:\nx:y\n')],
     [await written('lines.csv', (row) => `" a\n${row % 3}",${row}.5`, 'x,y\n')],
     [await written('marks.csv', (row) => `"1,${100 + row}",${row}`, 'x,y\n'), { decimal: 'comma' }],
-    [await written('days.csv', (row) => `0${1 + (row % 9)}/02/2021,${row}.5`, 'x,y\n'), { columns: 'x=date-dmy' }],
+    [
+      await written('days.csv', (row) => `0${1 + (row % 9)}/02/2021,${row}.5`, 'x,y\n'),
+      { columns: 'x=date-dmy' },
+    ],
     [fixture('cars.xlsx'), { target: 'origin' }],
     [fixture('types.parquet'), { target: 'day', columns: 'day=category' }],
-
-  ]; // prettier-ignore
+  ];
   for (const seed of seeds) tables.push([await writeTable(folder, seed)]);
   const all: Awaited<ReturnType<typeof readingsOf>>[] = [];
   for (const [path, choices] of tables) all.push(await readingsOf(path, choices));

@@ -18,7 +18,9 @@ type Sampler = (x: Tensor, batch: number, length: number) => Tensor;
 const inputsFor = ({ batch, length }: AxisSizes) => ({
   x: tf.randomNormal([batch, length, 4], 0, 1, 'float32', 1),
 });
-const runOf = (sampler: Sampler) => ({ x }: Readonly<Record<string, Tensor>>) => ({ y: sampler(x!, x!.shape[0], x!.shape[1]!) }); // prettier-ignore
+const runOf =
+  (sampler: Sampler) =>
+  ({ x }: Readonly<Record<string, Tensor>>) => ({ y: sampler(x!, x!.shape[0], x!.shape[1]!) });
 const modelOf = (sampler: Sampler) => toOnnx(tf, { name: 'test', inputsFor, run: runOf(sampler) });
 
 /** Each with its number of loops. */
@@ -66,7 +68,16 @@ const exportable: Readonly<Record<string, readonly [number, Sampler]>> = {
   ],
   'one step': [1, (x) => iterate(tf, 1, x, (y) => tf.sin(y))],
   'no step': [0, (x) => iterate(tf, 0, x, (y) => tf.sin(y))],
-  'two loops': [2, (x) => iterate(tf, 2, iterate(tf, 3, x, (y) => tf.sin(y)), (y) => tf.mul(y, y))], // prettier-ignore
+  'two loops': [
+    2,
+    (x) =>
+      iterate(
+        tf,
+        2,
+        iterate(tf, 3, x, (y) => tf.sin(y)),
+        (y) => tf.mul(y, y),
+      ),
+  ],
   'a loop in a loop': [
     1,
     (x) =>
@@ -82,7 +93,10 @@ test(
   async (t) => {
     const directory = await temporaryDirectory(t);
     const cases = Object.entries(exportable);
-    const inputs = [{ batch: 1, length: 2 }, { batch: 7, length: 9 }].map((sizes) => () => inputsFor(sizes)); // prettier-ignore
+    const inputs = [
+      { batch: 1, length: 2 },
+      { batch: 7, length: 9 },
+    ].map((sizes) => () => inputsFor(sizes));
     for (const [name, [, sampler]] of cases)
       await writeModel(tf, join(directory, name), modelOf(sampler), runOf(sampler), inputs);
     const checked = await check(cases.map(([name]) => join(directory, name)));
@@ -105,7 +119,19 @@ test('the size of a model does not grow with the steps of its loop', () => {
 
 const refused: readonly (readonly [RegExp, Sampler])[] = [
   [/no translation for Atan2, Cumprod\. /, (x) => tf.cumprod(tf.atan2(x, x), 2)],
-  [/no translation for MirrorPad with the mode 'symmetric'/, (x) => tf.mirrorPad(x, [[0, 0], [0, 0], [1, 1]], 'symmetric')], // prettier-ignore
+  [
+    /no translation for MirrorPad with the mode 'symmetric'/,
+    (x) =>
+      tf.mirrorPad(
+        x,
+        [
+          [0, 0],
+          [0, 0],
+          [1, 1],
+        ],
+        'symmetric',
+      ),
+  ],
   [/reads a tensor's value/, (x) => tf.mul(x, tf.sum(x).dataSync()[0]!)],
   [/a constant of shape \[2, 3, 4\] is random/, (x) => tf.add(x, tf.randomNormal(x.shape))],
   [/a constant of shape \[\] is random, or changes/, (x, batch) => tf.mul(x, 1 / batch)],
@@ -129,7 +155,13 @@ const refused: readonly (readonly [RegExp, Sampler])[] = [
     /a setting that ONNX needs in advance/,
     (x) => iterate(tf, 3, x, (y, step) => tf.leakyRelu(y, step / 4)),
   ],
-  [/take different tensors from outside/, (x) => { const all = [tf.sin(x), tf.cos(x)]; return iterate(tf, 2, x, (y, step) => tf.add(y, all[step]!)); }], // prettier-ignore
+  [
+    /take different tensors from outside/,
+    (x) => {
+      const all = [tf.sin(x), tf.cos(x)];
+      return iterate(tf, 2, x, (y, step) => tf.add(y, all[step]!));
+    },
+  ],
 ];
 
 for (const [message, sampler] of refused)

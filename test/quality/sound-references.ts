@@ -13,7 +13,8 @@ import { sound as output } from '../../packages/outputs/src/sound/index.ts';
 import { baseline } from '../../packages/outputs/src/sound/scores.ts';
 
 const [data, out] = process.argv.slice(2) as [string, string];
-const [reader, { files }] = [await sound.loadReader(), await listFiles(data)];
+const reader = await sound.loadReader();
+const { files } = await listFiles(data);
 const filesOf = (split: string) =>
   files.filter(({ name }) => name.startsWith(`${split}/`) && sound.reads(name));
 const classOf = ({ name }: { readonly name: string }): string => name.split('/')[1]!;

@@ -15,7 +15,8 @@ const cache = join(root, 'node_modules/.cache');
  * everything stand still, or turn for ever: so many worlds end within this time on any machine, if
  * they end.
  */
-const [worldsAtATime, limitMs] = [100, 600_000];
+const worldsAtATime = 100;
+const limitMs = 600_000;
 
 export interface Hunt {
   readonly bugs: readonly PlantedBug[];

@@ -278,7 +278,8 @@ export function scoresOfShards(
   { evaluation, rows, shards, samples: bytes }: EvaluationJob,
 ): ShardOutcome[] {
   const cut = evaluationShards(rows.count, run.shardCount);
-  const [sizes, starts] = [shardSizes(rows.count, cut), shardStarts(rows.count, cut)];
+  const sizes = shardSizes(rows.count, cut);
+  const starts = shardStarts(rows.count, cut);
   let from = 0;
   const outcomes = shards.map((shard) => {
     const own = bytes.subarray(from, (from += sizes[shard]! * pixels));

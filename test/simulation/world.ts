@@ -196,11 +196,9 @@ function drawSettings(random: Random): Settings {
         }
       : {}),
   };
-  const [totalSteps, minWorkers, checkpointEverySteps] = [
-    random.between(1, 4),
-    random.between(drawnAuditRate > 0 ? 2 : 1, workersWanted),
-    random.between(0, 2),
-  ];
+  const totalSteps = random.between(1, 4);
+  const minWorkers = random.between(drawnAuditRate > 0 ? 2 : 1, workersWanted);
+  const checkpointEverySteps = random.between(0, 2);
   const isMesh = random.chance(50);
   // Audits keep a star, so half as many of these runs have them. Elsewhere a loan should last some
   // steps.

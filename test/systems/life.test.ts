@@ -66,7 +66,8 @@ for (const [name, system] of Object.entries(systems)) {
     { skip: system.skip },
     async (t) => {
       const { cwd, coordinator } = await projectOn(t, system);
-      const [here, files] = [['--run-dir', 'le run'], filesOf(join(cwd, 'le run'))];
+      const here = ['--run-dir', 'le run'];
+      const files = filesOf(join(cwd, 'le run'));
       const flags = [
         '--recipe',
         './recipe.mjs',

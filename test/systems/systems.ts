@@ -64,7 +64,8 @@ export async function startOn(
   const exited = new Promise<Exit>((resolve) =>
     child.once('close', (code, signal) => resolve({ code, signal })),
   );
-  const [command, output] = [[node, ...args].join(' '), (): string => readFileSync(path, 'utf8')];
+  const command = [node, ...args].join(' ');
+  const output = (): string => readFileSync(path, 'utf8');
   afterwards(t, async () => {
     child.kill('SIGKILL');
     await exited;

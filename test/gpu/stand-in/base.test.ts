@@ -19,7 +19,8 @@ import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 test('a base is uploaded once, and so is the data', { skip: withoutCuda }, async (t) => {
   const directory = await temporaryDirectory(t);
   const cache = { XDG_CACHE_HOME: join(directory, 'cache') };
-  const [width, layers] = [2048, 9];
+  const width = 2048;
+  const layers = 9;
   const baseBytes = 2 * width * (784 + (layers - 1) * width);
   const base = writeBase(join(directory, 'base'), { width, layers });
   const recipe = ['--recipe', join(root, 'test/fixtures/on-base.mjs')];

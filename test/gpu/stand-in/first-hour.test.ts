@@ -56,7 +56,8 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
   test("the real cuDNN takes none of its parts from the system's, under any name", async (t) => {
     const directory = await temporaryDirectory(t);
     const machine = await standIn(directory);
-    const [build, system] = [join(storeDirectory(), 'cuda'), join(directory, 'system')];
+    const build = join(storeDirectory(), 'cuda');
+    const system = join(directory, 'system');
     const driver = driverOf(machine);
     await mkdir(system);
     await symlink(driver, join(system, 'libcuda.so.1'));

@@ -78,7 +78,8 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
           ],
           patienceMs,
         });
-        const [endpoint, metricsUrl] = [await run.endpoint(), await run.metricsUrl()];
+        const endpoint = await run.endpoint();
+        const metricsUrl = await run.metricsUrl();
         const flags = (gpu: number) => [
           '--gpu',
           String(gpu),
@@ -192,7 +193,8 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
 
   test('a library that is gone is named, in a warning where the worker takes the CPU instead', async (t) => {
     const { directory, environment } = await machine(t);
-    const [whole, damaged] = [join(storeDirectory(), 'cuda'), join(directory, 'native/cuda')];
+    const whole = join(storeDirectory(), 'cuda');
+    const damaged = join(directory, 'native/cuda');
     await mkdir(join(damaged, 'nvidia'), { recursive: true });
     for (const name of await readdir(whole))
       if (!['nvidia', 'tensorflow'].includes(name))

@@ -12,7 +12,8 @@ export function assertCloseLosses(
     lines.flatMap(({ loss, gradientNorm }) =>
       [loss, gradientNorm].flatMap((byPhase) => Object.values(byPhase as Record<string, number>)),
     );
-  const [own, other] = [numbersOf(found), numbersOf(expected)];
+  const own = numbersOf(found);
+  const other = numbersOf(expected);
   assert.ok(own.length > 0 && own.length === other.length);
   const largest = Math.max(...own.map((value, index) => Math.abs(value / other[index]! - 1)));
   assert.ok(largest <= tolerance, `they differ by ${largest}:\n${own.join()}\n${other.join()}`);

@@ -119,7 +119,9 @@ type Place = 'the first round' | 'a later round' | 'an exchange' | 'an evaluatio
 
 /** Makes one allocation of one worker fail at that place, with TensorFlow's words. */
 function runOutOfMemory(place: Place) {
-  let [loanCount, updateCount, hasFailed] = [0, 0, false];
+  let loanCount = 0;
+  let updateCount = 0;
+  let hasFailed = false;
   const failing =
     <Arguments extends unknown[], Result>(
       work: (...given: Arguments) => Result,
@@ -289,8 +291,10 @@ test('a GPU that computes any kernel otherwise is noticed before training', asyn
 
 test("a GPU draws the noise of a CPU, over many of its logarithms' and sines' arguments", async () => {
   const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
-  const [length, count] = [1001, isLong ? 20_000 : 100];
-  const [flat, found] = [gpu.allocate(length * count), gpu.staging('noise')(length * count)];
+  const length = 1001;
+  const count = isLong ? 20_000 : 100;
+  const flat = gpu.allocate(length * count);
+  const found = gpu.staging('noise')(length * count);
   gpu.drawRows(flat, 'normal', length, coordinatesOf(5, 6, 7, 8));
   gpu.download(found, flat);
   gpu.wait();

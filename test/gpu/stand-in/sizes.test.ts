@@ -21,10 +21,8 @@ async function setUp(t: TestContext, shape: object, machine: Partial<Machine>, v
     XDG_CACHE_HOME: join(folder, 'cache'),
     ...variables,
   };
-  const [model, data] = [
-    await writeEmptyLlama(join(folder, 'model'), shape),
-    await writeLongChats(join(folder, 'chats.jsonl'), 600),
-  ];
+  const model = await writeEmptyLlama(join(folder, 'model'), shape);
+  const data = await writeLongChats(join(folder, 'chats.jsonl'), 600);
   const args = [
     '--recipe',
     'llama',

@@ -23,7 +23,8 @@ interface Box {
 export function drawRow(title: string, panels: readonly PanelView[], window: Window): string {
   const top = Math.min(...panels.map(({ panel }) => panel.gridPos.y));
   const bottom = Math.max(...panels.map(({ panel }) => panel.gridPos.y + panel.gridPos.h));
-  const [width, height] = [24 * columnWidth, (bottom - top) * rowHeight + 36];
+  const width = 24 * columnWidth;
+  const height = (bottom - top) * rowHeight + 36;
   const drawings = panels.map((view) => {
     const { x, y, w, h } = view.panel.gridPos;
     return drawPanel(view, window, {

@@ -18,7 +18,10 @@ import { drawRow } from './draw.ts';
  * Steps at which a worker becomes slow and recovers, another is killed, and the run ends: fixed, so
  * that the pictures of two machines look alike.
  */
-const [slowFrom, slowTo, killAt, end] = [300, 650, 900, 1200];
+const slowFrom = 300;
+const slowTo = 650;
+const killAt = 900;
+const end = 1200;
 
 test('pictures', async (t) => {
   const settings = [

@@ -151,7 +151,8 @@ export async function datasetEpochs(
 }
 
 /** Most bytes and most batches of a dataset that are read ahead for one order. */
-const [groupBytes, groupBatches] = [2 ** 26, 256];
+const groupBytes = 2 ** 26;
+const groupBatches = 256;
 
 /**
  * Joins batches to groups, for each of which the model can be lent. `isAlone` says before each
@@ -162,7 +163,8 @@ export async function* inGroups(
   isAlone: () => boolean,
 ): AsyncGenerator<Rows[], undefined> {
   const isRead = Symbol.asyncIterator in batches;
-  let [group, bytes] = [[] as Rows[], 0];
+  let group = [] as Rows[];
+  let bytes = 0;
   for await (const rows of batches) {
     group.push(rows);
     bytes += rows.ids.length * sampleBytesOf(rows.fields);

@@ -63,11 +63,9 @@ class EpochLoop {
       ...this.names,
       ...(doValidation ? this.names.map((name) => `val_${name}`) : []),
     ];
-    const [epochs, initialEpoch, verbose] = [
-      args.epochs ?? 1,
-      args.initialEpoch ?? 0,
-      args.verbose ?? 1,
-    ];
+    const epochs = args.epochs ?? 1;
+    const initialEpoch = args.initialEpoch ?? 0;
+    const verbose = args.verbose ?? 1;
     this.params = { ...data.params, epochs, initialEpoch, verbose, doValidation, metrics };
     this.callbacks = createCallbacks(tf, call.model, args, this.params, watch);
     this.bar = createProgressBar(verbose, epochs, data.batchCount ?? data.params.steps);
@@ -144,7 +142,8 @@ class EpochLoop {
     const batches: WeightedResults[] = [];
     let validation: WeightedResults[] | undefined;
     for await (const group of this.groups()) {
-      const [batch, size] = [batches.length, group[0]!.ids.length];
+      const batch = batches.length;
+      const size = group[0]!.ids.length;
       call.samples = data.params.samples ?? size * (data.batchCount ?? data.params.steps ?? 1);
       if (callbacks.needsBatches) await callbacks.call('onBatchBegin', [batch, { batch, size }]);
       const all = await trainer.train(call, group, (results) => bar.advance(this.named(results)));

@@ -78,7 +78,8 @@ export function fit(model: LayersModel, x: Tensors, y: Tensors, args?: FitArgs):
 export function fit(model: AnyModel, x: unknown, y: unknown, args: FitArgs = {}): Promise<History> {
   return inCall(model as LayersModel, args.lockstep ?? {}, async (context) => {
     const { tf, call, trainer } = context;
-    const [batchSize, split] = [args.batchSize ?? usualBatchSize, args.validationSplit ?? 0];
+    const batchSize = args.batchSize ?? usualBatchSize;
+    const split = args.validationSplit ?? 0;
     checkCount('batchSize', batchSize);
     let rows = await readTensors(tf, call.model, [x, y], { ...args, hasHead: trainer.isChecking });
     let held: Rows | undefined;
@@ -138,10 +139,8 @@ export function fitDataset(
   const args = given as FitDatasetArgs<TensorContainer>;
   return inCall(model as LayersModel, args?.lockstep ?? {}, async (context) => {
     const { tf, call, trainer } = context;
-    const [batchCount, validationBatches] = [
-      args?.batchesPerEpoch ?? undefined,
-      args?.validationBatches ?? undefined,
-    ];
+    const batchCount = args?.batchesPerEpoch ?? undefined;
+    const validationBatches = args?.validationBatches ?? undefined;
     checkCount('epochs', args?.epochs);
     checkCount('batchesPerEpoch', batchCount ?? 1);
     checkCount('validationBatches', validationBatches ?? 1);

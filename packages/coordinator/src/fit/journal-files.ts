@@ -35,7 +35,8 @@ const modelName = (hash: string): string => `model-${hash.slice(0, 16)}.bin`;
 export type JournalFiles<Entry> = Awaited<ReturnType<typeof openJournalFiles<Entry>>>;
 
 export async function openJournalFiles<Entry>(directory: string) {
-  const [indexPath, entriesPath] = [join(directory, 'fit.json'), join(directory, 'fit.jsonl')];
+  const indexPath = join(directory, 'fit.json');
+  const entriesPath = join(directory, 'fit.jsonl');
   const read = (path: string): Promise<Buffer | undefined> =>
     onDisk(path, () => ignoring(readFile(path), 'ENOENT'));
   const damaged = (path: string): never => {

@@ -34,7 +34,8 @@ export function metricNames(model: LayersModel): string[] {
 
 /** Checks a model's layers. Returns their settings, and the script's own classes that they use. */
 function inspectLayers(tf: Tf, model: LayersModel) {
-  const [layers, weights] = [allLayers(model), weightsInOrder(model)];
+  const layers = allLayers(model);
+  const weights = weightsInOrder(model);
   const parts = new Set<object>(weights);
   const classes: Record<string, unknown> = {};
   const twice = weights.find((weight, index) => weights.indexOf(weight) !== index);

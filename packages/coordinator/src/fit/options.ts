@@ -3,11 +3,39 @@ import type { TrainOptions } from '../session/run-in-program.ts';
 
 /** The options of `train` that suit `fit`. The script itself decides what the others would. */
 const names = [
-  'workers', 'minWorkers', 'spawn', 'shards', 'seed', 'backend', 'execution', 'precision', 'wire',
-  'arithmetic', 'allowMixedNumerics', 'audit', 'carrier', 'topology', 'threads', 'joinTimeout',
-  'workerTimeout', 'bind', 'meshPort', 'keys', 'encrypt', 'insecure', 'metricsPort', 'metricsHost',
-  'metricsUrl', 'metricsToken', 'runDir', 'tensorboard', 'trace', 'logLevel', 'log', 'signal',
-] as const satisfies readonly (keyof TrainOptions)[]; // prettier-ignore
+  'workers',
+  'minWorkers',
+  'spawn',
+  'shards',
+  'seed',
+  'backend',
+  'execution',
+  'precision',
+  'wire',
+  'arithmetic',
+  'allowMixedNumerics',
+  'audit',
+  'carrier',
+  'topology',
+  'threads',
+  'joinTimeout',
+  'workerTimeout',
+  'bind',
+  'meshPort',
+  'keys',
+  'encrypt',
+  'insecure',
+  'metricsPort',
+  'metricsHost',
+  'metricsUrl',
+  'metricsToken',
+  'runDir',
+  'tensorboard',
+  'trace',
+  'logLevel',
+  'log',
+  'signal',
+] as const satisfies readonly (keyof TrainOptions)[];
 
 /** How Lockstep trains a script's model: options of `train`, such as `workers` and `runDir`. */
 export type FitOptions = Pick<TrainOptions, (typeof names)[number]>;

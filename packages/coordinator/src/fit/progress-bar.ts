@@ -16,7 +16,12 @@ export function createProgressBar(
   stream: ProgressStream = process.stdout,
 ) {
   const hasBar = verbose === 1 && isInteractive(stream, process.env);
-  let [title, done, startMs, firstMs, drawnMs, isDrawn] = ['', 0, 0, 0, 0, false];
+  let title = '';
+  let done = 0;
+  let startMs = 0;
+  let firstMs = 0;
+  let drawnMs = 0;
+  let isDrawn = false;
   const listed = (logs: Logs): string =>
     Object.entries(logs)
       .map(([name, value]) => `${name}=${value.toPrecision(3)}`)

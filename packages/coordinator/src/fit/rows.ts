@@ -131,7 +131,8 @@ export async function readBatch(
       `A batch of the dataset must be { xs, ys }, and its ${key} must have a tensor for each of ${names.join(', ')}.`,
     );
   };
-  const [x, y] = [listed('xs', model.inputNames), listed('ys', model.outputNames)];
+  const x = listed('xs', model.inputNames);
+  const y = listed('ys', model.outputNames);
   try {
     // Batches are read ahead, and a generator may fill the same array for the next one.
     const { fields, ids } = await rowsOf(tf, { x, y }, { isCopied: true, hasHead });

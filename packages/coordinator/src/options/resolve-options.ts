@@ -193,7 +193,9 @@ function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained
     (each) => typed[each] !== undefined && !isDeepStrictEqual(typed[each], before[each]),
   );
   if (name === undefined) return;
-  const [flag, value, directory] = [flagOf(name), before[name], dirname(path)];
+  const flag = flagOf(name);
+  const value = before[name];
+  const directory = dirname(path);
   const change = typed[name] === true ? flag : `${flag} ${String(typed[name])}`;
   const command = `${commandFor('coordinator')} --config ${shellWord(path)} --init-from ${shellWord(directory)} --init-optimizer ${change}`;
   const advice =

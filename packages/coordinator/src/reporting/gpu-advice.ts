@@ -9,7 +9,8 @@ import { type RunSink, sinkOf } from './fact.ts';
  * Rounds that are left out, while graphs are built and memory is taken, and rounds that are
  * measured after them.
  */
-const [warmUpRounds, measuredRounds] = [20, 100];
+const warmUpRounds = 20;
+const measuredRounds = 100;
 /** Least share of the time in which GPUs should compute. */
 const leastShare = 2 / 3;
 const largestFactor = 16;
@@ -18,7 +19,10 @@ export function createGpuAdvice(
   { batchSize, shardCount }: Pick<RunSettings, 'batchSize' | 'shardCount'>,
   log: Pick<Log, 'info'>,
 ): RunSink {
-  let [gpus, rounds, computeSeconds, otherSeconds] = [0, 0, 0, 0];
+  let gpus = 0;
+  let rounds = 0;
+  let computeSeconds = 0;
+  let otherSeconds = 0;
   return sinkOf({
     'change-state'({ state }) {
       if (rounds > warmUpRounds + measuredRounds) return;

@@ -10,7 +10,8 @@ import type { RunDirectory } from '../storage/run/run-directory.ts';
 export function createLossLines(directory: Pick<RunDirectory, 'appendLoss' | 'removeLossesAfter'>) {
   /** Lines from replicas that have not been compared yet, by step. */
   const unconfirmed = new Map<number, LossLine>();
-  let [writtenStep, completedStep] = [0, 0];
+  let writtenStep = 0;
+  let completedStep = 0;
 
   function retractAfter(step: number): void {
     if (step >= writtenStep) return;

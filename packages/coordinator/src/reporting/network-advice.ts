@@ -29,12 +29,14 @@ const stretch = { seconds: 20, rounds: 3 };
  * Share of the time on the network from which a run gets advice, and the least speed-up that is
  * worth it.
  */
-const [muchShare, leastSpeedup] = [0.3, 1.1];
+const muchShare = 0.3;
+const leastSpeedup = 1.1;
 /**
  * Time of a round that fewer bytes would not save, and the fewest bytes of a round that take a link
  * longer than its latency.
  */
-const [tripSeconds, leastRoundBytes] = [0.003, 256 * 1024];
+const tripSeconds = 0.003;
+const leastRoundBytes = 256 * 1024;
 /**
  * A mesh is this much slower than its bytes alone: the first segment of each exchange overlaps with
  * nothing.

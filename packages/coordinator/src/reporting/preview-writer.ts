@@ -42,7 +42,8 @@ export function createPreviewWriter(
     }
   }
   // A check for copies may take long, so previews do not wait for it.
-  let [written, checked] = [Promise.resolve(), Promise.resolve()];
+  let written = Promise.resolve();
+  let checked = Promise.resolve();
   return {
     write(step, values) {
       written = written.then(() => write(previewer!, step, values));

@@ -48,7 +48,8 @@ function withResolvers(): {
   resolve: () => void;
   reject: (reason: Error) => void;
 } {
-  let [resolve, reject] = [(): void => {}, (_reason: Error): void => {}];
+  let resolve = (): void => {};
+  let reject = (_reason: Error): void => {};
   const promise = new Promise<void>((yes, no) => ([resolve, reject] = [yes, no]));
   return { promise, resolve: () => resolve(), reject: (reason) => reject(reason) };
 }

@@ -38,7 +38,8 @@ export function createThroughput(imagesPerStep: () => number, nowMs: () => numbe
   let endOfWarmUp: Point | undefined;
   let recent: readonly Point[] = [];
   const isMeasured = (): boolean => {
-    const [first, last] = [recent[0]!, recent.at(-1)!];
+    const first = recent[0]!;
+    const last = recent.at(-1)!;
     return (
       endOfWarmUp !== undefined &&
       first.nowMs >= endOfWarmUp.nowMs &&
@@ -90,7 +91,8 @@ export function createThroughput(imagesPerStep: () => number, nowMs: () => numbe
 }
 
 function stepsPerSecond(recent: readonly Point[], nowMs: number): number | undefined {
-  const [first, last] = [recent[0], recent.at(-1)];
+  const first = recent[0];
+  const last = recent.at(-1);
   if (first === undefined || last === undefined || last.step === first.step) return undefined;
   const betweenMs = last.nowMs - first.nowMs;
   // A step under way counts only once it takes longer than steps did so far: then the rate falls
@@ -105,7 +107,8 @@ function stepsPerSecond(recent: readonly Point[], nowMs: number): number | undef
  * before the measured period.
  */
 export function addPoint(recent: readonly Point[], point: Point): readonly Point[] {
-  const [before, newest] = [recent.at(-2), recent.at(-1)];
+  const before = recent.at(-2);
+  const newest = recent.at(-1);
   const isCrowded =
     before !== undefined && newest !== undefined && newest.nowMs - before.nowMs < resolutionMs;
   const points = [...(isCrowded ? recent.slice(0, -1) : recent), point];

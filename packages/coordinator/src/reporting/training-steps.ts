@@ -53,7 +53,8 @@ export function createTrainingSteps({ plan, samples, emit }: TrainingStepsOption
       },
       'report-step'({ line, images }) {
         release();
-        const [before, epoch] = [(line.images - images) / samples, line.images / samples];
+        const before = (line.images - images) / samples;
+        const epoch = line.images / samples;
         held = {
           ...line,
           steps: plan.totalSteps,

@@ -40,7 +40,8 @@ export function checkCheckpoint(
   // Checkpoints of format 1 do not say how their phases run.
   const execution = ['execution', '--execution', run.execution] as const;
   for (const [name, flag, usual] of [...fixedSettings, execution]) {
-    const [before, now] = [was[name] ?? usual, run[name] ?? usual];
+    const before = was[name] ?? usual;
+    const now = run[name] ?? usual;
     if (before !== now) refuse(`it was made with ${flag} ${before}, not ${now}`);
   }
   if (!isDeepStrictEqual(was.privacy, run.privacy))

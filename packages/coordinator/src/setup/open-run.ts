@@ -337,7 +337,8 @@ async function axesOf(
   initFrom: string,
   { recipe, plan: { recipeFile, run, dataDecisions } }: PreparedRun,
 ): Promise<Axis[]> {
-  const [before, given] = [(await readEarlierRun(initFrom))?.about.given, run.recipe.given];
+  const before = (await readEarlierRun(initFrom))?.about.given;
+  const given = run.recipe.given;
   if (before === undefined || given === undefined) return [];
   // Runs of earlier versions lack some fields. A missing epsilon means that the run was not
   // private.

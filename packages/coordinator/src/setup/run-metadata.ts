@@ -52,10 +52,8 @@ export function readRunMetadata({ about }: ConfigFile): RunMetadata {
   const given = givenSchema.safeParse(values['given']);
   const bases = runBasesSchema.safeParse(values['bases']);
   const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
-  const [privacy, privacyKey] = [
-    privacySchema.safeParse(values['privacy']),
-    keyFactsSchema.safeParse(values['privacyKey']),
-  ];
+  const privacy = privacySchema.safeParse(values['privacy']);
+  const privacyKey = keyFactsSchema.safeParse(values['privacyKey']);
   return {
     ...Object.fromEntries(
       facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),

@@ -452,7 +452,8 @@ export class Runtime {
         this.send(loanMessage(effect, plan, trainer.model()!), effect.to);
         break;
       case 'send-model': {
-        const [model, segments] = [trainer.model()!, trainer.segments('lend')];
+        const model = trainer.model()!;
+        const segments = trainer.segments('lend');
         const messages = yield* modelMessages(
           effect,
           plan,

@@ -137,7 +137,10 @@ test('Parquet files of images, as Hugging Face serves them', async () => {
     'data/validation-00000-of-00001.parquet': shard([0]),
   });
   const dataset = await open();
-  assert.deepEqual(samplesOf(dataset).map((each) => each.replace(/.*\//, '')), ['1.png: cat: pet b', '2.png: dog: pet a']); // prettier-ignore
+  assert.deepEqual(
+    samplesOf(dataset).map((each) => each.replace(/.*\//, '')),
+    ['1.png: cat: pet b', '2.png: dog: pet a'],
+  );
   assert.deepEqual(warnings(dataset), []);
   assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [
     'data/validation-00000-of-00001.parquet/1.png: dog: pet a',

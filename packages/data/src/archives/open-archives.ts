@@ -66,7 +66,8 @@ export async function withArchives(
   wantsMedia: boolean,
   depth = 2,
 ): Promise<FileList> {
-  const [opened, files] = [new Set(archives), [] as ListedFile[]];
+  const opened = new Set(archives);
+  const files = [] as ListedFile[];
   for (const file of list.files) {
     if (!opened.has(file)) {
       files.push(file);

@@ -60,7 +60,8 @@ export async function sampleColumns(path: string): Promise<SampleColumn[]> {
 export const imagesMark = '.images';
 
 export async function unpackParquet(path: string, target: Target): Promise<void> {
-  const [file, columns] = [await openParquet(path), await sampleColumns(path)];
+  const file = await openParquet(path);
+  const columns = await sampleColumns(path);
   const others = file.columns.filter((column) => !isBinary(column));
   const write = (name: string, bytes: Uint8Array): void => {
     target.reserve(bytes.length);

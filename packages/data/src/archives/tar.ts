@@ -9,7 +9,8 @@ import type { Target } from './target.ts';
 export async function unpackTar(path: string, target: Target): Promise<void> {
   const { Parser } = await import('tar/parse');
   const links: [name: string, to: string][] = [];
-  let [failure, hasEnded]: [Error | undefined, boolean] = [undefined, false];
+  let failure: Error | undefined = undefined;
+  let hasEnded: boolean = false;
   // Errors must not pass through the parser's events.
   const guarded = (work: () => void): void => {
     try {

@@ -57,7 +57,8 @@ export type Unpack = (archive: ListedFile) => Promise<string>;
  * the limit of the outer ones.
  */
 export function createUnpack(say?: (sentence: string) => void): Unpack {
-  const [cache, budget] = [cacheFolder('unpacked'), { packed: 0, unpacked: 0 }];
+  const cache = cacheFolder('unpacked');
+  const budget = { packed: 0, unpacked: 0 };
   let hasSaid = false;
   return async (archive) => {
     const place = placeOf(archive);

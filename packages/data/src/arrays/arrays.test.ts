@@ -363,10 +363,8 @@ test('archives with the names of splits are one data set, also with an array eac
     'k49-test-imgs.npz': archive(pictures(1)),
     'k49-test-labels.npz': archive(npy('|u1', [1], Uint8Array.of(1))),
   });
-  const [training, heldOut] = [
-    await openDataset({ path: directory, split: 'train' }),
-    await openDataset({ path: directory, split: 'test' }),
-  ];
+  const training = await openDataset({ path: directory, split: 'train' });
+  const heldOut = await openDataset({ path: directory, split: 'test' });
   assert.deepEqual(
     [valuesOf(training, 'image').length, valuesOf(training, 'label'), valuesOf(heldOut, 'label')],
     [12, [2, 0, 1], [1]],

@@ -8,7 +8,8 @@ import type { Dataset, Field, Split } from '../common/dataset.ts';
 import { columnInMemory, fileDataset, withFiles } from '../common/file-dataset.ts';
 import { refuseData } from '../common/refuse-data.ts';
 
-const [side, channels] = [32, 3];
+const side = 32;
+const channels = 3;
 const plane = side * side;
 const pixelBytes = channels * plane;
 
@@ -75,7 +76,8 @@ export async function openCifar(
       for (let at = 0; at < bytes.length; at += recordBytes, sample += 1) {
         values.forEach((column, index) => (column[sample] = bytes[at + index]!));
         // The labels are followed by all red values, then green, then blue.
-        const [from, to] = [at + labels.length, sample * pixelBytes];
+        const from = at + labels.length;
+        const to = sample * pixelBytes;
         for (let pixel = 0; pixel < plane; pixel += 1)
           for (let channel = 0; channel < channels; channel += 1)
             pixels[to + pixel * channels + channel] = bytes[from + channel * plane + pixel]!;

@@ -108,7 +108,8 @@ export function readNpyHeader(file: DataFile): NpyHeader {
       /^[<>|=]?[OSUVMm]/.test(descr) ? NoSamples : LockstepError,
     );
   const { bytes, dtype, get, isNative } = type;
-  const [wanted, found] = [elementCount(shape) * bytes, size - offset];
+  const wanted = elementCount(shape) * bytes;
+  const found = size - offset;
   if (found !== wanted)
     fail(
       `${shown} needs ${wanted} bytes after the header, found ${found}${found < wanted ? ': it is truncated' : ''}`,

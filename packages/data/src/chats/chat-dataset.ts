@@ -186,7 +186,8 @@ function commonSystemPrompt(chats: readonly Chat[]): { readonly system: string }
  */
 function unpacked(chats: readonly Chat[], { length, predictions }: RowSize): PackedRow {
   const rows = chats.map(({ sequences }) => {
-    let [tokens, counted] = [0, 0];
+    let tokens = 0;
+    let counted = 0;
     const fits = (sequence: Sequence): boolean =>
       (tokens += roomOf(sequence)) <= length && (counted += countOf(sequence)) <= predictions;
     return sequences.toReversed().filter(fits).toReversed();
@@ -241,7 +242,8 @@ function fitted(
   all: readonly Chat[],
   size: RowSize,
 ): { readonly chats: Chat[]; readonly warning: Decision[] } {
-  const [chats, tooLong]: [Chat[], Chat[]] = [[], []];
+  const chats: Chat[] = [];
+  const tooLong: Chat[] = [];
   for (const chat of all) {
     const cut = chat.sequences.map((sequence) => cutToFit(sequence, size));
     const sequences = cut.filter((each) => each !== undefined);
@@ -279,10 +281,8 @@ function summaryOf(
   length: number,
 ): string {
   const sequences = own.flatMap(sequencesIn);
-  const [tokens, counted] = [
-    sequences.reduce((sum, each) => sum + roomOf(each) + 1, 0),
-    sequences.reduce((sum, each) => sum + countOf(each), 0),
-  ];
+  const tokens = sequences.reduce((sum, each) => sum + roomOf(each) + 1, 0);
+  const counted = sequences.reduce((sum, each) => sum + countOf(each), 0);
   const [count, noun] = sequences[0]!.rejected
     ? [sequences.length, 'pairs']
     : [own.length, chats.length === 0 ? 'pieces of text' : 'chats'];

@@ -117,7 +117,8 @@ export async function chatFormatOf(
   stored: StoredTokenizer,
   rules: ChatRules = newRules,
 ): Promise<ChatFormat> {
-  const [tokenizer, config] = [await tokenizerOf(stored), await readTokenizerConfig(stored)];
+  const tokenizer = await tokenizerOf(stored);
+  const config = await readTokenizerConfig(stored);
   type Added = { readonly id: number; readonly content: string; readonly special?: boolean };
   const { added_tokens: added = [], post_processor: adding } = JSON.parse(stored.json) as {
     added_tokens?: Added[];
@@ -248,7 +249,8 @@ async function rendererOf(
       );
     }
   };
-  const [usual, forTools] = [compiled('default'), compiled('tool_use')];
+  const usual = compiled('default');
+  const forTools = compiled('tool_use');
   return ({ messages, tools }, asks, place) => {
     if (usual === undefined)
       refuseData(

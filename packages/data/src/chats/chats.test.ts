@@ -322,10 +322,8 @@ function counted(dataset: Dataset) {
 }
 
 test('whole chats are held out, and the log shows one with what counts', async () => {
-  const [train, held] = [
-    await open('a.jsonl', tinyChats(40)),
-    await open('a.jsonl', tinyChats(40), { split: 'test' }),
-  ];
+  const train = await open('a.jsonl', tinyChats(40));
+  const held = await open('a.jsonl', tinyChats(40), { split: 'test' });
   assert.match(
     said(train),
     /^36 chats \(4 more are held out\) .* rows of 128 tokens, each with one copy of the 3 tokens/,

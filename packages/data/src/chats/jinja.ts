@@ -68,7 +68,8 @@ const functions = {
   python_strip(method: string, text: string, characters: string | undefined): string {
     const isCut = (character: string): boolean =>
       characters?.includes(character) ?? character.trim() === '';
-    let [start, end] = [0, text.length];
+    let start = 0;
+    let end = text.length;
     if (method !== 'rstrip') while (start < end && isCut(text[start]!)) start += 1;
     if (method !== 'lstrip') while (start < end && isCut(text[end - 1]!)) end -= 1;
     return text.slice(start, end);
@@ -141,10 +142,8 @@ function asInPython({
 /**
  * The fields of nodes that hold statements, and the statements among them that print their value.
  */
-const [blocks, printing] = [
-  ['body', 'alternate', 'defaultBlock'],
-  /(Expression|^Identifier|^Ternary)$/,
-];
+const blocks = ['body', 'alternate', 'defaultBlock'];
+const printing = /(Expression|^Identifier|^Ternary)$/;
 
 /** Mends a parsed template, in place. */
 function mend(tree: unknown): void {

@@ -518,7 +518,8 @@ for (const [form, record] of Object.entries({
   },
 }))
   test(`tool use as written by ${form} is learned as the same tokens, with every digit`, async () => {
-    const [learned, wanted] = [await learn('qwen2.5', record), await learn('qwen2.5', openAi)];
+    const learned = await learn('qwen2.5', record);
+    const wanted = await learn('qwen2.5', openAi);
     assert.deepEqual(answersIn(learned), [
       `<tool_call>\n{"name": "refund", "arguments": ${asText}}\n</tool_call>`,
       'Done.',
@@ -626,10 +627,8 @@ test('pairs are read in their usual forms, and only what follows their common pr
     user,
     { role: 'assistant', content: last },
   ];
-  const [prompt, [good, bad]] = [
-    turns('').slice(0, -1),
-    ['A', 'no'].map((content) => [{ role: 'assistant', content }]),
-  ];
+  const prompt = turns('').slice(0, -1);
+  const [good, bad] = ['A', 'no'].map((content) => [{ role: 'assistant', content }]);
   const transcript = '\n\nHuman: Q\n\nAssistant: Done.\n\nHuman: Q\n\nAssistant: ';
   const forms = [
     { prompt, chosen: good, rejected: bad },
@@ -638,7 +637,8 @@ test('pairs are read in their usual forms, and only what follows their common pr
     { chosen: `${transcript}A`, rejected: `${transcript}no` },
     { history: [['Q', 'Done.']], question: 'Q', chosen: 'A', rejected: 'no' },
   ];
-  const [model, path] = [await modelOf('smollm2'), join(root, 'pairs.jsonl')];
+  const model = await modelOf('smollm2');
+  const path = join(root, 'pairs.jsonl');
   await writeFile(
     path,
     linesOf(

@@ -66,7 +66,8 @@ export function cutToFit(
   const { tokens, counts, rejected } = sequence;
   if (rejected !== undefined)
     return roomOf(sequence) <= length && countOf(sequence) <= predictions ? sequence : undefined;
-  let [end, counted] = [0, 0];
+  let end = 0;
+  let counted = 0;
   for (let index = 1; index < tokens.length && index <= length && counted < predictions; index += 1)
     if (counts[index] === 1) [end, counted] = [index + 1, counted + 1];
   if (end === tokens.length) return sequence;
@@ -96,7 +97,9 @@ export function sharedLength(sequences: readonly Sequence[]): number {
  */
 export function predictionsFor(sequences: readonly Sequence[], length: number): number {
   const shared = sharedLength(sequences);
-  let [most, counted, tokens] = [1, 0, 0];
+  let most = 1;
+  let counted = 0;
+  let tokens = 0;
   for (const sequence of sequences) {
     const count = countOf(sequence);
     most = Math.max(most, count);
@@ -115,7 +118,8 @@ export function pack(sequences: readonly Sequence[], { length, predictions }: Ro
   /** Rows by the number of tokens that they have room for. */
   const open = Array.from({ length: length + 1 }, (): OpenRow[] => []);
   for (const sequence of sequences.toSorted((left, right) => roomOf(right) - roomOf(left))) {
-    const [size, count] = [roomOf(sequence) - shared, countOf(sequence)];
+    const size = roomOf(sequence) - shared;
+    const count = countOf(sequence);
     let room = size;
     while (room < length - shared && (open[room]!.at(-1)?.predictionsLeft ?? 0) < count) room += 1;
     const found =
@@ -144,7 +148,9 @@ export function fieldsOfRow(
     new Int32Array(isOfTokens(name) ? size.length : size.predictions),
   ]);
   const fields = Object.fromEntries(empty) as Record<PackedField, Int32Array>;
-  let [index, prediction, segments] = [0, 0, 0];
+  let index = 0;
+  let prediction = 0;
+  let segments = 0;
   /**
    * Writes a part of a sequence as a segment. `pair`: its prompt's segment, and the number of its
    * answer.

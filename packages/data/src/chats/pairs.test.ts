@@ -32,23 +32,36 @@ function read(record: object, reading?: RecordOptions): string[] {
   return [chosen, ...rejected].map(textOf);
 }
 
-const [good, bad] = [turns('Q', 'A'), turns('Q', 'no')];
+const good = turns('Q', 'A');
+const bad = turns('Q', 'no');
 const usual = ['Q A', 'Q no'];
 const forms: readonly (readonly [form: string, record: object, wanted: string[]])[] = [
   ['a chat and a rejected answer', { messages: good, rejected_response: 'no' }, usual],
   ['a chat and a rejected chat', { messages: good, rejected_messages: bad }, usual],
   ['a response and a rejected one', { query: 'Q', response: 'A', rejected_response: 'no' }, usual],
   ['a long chat', { messages: turns('P', 'B', 'Q', 'A'), rejected: 'no' }, ['P B Q A', 'P B Q no']],
-  ['chats beside the original', { messages: turns('Q', 'old'), chosen: good, rejected: bad }, usual],
-  ['answers beside the original', { messages: turns('Q', 'old'), chosen: 'A', rejected: 'no' }, usual],
-  ['a prompt beside another chat', { dialog: turns('P', 'B'), prompt: 'Q', chosen: 'A', rejected: 'no' }, usual],
+  [
+    'chats beside the original',
+    { messages: turns('Q', 'old'), chosen: good, rejected: bad },
+    usual,
+  ],
+  [
+    'answers beside the original',
+    { messages: turns('Q', 'old'), chosen: 'A', rejected: 'no' },
+    usual,
+  ],
+  [
+    'a prompt beside another chat',
+    { dialog: turns('P', 'B'), prompt: 'Q', chosen: 'A', rejected: 'no' },
+    usual,
+  ],
   ['a mark called chosen', { messages: good, chosen: true, rejected: 'no' }, usual],
   ['a prompt in two fields', { prompt: 'Q', question: 'Q', chosen: 'A', rejected: 'no' }, usual],
   ['several answers', { prompt: 'Q', chosen: 'A', rejected: ['no', 'nay'] }, [...usual, 'Q nay']],
   ['several chats', { chosen: good, rejected: [bad, turns('Q', 'nay')] }, [...usual, 'Q nay']],
   ['an empty list', { prompt: 'Q', chosen: 'A', rejected: [] }, ['Q A']],
   ['lists as answers', { prompt: 'Q', chosen: ['a'], rejected: ['b'] }, ['Q ["a"]', 'Q ["b"]']],
-]; // prettier-ignore
+];
 
 for (const [form, record, wanted] of forms)
   test(`${form}: the pair is read, and fine-tuning learns its chosen answer`, () => {
@@ -147,7 +160,10 @@ test('in a private run, one more pair moves no other', async () => {
   const all = split(chats, { isPrivate: true }).training;
   for (const left of chats)
     assert.deepEqual(
-      split(chats.filter((chat) => chat !== left), { isPrivate: true }).training.map(({ place }) => place),
+      split(
+        chats.filter((chat) => chat !== left),
+        { isPrivate: true },
+      ).training.map(({ place }) => place),
       all.filter((chat) => chat !== left).map(({ place }) => place),
-    ); // prettier-ignore
+    );
 });

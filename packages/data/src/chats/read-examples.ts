@@ -102,10 +102,13 @@ async function tokenized(
   reading: FileReading,
   say?: Logger,
 ): Promise<Examples> {
-  const [chats, texts]: [Chat[], Int32Array[]] = [[], []];
+  const chats: Chat[] = [];
+  const texts: Int32Array[] = [];
   const remarks: Remarks = new Map();
-  const [shapes, unread] = [new Set<string>(), new Set<string>()];
-  let [tokenCount, recordCount] = [0, 0];
+  const shapes = new Set<string>();
+  const unread = new Set<string>();
+  let tokenCount = 0;
+  let recordCount = 0;
   let firstValue: unknown;
   const count = (tokens: ArrayLike<number>): void => {
     tokenCount += tokens.length;

@@ -45,7 +45,8 @@ export function reasoningOf(
     .find((value) => typeof value === 'string' && value.trim() !== '');
   const fromField = withoutOuterBreaks((inField as string | undefined) ?? '');
   for (const [tag, closing] of reasoningTags) {
-    const [start, end] = [content.indexOf(tag), content.indexOf(closing)];
+    const start = content.indexOf(tag);
+    const end = content.indexOf(closing);
     // A model whose prompt opens the thought writes the closing tag alone, on a line of its own.
     const isOpened =
       start < 0

@@ -109,7 +109,8 @@ interface Writer {
 }
 
 function createWriter(format: ChatFormat, place: string): Writer {
-  const [tokens, counts]: [number[], number[]] = [[], []];
+  const tokens: number[] = [];
+  const counts: number[] = [];
   let written = '';
   return {
     text: () => written,
@@ -221,7 +222,8 @@ function continuation(
 ): number[] {
   const mark = tokens.findLast((token) => special.has(token));
   const tail = mark === undefined ? text : text.slice(text.lastIndexOf(special.get(mark)!));
-  const [before, together] = [tokenizer.encode(tail), tokenizer.encode(tail + piece)];
+  const before = tokenizer.encode(tail);
+  const together = tokenizer.encode(tail + piece);
   return before.every((token, index) => together[index] === token)
     ? together.slice(before.length)
     : tokenizer.encode(piece);

@@ -31,17 +31,16 @@ export function servedChatOf(
 ): ServedChat | undefined {
   const named = (wanted: string): string | undefined =>
     Array.isArray(given) ? given.find(({ name }) => name === wanted)?.template : undefined;
-  const [usual, forTools] = [
-    typeof given === 'string' ? given : named('default'),
-    named('tool_use'),
-  ];
+  const usual = typeof given === 'string' ? given : named('default');
+  const forTools = named('tool_use');
   if (!usual) return undefined;
   const own =
     forTools === undefined ? usual : `{% if tools %}${forTools}{% else %}${usual}{% endif %}`;
   const has = (kind: RemarkKind): boolean =>
     understood !== undefined && wasRemarked(understood, kind);
   const hasCallsAsText = has('tool calls as text');
-  const [place, ignore] = ['A chat for the export', (): void => {}];
+  const place = 'A chat for the export';
+  const ignore = (): void => {};
   return {
     template: hasCallsAsText
       ? callsAsTextInJinja + (format.writesResults ? '' : resultsAsTextInJinja) + own

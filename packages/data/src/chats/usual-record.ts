@@ -287,10 +287,8 @@ function partOf(value: unknown): Part | undefined {
 }
 
 /** Roles of messages that hold a call, or its result. */
-const [callRoles, resultRoles] = [
-  /^(function|tool)_call$/,
-  /^(tool|function|observation|ipython|(function|tool)_(response|results?))$/,
-];
+const callRoles = /^(function|tool)_call$/;
+const resultRoles = /^(tool|function|observation|ipython|(function|tool)_(response|results?))$/;
 
 function roleOf(turn: unknown): string | undefined {
   const { role, from } = objectOf(turn);
@@ -364,7 +362,8 @@ function usualMessages(turns: readonly unknown[], tools: readonly Json[]): unkno
     const isTranslated = role !== undefined || isMessage(turn);
     const standsAlone = isTranslated && (role === undefined || callRoles.test(role));
     for (const message of isTranslated ? usualMessage(turn as Json, tools) : [turn]) {
-      const [last, next] = [objectOf(messages.at(-1)), objectOf(message)];
+      const last = objectOf(messages.at(-1));
+      const next = objectOf(message);
       const joins =
         (isPiece || standsAlone) && last['role'] === 'assistant' && next['role'] === 'assistant';
       messages.push(joins ? joined(messages.pop() as Json, next) : message);
@@ -376,7 +375,8 @@ function usualMessages(turns: readonly unknown[], tools: readonly Json[]): unkno
 
 function joined(first: Json, second: Json): Json {
   const both = (name: string): unknown[] => [first[name], second[name]].filter(Boolean);
-  const [thoughts, calls] = [both('reasoning_content'), both('tool_calls').flat()];
+  const thoughts = both('reasoning_content');
+  const calls = both('tool_calls').flat();
   return {
     ...first,
     ...second,

@@ -61,7 +61,8 @@ export function createWriter(
   const unfinished = `${path}.${process.pid}`;
   let memory = new Uint8Array(Math.min(memoryBytes, blockBytes));
   /** The number of bytes in the file, and of those in memory, which follow them. */
-  let [written, used] = [0, 0];
+  let written = 0;
+  let used = 0;
   /**
    * The unfinished file stays open: if someone removes it, appending by its name would begin
    * another one without the first bytes.

@@ -92,7 +92,10 @@ export function listedFile(name: string, path: string): ListedFile {
  */
 export function matching(patterns: string): (name: string) => boolean {
   const sources = patterns.split(',').map((pattern) => {
-    const plain = pattern.trim().replaceAll('\\', '/').replaceAll(/^\.\/|\/$/g, ''); // prettier-ignore
+    const plain = pattern
+      .trim()
+      .replaceAll('\\', '/')
+      .replaceAll(/^\.\/|\/$/g, '');
     return plain.replaceAll(/[.+?^${}()|[\]]/g, '\\$&').replaceAll(/\*+/g, '.*');
   });
   const expression = new RegExp(`(?:^|/)(?:${sources.join('|')})(?:/|$)`, 'i');

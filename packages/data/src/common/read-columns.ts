@@ -8,11 +8,13 @@ export function readColumns(
   field: Field,
 ): (Float32Array | Int32Array)[] {
   const bytes = new Uint8Array(table.count * fieldBytes(field));
-  table.read(field.name, Uint32Array.from({ length: table.count }, (_, id) => id), bytes); // prettier-ignore
-  const [values, width] = [
-    numbersIn(field.dtype, bytes) as Float32Array | Int32Array,
-    elementCount(field.shape),
-  ];
+  table.read(
+    field.name,
+    Uint32Array.from({ length: table.count }, (_, id) => id),
+    bytes,
+  );
+  const values = numbersIn(field.dtype, bytes) as Float32Array | Int32Array;
+  const width = elementCount(field.shape);
   return Array.from({ length: width }, (_, element) =>
     values.filter((_each, index) => index % width === element),
   );

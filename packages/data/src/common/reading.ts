@@ -23,7 +23,8 @@ export function numbersIn(
  * 32 x 32 and 32 x 32 x 3.
  */
 export function isSameOrder(left: readonly number[], right: readonly number[]): boolean {
-  const [ofLeft, ofRight] = [stridesOf(left), stridesOf(right)];
+  const ofLeft = stridesOf(left);
+  const ofRight = stridesOf(right);
   const isWithin = (some: readonly number[], all: readonly number[]): boolean =>
     some.every((stride) => all.includes(stride));
   return (

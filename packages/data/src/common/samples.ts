@@ -204,7 +204,8 @@ function orderAdvice(found: readonly number[], wanted: readonly number[], place:
 }
 
 /** The most samples, and the most bytes, whose values are read and checked at once. */
-const [maxSamples, maxBytes] = [65_536, 2 ** 24];
+const maxSamples = 65_536;
+const maxBytes = 2 ** 24;
 
 type SampleSource = Pick<Dataset, 'source' | 'count' | 'fields' | 'read' | 'isResident'>;
 

@@ -41,10 +41,8 @@ export function partOfFile(name: string): Part | undefined {
  */
 export function partIn(name: string): Part | undefined {
   const spaced = name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').replaceAll(/[^a-z]+/gi, ' ');
-  const [isTraining, isTest] = [
-    /\btrain(ing|val|set)?\b/i.test(spaced),
-    /\btest(ing|set)?\b/i.test(spaced),
-  ];
+  const isTraining = /\btrain(ing|val|set)?\b/i.test(spaced);
+  const isTest = /\btest(ing|set)?\b/i.test(spaced);
   const isValidation = /(?<!\btrain )\b(val|valid|validation|dev)\b/i.test(spaced);
   const [part, other] = parts.filter((_, index) => [isTraining, isTest, isValidation][index]);
   return other === undefined ? part : undefined;

@@ -127,7 +127,9 @@ function refuseBinary(path: string): never {
 
 /** Finds the first byte of a file that is not UTF-8, for a message: 'byte 28, in line 3'. */
 async function placeOfError(path: string): Promise<string> {
-  let [byte, line, rest] = [1, 1, Buffer.alloc(0)];
+  let byte = 1;
+  let line = 1;
+  let rest = Buffer.alloc(0);
   for await (const bytes of bytesOf(path)) {
     rest = Buffer.concat([rest, bytes ?? Buffer.alloc(0)]);
     // The last character may continue in the next bytes.

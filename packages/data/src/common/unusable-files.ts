@@ -39,7 +39,8 @@ export type Problems = ReadonlyMap<string, string>;
 const toleratedShare = 0.05;
 
 /** The most files that a message names for each problem, and the most problems. */
-const [maximumNamed, maximumProblems] = [8, 8];
+const maximumNamed = 8;
+const maximumProblems = 8;
 
 const topic = 'unusable';
 /** The names of the files that a run leaves out, by their problems. */

@@ -155,7 +155,8 @@ test('a run of 0.1.0 reads true as the pixel 1', async (t) => {
   await writeFiles(path, { 'image.npy': npy('|b1', [1, 2, 2], Uint8Array.of(0, 1, 1, 0)) });
   const openAs = (lockstepVersion: string) =>
     openDataset({ path, split: 'train', understood: fromStored({ lockstepVersion }) });
-  const [first, later] = [await openAs('0.1.0'), await openAs('0.2.0')];
+  const first = await openAs('0.1.0');
+  const later = await openAs('0.2.0');
   assert.deepEqual([first.fields[0]!.isBoolean, later.fields[0]!.isBoolean], [undefined, true]);
   // The run has stored the hash of the files. A worker that reads them in today's way is refused
   // all the same.

@@ -25,7 +25,8 @@ interface Vocabulary {
  * The most words in the vocabulary, and the most letters of all of them together, since they travel
  * in the header of a message.
  */
-const [mostDifferent, mostLetters] = [5000, 20_000];
+const mostDifferent = 5000;
+const mostLetters = 20_000;
 
 /**
  * Adds the field `caption`, if the images have captions. The words of `training`, the training

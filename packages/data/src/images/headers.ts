@@ -85,7 +85,8 @@ export function summaryOf(
  */
 const headerBytes = 65_536;
 /** Two buffers serve all files, since there may be a million. */
-const [start, end] = [Buffer.alloc(headerBytes), Buffer.alloc(16)];
+const start = Buffer.alloc(headerBytes);
+const end = Buffer.alloc(16);
 
 /** The first bytes of a file, until the next call. Throws `data-invalid`. */
 export const readStart = (path: string): Buffer => readPart(path, start, 0);

@@ -75,7 +75,8 @@ interface Span {
  */
 function spans(offset: number, from: number, to: number): Span[] {
   return Array.from({ length: to }, (_, index) => {
-    const [start, end] = [(index * from) / to, ((index + 1) * from) / to];
+    const start = (index * from) / to;
+    const end = ((index + 1) * from) / to;
     const first = Math.floor(start);
     const last = Math.max(first + 1, Math.min(from, Math.ceil(end)));
     const weights = Array.from({ length: last - first }, (_each, offset) => {

@@ -61,7 +61,8 @@ export async function* rowsOfLines(
   names?: readonly string[],
   endings?: ReadonlySet<string>,
 ): AsyncGenerator<Row> {
-  let [open, count] = ['', 0];
+  let open = '';
+  let count = 0;
   for await (const piece of readText(path)) {
     const lines = (open + piece).split('\n');
     open = lines.pop()!;
@@ -170,7 +171,8 @@ function rowsOfCoco(
 ): Row[] {
   const byId = (rows: readonly unknown[], column: string): Map<unknown, unknown> =>
     new Map(rows.filter(isRow).map((row) => [row['id'], row[column]]));
-  const [files, names] = [byId(images, 'file_name'), byId(categories, 'name')];
+  const files = byId(images, 'file_name');
+  const names = byId(categories, 'name');
   return annotations.filter(isRow).map(({ image_id: image, category_id: id, caption }) => ({
     file_name: files.get(image),
     caption,

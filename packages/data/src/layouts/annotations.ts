@@ -50,7 +50,8 @@ export async function findAnnotations(
   others: readonly ListedFile[],
   understood?: DataDecisions,
 ): Promise<Annotations> {
-  const [found, damaged] = [[] as Annotation[], new Map<string, LockstepError>()];
+  const found = [] as Annotation[];
+  const damaged = new Map<string, LockstepError>();
   const candidates = others.filter(({ name }) => isSidecar(name) || mayBeTable(name));
   if (candidates.length === 0) return { found, damaged };
   const match = createMatcher(samples, understood);
@@ -66,7 +67,9 @@ export async function findAnnotations(
   const patternOf = (file: ListedFile): string | undefined => {
     const sample = sampleOf.get(file);
     if (sample === undefined) return undefined;
-    const apart = folderOf(file.name).split('/').find((folder) => !sample.name.split('/').includes(folder)); // prettier-ignore
+    const apart = folderOf(file.name)
+      .split('/')
+      .find((folder) => !sample.name.split('/').includes(folder));
     return `${apart ? `${apart}/` : ''}*${file.name.slice(file.name.lastIndexOf('.')).toLowerCase()}`;
   };
   const add = async (name: string, reading: Promise<Annotation | undefined>): Promise<void> => {
@@ -119,7 +122,8 @@ async function readByLines(
 ): Promise<Annotation | undefined> {
   const linesOf = async ({ path }: ListedFile): Promise<string[]> =>
     (await wholeText(path)).trimEnd().split(/\r?\n/);
-  const [names, cells] = [await linesOf(list), await linesOf(file)];
+  const names = await linesOf(list);
+  const cells = await linesOf(file);
   if (names.length !== cells.length) return undefined;
   const column = /caption/i.test(baseOf(file.name)) ? 'caption' : 'label';
   const rows = names.flatMap((name, line) => {

@@ -91,7 +91,12 @@ function pngsBesideJpegs(
 
 /** The files of folders such as `masks/`, if most of them have the names of images elsewhere. */
 function inCompanionFolders(files: readonly ListedFile[]): Set<ListedFile> {
-  const byFolder = grouped(files, ({ name }) => name.split('/').slice(0, -1).find((folder) => companionFolder.test(folder))); // prettier-ignore
+  const byFolder = grouped(files, ({ name }) =>
+    name
+      .split('/')
+      .slice(0, -1)
+      .find((folder) => companionFolder.test(folder)),
+  );
   const keyOf = ({ name }: ListedFile): string => withoutEnding(baseOf(name));
   const others = byFolder.get(undefined) ?? [];
   byFolder.delete(undefined);
@@ -99,11 +104,9 @@ function inCompanionFolders(files: readonly ListedFile[]): Set<ListedFile> {
   const inMain = others.filter(({ name }) => mainFolder.test(folderOf(name)));
   const folderCount = (some: readonly ListedFile[]): number =>
     new Set(some.map(({ name }) => folderOf(name))).size;
-  const [allKeys, mainKeys, otherFolders] = [
-    new Set(others.map(keyOf)),
-    new Set(inMain.map(keyOf)),
-    folderCount(others),
-  ];
+  const allKeys = new Set(others.map(keyOf));
+  const mainKeys = new Set(inMain.map(keyOf));
+  const otherFolders = folderCount(others);
   return new Set(
     [...byFolder].flatMap(([folder, own]) => {
       const keys =

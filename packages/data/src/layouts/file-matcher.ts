@@ -52,7 +52,9 @@ export function createMatcher(
   const stems = new Map(samples.map((file) => [file, stemOf(plain(file.name))]));
   const index = (keyOf: (stem: string) => string): Map<string, ListedFile[]> =>
     grouped(samples, (file) => keyOf(stems.get(file)!));
-  const [byPath, byLastTwo, byBase] = [index((stem) => stem), index(lastTwo), index(baseOf)];
+  const byPath = index((stem) => stem);
+  const byLastTwo = index(lastTwo);
+  const byBase = index(baseOf);
   const byId = new Map<string, ListedFile[]>();
   for (const file of isFormer ? [] : samples)
     for (const id of idsOf(baseOf(stems.get(file)!))) byId.set(id, byId.has(id) ? [] : [file]);

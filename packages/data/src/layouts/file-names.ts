@@ -10,7 +10,9 @@ const noCaption =
 
 /** The words of a file's name: 'red heart' for red-heart_2.png. */
 export function wordsOfName(name: string): string {
-  const parts = withoutEnding(baseOf(name)).replaceAll(/(\p{Ll})(\p{Lu})/gu, '$1 $2').split(/[^\p{L}\p{M}\p{N}']+/u); // prettier-ignore
+  const parts = withoutEnding(baseOf(name))
+    .replaceAll(/(\p{Ll})(\p{Lu})/gu, '$1 $2')
+    .split(/[^\p{L}\p{M}\p{N}']+/u);
   return parts
     .filter((part) => /^[\p{L}\p{M}']+$/u.test(part) && !noCaption.test(part.toLowerCase()))
     .join(' ');

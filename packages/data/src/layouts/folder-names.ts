@@ -32,7 +32,10 @@ export function createFoldersOf(): (file: ListedFile) => readonly string[] {
       const meant = raw.flatMap((each, index) =>
         each === raw[index - 1]?.replace(archiveEnding, '') ? [] : (meaningOf(each) ?? []),
       );
-      known.set(folder, meant.filter((each, index) => each !== meant[index - 1])); // prettier-ignore
+      known.set(
+        folder,
+        meant.filter((each, index) => each !== meant[index - 1]),
+      );
     }
     return known.get(folder)!;
   };

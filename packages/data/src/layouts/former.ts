@@ -157,7 +157,8 @@ async function rowsOf(
   understood: DataDecisions | undefined,
 ): Promise<[string, string][]> {
   const rows: [string, string][] = [];
-  const [folder, own] = [dirname(table), `../${basename(directory)}/`];
+  const folder = dirname(table);
+  const own = `../${basename(directory)}/`;
   let [name, caption]: (string | undefined)[] = [];
   for await (const { value } of recordsOf(join(directory, table), understood)) {
     const record = Object(value) as Readonly<Record<string, unknown>>;

@@ -77,7 +77,8 @@ export async function surveyOf(
     hasCompanions && include === undefined
       ? findCompanions(all, kind, understood)
       : new Map<string, ListedFile[]>();
-  const [leftOut, own] = [new Set([...companions.values()].flat()), new Set(filesOf(all))];
+  const leftOut = new Set([...companions.values()].flat());
+  const own = new Set(filesOf(all));
   const samples = all.filter((file) => !leftOut.has(file));
   const others = list.files.filter((file) => !own.has(file));
   const annotations = await findAnnotations(samples, others, understood);
@@ -270,8 +271,10 @@ function setOf(
       ? source.folder
       : '';
   const directory = folder === '' ? split.path : join(split.path, folder);
-  const [own, isTrained] = [[...new Set(labels.values())].toSorted(), createClassIndex(classes)];
-  const [added, isOwn] = [own.filter((name) => isTrained(name) < 0), createClassIndex(own)];
+  const own = [...new Set(labels.values())].toSorted();
+  const isTrained = createClassIndex(classes);
+  const added = own.filter((name) => isTrained(name) < 0);
+  const isOwn = createClassIndex(own);
   const missing = classes.filter((name) => isOwn(name) < 0);
   const numberOf = createClassIndex([...classes, ...added]);
   const captions = captionsOf(split, sources.captions);

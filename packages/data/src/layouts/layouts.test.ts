@@ -640,7 +640,13 @@ test('an array for each sample, in folders by class', async () => {
     'yes/1.npy': array(5, 6),
   });
   const dataset = await open();
-  assert.deepEqual([valuesOf(dataset, 'x'), valuesOf(dataset, 'label')], [[1, 2, 3, 4, 5, 6], [0, 0, 1]]); // prettier-ignore
+  assert.deepEqual(
+    [valuesOf(dataset, 'x'), valuesOf(dataset, 'label')],
+    [
+      [1, 2, 3, 4, 5, 6],
+      [0, 0, 1],
+    ],
+  );
   await writeFiles(directory, { 'yes/1.npy': npy('<f4', [4], new Float32Array(4)) });
   await assert.rejects(
     async () => (await open()).computeSha256(),

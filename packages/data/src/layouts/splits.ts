@@ -69,7 +69,10 @@ export function guessSplits(all: Samples, meaning: FolderMeaning): SplitChoice {
   if (byFolders.heldOut.length > 0) return byFolders;
   if (byFolders.train === together.train) checkNoSplitsBelow(all);
   // A folder `train` alone may hold the samples of all splits.
-  const coded = all.annotations.flatMap((table) => allColumns([table])).filter(codesOf).map(({ tables, columns }) => ({ tables, columns })); // prettier-ignore
+  const coded = all.annotations
+    .flatMap((table) => allColumns([table]))
+    .filter(codesOf)
+    .map(({ tables, columns }) => ({ tables, columns }));
   const columns = [...columnsCalled(all.annotations, splitColumns), ...coded];
   return (
     inLists(all) ??
@@ -85,12 +88,16 @@ export function guessSplits(all: Samples, meaning: FolderMeaning): SplitChoice {
  */
 function checkNoSplitsBelow({ path, samples, foldersOf }: Samples): void {
   // The advice names the largest: others may be masks or thumbnails.
-  const paths = [...grouped(samples, foldersOf)].map(([path, files]) => ({ path, bytes: bytesOf(files) })).toSorted((one, other) => other.bytes - one.bytes).map((each) => each.path); // prettier-ignore
+  const paths = [...grouped(samples, foldersOf)]
+    .map(([path, files]) => ({ path, bytes: bytesOf(files) }))
+    .toSorted((one, other) => other.bytes - one.bytes)
+    .map((each) => each.path);
   const named = (part: Part): readonly string[] | undefined => {
     const found = paths.find((each) => each.some((name) => partOfFolder(name) === part));
     return found?.slice(0, found.findIndex((name) => partOfFolder(name) === part) + 1);
   };
-  const [train, test] = [named('train'), named('test') ?? named('validation')];
+  const train = named('train');
+  const test = named('test') ?? named('validation');
   if (train === undefined || test === undefined) return;
   const one =
     train.length > 1
@@ -121,10 +128,8 @@ export function splitsNamed(all: Samples, option: string): SplitChoice {
     const folders = [...new Set(all.samples.map(all.foldersOf))].flatMap((each) =>
       each.map((_, end) => each.slice(0, end + 1).join('/')),
     );
-    const [folder, list] = [
-      folders.find(isNamed),
-      all.annotations.find((each) => isNamed(each.name))?.name,
-    ];
+    const folder = folders.find(isNamed);
+    const list = all.annotations.find((each) => isNamed(each.name))?.name;
     const isOnly = folders.every((each) => !isNamed(each) || `${each}/`.startsWith(`${folder}/`));
     if (folder !== undefined) return isOnly ? { folder } : { folders: baseOf(folder) };
     return list === undefined
@@ -133,7 +138,8 @@ export function splitsNamed(all: Samples, option: string): SplitChoice {
         )
       : { list };
   };
-  const [train, test] = [sourceOf('train'), sourceOf('test')];
+  const train = sourceOf('train');
+  const test = sourceOf('test');
   return { train: train ?? together.train, heldOut: test === undefined ? [] : [test] };
 }
 
@@ -204,10 +210,8 @@ function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning
       above = [...above, names[0]!];
       continue;
     }
-    const [train, other] = [
-      names.find((name) => partOf(name) === 'train')!,
-      names.find((name) => partOf(name) === undefined),
-    ];
+    const train = names.find((name) => partOf(name) === 'train')!;
+    const other = names.find((name) => partOf(name) === undefined);
     const holdsSamples = paths.some((each) => each.length === depth + 1 && each[depth] === train);
     if (meaning === 'auto' && choice.heldOut.length === 0 && other !== undefined && holdsSamples)
       return {
@@ -290,5 +294,9 @@ export const tellsSplits = (source: Columns): boolean =>
 function inColumn({ annotations }: Samples, source: Columns): SplitChoice | undefined {
   const values = [...new Set([...valuesIn(annotations, source).values()].flat())];
   const coded = values.length <= 3 ? codesOf(source) : undefined;
-  return choiceAmong(values, (value) => partOfFolder(value) ?? coded?.[value.toLowerCase()], (value) => ({ ...source, value })); // prettier-ignore
+  return choiceAmong(
+    values,
+    (value) => partOfFolder(value) ?? coded?.[value.toLowerCase()],
+    (value) => ({ ...source, value }),
+  );
 }

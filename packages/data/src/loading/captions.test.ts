@@ -160,7 +160,8 @@ test('the test split is read with the words of the training split, and shown by 
     'train/b.png',
     'test/c.png',
   );
-  const [train, heldOut] = [await open(), await open({ split: 'test' })];
+  const train = await open();
+  const heldOut = await open({ split: 'test' });
   assert.deepEqual(captionsOf(heldOut), ['a blue cat']);
   await write({ 'test/metadata.csv': 'id\n1\n' });
   assert.equal(

@@ -319,10 +319,8 @@ function arePicturesTheData(
 ): boolean {
   const stems = new Set(samples.map(({ name }) => withoutEnding(name)));
   const others = list.files.filter(({ name }) => !stems.has(withoutEnding(name)));
-  const [arrays, tables] = [
-    others.filter(({ name }) => isArrays(baseOf(name))),
-    others.filter(({ name }) => isTable(name)),
-  ];
+  const arrays = others.filter(({ name }) => isArrays(baseOf(name)));
+  const tables = others.filter(({ name }) => isTable(name));
   if (wanted === 'numbers' && arrays.length + tables.length > 0) return false;
   if (annotations.found.some(({ rows, firstName = '' }) => rows.length > 0 || isPicture(firstName)))
     return true;
@@ -425,10 +423,8 @@ async function tableByContent(
   { path, understood }: Search,
   files: readonly ListedFile[],
 ): Promise<string | undefined> {
-  const [unread, others] = [
-    files.filter(({ name }) => isOtherFormat(name)),
-    files.filter(({ name }) => !isOtherFormat(name)),
-  ];
+  const unread = files.filter(({ name }) => isOtherFormat(name));
+  const others = files.filter(({ name }) => !isOtherFormat(name));
   const tables = (await tablesAmong(others, understood)).map((file) => file.path);
   if (tables.length === 0 && understood === undefined && bytesOf(unread) > bytesOf(others))
     refuseUnread(

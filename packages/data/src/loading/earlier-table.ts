@@ -17,7 +17,8 @@ export function choicesAsIn(
   earlier: Pick<Dataset, 'decisions'>,
   table: Dataset,
 ): Pick<TableChoices, 'target' | 'columns'> {
-  const [before, now] = [schemaOf(earlier), schemaOf(table)];
+  const before = schemaOf(earlier);
+  const now = schemaOf(table);
   // Without a target, nothing is left out, and whole numbers are no classes.
   if (
     before === undefined ||

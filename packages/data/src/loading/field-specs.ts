@@ -131,7 +131,8 @@ function momentsOf(field: Field, dataset: ReadableDataset): Pick<NumberSpec, 'me
   const elements = elementCount(field.shape);
   if (!dataset.isResident || elements > maximumStandardized) return {};
   const meansOf = (stat: (value: number, element: number) => number): Float64Array => {
-    const [sums, counts] = [new Float64Array(elements), new Float64Array(elements)];
+    const sums = new Float64Array(elements);
+    const counts = new Float64Array(elements);
     for (const values of valuesOf(field, dataset))
       values.forEach((value, index) => {
         if (Number.isNaN(value)) return;

@@ -120,11 +120,20 @@ function rowSource(
         sheet === undefined && hasTrainedSheet ? await readTable([path], schema!.sheet) : largest;
       const table = schema === undefined ? given : withNames(given, schema, stored);
       const positions = positionsOf(stored, table.names, path);
-      const marked = await withMarksOf(table, stored.map((column) => column.schema), positions, separator); // prettier-ignore
+      const marked = await withMarksOf(
+        table,
+        stored.map((column) => column.schema),
+        positions,
+        separator,
+      );
       const { columns: schemas, warnings } = await withDateOrdersOf(table, marked, positions);
       const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
       const read = ({ line, cells }: Row): ModelSample =>
-        sampleOfRow(columns, positions.map((position) => cells[position]!), () => `${path}: ${table.placeOf(line)}`); // prettier-ignore
+        sampleOfRow(
+          columns,
+          positions.map((position) => cells[position]!),
+          () => `${path}: ${table.placeOf(line)}`,
+        );
       return {
         ...table,
         warnings,

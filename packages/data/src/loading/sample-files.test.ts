@@ -55,13 +55,17 @@ for (const kind of testedKinds)
     const open = (path: string, more: Partial<DataRequest> = {}) =>
       openDataset({ path, split: 'train', ...kind.request, ...more });
     const splits = (count: number): Files =>
-      filesFor(kind, numbered(count, (at) => [`train/${at}`, `test/${at}`])); // prettier-ignore
+      filesFor(
+        kind,
+        numbered(count, (at) => [`train/${at}`, `test/${at}`]),
+      );
     const damaged = (...stems: string[]): Files =>
       Object.fromEntries(stems.map((stem) => [`${stem}.${ending}`, '<html>Not found</html>']));
 
     test('a few damaged files are left out of both splits, and a resume follows their list', async () => {
       const path = await folder({ ...splits(12), ...damaged('train/x', 'test/y') });
-      const [training, heldOut] = [await open(path), await open(path, { split: 'test' })];
+      const training = await open(path);
+      const heldOut = await open(path, { split: 'test' });
       assert.deepEqual([training.count, heldOut.count], [12, 12]);
       assert.match(warnings(training).join(), /^Left out 2 .*train\/x\.\w+.* test\/y\./);
       const understood = asStored(training.decisions);
@@ -94,7 +98,13 @@ for (const kind of testedKinds)
     });
 
     test('a class is not lost to damage without asking', async () => {
-      const path = await folder({ ...filesFor(kind, numbered(9, (at) => `a/${at}`)), ...damaged('b/1') }); // prettier-ignore
+      const path = await folder({
+        ...filesFor(
+          kind,
+          numbered(9, (at) => `a/${at}`),
+        ),
+        ...damaged('b/1'),
+      });
       await assert.rejects(open(path, { labels: 'folders' }), refused(/b\/1\.\w+ cannot be used/));
     });
 
@@ -114,7 +124,7 @@ for (const kind of testedKinds)
         const understood = asStored(training.decisions);
         const heldOut = namesIn(await open(path, { holdOut: 0.2, understood, split: 'test' }));
         assert.deepEqual([heldOut.length, new Set(heldOut.map(groupOf)).size], [6, 2]);
-        assert.deepEqual(namesIn(training).filter((name) => !heldOut.includes(name)).length, 24); // prettier-ignore
+        assert.deepEqual(namesIn(training).filter((name) => !heldOut.includes(name)).length, 24);
       });
 
     test('on labels that are noise within groups, the nearest neighbour is at chance', async () => {
@@ -128,14 +138,16 @@ for (const kind of testedKinds)
       const accuracy = async (groupBy?: string): Promise<number> => {
         const samplesIn = async (split: 'train' | 'test') => {
           const dataset = await open(path, { holdOut: 0.5, labels: 'label', groupBy, split });
-          const [values, labels] = [valuesOf(dataset), valuesOf(dataset, 'label')];
+          const values = valuesOf(dataset);
+          const labels = valuesOf(dataset, 'label');
           const size = values.length / labels.length;
           return labels.map((label, id) => ({
             label,
             x: values.slice(id * size, (id + 1) * size),
           }));
         };
-        const [training, heldOut] = [await samplesIn('train'), await samplesIn('test')];
+        const training = await samplesIn('train');
+        const heldOut = await samplesIn('test');
         const right = heldOut.filter(({ label, x }) => {
           const distances = training.map((other) =>
             other.x.reduce((sum, value, at) => sum + Math.abs(value - x[at]!), 0),
@@ -144,13 +156,17 @@ for (const kind of testedKinds)
         });
         return right.length / heldOut.length;
       };
-      const [inGroups, oneByOne] = [await accuracy(), await accuracy('none')];
+      const inGroups = await accuracy();
+      const oneByOne = await accuracy('none');
       assert.ok(inGroups <= 0.7 && oneByOne >= 0.85, `${inGroups}, ${oneByOne}`);
     });
 
     test('classes, composers and numbered files are no groups, unless --group-by says so', async () => {
       const path = await folder(
-        filesFor(kind, numbered(6, (at) => ['bach', 'byrd', 'liszt'].map((name) => `${name}/${name}_${at}`))), // prettier-ignore
+        filesFor(
+          kind,
+          numbered(6, (at) => ['bach', 'byrd', 'liszt'].map((name) => `${name}/${name}_${at}`)),
+        ),
       );
       for (const labels of ['none', 'folders'])
         assert.match(said(await open(path, { holdOut: 0.3, labels })), /Groups: none/);
@@ -182,7 +198,8 @@ for (const kind of testedKinds)
     });
 
     test('a folder that repeats the one around it is read once, if its content is the same', async () => {
-      const [outer, inner] = [['talk/1', 'talk/2'], ['talk/talk/1', 'talk/talk/2']]; // prettier-ignore
+      const outer = ['talk/1', 'talk/2'];
+      const inner = ['talk/talk/1', 'talk/talk/2'];
       const copied = await folder({ ...filesFor(kind, outer), ...filesFor(kind, inner) });
       assert.equal((await open(copied)).count, 2);
       assert.equal((await open(await folder(filesFor(kind, [...outer, ...inner])))).count, 4);
@@ -218,7 +235,13 @@ test('valid files without samples are named, however many they are', async () =>
 
 test('recordings in formats that are not read are refused until they are converted', async () => {
   const originals = { 'rain/1.aiff': 'FORM....AIFF', 'rain/2.m4a': '....ftypM4A ' };
-  const path = await folder({ ...filesFor(sound!, numbered(40, (at) => `dog/${at}`)), ...originals }); // prettier-ignore
+  const path = await folder({
+    ...filesFor(
+      sound!,
+      numbered(40, (at) => `dog/${at}`),
+    ),
+    ...originals,
+  });
   const open = () => openDataset({ path, split: 'train', ...sound!.request });
   await assert.rejects(open(), refused(/'ffmpeg -i FILE NEW\.wav' may convert it/));
   await writeFiles(path, filesFor(sound!, ['rain/1', 'rain/2']));
@@ -270,7 +293,10 @@ test("in a private run, one more image moves no other to another split, and grou
   assert.equal(heldOut.length, 2 * new Set(heldOut.map((name) => name.split('_')[0])).size);
   for (const more of ['a_0', 'p3_2', 'z_0']) {
     const others = namesIn(await open([...stems, more], 'name'));
-    assert.deepEqual(others.filter((name) => name !== `${more}.png`), heldOut); // prettier-ignore
+    assert.deepEqual(
+      others.filter((name) => name !== `${more}.png`),
+      heldOut,
+    );
   }
   assert.match(said(await open(stems)), /Groups: none/);
 });
@@ -287,23 +313,75 @@ describe('without a recipe', () => {
   const table = (header: string, rowOf: (row: number) => string): string =>
     [header, ...numbered(400, rowOf)].join('\n');
   const cases: Record<string, readonly [expected: string | RegExp, ...Files[]]> = {
-    'transcripts in their own folder': ['sound', sized('wav/#.wav', 3, 50), sized('txt/#.txt', 3, 90)],
-    'two transcripts for each': ['sound', sized('#.wav', 3, 50), sized('#.a.txt', 3, 90), sized('#.b.txt', 3, 90)],
-    'lists in the folder of each song': ['music', sized('#/song.mid', 3, 50), sized('#/beats.txt', 3, 90), sized('#/chords.txt', 3, 90)],
-    'lists in folders named after the songs': ['music', sized('midi/#.mid', 3, 50), sized('notes/#/beats.txt', 3, 90)],
-    'scores beside their recordings': ['music', sized('midi/#.mid', 3, 50), sized('audio/#.wav', 3, 9000)],
+    'transcripts in their own folder': [
+      'sound',
+      sized('wav/#.wav', 3, 50),
+      sized('txt/#.txt', 3, 90),
+    ],
+    'two transcripts for each': [
+      'sound',
+      sized('#.wav', 3, 50),
+      sized('#.a.txt', 3, 90),
+      sized('#.b.txt', 3, 90),
+    ],
+    'lists in the folder of each song': [
+      'music',
+      sized('#/song.mid', 3, 50),
+      sized('#/beats.txt', 3, 90),
+      sized('#/chords.txt', 3, 90),
+    ],
+    'lists in folders named after the songs': [
+      'music',
+      sized('midi/#.mid', 3, 50),
+      sized('notes/#/beats.txt', 3, 90),
+    ],
+    'scores beside their recordings': [
+      'music',
+      sized('midi/#.mid', 3, 50),
+      sized('audio/#.wav', 3, 9000),
+    ],
     'a few scores among recordings': ['sound', sized('#.mid', 1, 50), sized('#.wav', 5, 9000)],
-    'a large table about the samples': ['music', sized('#.mid', 3, 50), { 'index.csv': table('file,x', (row) => `n${row}.mid,1`) }],
-    'thumbnails in their own folder': ['video', sized('#.mp4', 3, 9000), sized('thumbs/#_small.jpg', 3, 90)],
-    'films and their sound tracks': [/3 videos .* and 3 recordings .* --recipe video or --recipe sound/, sized('#.mp4', 3, 9000), sized('#.wav', 3, 900)],
+    'a large table about the samples': [
+      'music',
+      sized('#.mid', 3, 50),
+      { 'index.csv': table('file,x', (row) => `n${row}.mid,1`) },
+    ],
+    'thumbnails in their own folder': [
+      'video',
+      sized('#.mp4', 3, 9000),
+      sized('thumbs/#_small.jpg', 3, 90),
+    ],
+    'films and their sound tracks': [
+      /3 videos .* and 3 recordings .* --recipe video or --recipe sound/,
+      sized('#.mp4', 3, 9000),
+      sized('#.wav', 3, 900),
+    ],
     'live photos': ['pictures', sized('#.heic', 3, 900), sized('#.mov', 3, 2000)],
     'images with a short sound each': ['pictures', sized('#.jpg', 3, 900), sized('#.wav', 3, 90)],
-    'many photos and a long film': [/--recipe video or --recipe pictures/, sized('#.jpg', 9, 90), sized('film.mp4', 1, 9000)],
-    'a table and some jingles': [/--recipe sound or --recipe numbers/, sized('#.wav', 3, 50), { 'homes.csv': table('a,b', (row) => `${row},1`) }],
+    'many photos and a long film': [
+      /--recipe video or --recipe pictures/,
+      sized('#.jpg', 9, 90),
+      sized('film.mp4', 1, 9000),
+    ],
+    'a table and some jingles': [
+      /--recipe sound or --recipe numbers/,
+      sized('#.wav', 3, 50),
+      { 'homes.csv': table('a,b', (row) => `${row},1`) },
+    ],
     'books and a jingle': ['text', sized('#.txt', 3, 900), sized('jingle.wav', 1, 50)],
-    'AAC with a table of labels': ['sound', sized('#.m4a', 3, 50), { 'metadata.csv': table('file_name,label', (row) => `n${row}.m4a,a`) }],
-    'an archive beside a small table about it': ['sound', { 'audio.zip': zipSync(filesFor(sound!, ['a', 'b']), { level: 0 }), 'x.csv': 'f\na.wav\nb.wav' }],
-  }; // prettier-ignore
+    'AAC with a table of labels': [
+      'sound',
+      sized('#.m4a', 3, 50),
+      { 'metadata.csv': table('file_name,label', (row) => `n${row}.m4a,a`) },
+    ],
+    'an archive beside a small table about it': [
+      'sound',
+      {
+        'audio.zip': zipSync(filesFor(sound!, ['a', 'b']), { level: 0 }),
+        'x.csv': 'f\na.wav\nb.wav',
+      },
+    ],
+  };
   for (const [name, [expected, ...files]] of Object.entries(cases))
     test(name, async () => {
       const describing = describeData(await folder(Object.assign({}, ...files) as Files));

@@ -83,7 +83,8 @@ test('a medium is recognised in a folder, and as a single file', async () => {
 
 test('every tenth file of each class is held out whole, and no sample is lost or in both splits', async () => {
   const path = await folder({ ...many(20, 'a/'), ...many(10, 'b/', 20), ...many(1, 'c/', 30) });
-  const [training, heldOut] = [await open(path), await open(path, { split: 'test' })];
+  const training = await open(path);
+  const heldOut = await open(path, { split: 'test' });
   assert.deepEqual(
     [...new Set(samplesOf(heldOut))],
     ['a/109.beads: a', 'a/119.beads: a', 'b/109.beads: b'],
@@ -113,10 +114,8 @@ test('of few files, the end of each is held out; of very few samples, none', asy
 });
 
 test('the records of a source that turns out to be damaged are taken back', async () => {
-  const [whole, path] = [
-    await folder(many(4)),
-    await folder({ ...many(4), '101a.beads': [1, 2, 255, 3] }),
-  ];
+  const whole = await folder(many(4));
+  const path = await folder({ ...many(4), '101a.beads': [1, 2, 255, 3] });
   assert.equal((await open(path)).computeSha256(), (await open(whole)).computeSha256());
 });
 
@@ -156,7 +155,13 @@ test('files are decoded once, and again if they change or the cache is damaged',
     const dataset = await open(path);
     return [decoded - before, valuesOf(dataset)[0]];
   };
-  assert.deepEqual([await decodes(), await decodes()], [[2, 50], [0, 50]]); // prettier-ignore
+  assert.deepEqual(
+    [await decodes(), await decodes()],
+    [
+      [2, 50],
+      [0, 50],
+    ],
+  );
   const cache = join(root, 'cache/lockstep/media');
   for (const name of await readdir(cache)) await truncate(join(cache, name), 9);
   assert.deepEqual(await decodes(), [2, 50]);

@@ -58,7 +58,8 @@ export async function openMedia(
         sha256(`${sha256Of([records.file])} ${sha256(new Uint8Array(chosen.ids.buffer))}`),
       read(name, ids, out, random) {
         checkedField({ fields: [field], count: chosen.ids.length }, name, ids, out);
-        const [bytes, stored] = [fieldBytes(field), ids.map((id) => chosen.ids[id]!)];
+        const bytes = fieldBytes(field);
+        const stored = ids.map((id) => chosen.ids[id]!);
         if (reader.toField === undefined) return readRows(records.file, 0, bytes, stored, out);
         const record = new Uint8Array(reader.recordBytes?.(format) ?? bytes);
         stored.forEach((id, row) => {
@@ -155,7 +156,8 @@ function recordsOf(
 ) {
   const { counts } = records;
   const held = share === undefined ? undefined : holdOut(counts, set, share, understood);
-  const [ids, sources] = [[] as number[], [] as number[]];
+  const ids = [] as number[];
+  const sources = [] as number[];
   let first = 0;
   counts.forEach((count, source) => {
     const cut = count - (held?.counts[source] ?? 0);

@@ -96,12 +96,15 @@ async function decodeAll(
   { reader, format, noun, say }: Decoding,
   out: Pick<CacheWriter, 'write' | 'takeBack'>,
 ): Promise<Index> {
-  const [counts, remarks] = [[] as number[], new Map<string, number[]>()];
-  const [damaged, empty] = [[] as [number, string][], [] as [number, string][]];
+  const counts = [] as number[];
+  const remarks = new Map<string, number[]>();
+  const damaged = [] as [number, string][];
+  const empty = [] as [number, string][];
   let toldAt = performance.now();
   for (const [number, source] of set.files.entries()) {
     const predicates = new Set<string>();
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     try {
       for await (const record of reader.records(source, format, (said) => predicates.add(said))) {
         out.write(record);

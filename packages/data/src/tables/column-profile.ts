@@ -126,7 +126,8 @@ export class ColumnProfile {
     this.firstOther ??= { line, cell };
     // Parsing dates takes time, and most columns of words show at once that they hold none.
     if (this.otherCount > 100 + 2 * Math.max(this.dateCounts.dmy, this.dateCounts.mdy)) return;
-    const [dayFirst, monthFirst] = [dateOf(text, 'dmy'), dateOf(text, 'mdy')];
+    const dayFirst = dateOf(text, 'dmy');
+    const monthFirst = dateOf(text, 'mdy');
     if (dayFirst !== undefined) this.dateCounts.dmy += 1;
     if (monthFirst !== undefined) this.dateCounts.mdy += 1;
     this.hasDateOrder ||= dayFirst !== monthFirst;

@@ -53,7 +53,8 @@ export async function withDateOrdersOf(
 }
 
 function note(evidence: Evidence, cell: string): void {
-  const [dayFirst, monthFirst] = [dateOf(cell, 'dmy'), dateOf(cell, 'mdy')];
+  const dayFirst = dateOf(cell, 'dmy');
+  const monthFirst = dateOf(cell, 'mdy');
   if (dayFirst === monthFirst) return;
   if (dayFirst === undefined) evidence.only.mdy += 1;
   else if (monthFirst === undefined) evidence.only.dmy += 1;

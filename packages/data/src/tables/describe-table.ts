@@ -153,7 +153,8 @@ function contentOf({ schema, field: { names }, values }: TableColumn): string {
     return `${names.length} ${schema.role === 'target' ? 'classes' : 'categories'}: ${shortList(shares)}`;
   }
   const isDate = schema.type === 'date';
-  let [least, greatest] = [Infinity, -Infinity];
+  let least = Infinity;
+  let greatest = -Infinity;
   for (let index = 0; index < values.length; index += isDate ? dateFeatures.length : 1) {
     // NaN is neither.
     if (values[index]! < least) least = values[index]!;

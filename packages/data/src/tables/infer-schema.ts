@@ -129,7 +129,11 @@ export function columnCalled(
   name: string,
   purpose: string,
 ): number {
-  const own = renames.split(',').find((pair) => pair.startsWith(`${name}=`))?.slice(name.length + 1) ?? name; // prettier-ignore
+  const own =
+    renames
+      .split(',')
+      .find((pair) => pair.startsWith(`${name}=`))
+      ?.slice(name.length + 1) ?? name;
   const index = [
     table.names.indexOf(own),
     fieldNames(profiles).indexOf(own),
@@ -261,7 +265,12 @@ const textsOf = ({ isFull, counts }: ColumnProfile['words']): string =>
 /**
  * The words of a name, in lower case and with spaces between them: `PassengerId` is 'passenger id'.
  */
-export const wordsOf = (name: string): string => name.replaceAll(/([a-z])([A-Z])/g, '$1 $2').toLowerCase().replaceAll(/[^a-z\d#]+/g, ' ').trim(); // prettier-ignore
+export const wordsOf = (name: string): string =>
+  name
+    .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
+    .toLowerCase()
+    .replaceAll(/[^a-z\d#]+/g, ' ')
+    .trim();
 
 /**
  * Matches the words of names for identifiers, and for the index that pandas and R save with a

@@ -58,7 +58,14 @@ export function modelColumns(
   const columns = table?.columns ?? [];
   return inputs.map(({ name: field, spec }) => {
     const name = formerNames.get(field) ?? field;
-    const stored = columns[fieldNames(columns).indexOf(name)] ?? columns[findColumns([name], columns.map((each) => each.name))[0]!]; // prettier-ignore
+    const stored =
+      columns[fieldNames(columns).indexOf(name)] ??
+      columns[
+        findColumns(
+          [name],
+          columns.map((each) => each.name),
+        )[0]!
+      ];
     const refuse = (problem: string): never => {
       throw new LockstepError(
         'usage',

@@ -54,7 +54,8 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
       for (const file of files) for await (const group of file.groups(names)) yield rowsOf(group);
     },
     placeOf(line) {
-      let [shard, row] = [0, line];
+      let shard = 0;
+      let row = line;
       for (; row > files[shard]!.rowCount; shard += 1) row -= files[shard]!.rowCount;
       return shard === 0 ? `row ${row}` : `row ${row} of ${basename(paths[shard]!)}`;
     },

@@ -123,7 +123,8 @@ export const hasLastLabel = (decisions: readonly Decision[] = []): boolean =>
  */
 export async function endsWithLabel(table: Table): Promise<boolean> {
   if ((table.hasNames && !table.areNumbered) || labelColumn(table.names) !== 0) return false;
-  const [first, last] = [new Set<string>(), new Set<string>()];
+  const first = new Set<string>();
+  const last = new Set<string>();
   for await (const rows of table.portions())
     for (const { cells } of rows) {
       if (first.add(cells[0]!).size > 1) return false;

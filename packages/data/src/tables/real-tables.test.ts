@@ -33,10 +33,8 @@ const visits = (
   ...rowsOf(200, (row) => `${key(row % 40)},${(row % 40) + 0.5},${row + 0.5},${(row * 7) % 11}.5`),
 ];
 async function peopleInBoth(lines: readonly string[], more: Partial<DataRequest> = {}) {
-  const [train, held] = [
-    valuesOf(await open(lines, { holdOut: 0.25, ...more }), 'who'),
-    valuesOf(await open(lines, { holdOut: 0.25, ...more, split: 'test' }), 'who'),
-  ];
+  const train = valuesOf(await open(lines, { holdOut: 0.25, ...more }), 'who');
+  const held = valuesOf(await open(lines, { holdOut: 0.25, ...more, split: 'test' }), 'who');
   assert.equal(train.length + held.length, lines.length - 1);
   return new Set(held.filter((person) => train.includes(person))).size;
 }
@@ -133,24 +131,27 @@ test('a row of units may have gaps and dashes', async () => {
 });
 
 test('codes that a float32 would not keep are categories, unless the recipe names its fields', async () => {
-  const columns: Record<string, readonly [cells: string[], predicted: string, generated: string]> = {
-    diagnosis: [['042', '0042'], 'category', 'category'],
-    prefix: [['030', '0421', '89'], 'category', 'category'],
-    barcode: [['2001234500017', '2001234500024'], 'category', 'category'],
-    card: [['12345678901234567891', '12345678901234567892'], 'category', 'category'],
-    people: [['83240525', '9006398'], 'number', 'category'],
-    zip: [['04109', '10115'], 'number', 'number'],
-    budget: [['20000000', '500'], 'number', 'number'],
-    order_date: [['20210413', '20211201'], 'date', 'date'],
-    due_date: [['44299', '44300'], 'date', 'date'],
-  }; // prettier-ignore
+  const columns: Record<string, readonly [cells: string[], predicted: string, generated: string]> =
+    {
+      diagnosis: [['042', '0042'], 'category', 'category'],
+      prefix: [['030', '0421', '89'], 'category', 'category'],
+      barcode: [['2001234500017', '2001234500024'], 'category', 'category'],
+      card: [['12345678901234567891', '12345678901234567892'], 'category', 'category'],
+      people: [['83240525', '9006398'], 'number', 'category'],
+      zip: [['04109', '10115'], 'number', 'number'],
+      budget: [['20000000', '500'], 'number', 'number'],
+      order_date: [['20210413', '20211201'], 'date', 'date'],
+      due_date: [['44299', '44300'], 'date', 'date'],
+    };
   const all = Object.values(columns);
   const lines = [
     `${Object.keys(columns).join()},y`,
     ...rowsOf(30, (row) => `${all.map(([cells]) => cells[row % cells.length]).join()},${row}.5`),
   ];
   const typesFor = async (table: DataRequest['table']): Promise<string[]> =>
-    schemaOf(await open(lines, { table }))!.columns.slice(0, -1).map(({ type, role }) => (role === 'input' ? type : role)); // prettier-ignore
+    schemaOf(await open(lines, { table }))!
+      .columns.slice(0, -1)
+      .map(({ type, role }) => (role === 'input' ? type : role));
   assert.deepEqual(
     await typesFor({ hasTarget: true }),
     all.map((each) => each[1]),

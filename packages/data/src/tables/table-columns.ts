@@ -222,7 +222,12 @@ function readCategories(
       const commonest = all
         .toSorted((left, right) => right.count - left.count)
         .slice(0, schema.role === 'target' ? Infinity : limit);
-      const own = commonest.map(({ name }) => name).toSorted((left, right) => (schema.isNumeric && parseFloat(left) - parseFloat(right)) || (left < right ? -1 : 1)); // prettier-ignore
+      const own = commonest
+        .map(({ name }) => name)
+        .toSorted(
+          (left, right) =>
+            (schema.isNumeric && parseFloat(left) - parseFloat(right)) || (left < right ? -1 : 1),
+        );
       // Without a target, categories that the training split lacks follow its own. With one, the
       // model has no place for them.
       const names =
@@ -257,7 +262,8 @@ function missingIn(
   lines: Uint32Array,
 ): Pick<Field, 'missing'> {
   const [width = 1] = shape;
-  let [first, count] = [-1, 0];
+  let first = -1;
+  let count = 0;
   for (let row = values.length / width - 1; row >= 0; row -= 1)
     if (dtype === 'int32' ? values[row] === -1 : Number.isNaN(values[row * width]))
       [first, count] = [row, count + 1];

@@ -107,10 +107,8 @@ test('names of columns can be numbers', async () => {
   ]);
   assert.deepEqual(await namesOf(`,0,1,2\n${rows}`), ['column1', '0', '1', '2']);
   assert.deepEqual(await namesOf('1,2,3\n2,3,4\n1,2,3\n'), ['column1', 'column2', 'column3']);
-  const [named, unnamed] = [
-    await open(`country,2019,2020,2021\n${rows}`),
-    await open(`country,x,y,z\n${rows}`),
-  ];
+  const named = await open(`country,2019,2020,2021\n${rows}`);
+  const unnamed = await open(`country,x,y,z\n${rows}`);
   assert.deepEqual(valuesOf(named, 'column_2019'), valuesOf(unnamed, 'x'));
 });
 
@@ -306,7 +304,8 @@ test('recipes without a target, and runs of earlier versions, get the categories
   const content = 'month,day,weight\nMay 2020,2020-01-02,5 kg\nJune 2020,NA,7 kg\n';
   const namesOf = async (more: Partial<DataRequest>): Promise<unknown[]> =>
     (await open(content, 'a.csv', more)).fields.map(({ names }) => names);
-  const [months, days] = [['June 2020', 'May 2020'], ['2020-01-02', 'NA']]; // prettier-ignore
+  const months = ['June 2020', 'May 2020'];
+  const days = ['2020-01-02', 'NA'];
   assert.deepEqual(await namesOf({}), [months, days, undefined]);
   const understood = fromStored({ lockstepVersion: '0.6.1' });
   assert.deepEqual(await namesOf({ understood }), [months, days, ['5 kg', '7 kg']]);
@@ -315,10 +314,31 @@ test('recipes without a target, and runs of earlier versions, get the categories
 
 test('a resume follows the stored layout, also where a guess would find another', async () => {
   const first = await open(`Cars of 1970\n${german}`);
-  const value = { separator: ';', width: 3, topLine: 2, firstLine: 3, hasNames: true, areNumbered: false, hasUnits: false, beginsLikeNames: false }; // prettier-ignore
+  const value = {
+    separator: ';',
+    width: 3,
+    topLine: 2,
+    firstLine: 3,
+    hasNames: true,
+    areNumbered: false,
+    hasUnits: false,
+    beginsLikeNames: false,
+  };
   assert.deepEqual(first.decisions![0]!.value, value);
-  const resumed = (content: string, decisions: NonNullable<Dataset['decisions']>, changes: object): Promise<Dataset> =>
-    open(content, 'cars.csv', { understood: { reading: newestReading, decisions: decisions.with(0, { ...decisions[0]!, value: { ...(decisions[0]!.value as object), ...changes } }) } }); // prettier-ignore
+  const resumed = (
+    content: string,
+    decisions: NonNullable<Dataset['decisions']>,
+    changes: object,
+  ): Promise<Dataset> =>
+    open(content, 'cars.csv', {
+      understood: {
+        reading: newestReading,
+        decisions: decisions.with(0, {
+          ...decisions[0]!,
+          value: { ...(decisions[0]!.value as object), ...changes },
+        }),
+      },
+    });
   assert.deepEqual(read(await resumed(`Cars of 1970\n${german}`, first.decisions!, {})), wanted);
   const withUnits = await resumed(`Cars of 1970\n${german}`, first.decisions!, {
     hasUnits: true,

@@ -53,7 +53,8 @@ const patterns: Readonly<Record<DecimalMark, RegExp>> = {
   ',': /^(\d+|\d{1,3}(\.\d{3})+)?(,\d*)?(e[+-]?\d+)?$/i,
 };
 
-const [zero, minus] = ['0'.charCodeAt(0), '-'.charCodeAt(0)];
+const zero = '0'.charCodeAt(0);
+const minus = '-'.charCodeAt(0);
 
 /**
  * Reads the usual cell, such as -12.5, several times as fast as `numberOf`; undefined for all

@@ -75,7 +75,10 @@ export function fieldNames(columns: readonly { readonly name: string }[]): strin
   const taken = new Set<string>();
   return columns.map(({ name }) => {
     const withoutAccents = name.normalize('NFKD').replaceAll(/\p{M}/gu, '');
-    const letters = withoutAccents.replaceAll(/[^A-Za-z0-9_-]+/g, '_').replaceAll(/^_+|_+$/g, '').slice(0, 56); // prettier-ignore
+    const letters = withoutAccents
+      .replaceAll(/[^A-Za-z0-9_-]+/g, '_')
+      .replaceAll(/^_+|_+$/g, '')
+      .slice(0, 56);
     const usual =
       /^[A-Za-z]/.test(letters) && !reserved.has(letters) ? letters : `column_${letters}`;
     let own = usual;
@@ -86,7 +89,11 @@ export function fieldNames(columns: readonly { readonly name: string }[]): strin
 }
 
 /** A name without what people write differently: letter case, spaces and punctuation. */
-const bare = (name: string): string => name.normalize('NFKC').toLowerCase().replaceAll(/[\s_.()[\]-]/g, ''); // prettier-ignore
+const bare = (name: string): string =>
+  name
+    .normalize('NFKC')
+    .toLowerCase()
+    .replaceAll(/[\s_.()[\]-]/g, '');
 
 /**
  * Finds each of the `wanted` columns among `names`: its index, or -1. Columns of one name are taken

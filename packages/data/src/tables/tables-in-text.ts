@@ -46,7 +46,8 @@ export async function tablesAmong(
   understood?: DataDecisions,
 ): Promise<ListedFile[]> {
   if (files.length > mostFiles || formerMistakes(understood).missesTablesInText) return [];
-  const [tables, texts]: [ListedFile[], ListedFile[]] = [[], []];
+  const tables: ListedFile[] = [];
+  const texts: ListedFile[] = [];
   // Pipes and broken links have no size.
   for (const file of files.filter(({ size }) => size > 0)) {
     if (await isTableInText(file.path)) tables.push(file);

@@ -54,7 +54,8 @@ export async function readXlsxTable(
   if (chosen === undefined || chosen.cellCount === 0) refuseTable(path, 'it has no rows');
   const header =
     (stored && headerBy(stored, chosen.rows)) ?? guessHeader(chosen.rows.slice(0, sampledRows));
-  const [firstLine, width] = [header.firstLine, header.names.length];
+  const firstLine = header.firstLine;
+  const width = header.names.length;
   const rows = chosen.rows.filter(
     ({ line, cells }) => line >= firstLine && cells.slice(0, width).some((cell) => cell !== ''),
   );
@@ -137,13 +138,17 @@ async function checkSize(path: string): Promise<void> {
         'it unpacks to more than 128 MiB. Save the sheet as CSV, and give --data that file',
       );
     if (!entry.fileName.endsWith('.xml')) continue;
-    let [rows, columns] = [0, 0];
+    let rows = 0;
+    let columns = 0;
     // Matches the cells that hold something.
     for (const [, letters, row] of (await text(await zip.openReadStreamPromise(entry))).matchAll(
       /<(?:\w+:)?c r="([A-Z]+)(\d+)"[^>/]*>/g,
     )) {
       rows = Math.max(rows, Number(row));
-      columns = Math.max(columns, letters!.split('').reduce((column, letter) => column * 26 + letter.charCodeAt(0) - 64, 0)); // prettier-ignore
+      columns = Math.max(
+        columns,
+        letters!.split('').reduce((column, letter) => column * 26 + letter.charCodeAt(0) - 64, 0),
+      );
       if (rows * columns > maximumCells)
         refuseTable(
           path,

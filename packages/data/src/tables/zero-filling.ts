@@ -16,7 +16,8 @@ export class ZeroFilling {
 
   add(cell: string): void {
     // Without the sign and the unit: 5% has one digit, and 1.50 kg two decimals.
-    let [start, end] = [0, cell.length];
+    let start = 0;
+    let end = cell.length;
     while (start < end && !isDigit(cell, start) && cell[start] !== this.#mark) start += 1;
     while (end > start && !isDigit(cell, end - 1)) end -= 1;
     const at = cell.indexOf(this.#mark, start);

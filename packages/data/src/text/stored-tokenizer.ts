@@ -21,7 +21,8 @@ export interface StoredTokenizer {
 /** The largest tokenizer that is read. Those for a hundred languages have 20 MB. */
 const maximumBytes = 2 ** 28;
 /** Names of the two files of older tokenizers, such as GPT-2's. */
-const [vocabularyName, mergesName] = ['vocab.json', 'merges.txt'];
+const vocabularyName = 'vocab.json';
+const mergesName = 'merges.txt';
 const advice = `Save one as ${tokenizerName}, in Python with AutoTokenizer.from_pretrained(MODEL).save_pretrained(FOLDER).`;
 
 /** Reads a tokenizer's JSON and computes its SHA-256, without parsing it. Throws `data-invalid`. */
@@ -36,7 +37,8 @@ export async function readTokenizer(path: string): Promise<StoredTokenizer> {
   ).isDirectory();
   const folder = isFolder ? path : dirname(path);
   const file = isFolder ? join(path, tokenizerName) : path;
-  const [vocabulary, merges] = [join(folder, vocabularyName), join(folder, mergesName)];
+  const vocabulary = join(folder, vocabularyName);
+  const merges = join(folder, mergesName);
   const isOlder = isFolder ? !(await exists(file)) : basename(path) === vocabularyName;
   if (isOlder && (await exists(vocabulary)) && (await exists(merges))) {
     const json = tokenizerOfParts(await read(vocabulary), await read(merges));

@@ -109,7 +109,8 @@ async function textsAmong(
   const hasPlain = plain.some((name) => !isAbout(basename(name)));
   if (!hasPlain && files.some(isParquet)) return files.filter(isParquet);
   if (hasPlain || (wanted !== 'text' && wanted !== undefined)) return plain;
-  const [lists, unnamed]: [string[], string[]] = [[], []];
+  const lists: string[] = [];
+  const unnamed: string[] = [];
   for (const name of files.filter((each) => !isAbout(basename(each)))) {
     const start = await startOfText(join(path, name));
     if (!isTextual(start)) continue;
@@ -131,7 +132,12 @@ interface PlacedText {
 }
 
 const splitsOf = (texts: readonly PlacedText[]): (Part | undefined)[] =>
-  (['train', 'test'] as const).map((split) => partFor(split, texts.map(({ part }) => part))); // prettier-ignore
+  (['train', 'test'] as const).map((split) =>
+    partFor(
+      split,
+      texts.map(({ part }) => part),
+    ),
+  );
 
 /** Finds the split of each text. Undefined unless there are both. */
 function withSplits(

@@ -89,10 +89,8 @@ test('samples are windows that share one token, so that each is predicted once; 
         );
         const path = join(await place({ 'book.txt': bytes }), 'book.txt');
         const request = { path, recipe: recipe(length) };
-        const [train, held] = [
-          await openDataset({ ...request, split: 'train' }),
-          await openDataset({ ...request, split: 'test' }),
-        ];
+        const train = await openDataset({ ...request, split: 'train' });
+        const held = await openDataset({ ...request, split: 'test' });
         const all = Math.floor(size / (length - 1));
         assert.equal(train.count + held.count, all);
         assert.equal(held.count, Math.max(1, Math.round(all / 10)));
@@ -124,7 +122,8 @@ test('names tell what is held out, and the log says it', async () => {
       const dataset = await openDataset({ path, split, recipe: recipe(2), ...more });
       return [Buffer.from(valuesOf(dataset)).toString()[0]!, dataset.notes ?? []];
     };
-    const [[train, notes], [held]] = [await open('train'), await open('test')];
+    const [train, notes] = await open('train');
+    const [held] = await open('test');
     return { train, held, notes: notes.join(' ') };
   };
   const texts = { 'train.txt': 'aaa', 'test.txt': 'bbb', 'val.txt': 'ccc' };

@@ -190,7 +190,8 @@ function textOfRecord(record: TextRecord, field: string): string | undefined {
       typeof system === 'string' && system !== '' ? [{ role: 'system', content: system }] : [];
     return textOf([...first, ...[conversation].flat()]);
   }
-  const [asked, answers] = [valuesIn(asking), valuesIn(answering)];
+  const asked = valuesIn(asking);
+  const answers = valuesIn(answering);
   // Of a pair of answers, the rejected one is never learned.
   if (answers.length === 0) answers.push(...valuesIn(['chosen']));
   // A chosen answer without any other field has the question in it.
@@ -231,10 +232,8 @@ function textOf(value: unknown): string | undefined {
       tool_calls: calls,
       function_call: call,
     } = (turn ?? {}) as TextRecord;
-    const [speaker, text] = [
-      role ?? from,
-      contentText(content ?? said ?? callsText(calls ?? call)),
-    ];
+    const speaker = role ?? from;
+    const text = contentText(content ?? said ?? callsText(calls ?? call));
     return typeof speaker === 'string' && text !== undefined ? `${speaker}: ${text}` : undefined;
   });
   return turns.includes(undefined) ? undefined : turns.join('\n');

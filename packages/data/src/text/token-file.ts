@@ -137,7 +137,8 @@ async function* tokensOf(texts: Texts): AsyncGenerator<Uint8Array> {
 /**
  * The usual number of characters in a part, and the most of a part without a space after a word.
  */
-const [usualPart, longestPart] = [2 ** 16, 2 ** 20];
+const usualPart = 2 ** 16;
+const longestPart = 2 ** 20;
 const longestMark = 16;
 
 /**

@@ -74,7 +74,8 @@ async function matrixOf(t: TestContext, values: Float32Array, columns: number, d
 }
 
 test('a quantized number is within a step of its own, at any scale, in long rows, and in whichever rows are read', async (t) => {
-  const [rows, columns] = [3, 8192 + 64];
+  const rows = 3;
+  const columns = 8192 + 64;
   const values = Float32Array.from(
     { length: rows * columns },
     (_, index) => Math.sin(index * index) * 10 ** (((index >> 5) % 13) - 9),

@@ -78,7 +78,8 @@ export async function readQuantized(
   { first, count }: RowRange = allRows(tensor),
 ): Promise<QuantizedMatrix> {
   const { dtype, shape, pairedHeadSize = 1 } = tensor;
-  const [columns, type] = [shape.at(-1)!, blockTypes[dtype]];
+  const columns = shape.at(-1)!;
+  const type = blockTypes[dtype];
   const matrix = emptyQuantized(quantizationOf(tensor, bits)!, count, columns);
   const step = pairedHeadSize * Math.ceil(pieceLength / columns / pairedHeadSize);
   for (let done = 0; done < count; done += step) {

@@ -38,7 +38,8 @@ export function configOfGguf({ path, metadata, tensors }: GgufHeader, divisors: 
   };
   const tensor = (wanted: string) => tensors.find((each) => each.name === wanted);
   const embeddings = tensor('token_embd.weight') ?? refuse("it has no tensor 'token_embd.weight'");
-  const [hiddenSize, heads] = [take('embedding_length')!, take('attention.head_count')!];
+  const hiddenSize = take('embedding_length')!;
+  const heads = take('attention.head_count')!;
   const headSize = take('attention.key_length') ?? hiddenSize / heads;
   const share = (take('rope.dimension_count') ?? headSize) / headSize;
   const json = {
@@ -88,7 +89,8 @@ function shortest(value: number | undefined): number | undefined {
 
 function ropeOf(take: Take, divisors: Divisors): Json | undefined {
   const type: unknown = take('rope.scaling.type') ?? 'none';
-  const [factor, attention] = [take('rope.scaling.factor'), take('rope.scaling.attn_factor')];
+  const factor = take('rope.scaling.factor');
+  const attention = take('rope.scaling.attn_factor');
   const original = {
     original_max_position_embeddings: take('rope.scaling.original_context_length'),
   };
@@ -184,10 +186,8 @@ const ownSettings: Partial<
 
 function hasDivisors(json: Json, divisors: readonly number[] | undefined, path: string): boolean {
   const config = parseLlamaConfig(json, path);
-  const [plain, scaled] = [
-    ropeFrequencies({ ...config, ropeScaling: undefined }),
-    ropeFrequencies(config),
-  ];
+  const plain = ropeFrequencies({ ...config, ropeScaling: undefined });
+  const scaled = ropeFrequencies(config);
   return (
     divisors === undefined ||
     plain.every(

@@ -11,7 +11,8 @@ import { untrainedTokens } from './untrained-tokens.ts';
 const root = await mkdtemp(join(tmpdir(), 'lockstep-untrained-'));
 after(() => rm(root, { recursive: true }));
 
-const [width, lastRow] = [tinyConfig.hidden_size, tinyConfig.vocab_size - 1];
+const width = tinyConfig.hidden_size;
+const lastRow = tinyConfig.vocab_size - 1;
 const untied = { config: { tie_word_embeddings: false } };
 /** The template writes 1 and 2. The others are reserved. */
 const tokens = { used: [1, 2], added: [0, 1, 2, 200, 201] };
@@ -32,7 +33,8 @@ async function foundIn({ model, rows, value = 0.2, spread = 0 }: Case): Promise<
     dtype: 'F32',
   });
   const path = join(folder, 'model.safetensors');
-  const [bytes, tensors] = [await readFile(path), await listTensors(path)];
+  const bytes = await readFile(path);
+  const tensors = await listTensors(path);
   const { start } = tensors.findLast(({ name }) => /(embed_tokens|lm_head)\.weight$/.test(name))!;
   for (const row of rows)
     for (let index = row * width; index < (row + 1) * width; index += 1)

@@ -179,10 +179,8 @@ function ropeDivisors(config: LlamaConfig): Record<string, readonly number[]> {
   if (scaling?.type === 'longrope')
     return { rope_factors_long: scaling.longFactors, rope_factors_short: scaling.shortFactors };
   if (scaling?.type !== 'llama3') return {};
-  const [plain, scaled] = [
-    ropeFrequencies({ ...config, ropeScaling: undefined }),
-    ropeFrequencies(config),
-  ];
+  const plain = ropeFrequencies({ ...config, ropeScaling: undefined });
+  const scaled = ropeFrequencies(config);
   return { rope_freqs: plain.map((frequency, pair) => frequency / scaled[pair]!) };
 }
 

@@ -55,7 +55,8 @@ const nonlinear = Int8Array.of(
 
 /** One field of a plane. */
 function fieldOf(bytes: Uint8Array, index: number, ...[at, width, span]: Plane): number {
-  const [layer, layers] = [Math.floor(index / span), 8 / width];
+  const layer = Math.floor(index / span);
+  const layers = 8 / width;
   return (
     (bytes[at + Math.floor(layer / layers) * span + (index % span)]! >>
       (width * (layer % layers))) &
@@ -159,10 +160,8 @@ export function unpackRow(
   { codes, scales, offsets }: QuantizedRow,
 ): void {
   const { blockLength, blockBytes, groupLength, planes, codes: table, scale, offset } = type;
-  const [view, words] = [
-    new DataView(bytes.buffer, bytes.byteOffset, bytes.length),
-    new Int32Array(codes.buffer).fill(0),
-  ];
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const words = new Int32Array(codes.buffer).fill(0);
   planes.forEach((each, index) =>
     addPlane(type, each, index === 0 ? 0 : planes[0]![1], view, words),
   );

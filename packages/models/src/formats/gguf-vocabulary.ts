@@ -18,10 +18,8 @@ export const tokenTypes = {
 const contractions = "(?i:'s|'t|'re|'ve|'m|'ll|'d)";
 const beforeWord = String.raw`[^\r\n\p{L}\p{N}]?`;
 const spaces = String.raw`\s*[\r\n]+|\s+(?!\S)|\s+`;
-const [upper, lower] = [
-  String.raw`[\p{Lu}\p{Lt}\p{Lm}\p{Lo}\p{M}]`,
-  String.raw`[\p{Ll}\p{Lm}\p{Lo}\p{M}]`,
-];
+const upper = String.raw`[\p{Lu}\p{Lt}\p{Lm}\p{Lo}\p{M}]`;
+const lower = String.raw`[\p{Ll}\p{Lm}\p{Lo}\p{M}]`;
 
 /**
  * The regular expressions by which tokenizers cut a text into words, by llama.cpp's names for them.
@@ -103,7 +101,9 @@ export function tokenizerOfGguf({ path, metadata }: GgufHeader): {
       `it has ${what}. Give --tokenizer the model that it was converted from, such as hf:OWNER/NAME`,
     );
   const entry: Entry = (name) => metadata.get(`tokenizer.ggml.${name}`);
-  const [texts, types, kind] = [entry('tokens'), entry('token_type'), entry('model')];
+  const texts = entry('tokens');
+  const types = entry('token_type');
+  const kind = entry('model');
   if (!Array.isArray(texts) || !Array.isArray(types) || types.length !== texts.length)
     return refuse('no tokenizer');
   if (kind !== 'gpt2' && kind !== 'llama')
@@ -113,7 +113,8 @@ export function tokenizerOfGguf({ path, metadata }: GgufHeader): {
     .filter(({ type }) => type !== tokenTypes.unused);
   const textOf = (name: string): string | undefined =>
     tokens.find(({ id }) => id === entry(`${name}_token_id`))?.content;
-  const [bos, eos] = [textOf('bos'), textOf('eos')];
+  const bos = textOf('bos');
+  const eos = textOf('eos');
   const { addsBos, model, ...steps } =
     kind === 'gpt2' ? bytePairs(entry, refuse) : sentencePiece(entry, tokens);
   // GGUF has no setting for Phi-3's tokens, which take the white space behind them. llama.cpp goes

@@ -55,7 +55,8 @@ export async function readGguf(path: string): Promise<GgufHeader> {
       path,
       `it is GGUF of version ${version}, and little-endian files of version 2 and 3 are read`,
     );
-  const [tensorCount, entryCount] = [reader.count(), reader.count()];
+  const tensorCount = reader.count();
+  const entryCount = reader.count();
   const metadata = new Map(
     Array.from(
       { length: entryCount },
@@ -63,7 +64,8 @@ export async function readGguf(path: string): Promise<GgufHeader> {
     ),
   );
   const described = Array.from({ length: tensorCount }, () => {
-    const [name, rank] = [reader.string(), reader.uint32()];
+    const name = reader.string();
+    const rank = reader.uint32();
     if (rank < 1 || rank > 4) damaged(`'${name}' has ${rank} axes`);
     return {
       name,
@@ -84,7 +86,8 @@ export async function readGguf(path: string): Promise<GgufHeader> {
     };
     if (shape.at(-1)! % blockLength !== 0)
       damaged(`the rows of '${name}' are no whole blocks of ${dtype}`);
-    const [start, bytes] = [dataStart + offset, (elementCount(shape) / blockLength) * blockBytes];
+    const start = dataStart + offset;
+    const bytes = (elementCount(shape) / blockLength) * blockBytes;
     if (start + bytes > size)
       damaged(`it has ${size} bytes, and '${name}' ends at ${start + bytes}`);
     return { name, path, dtype, shape, start, bytes };

@@ -58,7 +58,8 @@ export async function findPeftAdapter(place: string): Promise<PeftAdapter | unde
     (folder === place && ((await has(weightsFile)) || (await has(indexFile))))
   )
     return undefined;
-  const [path, weightsPath] = [join(folder, configName), join(folder, weightsName)];
+  const path = join(folder, configName);
+  const weightsPath = join(folder, weightsName);
   const config = await readJsonFile(path, configSchema, 'configuration of a PEFT adapter');
   const { peft_type: type, r: rank, lora_alpha: alpha } = config;
   const isUneven = Object.keys({ ...config.rank_pattern, ...config.alpha_pattern }).length > 0;

@@ -49,7 +49,8 @@ export function emptyQuantized(
   columns: number,
 ): QuantizedMatrix {
   const groups = (rows * columns) / groupLength;
-  const [scales, offsets] = [new Float32Array(groups), new Float32Array(hasOffsets ? groups : 0)];
+  const scales = new Float32Array(groups);
+  const offsets = new Float32Array(hasOffsets ? groups : 0);
   return {
     bits,
     groupLength,
@@ -72,8 +73,11 @@ export function fillRows(
   fill: (index: number, row: QuantizedRow) => void,
 ): void {
   const { bits, columns, groupLength } = matrix;
-  const [codes, groups, half] = [new Int8Array(columns), columns / groupLength, columns / 8];
-  const [words, packed] = [new Int32Array(codes.buffer), new Int32Array(matrix.codes.buffer)];
+  const codes = new Int8Array(columns);
+  const groups = columns / groupLength;
+  const half = columns / 8;
+  const words = new Int32Array(codes.buffer);
+  const packed = new Int32Array(matrix.codes.buffer);
   for (let row = first; row < first + count; row += 1) {
     const ofRow = (all: Float32Array): Float32Array =>
       all.subarray(row * groups, (row + 1) * groups);
@@ -108,7 +112,8 @@ export function dequantized({
         values[start + half + index] = codes[index]! >> 4;
       }
   for (let group = 0; group < scales.length; group += 1) {
-    const [scale, offset] = [scales[group]!, hasOffsets ? offsets[group]! : 0];
+    const scale = scales[group]!;
+    const offset = hasOffsets ? offsets[group]! : 0;
     for (let index = group * groupLength; index < (group + 1) * groupLength; index += 1)
       values[index] = Math.fround(values[index]! * scale) - offset;
   }

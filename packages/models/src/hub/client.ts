@@ -237,7 +237,8 @@ export async function askContent(
     response.status === 206 &&
     response.headers.get('content-range')?.startsWith(`bytes ${start}-`) === true;
   if (response.body !== null && (isPart || response.status === 200)) {
-    const [from, length] = [isPart ? start : 0, lengthIn(response.headers)];
+    const from = isPart ? start : 0;
+    const length = lengthIn(response.headers);
     return {
       body: response.body,
       start: from,

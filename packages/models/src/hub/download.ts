@@ -90,7 +90,9 @@ async function fill(
   const { hub, file, hash, bytes } = request;
   const named = bytes === undefined ? file : `${file} (${sizeText(bytes)})`;
   let done = hash === undefined ? 0 : (await handle.stat()).size;
-  let [furthest, failures, isResumed] = [done, 0, done > 0];
+  let furthest = done;
+  let failures = 0;
+  let isResumed = done > 0;
   say(
     `Fetching ${named} from ${hub.origin}${isResumed ? `, resuming after ${sizeText(done)}` : ''}`,
   );

@@ -79,7 +79,8 @@ async function open(
   sayFirst: Logger,
 ): Promise<Repository> {
   const { name, revision } = parseSource(source);
-  const [hub, cache] = [hubOf(source, name, settings), openCache({ name, revision }, settings)];
+  const hub = hubOf(source, name, settings);
+  const cache = openCache({ name, revision }, settings);
   const state: State = { settings, hub, cache, revision, answers: new Map() };
   state.commit = isCommit(revision) ? revision : await resolveCommit(state, firstFile, sayFirst);
   const folder = cache.folderOf(state.commit);

@@ -155,7 +155,8 @@ const several = {
 };
 
 test('line ends and the encoding do not change the hash, and that of the bytes with either line end is still known', async () => {
-  const [lf, crlf] = [text(), text().replaceAll('\n', '\r\n')];
+  const lf = text();
+  const crlf = text().replaceAll('\n', '\r\n');
   const [ofLf, ofCrlf] = [lf, crlf].map((content) =>
     createHash('sha256').update(content).digest('hex'),
   );
@@ -164,7 +165,8 @@ test('line ends and the encoding do not change the hash, and that of the bytes w
     assert.deepEqual([hash, new Set(formerHashes)], [ofLf, new Set([ofLf, ofCrlf])]);
   }
   // As `>` of Windows PowerShell writes it.
-  const [file, utf16] = [path.join(folder, 'utf-16.mjs'), Buffer.from(`\ufeff${crlf}`, 'utf16le')];
+  const file = path.join(folder, 'utf-16.mjs');
+  const utf16 = Buffer.from(`\ufeff${crlf}`, 'utf16le');
   await writeFile(file, utf16);
   const { hash, formerHashes } = await loadRecipe(file);
   assert.deepEqual(
@@ -175,7 +177,8 @@ test('line ends and the encoding do not change the hash, and that of the bytes w
   const converted = Object.fromEntries(
     Object.entries(several).map(([name, content]) => [name, content.replaceAll('\n', '\r\n')]),
   );
-  const [unix, windows] = [await loadWith('unix', several), await loadWith('windows', converted)];
+  const unix = await loadWith('unix', several);
+  const windows = await loadWith('windows', converted);
   assert.deepEqual(
     [windows.hash, new Set(windows.formerHashes)],
     [unix.hash, new Set(unix.formerHashes)],

@@ -137,7 +137,8 @@ test('the same pictures give the same bytes', async () => {
 });
 
 test('a large grid gives others their turn, and shows the same', async () => {
-  const [count, size] = [64, 128];
+  const count = 64;
+  const size = 128;
   const values = Float32Array.from({ length: count * size * size }, (_, index) => Math.sin(index));
   let turns = 0;
   const counting = setInterval(() => (turns += 1), 0);

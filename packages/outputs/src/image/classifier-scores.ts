@@ -57,7 +57,8 @@ export async function readClassifier(
   const { describe } = recipe;
   if (describe === undefined) return fail(`its recipe '${recipe.name}' has no describe`);
   const { spec } = dataInputs(recipe).find(({ name }) => name === describe.input)!;
-  const [expected, pixels] = [elementCount(spec.shape), elementCount(shape)];
+  const expected = elementCount(spec.shape);
+  const pixels = elementCount(shape);
   if (expected !== pixels)
     fail(`it classifies images of ${expected} numbers, and these have ${pixels}`);
   return classifier;

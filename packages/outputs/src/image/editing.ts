@@ -67,7 +67,8 @@ async function checkProportions(
   mask: string,
   model: { readonly width: number; readonly height: number },
 ): Promise<void> {
-  const [image, marks] = [await readPictureSize(from), await readPictureSize(mask)];
+  const image = await readPictureSize(from);
+  const marks = await readPictureSize(mask);
   if (marks.width === model.width && marks.height === model.height) return;
   // Scaling rounds a side to whole pixels.
   const tolerance = Math.max(image.width, image.height, marks.width, marks.height);

@@ -64,10 +64,8 @@ export async function resnetScores(
   backend: BackendChoice,
   log: Log,
 ): Promise<Score[]> {
-  const [samples, training] = [
-    firstRows(compared.samples, mostFeatureImages),
-    evenlySpaced(compared.training, mostFeatureImages),
-  ];
+  const samples = firstRows(compared.samples, mostFeatureImages);
+  const training = evenlySpaced(compared.training, mostFeatureImages);
   log.info(
     `Features of ${samples.count} images and ${training.count} of training, by ${facts.source}.`,
   );
@@ -78,7 +76,8 @@ export async function resnetScores(
   resnet.dispose();
   const half = (first: number): Rows =>
     rowsAt(real, Math.floor(real.count / 2), (index) => 2 * index + first);
-  const [even, odd] = [half(0), half(1)];
+  const even = half(0);
+  const odd = half(1);
   const { precision, recall } = await precisionRecall(generated, real);
   const on = `${generated.count} images and ${real.count} of training, at ${side} x ${side} pixels, in the ${real.width} features of ${facts.source}`;
   const ofHalves = (distance: number): string =>

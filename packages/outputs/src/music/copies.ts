@@ -67,7 +67,8 @@ export function warnOfCopies(
   const longest = copiedNotes(samples, training, format).map((stretches) =>
     Math.max(0, ...stretches),
   );
-  const [count, most] = [longest.filter((notes) => notes > 0).length, Math.max(0, ...longest)];
+  const count = longest.filter((notes) => notes > 0).length;
+  const most = Math.max(0, ...longest);
   if (count === 0) return undefined;
   const which = `${count} of ${counted(samples.length, 'piece')} ${count === 1 ? 'has' : 'have'} passages of the training data, perhaps in another key`;
   return `${which}: the longest has ${most} notes. More data, fewer --epochs or a higher --temperature give fewer copies.`;

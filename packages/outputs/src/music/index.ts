@@ -5,7 +5,8 @@ import { pianoRoll } from './piano-roll.ts';
 import { sampleRate, synthesize } from './synthesizer.ts';
 
 /** The pieces of a preview share this time, with a pause after each. */
-const [previewSeconds, pauseSeconds] = [120, 0.5];
+const previewSeconds = 120;
+const pauseSeconds = 0.5;
 
 export const music: MediaOutput<MusicFormat> = {
   kind: 'music',

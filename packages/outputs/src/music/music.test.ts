@@ -20,10 +20,8 @@ const moved = (notes: readonly Note[], beats: number, semitones: number): Note[]
   notes.map((each) => ({ ...each, start: each.start + beats, pitch: each.pitch + semitones }));
 
 test('a copied passage is found in another key, with its length; short ones and plain figures are not', () => {
-  const [known, repeated] = [
-    melody(1, 100),
-    Array.from({ length: 100 }, (_, index) => note(index, 1, 60 + (index % 3))),
-  ];
+  const known = melody(1, 100);
+  const repeated = Array.from({ length: 100 }, (_, index) => note(index, 1, 60 + (index % 3)));
   const warning = (...pieces: Note[][]) =>
     warnOfCopies(setOf(...pieces).samples, setOf(known, repeated).samples, format);
   const quoting = (count: number): Note[] => [

@@ -7,13 +7,18 @@ import { type Drawing, endOf, isPitched, type Piece } from '@lockstep/data';
 type Colour = readonly [red: number, green: number, blue: number];
 
 /** The keys of a piano, two pixels each. Notes beyond them are drawn at the edge. */
-const [lowest, highest, rowHeight] = [21, 108, 2];
-const [drumRows, width] = [8, 512];
+const lowest = 21;
+const highest = 108;
+const rowHeight = 2;
+const drumRows = 8;
+const width = 512;
 const height = rowHeight * (highest - lowest + 1 + drumRows);
 /** A longer piece is drawn narrower, so that all of it fits. */
 const fewestBeats = 16;
 
-const [ground, octaveLine, drumColour]: [Colour, Colour, Colour] = [[22, 24, 32], [42, 45, 58], [215, 215, 215]]; // prettier-ignore
+const ground: Colour = [22, 24, 32];
+const octaveLine: Colour = [42, 45, 58];
+const drumColour: Colour = [215, 215, 215];
 const familyColours: readonly Colour[] = [
   [86, 180, 233],
   [240, 228, 66],
@@ -44,10 +49,8 @@ export function pianoRoll({ notes }: Piece): Drawing {
     paint(topOf(pitch) + 1, 1, 0, width, octaveLine);
   const beatWidth = width / Math.max(fewestBeats, endOf(notes));
   for (const note of notes) {
-    const [left, right] = [
-      Math.floor(note.start * beatWidth),
-      Math.floor((note.start + note.length) * beatWidth),
-    ];
+    const left = Math.floor(note.start * beatWidth);
+    const right = Math.floor((note.start + note.length) * beatWidth);
     // General MIDI's drums begin at 35, with the bass drums.
     const top = isPitched(note)
       ? topOf(note.pitch)

@@ -41,7 +41,8 @@ export function measure(
 ): Measure[] {
   const pieces = samples.map((sample) => pieceOfTokens(sample, format).notes);
   const pitched = pieces.map((notes) => notes.filter(isPitched));
-  const [count, pitchedCount] = [pieces.flat().length, pitched.flat().length];
+  const count = pieces.flat().length;
+  const pitchedCount = pitched.flat().length;
   const passages = pitched.flatMap(passagesOf);
   const pairs = pitched.map(pairBeats);
   const beats = sum(pieces.map(spanOf));
@@ -123,7 +124,8 @@ const soundingBeats = (notes: readonly Note[]): number =>
 
 /** Sums the time for which pairs of notes sound together. */
 function pairBeats(notes: readonly Note[]): readonly [consonant: number, all: number] {
-  let [good, all] = [0, 0];
+  let good = 0;
+  let all = 0;
   let sounding: Note[] = [];
   for (const note of notes) {
     sounding = sounding.filter(({ start, length }) => start + length > note.start);

@@ -8,7 +8,8 @@ import { portableCosSin } from '@lockstep/shared';
 export const sampleRate = 16_000;
 const samplesPerBeat = (60 * sampleRate) / usualBpm;
 /** Notes fade in and out, or they would click. */
-const [attackSamples, releaseSamples] = [0.005 * sampleRate, 0.06 * sampleRate];
+const attackSamples = 0.005 * sampleRate;
+const releaseSamples = 0.06 * sampleRate;
 /**
  * The most samples of notes that are added up for each sample of sound: a model that has learned
  * little may hold thousands of notes.
@@ -75,7 +76,9 @@ function addTone(
   return count;
 }
 
-const [bassDrums, snares, toms] = [[35, 36], [37, 38, 39, 40], [41, 43, 45, 47, 48, 50]]; // prettier-ignore
+const bassDrums = [35, 36];
+const snares = [37, 38, 39, 40];
+const toms = [41, 43, 45, 47, 48, 50];
 
 /** Bass drums and toms are falling tones, snares a tone with noise, and all others high noise. */
 function addDrum(sound: Float32Array, { pitch, velocity }: Note): number {
@@ -87,7 +90,9 @@ function addDrum(sound: Float32Array, { pitch, velocity }: Note): number {
       : [0, 0.25, 0.08];
   const hertz = snares.includes(pitch) ? 180 : 55 + 8 * (pitch - 35);
   const count = Math.min(sound.length, seconds * sampleRate);
-  let [phase, state, last] = [0, pitch + 1, 0];
+  let phase = 0;
+  let state = pitch + 1;
+  let last = 0;
   for (let index = 0; index < count; index += 1) {
     const left = 1 - index / (seconds * sampleRate);
     phase += (2 * Math.PI * hertz * (1 + left ** 4)) / sampleRate;

@@ -137,10 +137,8 @@ function makeThumbnail(image: Float32Array, shape: readonly number[]): Float32Ar
   const sums = new Float32Array(Math.ceil(height / pool) * columns * channels);
   for (let y = 0; y < height; y += 1)
     for (let x = 0; x < width; x += 1) {
-      const [from, to] = [
-        (y * width + x) * channels,
-        (Math.floor(y / pool) * columns + Math.floor(x / pool)) * channels,
-      ];
+      const from = (y * width + x) * channels;
+      const to = (Math.floor(y / pool) * columns + Math.floor(x / pool)) * channels;
       for (let channel = 0; channel < channels; channel += 1)
         sums[to + channel]! += image[from + channel]!;
     }

@@ -18,8 +18,10 @@ interface CentredTable {
  * C2 - 2 (C1 C2)^1/2).
  */
 export function frechetDistance(a: Rows, b: Rows): number {
-  const [first, second] = [centre(a), centre(b)];
-  const [one, other] = [covarianceOf(first.centred), covarianceOf(second.centred)];
+  const first = centre(a);
+  const second = centre(b);
+  const one = covarianceOf(first.centred);
+  const other = covarianceOf(second.centred);
   return betweenMeans(first, second) + one.trace() + other.trace() - 2 * traceOfRoot(one, other);
 }
 
@@ -34,7 +36,8 @@ export function wideFrechetDistance(a: Rows, b: Rows): number {
     CentredTable,
     CentredTable,
   ];
-  const [x, y] = [fewer.centred, more.centred];
+  const x = fewer.centred;
+  const y = more.centred;
   const products = y.mmul(x.transpose()).div(Math.sqrt((x.rows - 1) * (y.rows - 1)));
   const variance = (centred: Matrix): number => centred.norm('frobenius') ** 2 / (centred.rows - 1);
   return (

@@ -18,7 +18,8 @@ export async function kernelDistance(a: Rows, b: Rows): Promise<number> {
  * different rows.
  */
 async function meanKernel(rows: Rows, others?: Rows): Promise<number> {
-  const [own, theirs] = [squaredNorms(rows), squaredNorms(others ?? rows)];
+  const own = squaredNorms(rows);
+  const theirs = squaredNorms(others ?? rows);
   let sum = 0;
   await eachSquaredDistances(rows, others ?? rows, (row, distances) => {
     distances.forEach((distance, column) => {

@@ -79,7 +79,8 @@ test('Frechet distance is that of SciPy, and 0 between a set and itself', async 
 });
 
 test('so it is for fewer rows than features', () => {
-  const [few, more] = [numbers(4, 9, 20), numbers(5, 14, 20)];
+  const few = numbers(4, 9, 20);
+  const more = numbers(5, 14, 20);
   for (const found of [wideFrechetDistance(few, more), wideFrechetDistance(more, few)])
     assert.ok(Math.abs(found - reference.wideFrechet) < 1e-6);
 });
@@ -90,10 +91,8 @@ test('kernel distance is the unbiased estimate with the kernel of scikit-learn',
 });
 
 test('precision and recall are those of scikit-learn', async () => {
-  const [samples, real] = [
-    map(numbers(5, 130, 6), (value) => value * 0.7 + 0.2),
-    numbers(4, 120, 6),
-  ];
+  const samples = map(numbers(5, 130, 6), (value) => value * 0.7 + 0.2);
+  const real = numbers(4, 120, 6);
   assert.deepEqual(await precisionRecall(samples, real), {
     precision: reference.precision,
     recall: reference.recall,
@@ -134,7 +133,8 @@ test('structural similarity is that of scikit-image', async () => {
 });
 
 test('samples that are copies of training rows are all closer to training, and their neighbours are found', async () => {
-  const [training, others] = [numbers(3, 70, 21), numbers(8, 70, 21)];
+  const training = numbers(3, 70, 21);
+  const others = numbers(8, 70, 21);
   close(await shareCloserToTraining(numbers(1, 90, 21), training, others), reference.closer);
   const copies = asRows(training.values.slice(0, 21 * 10), 21);
   assert.equal(await shareCloserToTraining(copies, training, others), 1);
@@ -147,7 +147,8 @@ test('distances are right for rows of every width, in blocks and beyond', async 
     [each, 3] as const,
     [each, 70] as const,
   ])) {
-    const [from, to] = [numbers(1, 130, width), numbers(2, columns, width)];
+    const from = numbers(1, 130, width);
+    const to = numbers(2, columns, width);
     let rows = 0;
     await eachSquaredDistances(from, to, (row, distances) => {
       assert.equal(row, rows);

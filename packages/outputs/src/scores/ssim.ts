@@ -25,13 +25,13 @@ export function ssim(a: Float32Array, b: Float32Array, height: number, width: nu
     Float64Array.from(x, (value, index) => value * y[index]!);
   const blurred = (values: Float32Array | Float64Array): Float64Array =>
     blurRows(blurRows(values, height, width), width - ssimWindow + 1, height);
-  const [meanA, meanB] = [blurred(a), blurred(b)];
-  const [squareA, squareB, product] = [
-    blurred(products(a, a)),
-    blurred(products(b, b)),
-    blurred(products(a, b)),
-  ];
-  const [c1, c2] = [k1 ** 2, k2 ** 2];
+  const meanA = blurred(a);
+  const meanB = blurred(b);
+  const squareA = blurred(products(a, a));
+  const squareB = blurred(products(b, b));
+  const product = blurred(products(a, b));
+  const c1 = k1 ** 2;
+  const c2 = k2 ** 2;
   let sum = 0;
   for (const [index, ma] of meanA.entries()) {
     const mb = meanB[index]!;

@@ -10,10 +10,8 @@ const format = soundFormat(8000, 0.25);
 
 /** Low and high tones of random pitches, which fade at random speeds. */
 function tones(count: number, seed: number): Samples {
-  const [dice, labels] = [
-    noise(2 * count, seed),
-    Array.from({ length: count }, (_, index) => index % 2),
-  ];
+  const dice = noise(2 * count, seed);
+  const labels = Array.from({ length: count }, (_, index) => index % 2);
   const samples = labels.map((label, index) => {
     const hiss = noise(2000, 1000 * seed + index);
     const waveform = tone((600 + 2000 * label) * (1 + 0.3 * dice[2 * index]!), 0.25, 8000);

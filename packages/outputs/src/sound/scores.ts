@@ -59,7 +59,8 @@ function neighboursOf(
   const own = Array.from({ length: Math.ceil(samples.length / blockRows) }, (_, block) =>
     joinRows(thumbnails.slice(block * blockRows, (block + 1) * blockRows)),
   );
-  let [first, waiting] = [0, [] as Float32Array[]];
+  let first = 0;
+  let waiting = [] as Float32Array[];
   const compare = (): void => {
     const others = joinRows(waiting);
     for (const [block, rows] of own.entries()) {
@@ -165,7 +166,8 @@ export function baseline(
   { training }: References,
   { frames }: SoundFormat,
 ): Samples & { name: string } {
-  const [classes, next] = [[...byClass(training)], sequence(0, 0, 0, 0)];
+  const classes = [...byClass(training)];
+  const next = sequence(0, 0, 0, 0);
   const drawn = Array.from(
     { length: baselineCount },
     (_, index) => classes[index % classes.length]!,

@@ -18,12 +18,14 @@ export interface ComparedColumn {
 }
 
 /** The most categories or values that get a cell each, and the number of cells for more numbers. */
-const [mostValues, quantiles] = [20, 10];
+const mostValues = 20;
+const quantiles = 10;
 const missingPlace = -2;
 
 /** Counts the `sorted` values that are below `value`. */
 function rankIn(sorted: ArrayLike<number>, value: number): number {
-  let [low, high] = [0, sorted.length];
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (sorted[middle]! < value) low = middle + 1;

@@ -44,7 +44,10 @@ export function encodeCsv(
   schema?: TableSchema,
 ): Buffer {
   const { separator = ',', columns: real = [] } = schema?.separator === undefined ? {} : schema;
-  const positions = findColumns(names, real.map(({ name }) => name)); // prettier-ignore
+  const positions = findColumns(
+    names,
+    real.map(({ name }) => name),
+  );
   const columns = names.map((name, index): WrittenColumn => {
     const write =
       generated === undefined
@@ -76,7 +79,10 @@ function writerOf(
     if (format?.date === undefined) return formatNumber(value, format).replace('.', decimal);
     const date = roundedDate(value, format.date);
     if (isSerial)
-      return String(Number((date.getTime() / 86_400_000 + serialOf1970).toFixed(6))).replace('.', decimal); // prettier-ignore
+      return String(Number((date.getTime() / 86_400_000 + serialOf1970).toFixed(6))).replace(
+        '.',
+        decimal,
+      );
     const text = formatNumber(value, format);
     return dayPattern === undefined
       ? text

@@ -17,7 +17,8 @@ test('two numbers are a point, the second one upwards; others are a curve; what 
     await encodePlot(Float32Array.of(1, 1, Number.NaN, 1, -1, Infinity, -1, -1), 4),
   );
   const levelAt = (x: number, y: number): number => points.data[(y * points.width + x) * 4]!;
-  const [first, last] = [3, points.width - 4];
+  const first = 3;
+  const last = points.width - 4;
   // The corners: a point in two of them, and none in the others.
   assert.ok(levelAt(last, first) < 200 && levelAt(first, last) < 200);
   assert.deepEqual([levelAt(first, first), levelAt(last, last)], [255, 255]);

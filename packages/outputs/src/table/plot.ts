@@ -31,7 +31,8 @@ export async function encodePlot(values: Float32Array, count: number): Promise<B
 
 async function encodePoints(values: Float32Array): Promise<Buffer> {
   const column = (first: number): Float32Array => values.filter((_, index) => index % 2 === first);
-  const [x, y] = [makeScale(column(0), plotSize), makeScale(column(1), plotSize)];
+  const x = makeScale(column(0), plotSize);
+  const y = makeScale(column(1), plotSize);
   const plot = emptyPlot(plotSize, y, x);
   for (let index = 0; index < values.length; index += 2)
     // A point has two by two pixels.
@@ -49,7 +50,8 @@ async function encodeCurves(values: Float32Array, count: number, length: number)
     const plot = emptyPlot(size, y);
     const curve = values.subarray(sample * length, (sample + 1) * length);
     for (let x = 0; x < size; x += 1) {
-      const [from, to] = [y(valueAt(curve, x / size)), y(valueAt(curve, (x + 1) / size))];
+      const from = y(valueAt(curve, x / size));
+      const to = y(valueAt(curve, (x + 1) / size));
       for (let row = Math.min(from, to); row <= Math.max(from, to); row += 1)
         mark(plot, size, x, row);
     }
@@ -79,7 +81,8 @@ function makeScale(values: Float32Array, size: number): Scale {
 }
 
 function emptyPlot(size: number, y: Scale, x: Scale = () => -1): Float32Array {
-  const [column, row] = [x(0), size - 1 - y(0)];
+  const column = x(0);
+  const row = size - 1 - y(0);
   return new Float32Array(size ** 2).map((_, place) =>
     place % size === column || Math.floor(place / size) === row ? axis : paper,
   );

@@ -10,7 +10,8 @@ export interface CellRows {
 /** Returns the logits of a row. */
 export type Classifier = (rows: CellRows, row: number) => Float64Array;
 
-const [epochs, learningRate] = [8, 0.1];
+const epochs = 8;
+const learningRate = 0.1;
 
 /** Trains a classifier. `sizes` has the number of cells of each input. */
 export function trainSoftmax(
@@ -35,10 +36,8 @@ export function trainSoftmax(
       const total = odds.reduce((sum, each) => sum + each);
       for (const [input, own] of weights.entries())
         for (let each = 0; each < classes; each += 1) {
-          const [at, gradient] = [
-            training.inputs[input]![row]! * classes + each,
-            odds[each]! / total - Number(each === training.classes[row]),
-          ];
+          const at = training.inputs[input]![row]! * classes + each;
+          const gradient = odds[each]! / total - Number(each === training.classes[row]);
           own[at]! -=
             (learningRate * gradient) / Math.sqrt((squares[input]![at]! += gradient * gradient));
         }

@@ -84,8 +84,14 @@ export function tableScores(compared: ComparedTables): TableScores {
   });
   const pairs = columns.flatMap((one, second) =>
     columns.slice(0, second).map((other, first): Pair => {
-      const [width, size] = [one.labels.length, one.labels.length * other.labels.length];
-      const [real, made] = sides.map((side) => sharesOf(side[first]!.map((cell, row) => cell * width + side[second]![row]!), size)); // prettier-ignore
+      const width = one.labels.length;
+      const size = one.labels.length * other.labels.length;
+      const [real, made] = sides.map((side) =>
+        sharesOf(
+          side[first]!.map((cell, row) => cell * width + side[second]![row]!),
+          size,
+        ),
+      );
       const apart = real!.map(
         (_, cell) =>
           shares[first]![0][Math.floor(cell / width)]! * shares[second]![0][cell % width]!,
@@ -192,7 +198,8 @@ function modelScores({ columns, training, test, synthetic, target }: ComparedTab
  * The limits of a search for nearest rows: about how many differences of two values it computes,
  * and for how many rows it searches.
  */
-const [mostDifferences, mostAsked] = [2e8, 1000];
+const mostDifferences = 2e8;
+const mostAsked = 1000;
 
 function distanceScores({ columns, training, test, synthetic }: ComparedTables): Score[] {
   const placesOf = (table: Table): Float64Array[] =>

@@ -40,10 +40,8 @@ function decodeContinuation(
   const end = tokens.findIndex((token) => stops.includes(token));
   const written = end < 0 ? tokens : tokens.slice(0, end);
   // The prompt's end is decoded too: some tokenizers put a space before a token only after others.
-  const [before, all] = [
-    tokenizer.decode(prompt.slice(-8)),
-    tokenizer.decode([...prompt.slice(-8), ...written]),
-  ];
+  const before = tokenizer.decode(prompt.slice(-8));
+  const all = tokenizer.decode([...prompt.slice(-8), ...written]);
   return (all.startsWith(before) ? all.slice(before.length) : tokenizer.decode(written)).replace(
     /\ufffd+$/,
     '',

@@ -35,10 +35,8 @@ function tileFrames(
   ] as const;
   const levels = new Uint8Array(shape[0] * shape[1] * channels).fill(grey);
   for (const [index, frame] of frames.entries()) {
-    const [top, left] = [
-      Math.floor(index / columns) * (height + gap),
-      (index % columns) * (width + gap),
-    ];
+    const top = Math.floor(index / columns) * (height + gap);
+    const left = (index % columns) * (width + gap);
     for (let y = 0; y < height; y += 1)
       levels.set(
         frame.subarray(y * width * channels, (y + 1) * width * channels),

@@ -9,7 +9,8 @@ import type { Measure, References, Samples } from '../media/media-output.ts';
  * The most clips of which a frame is compared with the training data, and the most levels of the
  * training data in that comparison.
  */
-const [mostQueries, mostReferenceLevels] = [64, 2 ** 25];
+const mostQueries = 64;
+const mostReferenceLevels = 2 ** 25;
 /**
  * A clip is a copy if its squared distance from a training clip is less than this share of the
  * variance of its levels.
@@ -48,7 +49,8 @@ export function measure(
     training.samples,
     Math.ceil(mostReferenceLevels / (samples[0]?.length ?? 1)),
   ).map((each) => framesOf(each, format));
-  const [knownFrames, knownChanges] = [known.flat(), known.flatMap(changesOf)];
+  const knownFrames = known.flat();
+  const knownChanges = known.flatMap(changesOf);
   const frames = queried.map((clip, index) => clip[index % clip.length]!);
   const changes = queried.map((clip, index) => changesOf(clip)[index % (clip.length - 1)]!);
   const sizes = changes.map((change) => squaredDistance(change, new Int16Array(change.length)));

@@ -47,7 +47,8 @@ test('each measure fails for its own flaw', () => {
 });
 
 test('a clip that is nearly one of the training data is called a copy', () => {
-  const [copy, other] = [scene(times(8)).map((level) => Math.max(3, level)), scene(times(8, 1))];
+  const copy = scene(times(8)).map((level) => Math.max(3, level));
+  const other = scene(times(8, 1));
   assert.match(warnOfCopies([copy, other], [scene(times(8))])!, /^1 of 2 clips is nearly a copy/);
   assert.equal(warnOfCopies([other], [scene(times(8))]), undefined);
 });

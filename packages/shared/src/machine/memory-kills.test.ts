@@ -29,7 +29,9 @@ test('kills are read from the control group, of either version, on a host and in
 test('a kill explains the end of one child that was running then', () => {
   let kills = 5;
   const watch = (): (() => boolean) => watchMemoryKills(() => kills);
-  const [a, b, c] = [watch(), watch(), watch()];
+  const a = watch();
+  const b = watch();
+  const c = watch();
   assert.equal(a(), false);
   kills += 1;
   assert.deepEqual([b(), c()], [true, false]);

@@ -8,14 +8,16 @@
  * pi / 2 as the sum of two numbers. The first has 33 bits, so its product with a number of quarter
  * turns up to 2^20 is exact.
  */
-const [quarterTurnHigh, quarterTurnLow] = [1.5707963267341256, 6.077100506506192e-11];
+const quarterTurnHigh = 1.5707963267341256;
+const quarterTurnLow = 6.077100506506192e-11;
 
 /** Cosine and sine of an angle. */
 export function portableCosSin(angle: number): readonly [cos: number, sin: number] {
   const quarters = Math.round(angle / (Math.PI / 2));
   const rest = angle - quarters * quarterTurnHigh - quarters * quarterTurnLow;
   // Taylor's series, in Horner's form.
-  let [cos, sin] = [1, 1];
+  let cos = 1;
+  let sin = 1;
   for (let power = 16; power > 0; power -= 2) {
     cos = 1 - (cos * rest * rest) / (power * (power - 1));
     sin = 1 - (sin * rest * rest) / (power * (power + 1));
@@ -36,7 +38,8 @@ export function portableCosSin(angle: number): readonly [cos: number, sin: numbe
  */
 export function portableLog(value: number): number {
   if (!(value > 0 && value < Infinity)) return NaN;
-  let [rest, doublings] = [value, 0];
+  let rest = value;
+  let doublings = 0;
   for (; rest > Math.SQRT2; rest /= 2) doublings += 1;
   for (; rest < Math.SQRT1_2; rest *= 2) doublings -= 1;
   // log(rest) = 2 atanh(ratio).

@@ -51,7 +51,12 @@ test('uniforms are even, below 1, and exact in float32', () => {
 test('normals have mean 0, deviation 1, no skew, normal tails, and pairs that do not correlate', () => {
   const next = sequence(2, streams.inputs, 0, 0);
   const count = 100_000;
-  let [sum, squares, cubes, products, beyondOne, beyondTwo] = [0, 0, 0, 0, 0, 0];
+  let sum = 0;
+  let squares = 0;
+  let cubes = 0;
+  let products = 0;
+  let beyondOne = 0;
+  let beyondTwo = 0;
   for (let pair = 0; pair < count / 2; pair += 1) {
     const [first, second] = normals(next, 2) as unknown as [number, number];
     products += first * second;
@@ -122,9 +127,11 @@ test('a row is the sequence of its position, whatever its length', () => {
   for (const length of [1, 2, 3, 7, 100, 2049]) {
     const rows = (distribution: 'normal' | 'uniform'): Float32Array =>
       inputRows({ shape: [length], distribution }, 9, 8, 7, 6, 3);
-    const [ofNormals, ofUniforms] = [rows('normal'), rows('uniform')];
+    const ofNormals = rows('normal');
+    const ofUniforms = rows('uniform');
     for (let row = 0; row < 3; row += 1) {
-      const [forNormals, forUniforms] = [sequence(9, 8, 7, 6 + row), sequence(9, 8, 7, 6 + row)];
+      const forNormals = sequence(9, 8, 7, 6 + row);
+      const forUniforms = sequence(9, 8, 7, 6 + row);
       const expected = Float32Array.from(normals(forNormals, length + (length % 2))).subarray(
         0,
         length,

@@ -82,7 +82,8 @@ for (const [name, spec] of Object.entries(specs)) {
   });
 
   test(`${name}: goes against the gradient, leaves the gradient alone, and a zero gradient at the start changes nothing but by decay`, () => {
-    const [optimizer, still] = [createTrained(spec, normals(0)), createTrained(spec, normals(0))];
+    const optimizer = createTrained(spec, normals(0));
+    const still = createTrained(spec, normals(0));
     for (const each of [optimizer, still]) each.apply(new Float32Array(length));
     const keep =
       spec.kind === 'adamw' ? Math.fround(1 - spec.learningRate * (spec.weightDecay ?? 0.01)) : 1;
@@ -122,7 +123,8 @@ for (const [name, spec] of Object.entries(specs)) {
 
   test(`${name}: an update in parts has the bits of one at once`, () => {
     const [initial, ...gradients] = longRows;
-    const [parted, whole] = [createTrained(spec, initial!), createTrained(spec, initial!)];
+    const parted = createTrained(spec, initial!);
+    const whole = createTrained(spec, initial!);
     for (const gradient of gradients) {
       whole.apply(gradient, { scale: 0.5 });
       for (const start of [0, partLength, partLength * 2])
@@ -134,7 +136,8 @@ for (const [name, spec] of Object.entries(specs)) {
 
   test(`${name}: a scaled gradient is a gradient of products rounded to float32`, () => {
     const scale = Math.fround(0.3);
-    const [scaled, multiplied] = [createTrained(spec, normals(0)), createTrained(spec, normals(0))];
+    const scaled = createTrained(spec, normals(0));
+    const multiplied = createTrained(spec, normals(0));
     for (let step = 1; step <= 3; step += 1) {
       scaled.apply(normals(step), { scale });
       multiplied.apply(normals(step).map((value) => value * scale));
@@ -211,10 +214,8 @@ for (const [name, spec] of Object.entries(specs)) {
 
 test('adamw without decay has the bits of adam', () => {
   const settings = { learningRate: 1e-2, beta1: 0.5 };
-  const [adam, adamw] = [
-    createTrained({ kind: 'adam', ...settings }, normals(0)),
-    createTrained({ kind: 'adamw', ...settings, weightDecay: 0 }, normals(0)),
-  ];
+  const adam = createTrained({ kind: 'adam', ...settings }, normals(0));
+  const adamw = createTrained({ kind: 'adamw', ...settings, weightDecay: 0 }, normals(0));
   for (let step = 1; step <= 30; step += 1)
     for (const each of [adam, adamw]) each.apply(normals(step));
   assert.deepEqual(bitsOf(adamw.weights), bitsOf(adam.weights));

@@ -42,7 +42,8 @@ export function stepsUntilZero(
     Math.fround(rate * scheduleFactor(schedule, step)) === 0;
   if (!isZero(totalSteps - 1)) return undefined;
   // From the warm-up on no schedule rises.
-  let [above, zero] = [schedule.warmupSteps ?? 0, totalSteps - 1];
+  let above = schedule.warmupSteps ?? 0;
+  let zero = totalSteps - 1;
   while (above < zero) {
     const middle = Math.floor((above + zero) / 2);
     if (isZero(middle)) zero = middle;

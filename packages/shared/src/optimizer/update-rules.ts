@@ -88,11 +88,16 @@ function adamWith(
   keepAt: (rate: number) => number,
 ): Optimizer {
   const { beta1 = 0.9, beta2 = 0.999, epsilon = 1e-7 } = spec;
-  const [b1, b2, c1, c2, e] = [f(beta1), f(beta2), f(1 - beta1), f(1 - beta2), f(epsilon)];
+  const b1 = f(beta1);
+  const b2 = f(beta2);
+  const c1 = f(1 - beta1);
+  const c2 = f(1 - beta2);
+  const e = f(epsilon);
   const scalars = { accBeta1: b1, accBeta2: b2 };
   return optimizerFrom(spec, stateFor(weights, ['m', 'v']), scalars, {
     step(scale, rate) {
-      const [r1, r2] = [f(1 - scalars.accBeta1), f(1 - scalars.accBeta2)];
+      const r1 = f(1 - scalars.accBeta1);
+      const r2 = f(1 - scalars.accBeta2);
       return {
         kernel: 'adam',
         constants: [scale, b1, b2, c1, c2, r1, r2, e, -f(rate), keepAt(rate)],
@@ -121,7 +126,10 @@ function adamWith(
  */
 function adamax(spec: SpecOf<'adamax'>, weights: Float32Array): Optimizer {
   const { beta1 = 0.9, beta2 = 0.999, epsilon = 1e-7 } = spec;
-  const [b1, b2, c1, e] = [f(beta1), f(beta2), f(1 - beta1), f(epsilon)];
+  const b1 = f(beta1);
+  const b2 = f(beta2);
+  const c1 = f(1 - beta1);
+  const e = f(epsilon);
   const scalars = { accBeta1: b1 };
   return optimizerFrom(spec, stateFor(weights, ['m', 'u']), scalars, {
     step: (scale, rate) => ({
@@ -196,7 +204,10 @@ function adadelta(spec: SpecOf<'adadelta'>, weights: Float32Array): Optimizer {
  */
 function rmsprop(spec: SpecOf<'rmsprop'>, weights: Float32Array): Optimizer {
   const { decay = 0.9, momentum = 0, epsilon = 1e-7 } = spec;
-  const [d, c, e, mu] = [f(decay), f(1 - decay), f(epsilon), f(momentum)];
+  const d = f(decay);
+  const c = f(1 - decay);
+  const e = f(epsilon);
+  const mu = f(momentum);
   const resident = stateFor(weights, mu === 0 ? ['v'] : ['v', 'velocity']);
   const step: Rule['step'] = (scale, rate) =>
     mu === 0

@@ -16,7 +16,8 @@ test(
   (t) => {
     const elsewhere = mkdtempSync(join(tmpdir(), 'lockstep-command-'));
     t.after(() => rmSync(elsewhere, { recursive: true }));
-    const [linked, strangers] = [join(elsewhere, 'linked'), join(elsewhere, 'strangers')];
+    const linked = join(elsewhere, 'linked');
+    const strangers = join(elsewhere, 'strangers');
     for (const folder of [linked, strangers]) mkdirSync(folder);
     symlinkSync(join(root, 'packages/worker/bin/worker.js'), join(linked, 'worker'));
     writeFileSync(join(strangers, 'worker'), '');

@@ -31,7 +31,8 @@ interface HelpRequest {
 
 type Row = readonly [label: string, text: string];
 
-const [leastColumns, mostColumns] = [80, 120];
+const leastColumns = 80;
+const mostColumns = 120;
 /**
  * Most characters of a flag with its placeholder. A longer placeholder, such as a list of choices,
  * stands above the description.

@@ -24,7 +24,8 @@ export function createProgressBar(
 ): ProgressBar {
   const hasBar = terminal.isTTY && process.env['TERM'] !== 'dumb' && isWanted;
   const startMs = performance.now();
-  let [shownMs, isShown] = [startMs, false];
+  let shownMs = startMs;
+  let isShown = false;
   let first: number | undefined;
   return {
     update(done, bytes) {

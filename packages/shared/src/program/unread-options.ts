@@ -41,7 +41,8 @@ export function unreadOptions(
 ): string[] {
   const typed = typedValues(words, table);
   return Object.entries(table).flatMap(([name, { check }]) => {
-    const [flag, values] = [flagOf(name), typed.get(name)];
+    const flag = flagOf(name);
+    const values = typed.get(name);
     if (values !== undefined) return check.type === 'list' ? [] : overridden(flag, values);
     const stem = flag.slice(2).replaceAll('-', '_');
     const variable = `LOCKSTEP_${stem.toUpperCase()}`;

@@ -133,7 +133,8 @@ export function standardized(
   values: Float32Array,
   rows: Float32Array = new Float32Array(values.length),
 ): Float32Array {
-  const [means, deviations] = [[mean!].flat(), [deviation!].flat()];
+  const means = [mean!].flat();
+  const deviations = [deviation!].flat();
   for (let index = 0; index < values.length; index += 1)
     rows[index] =
       (values[index]! - means[index % means.length]!) / deviations[index % deviations.length]!;

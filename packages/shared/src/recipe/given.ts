@@ -40,7 +40,8 @@ export function settingsOf(defaults: Settings, set: readonly string[], subject: 
   const settings: Record<string, Settings[string]> = { ...defaults };
   for (const argument of set) {
     const end = argument.indexOf('=');
-    const [name, value] = [argument.slice(0, Math.max(0, end)), argument.slice(end + 1)];
+    const name = argument.slice(0, Math.max(0, end));
+    const value = argument.slice(end + 1);
     if (!Object.hasOwn(defaults, name)) {
       const names = Object.entries(defaults).map(([known, usual]) => `${known}=${usual}`);
       const has = names.length === 0 ? 'no settings' : `the settings ${names.join(', ')}`;

@@ -71,10 +71,8 @@ export function modulatedConv2dClass(tf: Tf): LayerClass {
           `layer '${this.name}' takes a list of features [n, height, width, channels] and a style [n, length]`,
         );
       const { filters, kernelSize } = this.settings;
-      const [normal, zeros] = [
-        tf.initializers.randomNormal({ stddev: 1 }),
-        tf.initializers.zeros(),
-      ];
+      const normal = tf.initializers.randomNormal({ stddev: 1 });
+      const zeros = tf.initializers.zeros();
       this.variables = [
         this.addWeight(
           'kernel',

@@ -13,7 +13,8 @@ export type QualityScores = Readonly<Record<(typeof qualityMetrics)[number], num
 /** The length of an image's feature vector. */
 export const qualityFeatures = 64;
 /** The fewest and the most images of each kind that are compared. */
-export const [fewestQualityImages, mostQualityImages] = [16, 50_000];
+export const fewestQualityImages = 16;
+export const mostQualityImages = 50_000;
 
 /** Whether a recipe generates images, and has left the name of this evaluation free. */
 export function canScoreQuality(recipe: Recipe): boolean {

@@ -316,7 +316,8 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
     describe,
     conditionedOn,
   } = recipe;
-  const [networks, inputs] = [Object.keys(recipe.networks), Object.keys(recipe.inputs)];
+  const networks = Object.keys(recipe.networks);
+  const inputs = Object.keys(recipe.inputs);
   const samples = [...(recipe.real === undefined ? [] : [realName]), ...Object.keys(data)];
 
   const reserved = [realName, stepName, 'tf', 'networks'];

@@ -53,8 +53,10 @@ export function blendsOf({ kind, sources }: Arrangement): Blend[] {
     });
   const side = sources + 1;
   return Array.from({ length: side * side }, (_, cell) => {
-    const [row, column] = [Math.floor(cell / side), cell % side];
-    const [from, to] = [Math.max(0, row - 1), sources + column - 1];
+    const row = Math.floor(cell / side);
+    const column = cell % side;
+    const from = Math.max(0, row - 1);
+    const to = sources + column - 1;
     return column === 0
       ? unblended(from)
       : row === 0

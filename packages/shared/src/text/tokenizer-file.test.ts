@@ -35,10 +35,8 @@ test('a file gives tokens, their text, and the one that ends a text', async () =
 test('two files from before there was one give the same tokens', async () => {
   const vocab = JSON.stringify(Object.fromEntries(vocabulary.map((token, id) => [token, id])));
   const parts = tokenizerOfParts(vocab, '#version: 0.2\r\nh i\r\nĠ hi\r\n')!;
-  const [one, two] = [
-    await parseTokenizer(file(), 'tokenizer.json'),
-    await parseTokenizer(parts, 'vocab.json'),
-  ];
+  const one = await parseTokenizer(file(), 'tokenizer.json');
+  const two = await parseTokenizer(parts, 'vocab.json');
   const text = 'hi hi  hi\nü<|endoftext|>i';
   assert.deepEqual(
     [two.encode(text), two.endOfText, two.decode(two.encode(text))],

@@ -202,7 +202,9 @@ function gatherInBatches({
   inputs,
   attributes,
 }: Call<{ axis: number; batchDims: number }>): Tensor | undefined {
-  const [x, indices, { batchDims }] = [inputs['x']!, inputs['indices']!, attributes];
+  const x = inputs['x']!;
+  const indices = inputs['indices']!;
+  const { batchDims } = attributes;
   if (batchDims === 0) return undefined;
   const [axis] = tf.util.parseAxisParam(attributes.axis, x.shape) as [number];
   const { batchSize, outerSize, dimSize, sliceSize, outputShape } =
@@ -225,14 +227,13 @@ function gatherInBatches({
  * window all the same.
  */
 function gradientOfPaddedMeans({ tf, inputs, attributes, run }: Call<Pooling>): Tensor | undefined {
-  const [dy, sides] = [inputs['dy']!, inputs['input']!.shape.slice(1, -1)];
+  const dy = inputs['dy']!;
+  const sides = inputs['input']!.shape.slice(1, -1);
   const { filterSize, strides, pad } = attributes;
   const factors = sides.map((side, axis) => {
-    const [window, stride, count] = [
-      along(filterSize, axis),
-      along(strides, axis),
-      dy.shape[axis + 1]!,
-    ];
+    const window = along(filterSize, axis);
+    const stride = along(strides, axis);
+    const count = dy.shape[axis + 1]!;
     const same = Math.floor(Math.max(0, (count - 1) * stride + window - side) / 2);
     const before = Array.isArray(pad)
       ? pad[axis + 1]![0]!
@@ -339,7 +340,11 @@ function checkWindow(
       `${name} would have windows of padding alone: use a padding below the size of the window`,
     );
   const added = (axis: number): number =>
-    Array.isArray(pad) ? pad[axis + (dataFormat === 'NCHW' ? 2 : 1)]!.reduce((sum, each) => sum + each) : typeof pad === 'number' ? 2 * pad : 0; // prettier-ignore
+    Array.isArray(pad)
+      ? pad[axis + (dataFormat === 'NCHW' ? 2 : 1)]!.reduce((sum, each) => sum + each)
+      : typeof pad === 'number'
+        ? 2 * pad
+        : 0;
   if (
     x!.size > 0 &&
     (pad === 'same' || sides.every((side, axis) => side + added(axis) >= window[axis]!))

@@ -110,7 +110,13 @@ test('a dilated convolution has the gradients of a plain one whose filter has ho
       shape,
     );
   const withHoles = (filter: Tensor, [down, across]: [number, number]): Tensor => {
-    const spread = tf.pad(tf.reshape(filter, [2, 1, 3, 1, 4]), [[0, 0], [0, down - 1], [0, 0], [0, across - 1], [0, 0]]); // prettier-ignore
+    const spread = tf.pad(tf.reshape(filter, [2, 1, 3, 1, 4]), [
+      [0, 0],
+      [0, down - 1],
+      [0, 0],
+      [0, across - 1],
+      [0, 0],
+    ]);
     return tf.slice(tf.reshape(spread, [2 * down, 3 * across, 2, 2]), 0, [
       down + 1,
       2 * across + 1,

@@ -20,7 +20,8 @@ const tileGradient: GradientOf =
  * repeat its bits on GPUs.
  */
 const resizeGradient: GradientOf = (tf, stock) => (dy, saved, attributes) => {
-  const [from, to] = [saved[0]!.shape, (dy as Tensor).shape];
+  const from = saved[0]!.shape;
+  const to = (dy as Tensor).shape;
   const factors: [number, number] = [to[1]! / from[1]!, to[2]! / from[2]!];
   if (attributes['alignCorners'] === true || !factors.every(Number.isInteger))
     return stock.gradFunc(dy, saved, attributes);
@@ -62,14 +63,13 @@ const centredResizeGradient =
   (resize: 'resizeBilinear' | 'resizeNearestNeighbor'): GradientOf =>
   (tf, former) =>
   (dy, saved, attributes) => {
-    const [from, to] = [saved[0]!.shape, (dy as Tensor).shape];
+    const from = saved[0]!.shape;
+    const to = (dy as Tensor).shape;
     const isRepeating =
       resize === 'resizeNearestNeighbor' &&
       [1, 2].every((axis) => Number.isInteger(to[axis]! / from[axis]!));
-    const [alignCorners, halfPixelCenters] = [
-      attributes['alignCorners'] === true,
-      attributes['halfPixelCenters'] === true,
-    ];
+    const alignCorners = attributes['alignCorners'] === true;
+    const halfPixelCenters = attributes['halfPixelCenters'] === true;
     const hasOnePixel = [from[1], from[2], to[1], to[2]].includes(1);
     if (!(halfPixelCenters && !isRepeating) && !(alignCorners && hasOnePixel))
       return former.gradFunc(dy, saved, attributes);
@@ -94,7 +94,9 @@ const mirrorPadGradient: GradientOf =
       mode: 'reflect' | 'symmetric';
     };
     const matrixOf = (identity: () => Tensor, axis: number): Tensor | undefined =>
-      paddings[axis]!.every((each) => each === 0) ? undefined : tf.mirrorPad(identity(), [paddings[axis]!, [0, 0]], mode); // prettier-ignore
+      paddings[axis]!.every((each) => each === 0)
+        ? undefined
+        : tf.mirrorPad(identity(), [paddings[axis]!, [0, 0]], mode);
     return { x: () => linearGradient(tf, dy as Tensor, x!.shape, matrixOf) };
   };
 

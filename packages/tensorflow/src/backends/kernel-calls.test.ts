@@ -136,7 +136,8 @@ test('memory does not grow, whatever the shapes, and constants go with the phase
   const before = [tf.memory().numTensors, ids()];
   const phase = backend.compile(phaseOf(losses['a classifier']!));
   for (let round = 0; round < 20; round += 1) run(phase, round, 1 + (round % 7));
-  const [held, bytes] = [ids(), heapBytes(tf)];
+  const held = ids();
+  const bytes = heapBytes(tf);
   for (let round = 0; round < 50; round += 1) run(phase, round, 1 + (round % 7));
   assert.deepEqual([ids(), heapBytes(tf)], [held, bytes]);
   phase.close!();

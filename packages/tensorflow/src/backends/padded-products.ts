@@ -76,7 +76,8 @@ function paddingProducts<T>(tf: Tf, run: () => T): T {
 }
 
 function collides(a: Tensor, b: Tensor): boolean {
-  const [rows, columns] = [a.shape.at(-2)!, b.shape.at(-1)!];
+  const rows = a.shape.at(-2)!;
+  const columns = b.shape.at(-1)!;
   return (
     a.dtype === 'float32' &&
     [a, b].every(({ shape }) => shape.slice(0, -2).every((length) => length === 1)) &&

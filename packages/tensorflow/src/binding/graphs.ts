@@ -71,7 +71,9 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
 
   return {
     loadSavedModel(directory, tags, config) {
-      const [options, graph, list] = [c.TF_NewSessionOptions(), c.TF_NewGraph(), tags.split(',')];
+      const options = c.TF_NewSessionOptions();
+      const graph = c.TF_NewGraph();
+      const list = tags.split(',');
       if (config !== undefined) c.TF_SetConfig(options, config, config.length, status);
       const session = guarded(() =>
         c.TF_LoadSessionFromSavedModel(
@@ -94,11 +96,13 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
 
     runSavedModel(id, inputIds, inputNames, outputNames) {
       const model = modelOf(id);
-      const [from, to] = [portsOf(model, inputNames), portsOf(model, outputNames)];
+      const from = portsOf(model, inputNames);
+      const to = portsOf(model, outputNames);
       if (from.count !== inputIds.length)
         throw new Error(`The graph takes ${from.count} inputs, and is given ${inputIds.length}.`);
       const inputs = inputIds.map(tensors.get);
-      const [given, results] = [new BigUint64Array(from.count), new BigUint64Array(to.count)];
+      const given = new BigUint64Array(from.count);
+      const results = new BigUint64Array(to.count);
       try {
         inputs.forEach(
           ({ handle }, index) =>
@@ -150,10 +154,8 @@ export function createFunctions(runtime: Runtime): Functions {
       const allNodes = -1;
       let made: Pointer | null = null;
       try {
-        const [from, to] = [
-          findPorts(runtime, graph, inputNames),
-          findPorts(runtime, graph, outputNames),
-        ];
+        const from = findPorts(runtime, graph, inputNames);
+        const to = findPorts(runtime, graph, outputNames);
         made = c.TF_GraphToFunction(
           graph,
           name,
@@ -194,7 +196,8 @@ export function createFunctions(runtime: Runtime): Functions {
 
 /** The caller deletes the graph. */
 function importGraph({ c, status, checked }: CApi, graphDef: Uint8Array): Pointer {
-  const [graph, options] = [c.TF_NewGraph(), c.TF_NewImportGraphDefOptions()];
+  const graph = c.TF_NewGraph();
+  const options = c.TF_NewImportGraphDefOptions();
   const definition = c.TF_NewBufferFromString(graphDef, graphDef.length);
   try {
     checked(c.TF_GraphImportGraphDef(graph, definition, options, status), '');

@@ -28,11 +28,23 @@ export function loadAliases(aliases: readonly LibraryAlias[]): void {
 }
 
 /** Numbers of elf.h. */
-const [ET_DYN, EM_X86_64, EM_AARCH64, PF_RW] = [3, 62, 183, 6];
-const [PT_LOAD, PT_DYNAMIC, PT_GNU_STACK] = [1, 2, 0x6474e551];
-const [DT_NULL, DT_NEEDED, DT_STRTAB, DT_SYMTAB, DT_SONAME] = [0, 1, 5, 6, 14];
+const ET_DYN = 3;
+const EM_X86_64 = 62;
+const EM_AARCH64 = 183;
+const PF_RW = 6;
+const PT_LOAD = 1;
+const PT_DYNAMIC = 2;
+const PT_GNU_STACK = 0x6474e551;
+const DT_NULL = 0;
+const DT_NEEDED = 1;
+const DT_STRTAB = 5;
+const DT_SYMTAB = 6;
+const DT_SONAME = 14;
 /** The parts of the file, in bytes from its start. The table of symbols has only zeros. */
-const [segmentsAt, dynamicAt, symbolsAt, stringsAt] = [64, 256, 384, 448];
+const segmentsAt = 64;
+const dynamicAt = 256;
+const symbolsAt = 384;
+const stringsAt = 448;
 const segmentHeaderBytes = 56;
 
 /** Returns a 64-bit ELF file without code, so it also loads from a folder mounted with noexec. */
@@ -55,7 +67,8 @@ function emptyLibrary({ alias, library }: LibraryAlias): Buffer {
   file.writeUInt16LE(segmentHeaderBytes, 54);
   file.writeUInt16LE(segments.length, 56);
   for (const [index, { type, start, end }] of segments.entries()) {
-    const [at, bytes] = [segmentsAt + index * segmentHeaderBytes, end - start];
+    const at = segmentsAt + index * segmentHeaderBytes;
+    const bytes = end - start;
     writeWords(at, [type + PF_RW * 2 ** 32, start, start, start, bytes, bytes, 2 ** 16]);
   }
   const entries = [

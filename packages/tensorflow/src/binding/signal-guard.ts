@@ -20,7 +20,8 @@ export type SignalGuard = <Result>(call: () => Result) => Result;
 
 /** Signals that report a fault of the thread itself. Blocking those would hide the fault. */
 const faults = ['SIGABRT', 'SIGBUS', 'SIGFPE', 'SIGILL', 'SIGSEGV', 'SIGSYS', 'SIGTRAP'] as const;
-const [SIG_BLOCK, SIG_SETMASK] = [0, 2];
+const SIG_BLOCK = 0;
+const SIG_SETMASK = 2;
 /** sizeof(sigset_t) in glibc. */
 const signalSetBytes = 128;
 
@@ -29,10 +30,8 @@ export function createSignalGuard(): SignalGuard {
   const koffi = loadKoffi()!;
   const libc = koffi.load(null);
   const setMask = libc.func('int pthread_sigmask(int, const void *, void *)');
-  const [waiting, before] = [
-    koffi.alloc('uint8_t', signalSetBytes) as bigint,
-    koffi.alloc('uint8_t', signalSetBytes) as bigint,
-  ];
+  const waiting = koffi.alloc('uint8_t', signalSetBytes) as bigint;
+  const before = koffi.alloc('uint8_t', signalSetBytes) as bigint;
   libc.func('int sigfillset(void *)')(waiting);
   const leaveOut = libc.func('int sigdelset(void *, int)');
   for (const name of faults) leaveOut(waiting, constants.signals[name]);

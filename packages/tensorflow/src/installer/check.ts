@@ -19,7 +19,8 @@ export interface Trial {
 }
 
 const child = fileURLToPath(new URL(`train-one-step${extname(import.meta.url)}`, import.meta.url));
-const [usualMinutes, compilingMinutes] = [5, 60];
+const usualMinutes = 5;
+const compilingMinutes = 60;
 /** Windows' exit code for what is SIGILL elsewhere. */
 const STATUS_ILLEGAL_INSTRUCTION = 0xc000001d;
 

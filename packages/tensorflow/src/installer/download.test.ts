@@ -63,11 +63,9 @@ async function setUp(
     server.close().closeAllConnections();
     return rm(folder, { recursive: true });
   });
-  const [host, directory, lines] = [
-    `127.0.0.1:${(server.address() as AddressInfo).port}`,
-    join(folder, 'download'),
-    [] as string[],
-  ];
+  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const directory = join(folder, 'download');
+  const lines = [] as string[];
   await mkdir(directory);
   const download = async (
     variables: NodeJS.ProcessEnv = {},
@@ -157,7 +155,8 @@ test("a mirror's password goes with every request to it, and into no message", a
 
 test("the proxy is that of pip's settings, or of the environment", async (t) => {
   for (const name of ['PIP_PROXY', 'HTTP_PROXY']) {
-    const [mirror, proxy] = [await setUp(t), await setUp(t)];
+    const mirror = await setUp(t);
+    const proxy = await setUp(t);
     await mirror.download({ [name]: `http://${proxy.host}` });
     assert.deepEqual([mirror.requests.length, proxy.requests.length], [0, 2]);
   }

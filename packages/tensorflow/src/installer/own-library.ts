@@ -17,10 +17,8 @@ export async function findOwnLibraries(given: string): Promise<string[]> {
       ['.so.2', '.so', '.2.dylib', '.dylib']
         .map((ending) => stem + ending)
         .find((name) => names.includes(name));
-    const [framework, main] = [
-      pick('libtensorflow_framework'),
-      pick('libtensorflow_cc') ?? pick('libtensorflow'),
-    ];
+    const framework = pick('libtensorflow_framework');
+    const main = pick('libtensorflow_cc') ?? pick('libtensorflow');
     if (framework !== undefined && main !== undefined)
       return [join(directory, framework), join(directory, main)];
     if (names.includes('tensorflow.dll')) return [join(directory, 'tensorflow.dll')];

@@ -81,7 +81,9 @@ function textOf(path: string): string {
 /** The values of an INI file, by `section.name`. An indented line continues the value above it. */
 function parseConfig(text: string): Map<string, string> {
   const values = new Map<string, string>();
-  let [section, key, keyIndent] = ['', '', Infinity];
+  let section = '';
+  let key = '';
+  let keyIndent = Infinity;
   for (const line of text.split(/\r?\n/).filter((each) => !/^\s*([#;]|$)/.test(each))) {
     const indent = line.search(/\S/);
     const heading = /^\s*\[(.+)\]/.exec(line)?.[1];

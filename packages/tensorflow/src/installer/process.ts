@@ -39,7 +39,9 @@ export function run(
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     running.add(child);
-    let [output, errors, timedOut] = ['', '', false];
+    let output = '';
+    let errors = '';
+    let timedOut = false;
     child.stdout
       .setEncoding('utf8')
       .on('data', (text: string) => (output = (output + text).slice(-keptCharacters)));

@@ -9,13 +9,11 @@
 import { withFile } from '@lockstep/shared';
 
 const pageBytes = 4096;
-const [
-  coffHeaderBytes,
-  optionalHeaderBytes,
-  sectionHeaderBytes,
-  importEntryBytes,
-  exportDirectoryBytes,
-] = [20, 240, 40, 20, 40];
+const coffHeaderBytes = 20;
+const optionalHeaderBytes = 240;
+const sectionHeaderBytes = 40;
+const importEntryBytes = 20;
+const exportDirectoryBytes = 40;
 
 /** The names that the 64-bit DLL at `path` imports from the DLL `from`. */
 export function importedNames(path: string, from: string): Promise<string[]> {
@@ -56,7 +54,8 @@ export function importedNames(path: string, from: string): Promise<string[]> {
 export function standInDll(dllName: string, exported: readonly string[]): Buffer {
   // Windows looks names up by bisection.
   const names = exported.toSorted();
-  const [zeros, directory] = [pageBytes, 2 * pageBytes];
+  const zeros = pageBytes;
+  const directory = 2 * pageBytes;
   const addresses = directory + exportDirectoryBytes;
   const namePointers = addresses + 4 * names.length;
   const ordinals = namePointers + 4 * names.length;

@@ -10,7 +10,8 @@ import { unpackWheel } from './unpack.ts';
 test('of a wheel, the named libraries and what CUDA runs are unpacked: compressed, stored or empty', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'lockstep-unpack-'));
   t.after(() => rm(folder, { recursive: true }));
-  const [wheel, directory] = [join(folder, 'some.whl'), join(folder, 'out')];
+  const wheel = join(folder, 'some.whl');
+  const directory = join(folder, 'out');
   const library = new Uint8Array(3e6).map((_, index) => index % 251);
   const small = Uint8Array.of(1, 2, 3);
   const zipped = zipSync({

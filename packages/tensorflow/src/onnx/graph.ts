@@ -184,17 +184,19 @@ export class Graph {
       type,
       shape,
     });
-    const [step, goesOn, state] = [
-      portOf({ type: 'int64', shape: [] }),
-      portOf({ type: 'bool', shape: [] }),
-      first.map(portOf),
-    ];
+    const step = portOf({ type: 'int64', shape: [] });
+    const goesOn = portOf({ type: 'bool', shape: [] });
+    const state = first.map(portOf);
     const graph = new Graph(this.#shared, step);
     const next = [goesOn, ...body(graph, state)];
     const outputs = [goesOn, ...state].map((port, index) => [portOf(port), next[index]!] as const);
     const data = { ...graph.finish('step', [step, goesOn, ...state], outputs), initializers: [] };
     const inputs = [this.scalar(steps, 'int64'), this.scalar(1, 'bool'), ...first];
-    return this.node({ operator: 'Loop', attributes: { body: { graph: data } } }, inputs, first.map(({ type }) => type)); // prettier-ignore
+    return this.node(
+      { operator: 'Loop', attributes: { body: { graph: data } } },
+      inputs,
+      first.map(({ type }) => type),
+    );
   }
 
   /** The graph with these inputs and outputs, without what the outputs do not depend on. */

@@ -64,7 +64,8 @@ function unlike(difference: string): never {
 }
 
 function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
-  const [first, last] = [steps[0]!, steps.at(-1)!];
+  const first = steps[0]!;
+  const last = steps.at(-1)!;
   for (const [step, { operations }] of steps.entries())
     for (let index = 0; index < Math.max(operations.length, first.operations.length); index += 1) {
       const [usual = 'nothing', own = 'nothing'] = [
@@ -88,7 +89,11 @@ function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
       inputs: Object.fromEntries(
         Object.keys(inputs).map((name) => [name, inBody(calls.map((call) => call.inputs[name]))]),
       ),
-      attributes: merge(calls.map(({ attributes }) => attributes), (numbers) => new StepNumber(numbers), fail), // prettier-ignore
+      attributes: merge(
+        calls.map(({ attributes }) => attributes),
+        (numbers) => new StepNumber(numbers),
+        fail,
+      ),
       results,
     };
   });

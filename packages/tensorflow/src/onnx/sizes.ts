@@ -106,7 +106,13 @@ export function merge<T>(
       : Object.keys(each);
   const keys = keysOf(first!);
   if (!versions.every((each) => isDeepStrictEqual(keysOf(each), keys))) fail();
-  const values = keys.map((key) => merge(versions.map((each) => each[key as keyof T]), unknownOf, fail)); // prettier-ignore
+  const values = keys.map((key) =>
+    merge(
+      versions.map((each) => each[key as keyof T]),
+      unknownOf,
+      fail,
+    ),
+  );
   return (
     Array.isArray(first)
       ? values

@@ -49,7 +49,8 @@ export interface OnnxModel {
 export function toOnnx(tf: Tf, request: OnnxRequest): OnnxModel {
   const traced = trace(tf, request.inputsFor, request.run);
   const graph = new Graph();
-  const [inputs, values]: [Record<string, Port>, Record<string, Value>] = [{}, {}];
+  const inputs: Record<string, Port> = {};
+  const values: Record<string, Value> = {};
   for (const [name, { dtype, shape }] of Object.entries(traced.inputs)) {
     const input = request.inputs?.[name];
     inputs[name] = input?.port ?? { name, type: dtype as Port['type'], shape: declared(shape) };

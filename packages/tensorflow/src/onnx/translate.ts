@@ -67,7 +67,8 @@ function define({ graph, known }: Scope, { id, dtype, shape }: TracedTensor, val
 
 /** `steps`: the constant is a table, with a row for each of so many steps of a loop. */
 function defineConstant(scope: Scope, constant: Constant, steps?: number): void {
-  const [{ graph }, type] = [scope, constant.dtype as ElementType];
+  const { graph } = scope;
+  const type = constant.dtype as ElementType;
   if ('fill' in constant)
     return define(scope, constant, graph.fill(constant.fill, type, constant.shape));
   const shape = constant.shape.map(Number);

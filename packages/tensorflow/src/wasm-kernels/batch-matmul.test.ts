@@ -15,7 +15,8 @@ const backend = () => tf.backend() as unknown as BackendWasm;
 function reference(a: Tensor, b: Tensor, transposeA: boolean, transposeB: boolean): Float32Array {
   const plan = batchPlan(a.shape, b.shape, transposeA, transposeB)!;
   const [rows, columns] = plan.outputShape.slice(-2) as [number, number];
-  const [valuesA, valuesB] = [a.dataSync(), b.dataSync()];
+  const valuesA = a.dataSync();
+  const valuesB = b.dataSync();
   const [rowsA, columnsA] = plan.matrixA;
   const [rowsB, columnsB] = plan.matrixB;
   const stacked = plan.pairs.length === 1;
@@ -29,7 +30,8 @@ function reference(a: Tensor, b: Tensor, transposeA: boolean, transposeB: boolea
         indexB * rowsB * columnsB + (transposeB ? column * columnsB + k : k * columnsB + column)
       ]!;
     return Array.from({ length: height * columns }, (_, element) => {
-      const [row, column] = [Math.floor(element / columns), element % columns];
+      const row = Math.floor(element / columns);
+      const column = element % columns;
       let sum = 0;
       for (let k = 0; k < shared; k += 1) sum += atA(row, k) * atB(k, column);
       return sum;
@@ -41,7 +43,8 @@ function reference(a: Tensor, b: Tensor, transposeA: boolean, transposeB: boolea
 function check(shapeA: number[], shapeB: number[], transposeA: boolean, transposeB: boolean): void {
   const counts = [tf.memory().numTensors, backend().numDataIds()];
   tf.tidy(() => {
-    const [a, b] = [normal(tf, shapeA, 0), normal(tf, shapeB, 1)];
+    const a = normal(tf, shapeA, 0);
+    const b = normal(tf, shapeB, 1);
     const product = tf.matMul(a, b, transposeA, transposeB);
     assert.deepEqual(product.shape, batchPlan(shapeA, shapeB, transposeA, transposeB)?.outputShape);
     const difference = relativeDifference(
@@ -88,7 +91,8 @@ describe('BatchMatMul on wasm', () => {
       [1100, 7],
     ] as const) {
       tf.tidy(() => {
-        const [matrix, vectors] = [normal(tf, [rows, depth], 0), normal(tf, [2, depth], 1)];
+        const matrix = normal(tf, [rows, depth], 0);
+        const vectors = normal(tf, [2, depth], 1);
         const first = tf.slice(vectors, [0, 0], [1, depth]);
         const together = tf
           .slice(tf.matMul(vectors, matrix, false, true), [0, 0], [1, rows])
@@ -169,7 +173,8 @@ describe('BatchMatMul on wasm', () => {
   it('keeps no packed weights once their tensors are gone', () => {
     const step = () =>
       tf.tidy(() => {
-        const [x, weights] = [normal(tf, [32, 200], 0), normal(tf, [200, 100], 1)];
+        const x = normal(tf, [32, 200], 0);
+        const weights = normal(tf, [200, 100], 1);
         tf.grads((a, b) => tf.sum(tf.matMul(a, b)))([x, weights]);
       });
     for (let warmUp = 0; warmUp < 5; warmUp += 1) step();

@@ -20,7 +20,8 @@ test('answers count as 0 and 1 in arithmetic, and nothing is left behind', async
 
 test('whole numbers are computed as numbers, and do not cut others that they are joined with', async () => {
   const { tf } = await loadWasm();
-  const [counts, shares] = [tf.tensor1d([0, 1, 3], 'int32'), tf.tensor1d([0.5, 1])];
+  const counts = tf.tensor1d([0, 1, 3], 'int32');
+  const shares = tf.tensor1d([0.5, 1]);
   const close = (found: Tensor, wanted: number[]): void =>
     found
       .dataSync()

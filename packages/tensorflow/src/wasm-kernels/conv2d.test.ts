@@ -44,12 +44,18 @@ test("convolutions have the bits of TF.js's own kernel, for any geometry, and le
         if (stride > 1 && dilation > 1) return;
         const before = [tf.memory().numTensors, backend.numDataIds()];
         tf.tidy(() => {
-          const [x, weights] = [
-            normal(tf, [batch, height, width, from], 0),
-            normal(tf, [...filter, from, to], 1),
-          ];
+          const x = normal(tf, [batch, height, width, from], 0);
+          const weights = normal(tf, [...filter, from, to], 1);
           const inputs = { x, filter: weights };
-          const pads = typeof pad === 'number' ? [[0, 0], [pad, pad], [pad, pad], [0, 0]] : pad; // prettier-ignore
+          const pads =
+            typeof pad === 'number'
+              ? [
+                  [0, 0],
+                  [pad, pad],
+                  [pad, pad],
+                  [0, 0],
+                ]
+              : pad;
           const attrs = { strides: stride, dilations: dilation, pad: pads, dataFormat: 'NHWC' };
           const theirs = tf
             .engine()

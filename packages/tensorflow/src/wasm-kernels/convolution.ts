@@ -99,17 +99,17 @@ function repairForward(tf: Tf): void {
       const geometry = geometryOf(tf, x.shape, filter.shape, attributes);
       const { inChannels, outChannels, filterHeight, filterWidth, outShape } = geometry;
       const result = host.allocate(outShape);
-      const [pixels, patch] = [
-        elementCount(outShape.slice(0, 3)),
-        filterHeight * filterWidth * inChannels,
-      ];
+      const pixels = elementCount(outShape.slice(0, 3));
+      const patch = filterHeight * filterWidth * inChannels;
       // Whole tiles of four rows, since the product computes no smaller ones.
       const pixelsAtOnce = Math.min(
         pixels,
         4 * Math.max(1, Math.floor(patchElementsForward / patch / 4)),
       );
       const patches = host.allocate([pixelsAtOnce, patch]);
-      const [target, rows, source] = [host.address(result), host.address(patches), host.address(x)];
+      const target = host.address(result);
+      const rows = host.address(patches);
+      const source = host.address(x);
       const weights = matrixAt(host.address(filter), patch, outChannels);
       for (let first = 0; first < pixels; first += pixelsAtOnce) {
         const count = Math.min(pixelsAtOnce, pixels - first);
@@ -136,7 +136,8 @@ function repairInputGradient(tf: Tf): void {
       const geometry = geometryOf(tf, attributes.inputShape, filter.shape, attributes);
       const { batchSize, outHeight, outWidth, outChannels, filterHeight, filterWidth, inChannels } =
         geometry;
-      const [pixels, patch] = [outHeight * outWidth, filterHeight * filterWidth * inChannels];
+      const pixels = outHeight * outWidth;
+      const patch = filterHeight * filterWidth * inChannels;
       const result = host.allocate(geometry.inShape);
       host.view(result).fill(0);
       const weights = matrixAt(host.address(filter), patch, outChannels, true);

@@ -69,7 +69,8 @@ describe('_FusedMatMul on wasm', () => {
 
   it('works without a bias and with one number for all columns', () => {
     tf.tidy(() => {
-      const [a, b] = [tf.ones<Rank.R2>([2, shared]), tf.ones<Rank.R2>([shared, 2])];
+      const a = tf.ones<Rank.R2>([2, shared]);
+      const b = tf.ones<Rank.R2>([shared, 2]);
       assert.deepEqual(
         [...tf.fused.matMul({ a, b, activation: 'relu' }).dataSync()],
         [100, 100, 100, 100],

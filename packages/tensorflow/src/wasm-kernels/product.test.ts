@@ -29,11 +29,16 @@ function inOrder(
   transposeB: boolean,
   start?: Tensor,
 ): Float32Array {
-  const [left, right] = [transposeA ? tf.transpose(a) : a, transposeB ? tf.transpose(b) : b];
-  const [[rows, depth], columns] = [left.shape as [number, number], right.shape[1]!];
-  const [factors, others, bias] = [left.dataSync(), right.dataSync(), start?.dataSync()];
+  const left = transposeA ? tf.transpose(a) : a;
+  const right = transposeB ? tf.transpose(b) : b;
+  const [rows, depth] = left.shape as [number, number];
+  const columns = right.shape[1]!;
+  const factors = left.dataSync();
+  const others = right.dataSync();
+  const bias = start?.dataSync();
   return Float32Array.from({ length: rows * columns }, (_, element) => {
-    const [row, column] = [Math.floor(element / columns), element % columns];
+    const row = Math.floor(element / columns);
+    const column = element % columns;
     let sum = bias?.[column] ?? 0;
     for (let k = 0; k < depth; k += 1)
       sum = Math.fround(
@@ -78,11 +83,9 @@ it("begins with the bias in a dense layer, and has the bits of TF.js's own kerne
   ] as const) {
     for (const activation of ['linear', 'relu', 'relu6', 'sigmoid', 'elu'] as const) {
       tf.tidy(() => {
-        const [a, b, bias] = [
-          normal(tf, [1, rows, shared], 0),
-          normal(tf, [1, shared, columns], 1),
-          normal(tf, [columns], 2),
-        ];
+        const a = normal(tf, [1, rows, shared], 0);
+        const b = normal(tf, [1, shared, columns], 1);
+        const bias = normal(tf, [columns], 2);
         const attrs = { transposeA: false, transposeB: false, activation, leakyreluAlpha: 0 };
         const theirs = tf
           .engine()

@@ -46,10 +46,8 @@ export function multiply(
   b: Matrix,
   bias = 0,
 ): void {
-  const [left, right] = [
-    [a.address, a.rowStep, a.columnStep] as const,
-    [b.address, b.rowStep, b.columnStep] as const,
-  ];
+  const left = [a.address, a.rowStep, a.columnStep] as const;
+  const right = [b.address, b.rowStep, b.columnStep] as const;
   kernels.multiply(target, bias, ...left, ...right, a.rows, a.columns, b.columns, productScratch);
 }
 
@@ -78,7 +76,9 @@ export function repairProducts(tf: Tf): void {
       if (plan === undefined || a.dtype !== 'float32' || b.dtype !== 'float32') return undefined;
       const { matrixA, matrixB, pairs, outputShape } = plan;
       const result = host.allocate(outputShape);
-      const [target, left, right] = [host.address(result), host.address(a), host.address(b)];
+      const target = host.address(result);
+      const left = host.address(a);
+      const right = host.address(b);
       const bytes = (4 * elementCount(outputShape)) / pairs.length;
       pairs.forEach(([indexA, indexB], index) => {
         const factor = matrixAt(left, ...matrixA, transposeA, indexA);
@@ -130,10 +130,8 @@ function fromBias(
   )
     return undefined;
   const result = host.allocate([1, rows, columns]);
-  const [left, right] = [
-    matrixAt(host.address(a), rows, depth),
-    matrixAt(host.address(b), depth, columns),
-  ];
+  const left = matrixAt(host.address(a), rows, depth);
+  const right = matrixAt(host.address(b), depth, columns);
   multiply(host, host.address(result), left, right, bias ? host.address(bias) : 0);
   return result;
 }

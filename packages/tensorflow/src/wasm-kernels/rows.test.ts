@@ -71,7 +71,8 @@ test('repeating along any axes puts each number where it belongs', () => {
   });
   fc.assert(
     fc.property(fc.array(axis, { minLength: 1, maxLength: 5 }), (axes) => {
-      const [shape, counts] = [axes.map(({ size }) => size), axes.map(({ count }) => count)];
+      const shape = axes.map(({ size }) => size);
+      const counts = axes.map(({ count }) => count);
       const length = shape.reduce((product, size) => product * size);
       const tiled = tf.tile(tf.reshape(tf.range(0, length), shape), counts);
       assert.deepEqual(
@@ -79,7 +80,9 @@ test('repeating along any axes puts each number where it belongs', () => {
         axes.map(({ size, count }) => size * count),
       );
       const wanted = Array.from({ length: tiled.size }, (_, index) => {
-        let [rest, place, stride] = [index, 0, 1];
+        let rest = index;
+        let place = 0;
+        let stride = 1;
         for (const { size, count } of axes.toReversed()) {
           place += ((rest % (size * count)) % size) * stride;
           rest = Math.floor(rest / (size * count));

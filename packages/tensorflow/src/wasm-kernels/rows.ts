@@ -32,7 +32,8 @@ export function repairRows(tf: Tf): void {
         return undefined;
       const result = host.allocate([...indices.shape, ...rowShape]);
       const length = elementCount(rowShape);
-      const [rows, table] = [host.view(result), host.view(x)];
+      const rows = host.view(result);
+      const table = host.view(x);
       host
         .view(indices)
         .forEach((index, row) =>
@@ -52,7 +53,8 @@ export function repairRows(tf: Tf): void {
         throw new Error(`UnsortedSegmentSum sums float32 on wasm, not ${x.dtype}`);
       const rowShape = x.shape.slice(segmentIds.shape.length);
       const result = host.allocate([numSegments, ...rowShape]);
-      const [sums, rows] = [host.view(result).fill(0), host.view(x)];
+      const sums = host.view(result).fill(0);
+      const rows = host.view(x);
       const length = elementCount(rowShape);
       host.view(segmentIds).forEach((segment, row) => {
         if (segment >= numSegments)

@@ -127,7 +127,8 @@ export function copyStrided(
   start = 0,
 ): TensorInfo {
   const result = host.allocate(shape);
-  const [from, to] = [host.view(x), host.view(result)];
+  const from = host.view(x);
+  const to = host.view(result);
   const axes = mergeAxes(shape, strides);
   /**
    * Copies the elements along `axis` and all later axes. Returns the index in the new tensor after

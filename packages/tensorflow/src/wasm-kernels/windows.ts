@@ -30,9 +30,12 @@ export function repairWindows(tf: Tf): void {
       const geometry = geometryOf(tf, x.shape, attributes.filterShape, attributes, true);
       const { inChannels, outChannels } = geometry;
       const result = host.allocate(attributes.filterShape);
-      const [pixels, changes, sums] = [host.view(x), host.view(dy), host.view(result).fill(0)];
+      const pixels = host.view(x);
+      const changes = host.view(dy);
+      const sums = host.view(result).fill(0);
       visit(geometry, (input, output, tap) => {
-        let [weight, change] = [tap * outChannels, output * outChannels];
+        let weight = tap * outChannels;
+        let change = output * outChannels;
         for (let channel = input * inChannels; channel < (input + 1) * inChannels; channel += 1) {
           const pixel = pixels[channel]!;
           for (
@@ -54,13 +57,12 @@ export function repairWindows(tf: Tf): void {
       const geometry = geometryOf(tf, attributes.inputShape, filter.shape, attributes, true);
       const { inChannels, outChannels } = geometry;
       const result = host.allocate(attributes.inputShape);
-      const [changes, weights, sums] = [
-        host.view(dy),
-        host.view(filter),
-        host.view(result).fill(0),
-      ];
+      const changes = host.view(dy);
+      const weights = host.view(filter);
+      const sums = host.view(result).fill(0);
       visit(geometry, (input, output, tap) => {
-        let [weight, change] = [tap * outChannels, output * outChannels];
+        let weight = tap * outChannels;
+        let change = output * outChannels;
         for (let channel = input * inChannels; channel < (input + 1) * inChannels; channel += 1)
           for (
             const end = weight + outChannels / inChannels;
@@ -100,7 +102,8 @@ export function repairWindows(tf: Tf): void {
   replaceKernel(tf, 'MaxPool3D', (host, { x }: Inputs<'x'>, attributes: MaxPool3DAttrs) => {
     const geometry = spaces(x, attributes);
     const result = host.allocate(geometry.outShape);
-    const [elements, maxima] = [host.view(x), host.view(result)];
+    const elements = host.view(x);
+    const maxima = host.view(result);
     maximumPlaces(geometry, elements).forEach(
       (place, window) => (maxima[window] = elements[place]!),
     );
@@ -112,7 +115,8 @@ export function repairWindows(tf: Tf): void {
     geometry: Geometry,
   ): TensorInfo => {
     const result = host.allocate(input.shape);
-    const [changes, sums] = [host.view(dy), host.view(result).fill(0)];
+    const changes = host.view(dy);
+    const sums = host.view(result).fill(0);
     maximumPlaces(geometry, host.view(input)).forEach(
       (place, window) => (sums[place]! += changes[window]!),
     );
@@ -141,7 +145,8 @@ function maximumPlaces(geometry: Geometry, elements: Float32Array): Int32Array {
   const places = new Int32Array(elementCount(outShape)).fill(-1);
   visit(geometry, (input, output) => {
     for (let channel = 0; channel < channels; channel += 1) {
-      const [place, window] = [input * channels + channel, output * channels + channel];
+      const place = input * channels + channel;
+      const window = output * channels + channel;
       const best = places[window]!;
       if (best < 0 || elements[place]! > elements[best]!) places[window] = place;
     }

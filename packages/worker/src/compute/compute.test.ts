@@ -88,7 +88,8 @@ for (const [wire, format] of [
   ['int8-both', 'int8'],
 ] as const)
   test(`with --wire ${wire} each shard is rounded, and each sum`, async () => {
-    const [exact, compute] = [await ready(), await ready({ wire })];
+    const exact = await ready();
+    const compute = await ready({ wire });
     const of = async (from: LocalCompute, shards: readonly number[]): Promise<Float32Array> =>
       (await from.gradient({ phase: 0, round: 3, shards, samples: samplesOf(shards, 10, 4) }))
         .flats[0]!;
@@ -385,7 +386,8 @@ test('only the gradients that are needed are computed', async () => {
 });
 
 test('pictures are drawn with averages where there are any, and the weights that are held stay', async () => {
-  const [compute, other] = [await ready(), await ready()];
+  const compute = await ready();
+  const other = await ready();
   const average = initialFlat(compute.manifests['generator']!, 99, streams.initialWeights);
   other.setWeights('generator', 1, average);
   const before = await compute.generate({ count: 3 });
@@ -401,10 +403,8 @@ test('pictures are drawn with averages where there are any, and the weights that
 
 test('rows of an interpolated grid begin and end with the pictures of the plain one', async () => {
   const compute = await ready();
-  const [plain, led] = [
-    await compute.generate({ count: 64 }),
-    await compute.generate({ count: 64, interpolates: true }),
-  ];
+  const plain = await compute.generate({ count: 64 });
+  const led = await compute.generate({ count: 64, interpolates: true });
   for (const picture of [0, 7, 8, 63])
     assert.deepEqual(
       led.subarray(picture * 4, picture * 4 + 4),

@@ -308,7 +308,8 @@ function createEvaluate(context: ComputeContext): Compute['evaluate'] {
             evaluator.evaluation(evaluation, weights, rows.count > 2);
         const outcomes: EvaluatedShard[] = [];
         for (const shard of shards) {
-          const [start, count] = [rows.start + starts[shard]!, sizes[shard]!];
+          const start = rows.start + starts[shard]!;
+          const count = sizes[shard]!;
           const declared = drawInputs(recipe, spec.inputs, {
             seed,
             stream: streams.evaluations,

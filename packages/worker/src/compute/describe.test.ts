@@ -84,7 +84,8 @@ test('features and probabilities of each picture are those of a matrix product, 
     return [...weights.subarray(offset, offset + shape.reduce((a, b) => a * b, 1))];
   };
   const dense = (input: readonly number[], layer: string): number[] => {
-    const [kernel, bias] = [of(`${layer}/kernel`), of(`${layer}/bias`)];
+    const kernel = of(`${layer}/kernel`);
+    const bias = of(`${layer}/bias`);
     return bias.map((start, unit) =>
       input.reduce((sum, value, index) => sum + value * kernel[index * bias.length + unit]!, start),
     );

@@ -19,7 +19,8 @@ import type { InputMemory } from './input-memory.ts';
  * Fewest numbers in a sample's noise that are worth a launch; and the dozen launches of
  * `boxMuller`.
  */
-const [shortestRow, shortestFormerRow] = [16, 1024];
+const shortestRow = 16;
+const shortestFormerRow = 1024;
 
 export type DeviceNoise = ReturnType<typeof createDeviceNoise>;
 

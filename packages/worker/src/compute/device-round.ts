@@ -40,7 +40,8 @@ export function openRound(device: Device, context: ComputeContext, all: ShardsTo
   const { tf } = context.backend;
   const { shards, nodes, sizes, rounded, shardDone } = all;
   /** Tensors that outlive a `tf.tidy`, and arrays that they were made of. */
-  const [tensors, arrays] = [[] as Tensor[], [] as Float32Array[]];
+  const tensors = [] as Tensor[];
+  const arrays = [] as Float32Array[];
   const kept = <Made extends Tensor>(tensor: Made): Made => (tensors.push(tensor), tensor);
   const close = (): void => {
     for (const tensor of tensors) tensor.dispose();
@@ -59,7 +60,8 @@ export function openRound(device: Device, context: ComputeContext, all: ShardsTo
     const makeCalls: DeviceRound['makeCalls'] = async () => {
       const pixelsOf = createPixels(accelerator, prepared, kept);
       const { added, settled } = createLateSums(accelerator, rounded, kept);
-      const [sums, scalars] = [[] as Tensor[], [] as Tensor[]];
+      const sums = [] as Tensor[];
+      const scalars = [] as Tensor[];
       let names: string[] = [];
       const ofShard = (shard: number): Terms => {
         const pixels = pixelsOf(shard);
@@ -158,7 +160,9 @@ function prepareShard(
   { phase, round, sizes, weights, fieldsOf, random }: ShardsToSum,
   { shard, place, tensors, arrays }: ShardPlace,
 ) {
-  const [count, fields, wanted] = [sizes[shard]!, fieldsOf(shard), recipe.phases[phase]!.inputs];
+  const count = sizes[shard]!;
+  const fields = fieldsOf(shard);
+  const wanted = recipe.phases[phase]!.inputs;
   const rowsOf = (declared: Rows, some: readonly FieldBytes[]): Rows => ({
     ...declared,
     ...createDataRows()(some),

@@ -14,7 +14,8 @@ const guided = defineRecipe({
   ...tiny,
   generate: (context) => {
     const { tf, networks, z } = context as unknown as Context;
-    const [first, second] = [networks['generator']!(z), networks['generator']!(tf.neg(z))];
+    const first = networks['generator']!(z);
+    const second = networks['generator']!(tf.neg(z));
     const slope = tf.grad((pictures) => tf.sum(networks['discriminator']!(pictures)))(first);
     return tf.add(tf.sub(first, second), slope);
   },

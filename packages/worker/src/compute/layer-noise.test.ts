@@ -183,7 +183,8 @@ test('Gaussian noise and Gaussian dropout have the deviation they were given', a
 });
 
 test('spatial dropout drops whole channels', async () => {
-  const [steps, channels] = [50, 100];
+  const steps = 50;
+  const channels = 100;
   const stacked = [
     layers.reshape({ targetShape: [steps, channels] }),
     layers.spatialDropout1d({ rate: 0.5 }),

@@ -253,9 +253,11 @@ test('a layer that is called twice gives the mean of its calls', async () => {
 });
 
 test('moments are weighted by the samples of the shard, and statistics are those of a shard', async () => {
-  const [whole, cut] = [await ready(recipeOf(once)), await ready(recipeOf(once), 5)];
+  const whole = await ready(recipeOf(once));
+  const cut = await ready(recipeOf(once), 5);
   const { length } = whole.manifests['net']!;
-  const [one, five] = [await answer(whole), await answer(cut, 0, [0, 1, 2, 3, 4])];
+  const one = await answer(whole);
+  const five = await answer(cut, 0, [0, 1, 2, 3, 4]);
   // Means add up to that of the batch; variances of shards do not, and the gradient differs with
   // them.
   assertClose(five.subarray(length, length + 12), one.subarray(length, length + 12), 1e-5);

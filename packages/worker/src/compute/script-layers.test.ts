@@ -23,10 +23,8 @@ const recipeOf = (layers: Layers): Recipe =>
     inputs: {},
     networks: {
       net: (tf) => {
-        const [first, last] = [
-          tf.layers.inputLayer({ inputShape: [3] }),
-          tf.layers.dense({ name: 'last', units: 1 }),
-        ];
+        const first = tf.layers.inputLayer({ inputShape: [3] });
+        const last = tf.layers.dense({ name: 'last', units: 1 });
         return tf.sequential({ layers: [first, ...(layers(tf) as (typeof last)[]), last] });
       },
     },
@@ -68,10 +66,8 @@ test('a loss that a layer declares is part of the loss and its gradient, in new 
     }
     return [new Gate({ name: 'gate' })];
   };
-  const [former, now] = [
-    await answerOf(await computeOf(gate, 1, 6)),
-    await answerOf(await computeOf(gate)),
-  ];
+  const former = await answerOf(await computeOf(gate, 1, 6));
+  const now = await answerOf(await computeOf(gate));
   assert.ok(Math.abs(now.outcomes[0]!.loss - former.outcomes[0]!.loss - 3) < 1e-5);
   assert.ok(Math.abs(now.flats[0]![0]! - former.flats[0]![0]! - 1) < 1e-5);
 });

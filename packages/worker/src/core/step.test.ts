@@ -252,7 +252,8 @@ describe('worker core', () => {
     test('is looked for again as long as answers get through', () => {
       const state = create();
       const answer = (count: number): void => {
-        const [workId, next] = [10 * count, { ...order, workId: 10 * count + 1 }];
+        const workId = 10 * count;
+        const next = { ...order, workId: 10 * count + 1 };
         give(state, answerTo(workId), next);
       };
       assert.deepEqual(loseAgainAndAgain(state, timeoutMs / 2, answer), []);

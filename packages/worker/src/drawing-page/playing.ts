@@ -31,10 +31,8 @@ export async function showPlaying(
     run,
     media,
   );
-  const [seed, label] = [
-    byId('media-seed') as HTMLInputElement,
-    byId('media-class') as HTMLSelectElement,
-  ];
+  const seed = byId('media-seed') as HTMLInputElement;
+  const label = byId('media-class') as HTMLSelectElement;
   const { names } = conditionOf(recipe).classes ?? {};
   for (let each = 0; each < classesOf(recipe); each += 1)
     label.add(new Option(names?.[each] ?? String(each)));
@@ -112,10 +110,8 @@ async function present(
   name: string,
   plays: boolean,
 ): Promise<void> {
-  const [file, preview] = [
-    await output.encode(sample, format),
-    await output.preview([sample], format, 1),
-  ];
+  const file = await output.encode(sample, format);
+  const preview = await output.preview([sample], format, 1);
   const previewType = playableTypes[output.previewEnding];
   const isSound = previewType.startsWith('audio/');
   const addressOf = (bytes: Uint8Array, type = ''): string =>

@@ -95,12 +95,10 @@ export function showStyleControls(
   changed: () => void,
 ): (seed: number) => StyleChoice {
   const input = (id: string): HTMLInputElement => document.getElementById(id) as HTMLInputElement;
-  const [truncation, other, coarse, fine] = [
-    input('truncation'),
-    input('other'),
-    input('coarse'),
-    input('fine'),
-  ];
+  const truncation = input('truncation');
+  const other = input('other');
+  const coarse = input('coarse');
+  const fine = input('fine');
   const play = document.getElementById('play')!;
   let playing: ReturnType<typeof setInterval> | undefined;
   const stop = (): void => {

@@ -93,7 +93,8 @@ async function tokenizerOf({ tokenizer }: NonNullable<ExportedRun['texts']>): Pr
 
 /** Reads a number from a field of the page, within its bounds. */
 function numberIn(input: HTMLInputElement): number {
-  const [least, most] = [Number(input.min), Number(input.max)];
+  const least = Number(input.min);
+  const most = Number(input.max);
   const value = Math.min(most, Math.max(least, input.valueAsNumber || 0));
   const number = input.id === 'temperature' ? value : Math.floor(value);
   if (number !== input.valueAsNumber) input.valueAsNumber = number;

@@ -99,7 +99,8 @@ export async function allReduce(
   };
   const outcomes = [...own];
   let reduceMs = 0;
-  const [beganMs, waitedMs] = [nowMs(), Array<number>(size).fill(0)];
+  const beganMs = nowMs();
+  const waitedMs = Array<number>(size).fill(0);
 
   const scatter = async (segment: number): Promise<number> => {
     const slices = others.map((member) => {

@@ -7,10 +7,8 @@ import { openListener } from './listener.ts';
 
 test('a member that connects with its key before the other has heard of the loan is let in once that has', async (t) => {
   const key = { ...createKeyPair(), serverKey: createKeyPair().publicKey };
-  const [early, late] = [
-    await openListener('ipc://x', 'early', key),
-    await openListener('ipc://x', 'late', key),
-  ];
+  const early = await openListener('ipc://x', 'early', key);
+  const late = await openListener('ipc://x', 'late', key);
   let refusals = 0;
   const links = createLinks(
     (contact, events) =>

@@ -16,7 +16,8 @@ const portOf = ({ server }: MeshListener): number => Number(/\d+$/.exec(server.e
 const local = 'tcp://127.0.0.1:5555';
 
 test("a worker beside an open coordinator is found at the coordinator's host", async (t) => {
-  const [closed, beside] = [await open(t, local), await open(t, local, { wildcard: '0.0.0.0' })];
+  const closed = await open(t, local);
+  const beside = await open(t, local, { wildcard: '0.0.0.0' });
   assert.equal(closed.contact.address, `tcp://127.0.0.1:${portOf(closed)}`);
   const other = await open(t, 'tcp://localhost:5555');
   assert.equal(other.addressOf(beside.contact), `tcp://localhost:${portOf(beside)}`);

@@ -7,7 +7,9 @@
  * It waits so many times the longest of the last rounds, and at least so long: a busy machine
  * pauses for seconds.
  */
-const [factor, leastMs, roundsRemembered] = [4, 4000, 16];
+const factor = 4;
+const leastMs = 4000;
+const roundsRemembered = 16;
 
 /** `timeoutMs`: the longest wait beyond the member's own computing, and that of the first round. */
 export function createPatience(timeoutMs: number) {

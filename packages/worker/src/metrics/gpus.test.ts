@@ -6,10 +6,8 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { readGpus } from './gpus.ts';
 
-const [first, second] = [
-  'GPU-aaaaaaaa-0000-0000-0000-000000000000',
-  'GPU-bbbbbbbb-0000-0000-0000-000000000000',
-];
+const first = 'GPU-aaaaaaaa-0000-0000-0000-000000000000';
+const second = 'GPU-bbbbbbbb-0000-0000-0000-000000000000';
 
 async function standIn(t: TestContext, script: string): Promise<Record<string, string>> {
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-test-'));

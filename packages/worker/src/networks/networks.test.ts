@@ -111,10 +111,8 @@ test('a network is a pure function of the tensors it is given, and gradients rea
     tf,
     withNetwork(() => tf.sequential({ layers: [dense({})] })),
   );
-  const [one, two] = [
-    net!.split(new Float32Array(8).fill(1)),
-    net!.split(new Float32Array(8).fill(2)),
-  ];
+  const one = net!.split(new Float32Array(8).fill(1));
+  const two = net!.split(new Float32Array(8).fill(2));
   const input = tf.ones([1, 3]);
   assert.deepEqual([...net!.withWeights(one)(input).dataSync()], [4, 4]);
   assert.deepEqual([...net!.withWeights(two)(input).dataSync()], [8, 8]);

@@ -202,10 +202,8 @@ function withNamedWeights(call: object, { parameters, state }: Manifest, all: We
         ),
       ),
   });
-  const [weights, frozenWeights] = [
-    named((_, index) => index < parameters.length),
-    named((parameter) => 'frozen' in parameter),
-  ];
+  const weights = named((_, index) => index < parameters.length);
+  const frozenWeights = named((parameter) => 'frozen' in parameter);
   return Object.defineProperties(call, { weights, frozenWeights }) as Apply;
 }
 

@@ -46,7 +46,8 @@ for (const [name, initializer] of Object.entries(initializers)) {
         topology: {},
       };
       const ours = initialFlat(manifest, 1, 0);
-      const [their, our] = [moments(theirs), moments(ours)];
+      const their = moments(theirs);
+      const our = moments(ours);
       // Five standard errors of a mean or deviation of this many draws; draws have fixed seeds, so
       // this either always or never passes.
       const tolerance = (5 * Math.max(their.deviation, our.deviation)) / Math.sqrt(theirs.length);

@@ -188,10 +188,8 @@ export function initializerFor(
  * (Jozefowicz et al. 2015).
  */
 function forgetBias(bias: LayerSetting, units: number): Initializer | undefined {
-  const [input, others] = [
-    elementInitializerFor(bias, [units]),
-    elementInitializerFor(bias, [2 * units]),
-  ];
+  const input = elementInitializerFor(bias, [units]);
+  const others = elementInitializerFor(bias, [2 * units]);
   if (input === undefined || others === undefined) return undefined;
   const parts = [
     { length: units, initializer: input },

@@ -11,7 +11,8 @@ test(
   'a gradient that is made in shared memory is read there, until its memory is offered again',
   { skip },
   (t) => {
-    const [sharing, coordinator] = [createSharing(), createCarriers('auto')];
+    const sharing = createSharing();
+    const coordinator = createCarriers('auto');
     t.after(() => [sharing, coordinator].forEach((each) => each.close()));
     assert.equal(sharing.memoryFor('0', 3, 5), undefined);
     sharing.open(coordinator.greet('worker', sharing.offer));
@@ -36,7 +37,8 @@ test(
   'a worker that says HELLO twice reaches the mailbox of the first WELCOME',
   { skip: process.platform !== 'linux' && 'needs Linux' },
   async (t) => {
-    const [sharing, coordinator] = [createSharing(), createCarriers('auto')];
+    const sharing = createSharing();
+    const coordinator = createCarriers('auto');
     // A doorbell does not keep a process alive.
     const alive = setInterval(() => {}, 1000);
     t.after(() => (clearInterval(alive), sharing.close(), coordinator.close()));

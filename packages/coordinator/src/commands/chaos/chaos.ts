@@ -194,7 +194,8 @@ export function verdictOf(
     (to.atMs - from.atMs) / 1000 / (to.steps - from.steps);
   const pace = (seconds: number): string =>
     Number.isFinite(seconds) ? `${seconds.toPrecision(2)} s a step` : 'no step';
-  const [usual, disturbed] = [secondsPerStep(start, calm), secondsPerStep(calm, end)];
+  const usual = secondsPerStep(start, calm);
+  const disturbed = secondsPerStep(calm, end);
   const slower =
     Number.isFinite(usual) && Number.isFinite(disturbed)
       ? ` (${(disturbed / usual).toFixed(1)} times)`

@@ -16,7 +16,9 @@ export async function identityOf(pid: number): Promise<ProcessIdentity | undefin
   const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
   // The name, in parentheses, may contain anything.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  const [state, parent, startedTicks] = [fields[0], Number(fields[1]), Number(fields[19])];
+  const state = fields[0];
+  const parent = Number(fields[1]);
+  const startedTicks = Number(fields[19]);
   if (state === 'Z' || state === 'X' || !Number.isInteger(startedTicks)) return undefined;
   return { pid, parent, startedTicks };
 }

@@ -30,7 +30,8 @@ export async function examineGpus(
 ): Promise<FoundGpus> {
   const subject = 'NVIDIA GPUs';
   try {
-    const [installed, visible] = [await installedGpus(environment), await visibleGpus(environment)];
+    const installed = await installedGpus(environment);
+    const visible = await visibleGpus(environment);
     const none =
       installed.length === 0
         ? findingOf(subject, 'None.')

@@ -12,6 +12,7 @@ export function findNativeBuild(kind: NativeKind) {
   const { tensorflow, wheels } = record;
   const versionOf = (name: string): string | undefined =>
     wheels?.find((wheel) => wheel.name === name)?.version;
-  const [cuda, cudnn] = [versionOf('nvidia-cuda-runtime-cu12'), versionOf('nvidia-cudnn-cu12')];
+  const cuda = versionOf('nvidia-cuda-runtime-cu12');
+  const cudnn = versionOf('nvidia-cudnn-cu12');
   return { tensorflow, isPinned: wheels !== undefined, cuda, cudnn };
 }

@@ -135,10 +135,8 @@ async function fineTunedOf(run: TrainedRun, format: string, name: string): Promi
   const network =
     adapterNetworkOf(run) ??
     refuse(`has trained the recipe '${prepared.recipe.name}'. Leave out --format`);
-  const [[base], [spec]] = [
-    Object.values(prepared.plan.run.bases ?? {}),
-    Object.values<BaseSpec>(prepared.recipe.bases ?? {}),
-  ];
+  const [base] = Object.values(prepared.plan.run.bases ?? {});
+  const [spec] = Object.values<BaseSpec>(prepared.recipe.bases ?? {});
   const { config, quantizedBytes } = prepared.plan.run.recipe.given?.base ?? {};
   const isQuantized = quantizedBytes !== undefined;
   if (base === undefined || config === undefined || prepared.tokenizer === undefined)
@@ -168,7 +166,8 @@ async function tokenizerAndChatOf(
   stored: StoredTokenizer,
   understood: DataDecisions | undefined,
 ): Promise<Pick<FineTuned, 'tokenizer' | 'chat'>> {
-  const [format, config] = [await chatFormatOf(stored), await readTokenizerConfig(stored)];
+  const format = await chatFormatOf(stored);
+  const config = await readTokenizerConfig(stored);
   const { added_tokens: added = [] } = JSON.parse(stored.json) as {
     added_tokens?: { id: number; content: string }[];
   };

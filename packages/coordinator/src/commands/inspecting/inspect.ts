@@ -45,7 +45,28 @@ const ownTable = {
 } as const satisfies OptionTable;
 
 /** The options of training that decide how data is read. */
-const shared = ['data', 'recipe', 'set', 'initFrom', 'tokenizer', 'include', 'exclude', 'skipUnusable', 'folders', 'splits', 'holdOut', 'groupBy', 'labels', 'captions', 'pictureSize', 'fields', 'target', 'columns', 'sheet', 'decimal'] as const; // prettier-ignore
+const shared = [
+  'data',
+  'recipe',
+  'set',
+  'initFrom',
+  'tokenizer',
+  'include',
+  'exclude',
+  'skipUnusable',
+  'folders',
+  'splits',
+  'holdOut',
+  'groupBy',
+  'labels',
+  'captions',
+  'pictureSize',
+  'fields',
+  'target',
+  'columns',
+  'sheet',
+  'decimal',
+] as const;
 
 const inspectTable = {
   ...(Object.fromEntries(shared.map((name) => [name, optionTable[name]])) as Pick<

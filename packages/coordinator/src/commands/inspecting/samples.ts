@@ -24,7 +24,8 @@ export interface Samples {
   readonly columns: readonly Column[];
 }
 
-const [mostNumbers, mostCharacters] = [8, 300];
+const mostNumbers = 8;
+const mostCharacters = 300;
 
 /** Reads samples at equal distances in the data set, so that they show several classes. */
 export function readSamples(dataset: Dataset, inputs: readonly DataInput[], most: number): Samples {
@@ -33,7 +34,8 @@ export function readSamples(dataset: Dataset, inputs: readonly DataInput[], most
     Math.floor((index * dataset.count) / count),
   );
   const columns = inputs.flatMap((input) => {
-    const [field, reader] = [fieldOf(input, dataset), createSampleReader([input], dataset)];
+    const field = fieldOf(input, dataset);
+    const reader = createSampleReader([input], dataset);
     const rowOf = (id: number): number[] => [
       ...numbersIn(input.dtype, reader.read([Uint32Array.of(id)], new Uint8Array(input.rowBytes))),
     ];
@@ -64,7 +66,13 @@ function inWords(
   const { names, vocabulary } = field;
   if ('range' in spec)
     return `${spec.shape.join(' x ')}, mean level ${Math.round(values.reduce((sum, each) => sum + each, 0) / values.length)}`;
-  if (isCaption(field)) return JSON.stringify(values.map((word) => names![word]).join(' ').trim()); // prettier-ignore
+  if (isCaption(field))
+    return JSON.stringify(
+      values
+        .map((word) => names![word])
+        .join(' ')
+        .trim(),
+    );
   if (field.name === 'tokens' && vocabulary !== undefined)
     return JSON.stringify(tokenizer.decode(values).slice(0, mostCharacters));
   const shown = values.slice(0, mostNumbers).map((value, index) => {

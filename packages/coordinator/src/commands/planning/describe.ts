@@ -131,7 +131,8 @@ function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonl
     together,
   ].filter((change) => change !== undefined);
   const arrangement = changes.length === 0 ? [] : [`Use ${changes.join(', and ')}.`];
-  const [first, last] = [batches[0]!, batches.at(-1)!];
+  const first = batches[0]!;
+  const last = batches.at(-1)!;
   if (first.share >= goodShare)
     return [...arrangement, `${flagsOf(first.size, hosts * gpus)} is enough.`].join(' ');
   const limit = limitOf(best);

@@ -125,7 +125,8 @@ function inStar(given: Quantities, arrangement: Arrangement): Estimate {
   const { hosts, gpus, parameters, phases, bytesOf, own, single, model, workers, away } = given;
   const { isHostOneWorker } = arrangement;
   const elements = workers * away * parameters;
-  const [weightBytes, gradientBytes] = [elements * bytesOf.weight, elements * bytesOf.gradient];
+  const weightBytes = elements * bytesOf.weight;
+  const gradientBytes = elements * bytesOf.gradient;
   const linkSeconds = (8 * (gradientBytes + weightBytes)) / given.linkBitsPerSecond;
   // Each worker reads the weights from shared memory and writes a gradient.
   const copySeconds = hosts === 1 || isHostOneWorker ? 2 * model * single.added : 0;

@@ -42,7 +42,8 @@ const planned = (changes: Partial<Cluster> = {}) =>
   describePlan({ ...cluster, threads: 1, ...changes }, 64);
 
 test('in a star each worker on another host sends its gradient and gets the weights; in a mesh only slices of gradients travel', () => {
-  const [star, mesh] = [arranged('star'), arranged('mesh')];
+  const star = arranged('star');
+  const mesh = arranged('mesh');
   assert.equal(star.gradientBytes, 56 * 400e6);
   assert.equal(star.weightBytes, 56 * 400e6);
   // Each of the eight sends seven eighths of its gradient to other hosts, and then as much of the
@@ -64,7 +65,8 @@ test('a host that is one worker gets one copy, and its own processor adds the gr
 
 test('with --wire bf16 gradients take half the bytes, and weights as many as before; with bf16-both they take half too', () => {
   for (const topology of ['star', 'mesh'] as const) {
-    const [exact, rounded] = [arranged(topology), arranged(topology, false, { wire: 'bf16' })];
+    const exact = arranged(topology);
+    const rounded = arranged(topology, false, { wire: 'bf16' });
     assert.equal(rounded.gradientBytes, exact.gradientBytes / 2);
     assert.equal(rounded.weightBytes, exact.weightBytes);
     assert.equal(rounded.linkSeconds, exact.linkSeconds * (topology === 'star' ? 0.75 : 0.5));
@@ -95,7 +97,8 @@ test('on one host nothing crosses a link, and the coordinator adds up what its o
     '0.78',
   ]);
   // More threads than were measured share the work evenly, until memory is the limit.
-  const [two, sixteen] = [costsWith(costs, 2), costsWith(costs, 16)];
+  const two = costsWith(costs, 2);
+  const sixteen = costsWith(costs, 16);
   assert.deepEqual([two.added, two.updated, two.threads], [0.125e-9, 0.25e-9, 1]);
   assert.deepEqual(
     [sixteen.added, sixteen.updated].map((cost) => cost.toFixed(12)),

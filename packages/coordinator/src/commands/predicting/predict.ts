@@ -119,7 +119,8 @@ async function* answersAsCsv(
     (table.isFromSpreadsheet ? '\ufeff' : '') + csvLine([...table.names, ...added], separator);
 
   const unread = new Map<string, { readonly first: string; count: number }>();
-  let [answered, failed] = [0, 0];
+  let answered = 0;
+  let failed = 0;
   for await (const batch of batchesOf(table.samples, task.batchSize)) {
     const answers = (
       await model.answer(

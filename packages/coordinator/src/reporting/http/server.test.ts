@@ -97,10 +97,8 @@ test(
 
 test('HEAD has the headers of GET and no body', patience, async (context) => {
   const { url } = await start(context);
-  const [head, get] = [
-    await fetch(`${url}/status`, { method: 'HEAD' }),
-    await fetch(`${url}/status`),
-  ];
+  const head = await fetch(`${url}/status`, { method: 'HEAD' });
+  const get = await fetch(`${url}/status`);
   assert.equal(head.status, 200);
   assert.equal(await head.text(), '');
   assert.equal(head.headers.get('content-length'), String((await get.text()).length));

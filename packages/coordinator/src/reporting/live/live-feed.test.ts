@@ -62,15 +62,14 @@ test(
   'a page hears everything of every run, then what is new, then how it ended',
   patience,
   async (t) => {
-    const [one, two] = [await writtenRun(t), await writtenRun(t)];
+    const one = await writtenRun(t);
+    const two = await writtenRun(t);
     await one.losses(1, 3);
     const { url, feed } = await serve(t, [createRunView(one.path), createRunView(two.path)]);
     const page = await listenTo(t, url);
     assert.match(page.response.headers.get('content-type')!, /^text\/event-stream/);
-    const [first, second] = [
-      (await page.messages.next()).value as RunMessage,
-      (await page.messages.next()).value as RunMessage,
-    ];
+    const first = (await page.messages.next()).value as RunMessage;
+    const second = (await page.messages.next()).value as RunMessage;
     assert.deepEqual(
       [first.run, first.count, first.curves?.steps, second.run],
       [0, 2, [1, 2, 3], 1],

@@ -149,7 +149,8 @@ const settingsSchema = z.object({
 async function settingsIn(path: string) {
   const read = async (name: string) =>
     objectIn(await readFile(join(path, name), 'utf8').catch(() => ''));
-  const [config, summary] = [await read('config.json'), await read('summary.json')];
+  const config = await read('config.json');
+  const summary = await read('summary.json');
   const found = settingsSchema.parse({
     ...summary,
     ...config,

@@ -46,7 +46,8 @@ export function createRunView(path: string, coordinated?: LiveRunSource) {
     /** Returns the parts of the run that have changed since the last call. */
     news(): Partial<RunParts> {
       const changed = Object.entries(shown!).filter(([name, part]) => {
-        const [before, now] = [sent.get(name), JSON.stringify(part)];
+        const before = sent.get(name);
+        const now = JSON.stringify(part);
         sent.set(name, now);
         return now !== before;
       });

@@ -321,7 +321,8 @@ test('worker names and recipe metrics are bounded, whatever workers send', async
 });
 
 test('registries are their own: two runs in one process, and nothing in the global one', async () => {
-  const [first, second] = [create(), create()];
+  const first = create();
+  const second = create();
   completeStep(first, 1);
   assert.equal((await scrape(second)).get('lockstep_steps_total'), '0');
   assert.deepEqual(register.getMetricsAsArray(), []);

@@ -105,7 +105,8 @@ export function createMetrics({
 }
 
 function trainingMetrics(instruments: Instruments, phases: readonly string[]): RunSink {
-  const [isExported, isEvaluated] = [firstNames(), firstNames()];
+  const isExported = firstNames();
+  const isEvaluated = firstNames();
   return sinkOf({
     'time-round'({ round: { phase, loss, networks, metrics }, seconds }) {
       // The parts are differences of times, and prom-client throws if a counter would decrease.

@@ -24,7 +24,8 @@ interface ChartKind {
   readonly isExact?: boolean;
 }
 
-const [fid, coverage] = ['quality fid', 'quality coverage'];
+const fid = 'quality fid';
+const coverage = 'quality coverage';
 
 const kinds: readonly ChartKind[] = [
   {
@@ -248,7 +249,8 @@ function smoothed({ values, isSmoothed: hasLine }: Line): (number | null)[] {
   const weight = 1 / Math.max(1, values.length * smoothShare);
   // Dividing by the sum of the weights keeps the first value from dominating the start, as in
   // TensorBoard.
-  let [sum, weights] = [0, 0];
+  let sum = 0;
+  let weights = 0;
   return values.map((value) => {
     if (value !== null) [sum, weights] = [sum * (1 - weight) + value, weights * (1 - weight) + 1];
     return weights === 0 ? null : sum / weights;

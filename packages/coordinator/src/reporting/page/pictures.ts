@@ -96,7 +96,8 @@ function showRun(
   const newest = stepsOf(run).findLast((each) => each <= step);
   figure.hidden = newest === undefined;
   if (newest === undefined) return;
-  const [picture, text] = [figure.querySelector('img')!, figure.querySelector('pre')!];
+  const picture = figure.querySelector('img')!;
+  const text = figure.querySelector('pre')!;
   const isText = writes(run);
   picture.hidden = isText;
   text.hidden = !isText;

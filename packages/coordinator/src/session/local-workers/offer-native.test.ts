@@ -8,7 +8,8 @@ const work = (totalSteps: number, shape: number[], dtype = 'uint8') => ({
   run: { batchSize: 64 },
   dataset: { fields: [{ shape, dtype }] },
 });
-const [short, long] = [work(1875, [28, 28, 1]), work(2000, [64, 64, 3])];
+const short = work(1875, [28, 28, 1]);
+const long = work(2000, [64, 64, 3]);
 
 interface Situation {
   readonly options?: Partial<Parameters<typeof createNativeOffer>[0]>;

@@ -11,7 +11,8 @@ export type Calendar = NonNullable<GivenColumn['calendar']>;
 /** The `dateFeatures` of all rows. */
 type Dates = readonly ArrayLike<number>[];
 
-const [weekday, hour] = [dateFeatures.indexOf('day of the week'), dateFeatures.indexOf('hour')];
+const weekday = dateFeatures.indexOf('day of the week');
+const hour = dateFeatures.indexOf('hour');
 
 function countsOf(values: ArrayLike<number>, length: number): number[] {
   const counts = Array<number>(length).fill(0);
@@ -39,10 +40,8 @@ export function noisyCalendar(dates: Dates, hasHours: boolean, budget: Budget): 
   const withoutNoise = (counts: readonly number[], { deviation }: Noise): number[] =>
     counts.map((count) => (count > 2 * deviation ? Math.round(count) : 0));
   const { weekdays, hours } = exactCalendar(dates, hasHours);
-  const [ofWeekdays, ofHours] = [
-    budget.spend(hours === undefined ? 1 : 0.3),
-    hours && budget.spend(1),
-  ];
+  const ofWeekdays = budget.spend(hours === undefined ? 1 : 0.3);
+  const ofHours = hours && budget.spend(1);
   const noisyWeekdays = weekdays.map(ofWeekdays.add);
   const total = noisyWeekdays.reduce((sum, count) => sum + count, 0);
   // With too much noise, ordinary days and the quiet hours would be lost, and those that are left

@@ -160,7 +160,13 @@ function describePrivately(
   const damages = wanted.fields.flatMap((field) => damageOf(dataset, field, noisy) ?? []);
   const sentences = damages.map((damage) => sentenceOn(damage, samples, epsilon));
   if (isUseless(described, wanted.fields)) {
-    const worst = sentences[Math.max(0, damages.findIndex(({ field }) => field.isTarget))] ?? ''; // prettier-ignore
+    const worst =
+      sentences[
+        Math.max(
+          0,
+          damages.findIndex(({ field }) => field.isTarget),
+        )
+      ] ?? '';
     throw new LockstepError(
       'usage',
       `The ${samples} rows of ${dataset.source} are too few to learn from privately. ${worst} Give more rows or a higher --epsilon, or leave columns out: --columns NAME=ignore.`,

@@ -104,8 +104,12 @@ export function noisyDistributions(
   wanted: DistributionRequest,
   privacy: StatisticsPrivacy,
 ): NoisyDistributions {
-  const budget = Budget.of(privacy, wanted.fields.reduce((sum, field) => sum + 1 + 2 * widthOf(field, wanted), 0)); // prettier-ignore
-  const [distributions, thresholds] = [new Map<Field, Distribution>(), new Map<Field, number>()];
+  const budget = Budget.of(
+    privacy,
+    wanted.fields.reduce((sum, field) => sum + 1 + 2 * widthOf(field, wanted), 0),
+  );
+  const distributions = new Map<Field, Distribution>();
+  const thresholds = new Map<Field, number>();
   const undecided = undecidedAmong(wanted.fields, rows, budget, thresholds);
   const fields = wanted.fields.filter((field) => !undecided.includes(field));
   const weightOf = (field: Field): number =>
@@ -144,7 +148,12 @@ function undecidedAmong(
   if (voted.length === 0) return [];
   // If the budget allows it, a threshold of about a third of the rows.
   const share = budget.shareFor(rows / 20 / Math.sqrt(voted.length), 0.03, 0.15);
-  const noises = budget.divide(share, voted.map(() => 1)).map((each) => each.spend(1)); // prettier-ignore
+  const noises = budget
+    .divide(
+      share,
+      voted.map(() => 1),
+    )
+    .map((each) => each.spend(1));
   for (const field of voted) thresholds.set(field, noises[0]!.threshold);
   return voted.filter(
     ({ margin }, index) => noises[index]!.add(margin!) <= noises[index]!.threshold,
@@ -171,7 +180,10 @@ function noisyNumbers(
 }
 
 function noisyCategories(values: Int32Array, names: readonly string[], budget: Budget): Categories {
-  const common = commonValues(values.filter((index) => index >= 0), budget.spend(0.85)); // prettier-ignore
+  const common = commonValues(
+    values.filter((index) => index >= 0),
+    budget.spend(0.85),
+  );
   const found = [...common].map(([index, count]) => ({ name: names[index]!, count }));
   // The order follows from these names alone.
   const areNumbers = found.every(({ name }) => Number.isFinite(Number(name)));

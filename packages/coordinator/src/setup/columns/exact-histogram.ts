@@ -17,7 +17,10 @@ export function exactHistogram(values: Float32Array, wanted: number): Histogram 
     distinct.push({ low: value, high: value, count: end - start });
   }
   // One odd value in a hundred does not give all others its decimals.
-  const allDecimals = Int32Array.from(distinct.filter(({ low }) => low !== 0), ({ low }) => decimalsOf(low)).sort(); // prettier-ignore
+  const allDecimals = Int32Array.from(
+    distinct.filter(({ low }) => low !== 0),
+    ({ low }) => decimalsOf(low),
+  ).sort();
   const decimals = allDecimals[Math.ceil(0.99 * (allDecimals.length - 1))] ?? 0;
   const areRepeated =
     distinct.length <= mostForValues * wanted && 4 * distinct.length <= sorted.length;
@@ -45,7 +48,8 @@ function grouped(distinct: readonly Bin[], wanted: number): Bin[] {
     cuts.reduce((sum, cut) => sum + Number(cut <= rank), 0);
   const standsOut = ({ count }: Bin): boolean => count >= Math.max(3, size / 2);
   const groups: Bin[][] = [];
-  let [rank, passed] = [0, 0];
+  let rank = 0;
+  let passed = 0;
   for (const [index, value] of distinct.entries()) {
     const now = cutsUpTo(rank);
     if (now > passed || standsOut(value) || standsOut(distinct[index - 1]!)) groups.push([]);

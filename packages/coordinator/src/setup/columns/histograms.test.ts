@@ -64,7 +64,8 @@ function gapOf(column: Float32Array, { bins, decimals }: Histogram): number {
 
 for (const kind of Object.keys(kinds))
   test(`a histogram follows a column of ${kind}: exactly, with many private rows, and with few`, () => {
-    const [many, few] = [columnOf(kind, 4000), columnOf(kind, 600)];
+    const many = columnOf(kind, 4000);
+    const few = columnOf(kind, 600);
     const exact = exactHistogram(many, 32)!;
     // The noise of one of six columns at epsilon 3.
     const noisy = (column: Float32Array): Histogram =>
@@ -91,12 +92,24 @@ for (const kind of Object.keys(kinds))
 
 test('few values stay themselves, and others keep their decimals and their gaps', () => {
   const terms = columnOf('terms in days', 600);
-  for (const { bins } of [exactHistogram(terms, 32)!, noisyHistogram(terms, 600, 32, Budget.of(privacyOf(4.5), 12))!])
-    assert.deepEqual(bins.map(({ low, high }) => [low, high]), [7, 30, 90, 365].map((value) => [value, value])); // prettier-ignore
+  for (const { bins } of [
+    exactHistogram(terms, 32)!,
+    noisyHistogram(terms, 600, 32, Budget.of(privacyOf(4.5), 12))!,
+  ])
+    assert.deepEqual(
+      bins.map(({ low, high }) => [low, high]),
+      [7, 30, 90, 365].map((value) => [value, value]),
+    );
   const codes = Float32Array.from({ length: 1000 }, (_, row) => 1067 + 811 * (row % 100));
   assert.equal(exactHistogram(codes, 32)!.bins.length, 100);
   assert.equal(exactHistogram(columnOf('a long tail', 600), 32)!.decimals, 2);
-  assert.equal(exactHistogram(Float32Array.from({ length: 600 }, (_, row) => 500 * row), 32)!.decimals, -2); // prettier-ignore
+  assert.equal(
+    exactHistogram(
+      Float32Array.from({ length: 600 }, (_, row) => 500 * row),
+      32,
+    )!.decimals,
+    -2,
+  );
   const rareCode = columnOf('ages', 4000).fill(-999, 0, 3);
   assert.deepEqual(exactHistogram(rareCode, 32)!.bins[0], { low: -999, high: -999, count: 3 });
 });
@@ -154,7 +167,10 @@ test('private distributions tell nothing of the one, and have the noise that the
       privacyOf(4.5, byte),
     ).distributions.values();
     assert.ok('categories' in ofIllness! && 'elements' in ofYear!);
-    assert.deepEqual(ofIllness.categories.map(({ name }) => name), ['cold', 'flu']); // prettier-ignore
+    assert.deepEqual(
+      ofIllness.categories.map(({ name }) => name),
+      ['cold', 'flu'],
+    );
     assert.ok(
       ofYear.elements[0]!.bins.every(
         ({ low, high }) => high < 99_999 - 1000 || low > 99_999 + 1000 || high - low > 1000,

@@ -21,7 +21,8 @@ export interface Damage {
 /**
  * The share of a column's rows that may be wrong without a warning, and that which advice aims at.
  */
-const [tolerated, aimedAt] = [0.15, 0.05];
+const tolerated = 0.15;
+const aimedAt = 0.05;
 /** A column with one value left is ruined if more than this share of its rows has another. */
 const toleratedOthers = 0.005;
 /** Advice aims at counts this much above a threshold, since they have noise too. */
@@ -34,11 +35,9 @@ export function damageOf(
   field: Field,
   { distributions, thresholds, undecided }: NoisyDistributions,
 ): Damage | undefined {
-  const [values, threshold, found] = [
-    readColumns(table, field)[0]!,
-    thresholds.get(field)!,
-    distributions.get(field),
-  ];
+  const values = readColumns(table, field)[0]!;
+  const threshold = thresholds.get(field)!;
+  const found = distributions.get(field);
   const filled = values
     .filter((value) => (field.names === undefined ? Number.isFinite(value) : value >= 0))
     .sort();
@@ -65,7 +64,8 @@ export function damageOf(
       what: 'is left out, since noise hides its numbers',
       factor: Math.max(2, (4 * threshold) / filled.length),
     };
-  const [{ low }, { high }] = [histogram.bins[0]!, histogram.bins.at(-1)!];
+  const { low } = histogram.bins[0]!;
+  const { high } = histogram.bins.at(-1)!;
   const others = low === high ? filled.filter((value) => value !== Math.fround(low)).length : 0;
   if (others > toleratedOthers * filled.length)
     return {
@@ -111,7 +111,9 @@ function damageOfCategories(
  */
 function largestGap(sorted: ArrayLike<number>, { bins }: Histogram): number {
   const total = totalOf(bins);
-  let [rank, below, gap] = [0, 0, 0];
+  let rank = 0;
+  let below = 0;
+  let gap = 0;
   const compare = (isBelow: (value: number) => boolean, count: number): void => {
     while (rank < sorted.length && isBelow(sorted[rank]!)) rank += 1;
     gap = Math.max(gap, Math.abs(rank / sorted.length - count / total));

@@ -132,7 +132,10 @@ function commonNumbers(
 ): Estimate[] {
   if (budget.peek(shares.values).threshold > rows / 5) return [];
   const noise = budget.spend(shares.values);
-  const found = commonValues(numbers.filter((value) => value !== 0), noise); // prettier-ignore
+  const found = commonValues(
+    numbers.filter((value) => value !== 0),
+    noise,
+  );
   const commonest = [...found].toSorted((left, right) => right[1] - left[1]).slice(0, 2 * wanted);
   return commonest.map(([value, count]) => singleValue(value, count, noise));
 }
@@ -155,7 +158,8 @@ function rareNumbers(others: Float32Array, known: readonly Estimate[], noise: No
   const found = known
     .filter((bin) => !Number.isNaN(bin.low) && standsOut(bin))
     .map(({ low }) => low);
-  const [least, greatest] = [Math.min(...found), Math.max(...found)];
+  const least = Math.min(...found);
+  const greatest = Math.max(...found);
   const isScale =
     found.length > 0 && found.every(Number.isInteger) && greatest - least < longestScale;
   const first = least === 0 ? 0 : least - 1;
@@ -169,7 +173,10 @@ function rareNumbers(others: Float32Array, known: readonly Estimate[], noise: No
   );
   for (const value of others) if (steps.has(value)) steps.set(value, steps.get(value)! + 1);
   const ofScale = [...steps].map(([step, count]) => [step, noise.add(count)] as const);
-  const named = commonValues(others.filter((value) => !steps.has(value)), noise); // prettier-ignore
+  const named = commonValues(
+    others.filter((value) => !steps.has(value)),
+    noise,
+  );
   return [...ofScale, ...named].map(([value, count]) => singleValue(value, count, noise));
 }
 
@@ -191,7 +198,9 @@ function powersOfTwo(numbers: Float32Array, noise: Noise): Estimate[][] {
     const noisy = Array.from(counts.subarray(offset, offset + exponents - 2), noise.add);
     // Kadane's search for the run with the greatest sum. Noise alone reaches 5 deviations in about
     // one column of 30.
-    let [best, sum, start] = [{ sum: 5 * deviation, start: 0, end: 0 }, 0, 0];
+    let best = { sum: 5 * deviation, start: 0, end: 0 };
+    let sum = 0;
+    let start = 0;
     for (const [exponent, count] of noisy.entries()) {
       if (sum <= 0) [sum, start] = [0, exponent];
       sum += count - 0.8 * deviation;
@@ -262,7 +271,8 @@ function noisyDecimals(numbers: Float32Array, powers: readonly Bin[], budget: Bu
 function inSteps(powers: readonly Estimate[], scale: number): Estimate[] {
   return powers
     .map((bin) => {
-      const [low, high] = [bin.low * scale, bin.high * scale];
+      const low = bin.low * scale;
+      const high = bin.high * scale;
       return low < 0
         ? { ...bin, low: Math.floor(low) + 1, high: Math.floor(high) }
         : { ...bin, low: Math.ceil(low), high: Math.ceil(high) - 1 };
@@ -322,7 +332,9 @@ const varianceOf = (group: readonly Estimate[]): number =>
  * proportions stay.
  */
 function updated(group: readonly Estimate[], count: number, { deviation }: Noise): Estimate[] {
-  const [before, variance, noise] = [totalOf(group), varianceOf(group), deviation * deviation];
+  const before = totalOf(group);
+  const variance = varianceOf(group);
+  const noise = deviation * deviation;
   const after = Math.max(
     0.05 * deviation,
     (before * noise + count * variance) / (variance + noise),

@@ -65,11 +65,9 @@ test('weights and state are taken by name, from whichever flat they were in, and
     other: [],
   });
   const { sentence, isWhole, fill } = takeWeights(source, manifests);
-  const [weights, state, head] = [
-    Float32Array.of(-1, -2, -3, -4, -5),
-    Float32Array.of(-6, -7),
-    Float32Array.of(-8),
-  ];
+  const weights = Float32Array.of(-1, -2, -3, -4, -5);
+  const state = Float32Array.of(-6, -7);
+  const head = Float32Array.of(-8);
   fill('base', weights, state);
   fill('head', head, undefined);
   assert.deepEqual([...weights], [1, -2, -3, 3, 4]);

@@ -39,7 +39,8 @@ function manifestWith(rows: number): Manifest {
 
 test('a folder, its file and its index give the same weights', async (t) => {
   const folder = scratchDirectory(t);
-  const [positions, kernel] = [float32([3, 1], 1, 2, 3), float32([1], 4)];
+  const positions = float32([3, 1], 1, 2, 3);
+  const kernel = float32([1], 4);
   const path = join(folder, 'model.safetensors');
   writeSafetensors(path, {
     'wpe.weight': positions,

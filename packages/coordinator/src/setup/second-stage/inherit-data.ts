@@ -43,10 +43,13 @@ function numberFields({ data }: RecipeArguments): Map<string, NumberSpec> {
 }
 
 export function inheritData(earlier: RecipeArguments, now: RecipeArguments): InheritedData {
-  const [before, fields] = [numberFields(earlier), numberFields(now)];
+  const before = numberFields(earlier);
+  const fields = numberFields(now);
   const specs: Record<string, NumberSpec> = {};
   const classOrder: Record<string, readonly string[]> = {};
-  const [scaled, classified, warnings]: [string[], string[], string[]] = [[], [], []];
+  const scaled: string[] = [];
+  const classified: string[] = [];
+  const warnings: string[] = [];
   for (const [field, spec] of fields) {
     const was = before.get(field);
     // The words of captions are found by their names, and tokens are the tokenizer's.
@@ -114,11 +117,10 @@ function mergeClasses(
     return {
       warning: `The classes of ${field} have names in only one of the two runs, so they are matched by their numbers.`,
     };
-  const [knownSet, foundSet] = [new Set(known), new Set(found)];
-  const [added, absent] = [
-    found.filter((name) => !knownSet.has(name)),
-    known.filter((name) => !foundSet.has(name)),
-  ];
+  const knownSet = new Set(known);
+  const foundSet = new Set(found);
+  const added = found.filter((name) => !knownSet.has(name));
+  const absent = known.filter((name) => !foundSet.has(name));
   const names = [...known, ...added];
   if (isLearned && added.length === found.length)
     return {
@@ -145,11 +147,10 @@ function changedColumns(
   before: readonly string[],
   fields: readonly string[],
 ): string[] {
-  const [added, absent] = [
-    fields.filter((field) => !before.includes(field)),
-    before.filter((field) => !fields.includes(field)),
-  ];
-  const [was, is] = [earlier.target?.field, now.target?.field];
+  const added = fields.filter((field) => !before.includes(field));
+  const absent = before.filter((field) => !fields.includes(field));
+  const was = earlier.target?.field;
+  const is = now.target?.field;
   return [
     ...(added.length > 0 ? [`New columns, which are yet to be learned: ${listed(added)}.`] : []),
     ...(absent.length > 0
@@ -204,7 +205,8 @@ function columnOf(
     columns?.find((column) => column.field === field),
   );
   if (is?.counts !== undefined) {
-    const [counts, { names: own }] = [is.counts, now.data[field] as NumberSpec];
+    const counts = is.counts;
+    const { names: own } = now.data[field] as NumberSpec;
     if (own === undefined || inherited?.names === undefined) return is;
     return {
       ...is,

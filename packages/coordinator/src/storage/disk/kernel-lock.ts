@@ -45,7 +45,8 @@ const maximumAnswerLength = 8192;
  */
 const addressBytes = 108;
 /** Constants of <sys/file.h>, the same on every Unix. */
-const [LOCK_EX, LOCK_NB] = [2, 4];
+const LOCK_EX = 2;
+const LOCK_NB = 4;
 
 const lockFolder = (): string => join(cacheFolderOfUser(), 'lockstep', 'locks');
 

@@ -95,7 +95,8 @@ async function configure(t: TestContext, store: Server): Promise<void> {
 test('a store that is busy at every third request keeps a whole copy, of long files too; its folders are no run', async (t) => {
   const objects = new Map([['mine/', Buffer.alloc(0)]]);
   await configure(t, startStore(objects));
-  const [directory, back] = [scratchDirectory(t), join(scratchDirectory(t), 'run')];
+  const directory = scratchDirectory(t);
+  const back = join(scratchDirectory(t), 'run');
   const bucket = await openBucket('s3://runs/mine', 1000);
   assert.equal(await restoreRun(back, bucket), false);
 

@@ -17,7 +17,8 @@ function memoryBucket(): Bucket & {
   readonly objects: Map<string, string>;
   readonly requests: string[];
 } {
-  const [objects, requests] = [new Map<string, string>(), [] as string[]];
+  const objects = new Map<string, string>();
+  const requests = [] as string[];
   return {
     url: 's3://memory',
     objects,
@@ -65,7 +66,8 @@ test('the newest checkpoint is there before an older one is removed, and what ha
 });
 
 test('a file that grows is sent about once, in few objects, and comes back whole; one that was written anew is sent anew', async (t) => {
-  const [directory, other] = [scratchDirectory(t), join(scratchDirectory(t), 'run')];
+  const directory = scratchDirectory(t);
+  const other = join(scratchDirectory(t), 'run');
   const bucket = memoryBucket();
   let sent = 0;
   const copy = createCopy(directory, {
@@ -171,11 +173,9 @@ test('a store that is slower than checkpoints are removed keeps its last whole o
 });
 
 test('a base that is not from the hub is copied once, before the first checkpoint, and a restored run uses that copy', async (t) => {
-  const [directory, elsewhere, restored] = [
-    scratchDirectory(t),
-    scratchDirectory(t),
-    join(scratchDirectory(t), 'run'),
-  ];
+  const directory = scratchDirectory(t);
+  const elsewhere = scratchDirectory(t);
+  const restored = join(scratchDirectory(t), 'run');
   await mkdir(join(directory, 'checkpoints', 'one'), { recursive: true });
   await writeFile(join(directory, 'checkpoints', 'one', 'checkpoint.json'), '');
   await writeFile(join(directory, 'config.json'), '{}');

@@ -38,20 +38,33 @@ test('a fid far above its lowest, one that is no number, and lost coverage are',
   // prettier-ignore
   const cases = [[[60, 0.8], /fid .* from 2 to 60/], [[NaN, NaN], /fid .* to NaN/], [[5, 0.3], /coverage .* from 0\.9 to 0\.3/]] as const;
   for (const [last, facts] of cases) {
-    const watch = scored([[9, 0.7], [2, 0.9], last]); // prettier-ignore
+    const watch = scored([[9, 0.7], [2, 0.9], last]);
     assert.match(watch.present('quality')!.facts, facts);
     assert.deepEqual([watch.first()!.step, watch.soundStep()], [300, 200]);
   }
 });
 
 test('a run that recovers keeps the step of its collapse, and has no present one', () => {
-  const watch = scored([[2, 0.9], [60, 0.1], [1, 0.9]]); // prettier-ignore
+  const watch = scored([
+    [2, 0.9],
+    [60, 0.1],
+    [1, 0.9],
+  ]);
   assert.deepEqual([watch.first()!.step, watch.present('quality')], [200, undefined]);
   assert.equal(watch.scores()!.best!.step, 300);
 });
 
 test("a recipe's own evaluation of that name is not judged", () => {
-  assert.equal(scored([[2, 0.9], [60, 0.1]], false).scores(), undefined); // prettier-ignore
+  assert.equal(
+    scored(
+      [
+        [2, 0.9],
+        [60, 0.1],
+      ],
+      false,
+    ).scores(),
+    undefined,
+  );
 });
 
 test('a loss that stays far above the first one has blown up, and the steps before it are sound', () => {

@@ -70,7 +70,8 @@ export async function resultsOf(
   { runId, ...measured }: SummaryMeasurements,
 ) {
   const { prepared, directory, networks, best, watch, log } = finished;
-  const [quality, collapse] = [watch?.scores(), watch?.first()];
+  const quality = watch?.scores();
+  const collapse = watch?.first();
   const { recipe, run, phases, totalSteps } = prepared;
   const bestModel = await readBestModel(best, directory, log);
   const summary: Summary = {
@@ -138,11 +139,9 @@ export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<Wei
       if (flat !== undefined) found[name] = await flatSha256(flat);
     return found;
   };
-  const [weightsSha256, stateSha256, averageSha256] = [
-    await hashes('weights'),
-    await hashes('state'),
-    await hashes('average'),
-  ];
+  const weightsSha256 = await hashes('weights');
+  const stateSha256 = await hashes('state');
+  const averageSha256 = await hashes('average');
   return {
     weightsSha256,
     ...(Object.keys(stateSha256).length > 0 ? { stateSha256 } : {}),

@@ -56,7 +56,8 @@ test('the mean over any split, cut in any way', () => {
         ) {
           tally.begin(batch);
           const cut = evaluationShards(batch.count, shardCount);
-          const [sizes, starts] = [shardSizes(batch.count, cut), shardStarts(batch.count, cut)];
+          const sizes = shardSizes(batch.count, cut);
+          const starts = shardStarts(batch.count, cut);
           tally.samples(
             sizes.map((_, shard) => shard),
             new Uint8Array(0),

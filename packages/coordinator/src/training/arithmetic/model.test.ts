@@ -128,7 +128,8 @@ test('weights that were sent are the same for everybody until the next commit, a
       undefined,
       isShared ? share : undefined,
     ).get('only')!;
-    const [before, first] = [network.weights, weightsToSend(network)];
+    const before = network.weights;
+    const first = weightsToSend(network);
     const bits = bitsOf(first);
     assert.deepEqual(bits, bitsOf(before));
     assert.equal(weightsToSend(network), first);
@@ -170,7 +171,8 @@ test('a flat of several networks updates each as alone, by its own optimizer and
   const create = (): Network[] => [
     ...createModel(recipe, { first: short, only: manifests['only']! }, 1, undefined).values(),
   ];
-  const [together, alone] = [create(), create()];
+  const together = create();
+  const alone = create();
   for (let round = 1; round <= 3; round += 1) {
     const gradients = [normals(round).subarray(0, 5), normals(round + 10)];
     const flat = Float32Array.of(...gradients[0]!, ...gradients[1]!);

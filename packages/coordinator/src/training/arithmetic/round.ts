@@ -167,10 +167,8 @@ export function gatherShards(
 ): Uint8Array {
   if (batch === undefined || shards.length === 0) return memory.subarray(0, 0);
   const samples = batch.poisson?.ids.length ?? batch.size ?? run.batchSize;
-  const [sizes, starts] = [
-    shardSizes(samples, run.shardCount),
-    shardStarts(samples, run.shardCount),
-  ];
+  const sizes = shardSizes(samples, run.shardCount);
+  const starts = shardStarts(samples, run.shardCount);
   return batch.gather(
     shards.map((shard) => ({ start: starts[shard]!, end: starts[shard]! + sizes[shard]! })),
     memory,

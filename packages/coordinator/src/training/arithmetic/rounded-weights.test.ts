@@ -34,7 +34,8 @@ for (const format of ['bf16', 'int8'] as const) {
 
   test(`${format}: frames that may still be read stay as they are`, () => {
     const copy = createRoundedWeights(length, format);
-    const [first, repeated] = [framesOf(copy, 1), framesOf(copy, 1)];
+    const first = framesOf(copy, 1);
+    const repeated = framesOf(copy, 1);
     copy.changes(true);
     assert.ok(Buffer.concat(framesOf(copy, 2)).equals(fresh(2)));
     for (const frames of [first, repeated]) assert.ok(Buffer.concat(frames).equals(fresh(1)));

@@ -60,7 +60,8 @@ export interface InputImages {
  * How often the norm of an update is measured, on one thread, and the greatest share of the time
  * that this takes.
  */
-const [measureEveryMs, measureShare] = [5000, 1 / 50];
+const measureEveryMs = 5000;
+const measureShare = 1 / 50;
 
 export type Trainer = ReturnType<typeof createTrainer>;
 
@@ -188,7 +189,8 @@ export function createTrainer(options: TrainerOptions) {
      * evaluation too; undefined if they are.
      */
     until(next: Cursor): Promise<void> | undefined {
-      const [samples, evaluated] = [batches.until(next), evaluation?.untilFirst(next)];
+      const samples = batches.until(next);
+      const evaluated = evaluation?.untilFirst(next);
       return samples === undefined || evaluated === undefined
         ? (samples ?? evaluated)
         : Promise.all([samples, evaluated]).then(() => {});

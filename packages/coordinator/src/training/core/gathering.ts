@@ -16,7 +16,8 @@ const regatherMs = 10_000;
 /** Ends the wait for workers if enough are `ready`, or if too few are left to wait for. */
 export function startIfComplete(state: State, ready: number): void {
   const { stage, plan } = state;
-  const [expected, last] = [expectedWorkers(state), state.givenUp.at(-1)];
+  const expected = expectedWorkers(state);
+  const last = state.givenUp.at(-1);
   if (last !== undefined && Math.max(expected, state.workers.size) < plan.minWorkers) {
     const reason = `The run needs ${plan.minWorkers} workers (--min-workers, or two for --audit), and too few are left. ${last.reason}`;
     failForWorkers(state, { code: last.code, reason });

@@ -24,7 +24,8 @@ import { judgeReplica } from './verdicts.ts';
  * After loans that gained nothing, the run goes on in a star: for 1, 2, 4, ... times what the last
  * one cost, and at most so long.
  */
-const [leastPauseMs, longestPauseMs] = [1000, 600_000];
+const leastPauseMs = 1000;
+const longestPauseMs = 600_000;
 
 /** Takes a loan on after every event: commits and hands out rounds, or has the model returned. */
 export function proceedWithLoan(state: State, loan: Loan): void {

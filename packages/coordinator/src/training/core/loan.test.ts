@@ -241,7 +241,8 @@ describe('a loan', () => {
   });
 
   test('is written off if checksums differ, and a worker that a majority contradicts is refused', () => {
-    const [two, three] = [lent(['a', 'b']), lent(['a', 'b', 'c'])];
+    const two = lent(['a', 'b']);
+    const three = lent(['a', 'b', 'c']);
     const [ofTwo, ofThree] = [two, three].map((state) => {
       train(state, 3);
       emit(state, { type: 'stop', reason: 'asked' });
@@ -366,7 +367,8 @@ describe('a loan', () => {
   });
 
   test('is returned before a stop, or given up after --stop-timeout', () => {
-    const [state, frozen] = [lent(['a']), lent(['a'])];
+    const state = lent(['a']);
+    const frozen = lent(['a']);
     for (const each of [state, frozen]) {
       train(each, 3);
       assert.deepEqual(kinds(emit(each, { type: 'stop', reason: 'asked' })), ['recall']);

@@ -34,7 +34,8 @@ const longestAheadMs = 250;
  * A loan ends after a minute, which is the most that the death of all members costs; later if
  * returns would take over a 20th of the time.
  */
-const [longestLoanMs, loanPerReturn] = [60_000, 20];
+const longestLoanMs = 60_000;
+const loanPerReturn = 20;
 /** How often the norms of the weights and of their change are measured. */
 const measureEveryMs = 5000;
 
@@ -260,7 +261,8 @@ export function commitLent(state: State, reports: readonly RoundReport[]): void 
  * A member is late if the others would be done this much sooner without it, and by more than these
  * milliseconds.
  */
-const [lateFactor, lateFloorMs] = [1.5, 50];
+const lateFactor = 1.5;
+const lateFloorMs = 50;
 
 /**
  * How long a member's sums took to reach the others, beyond the time that it computed longer. A

@@ -66,7 +66,9 @@ const minRounds = 8;
  * How much longer than usual a late worker takes: at least 20 ms, a quarter of a usual answer, and
  * five median deviations.
  */
-const [floorSeconds, floorShare, deviations] = [0.02, 0.25, 5];
+const floorSeconds = 0.02;
+const floorShare = 0.25;
+const deviations = 5;
 /**
  * A straggler stays one until it is below this share of the threshold, and so well below: no
  * verdict flickers.

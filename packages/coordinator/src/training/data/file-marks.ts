@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import { withFile } from '@lockstep/shared';
 
 /** The most files that are marked, and the bytes that are read at each end of one. */
-const [mostFiles, endBytes] = [16, 2 ** 16];
+const mostFiles = 16;
+const endBytes = 2 ** 16;
 
 /**
  * A hash of the size, the beginning and the end of each of the first files. What is no readable

@@ -15,7 +15,9 @@ import { advance, startOfRun } from '../core/cursor.ts';
 import { openHeldOut } from './held-out.ts';
 import { type OpenData, openData, type OpenDataOptions, type ReadOptions } from './open-data.ts';
 
-const [seed, batchSize, rowBytes] = [3, 5, 2 ** 20];
+const seed = 3;
+const batchSize = 5;
+const rowBytes = 2 ** 20;
 const count = maximumResidentBytes / rowBytes + 1;
 let directory: string;
 let cache: string | undefined;
@@ -219,7 +221,8 @@ test('true as white is other data than before, for runs, and the same files, for
     } as unknown as Recipe;
     return openData({ ...reading([]), request, recipe: masks });
   };
-  const [numbers, pixels] = [await openAs({ dtype: 'int32' }), await openAs({ range: [0, 1] })];
+  const numbers = await openAs({ dtype: 'int32' });
+  const pixels = await openAs({ range: [0, 1] });
   assert.equal(numbers.sha256, numbers.filesSha256);
   assert.equal(pixels.filesSha256, numbers.filesSha256);
   assert.notEqual(pixels.sha256, numbers.sha256);
@@ -272,7 +275,8 @@ test('large batches of data in memory are read ahead too, unless workers can kee
       .gather([{ start: 4, end: 8 }], new Uint8Array(batches.bytes));
     return { isReadAhead: waiting !== undefined, rows: [...rows] };
   };
-  const [small, large] = [await firstRows(128, true), await firstRows(2048, true)];
+  const small = await firstRows(128, true);
+  const large = await firstRows(2048, true);
   assert.deepEqual([small.isReadAhead, large.isReadAhead], [false, true]);
   assert.deepEqual(await firstRows(2048), small);
   assert.deepEqual(large.rows, small.rows);

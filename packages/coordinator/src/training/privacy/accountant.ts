@@ -74,14 +74,16 @@ export function noiseMultiplierFor(
 }
 
 /** A search takes up to a second, and a run may be planned more than once. */
-const [searched, mostRemembered] = [new Map<string, number | undefined>(), 16];
+const searched = new Map<string, number | undefined>();
+const mostRemembered = 16;
 
 function searchNoiseMultiplier(releases: Omit<Releases, 'noiseMultiplier'>): number | undefined {
   // 900 numbers for each power of ten, from 0.100 on.
   const numberAt = (index: number): number =>
     Number(`${100 + (index % 900)}e${Math.floor(index / 900) - 3}`);
   const beyond = 6 * 900 + 1;
-  let [tooLow, enough] = [199, beyond];
+  let tooLow = 199;
+  let enough = beyond;
   while (enough - tooLow > 1) {
     const middle = Math.floor((tooLow + enough) / 2);
     if (createAccountant({ ...releases, noiseMultiplier: numberAt(middle) })() <= releases.epsilon)
@@ -101,7 +103,8 @@ function remainingDelta(
   rounds: number,
 ): number {
   // Chernoff's bound of the binomial distribution, for the data set with one more sample.
-  const [mean, most] = [batchSize + 1, largestBatch(batchSize)];
+  const mean = batchSize + 1;
+  const most = largestBatch(batchSize);
   const overflow = Math.exp(most - mean - most * Math.log(most / mean));
   return Math.max(
     0,

@@ -39,7 +39,8 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
           0,
         );
       const [real, imaginary] = transform(masses.slice(), new Float64Array(points));
-      const [logSizes, angles] = [new Float64Array(points), new Float64Array(points)];
+      const logSizes = new Float64Array(points);
+      const angles = new Float64Array(points);
       for (let index = 0; index < points; index += 1) {
         const x = real[index]!;
         const y = imaginary[index]!;
@@ -61,13 +62,15 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
           (sum, part, index) => (times[index] === 0 ? sum : sum + times[index]! * of(part)),
           0,
         );
-      const [logSizes, angles] = [new Float64Array(points), new Float64Array(points)];
+      const logSizes = new Float64Array(points);
+      const angles = new Float64Array(points);
       for (const [at, part] of parts.entries()) {
         if (times[at] === 0) continue;
         addMultiple(logSizes, times[at]!, part.logSizes);
         addMultiple(angles, times[at]!, part.angles);
       }
-      const [real, imaginary] = [new Float64Array(points), new Float64Array(points)];
+      const real = new Float64Array(points);
+      const imaginary = new Float64Array(points);
       for (let index = 0; index < points; index += 1) {
         const size = Math.exp(logSizes[index]!) / points;
         if (size < 1e-30) continue;
@@ -95,7 +98,8 @@ function addMultiple(sums: Float64Array, factor: number, values: Float64Array): 
 
 /** Solves delta = E[max(0, 1 - e^(epsilon - loss))]. */
 function epsilonOf(masses: Float64Array, step: number, delta: number): number {
-  let [above, discounted] = [0, 0];
+  let above = 0;
+  let discounted = 0;
   for (let index = points / 2 - 1; index >= 0; index -= 1) {
     const ratio = Math.exp(index * step);
     if (above - ratio * discounted > delta) return Math.log((above - delta) / discounted);
@@ -116,7 +120,8 @@ function distributionsOf(
   step: number,
 ): [removed: Distribution, added: Distribution] {
   const last = points / 2 - 1;
-  const [removed, added] = [new Float64Array(points), new Float64Array(points)];
+  const removed = new Float64Array(points);
+  const added = new Float64Array(points);
   const put = (point: number, withSample: number): void => {
     removed[(point + points) % points]! += withSample;
     added[(points - point) % points]! += withSample * Math.exp(-point * step);
@@ -143,7 +148,8 @@ function distributionsOf(
     put(point + 1, upper);
   }
   // Outputs beyond the grid count as giving everything away.
-  const [below, above] = [between(-Infinity, outputAt(-last)), between(outputAt(last), Infinity)];
+  const below = between(-Infinity, outputAt(-last));
+  const above = between(outputAt(last), Infinity);
   return [
     { masses: removed, infinite: below[0] + above[0] },
     { masses: added, infinite: below[1] + above[1] },
@@ -211,7 +217,8 @@ let twiddles: ReturnType<typeof twiddleFactors> | undefined;
 
 /** Computes e^(-i pi offset / half) for each stage of the transform, at the index half + offset. */
 function twiddleFactors(): [cosines: Float64Array, sines: Float64Array] {
-  const [cosines, sines] = [new Float64Array(points), new Float64Array(points)];
+  const cosines = new Float64Array(points);
+  const sines = new Float64Array(points);
   for (let half = 1; half < points; half *= 2)
     for (let offset = 0; offset < half; offset += 1) {
       cosines[half + offset] = Math.cos((Math.PI * offset) / half);

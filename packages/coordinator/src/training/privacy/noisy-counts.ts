@@ -75,7 +75,8 @@ export class Budget {
 
   /** Divides a share of what is left by weights. */
   divide(share: number, weights: readonly number[]): Budget[] {
-    const [part, total] = [this.#take(share), weights.reduce((sum, each) => sum + each, 0)];
+    const part = this.#take(share);
+    const total = weights.reduce((sum, each) => sum + each, 0);
     return weights.map((weight) => new Budget((part * weight) / total, this.#noiseAt));
   }
 

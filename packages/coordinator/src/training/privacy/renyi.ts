@@ -49,7 +49,8 @@ function divergence(order: number, { rate, noise }: Gaussian): number {
   const variance = noise * noise;
   if (rate === 1) return order / (2 * variance);
   const step = Math.min(noise, variance) / 2;
-  const [logAbsent, logPresent] = [Math.log1p(-rate), Math.log(rate)];
+  const logAbsent = Math.log1p(-rate);
+  const logPresent = Math.log(rate);
   let logSum = -Infinity;
   for (
     let index = Math.floor((-12 * noise) / step);

@@ -28,7 +28,8 @@ export const bmp: PictureFormat = {
 };
 
 function hasGreyPalette(bytes: Buffer): boolean {
-  const [start, bits] = [14 + bytes.readUInt32LE(14), bytes.readUInt16LE(28)];
+  const start = 14 + bytes.readUInt32LE(14);
+  const bits = bytes.readUInt16LE(28);
   if (bits > 8) return false;
   const palette = bytes.subarray(start, start + 4 * (bytes.readUInt32LE(46) || 2 ** bits));
   return palette.every((level, at) => at % 4 === 3 || level === palette[at - (at % 4)]);

@@ -10,7 +10,11 @@ import { refused } from '../../testing.ts';
 import { createDecoder, wholeHeader } from '../pictures.ts';
 
 const folder = new URL('../../../../../test/fixtures/data/formats/', import.meta.url);
-const files = new Map(readdirSync(folder).toSorted().map((name) => [name, readFileSync(new URL(name, folder))])); // prettier-ignore
+const files = new Map(
+  readdirSync(folder)
+    .toSorted()
+    .map((name) => [name, readFileSync(new URL(name, folder))]),
+);
 const decode = await createDecoder(
   [...files].map(([name, bytes]) => wholeHeader(name, bytes).format),
 );
@@ -32,7 +36,8 @@ function expected(name: string, x: number, y: number): number[] {
 
 for (const [name, bytes] of files)
   test(`${name} is read as it was saved, and is refused if it is cut`, () => {
-    const [{ width, height, rgba }, header] = [decode(name, bytes), wholeHeader(name, bytes)];
+    const { width, height, rgba } = decode(name, bytes);
+    const header = wholeHeader(name, bytes);
     const size = /^o\d/.test(name) ? [24, 40] : name.startsWith('odd') ? [39, 23] : [40, 24];
     assert.deepEqual([width, height, header.width, header.height], [...size, ...size]);
     let error = 0;

@@ -28,7 +28,9 @@ export const gif: PictureFormat = {
   },
 };
 
-const [extension, image, application] = [0x21, 0x2c, 0xff];
+const extension = 0x21;
+const image = 0x2c;
+const application = 0xff;
 
 /**
  * Looks for a second frame. If the first is longer than `start`, a number of loops before it counts
@@ -36,7 +38,8 @@ const [extension, image, application] = [0x21, 0x2c, 0xff];
  */
 function isAnimated(start: Buffer): boolean {
   const paletteBytes = (flags = 0): number => (flags < 0x80 ? 0 : 6 << (flags & 7));
-  let [frames, hasLoops] = [0, false];
+  let frames = 0;
+  let hasLoops = false;
   for (let at = 13 + paletteBytes(start[10]); at < start.length; at += 1) {
     if (start[at] === image) {
       if ((frames += 1) > 1) return true;

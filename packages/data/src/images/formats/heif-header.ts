@@ -19,7 +19,8 @@ const orientations = [
 
 export function heifHeader(bytes: Buffer): PictureHeader | undefined {
   const properties = propertiesOf(bytes);
-  const [size, crop] = [properties.get('ispe'), properties.get('clap')];
+  const size = properties.get('ispe');
+  const crop = properties.get('clap');
   if (size === undefined) return undefined;
   const side = (axis: number): number =>
     crop === undefined
@@ -49,18 +50,19 @@ export function endsWithBox(start: Buffer, _end: Buffer, size: number): boolean 
 /** The properties of the primary image by their names. Empty if the file does not say them. */
 function propertiesOf(bytes: Buffer): Map<string, Buffer> {
   const meta = boxIn(bytes, 'meta')?.subarray(4);
-  const [primary, described] = [boxIn(meta, 'pitm'), boxIn(meta, 'iprp')];
-  const [all, map] = [boxesIn(boxIn(described, 'ipco')), boxIn(described, 'ipma')];
+  const primary = boxIn(meta, 'pitm');
+  const described = boxIn(meta, 'iprp');
+  const all = boxesIn(boxIn(described, 'ipco'));
+  const map = boxIn(described, 'ipma');
   if (primary === undefined || map === undefined) return new Map();
   // The version and the flags of a box say how wide its numbers are.
-  const [idBytes, indexBytes] = [map[0] === 0 ? 2 : 4, 1 + (map.readUInt8(3) & 1)];
+  const idBytes = map[0] === 0 ? 2 : 4;
+  const indexBytes = 1 + (map.readUInt8(3) & 1);
   const wanted = primary.readUIntBE(4, primary[0] === 0 ? 2 : 4);
   for (let at = 8; at < map.length;) {
-    const [id, count, first] = [
-      map.readUIntBE(at, idBytes),
-      map.readUInt8(at + idBytes),
-      at + idBytes + 1,
-    ];
+    const id = map.readUIntBE(at, idBytes);
+    const count = map.readUInt8(at + idBytes);
+    const first = at + idBytes + 1;
     at = first + count * indexBytes;
     if (id !== wanted) continue;
     // The highest bit of an index says whether the property is essential.

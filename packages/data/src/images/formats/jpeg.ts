@@ -65,11 +65,9 @@ function frameOf(
     }
     const end = at + 2 + bytes.readUInt16BE(at + 2);
     if (marker >= 0xc0 && marker <= 0xcf && ![0xc4, 0xc8, 0xcc].includes(marker)) {
-      const [height, width, colours] = [
-        bytes.readUInt16BE(at + 5),
-        bytes.readUInt16BE(at + 7),
-        bytes[at + 9],
-      ];
+      const height = bytes.readUInt16BE(at + 5);
+      const width = bytes.readUInt16BE(at + 7);
+      const colours = bytes[at + 9];
       if (colours === 4)
         throw new Error(
           'it is a CMYK JPEG, for printing; ImageMagick converts it: mogrify -colorspace sRGB FILE',

@@ -36,7 +36,9 @@ function layoutOf(bytes: Buffer): Layout {
     if (found === null) throw new RangeError('the header has too few numbers');
     return Number(found[1]);
   };
-  const [width, height, maximum] = [next(), next(), isBitmap ? 1 : next()];
+  const width = next();
+  const height = next();
+  const maximum = isBitmap ? 1 : next();
   if (maximum < 1 || maximum > 65_535) throw new Error(`its header says that white is ${maximum}`);
   return {
     width,

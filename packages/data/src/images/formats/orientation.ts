@@ -39,10 +39,8 @@ export const uprightSize = (
 export function turnUpright(stored: Picture, orientation: number): Picture {
   if (orientation === 1) return stored;
   const { width, height } = uprightSize(stored.width, stored.height, orientation);
-  const [fromRight, fromBottom] = [
-    [2, 3, 7, 8].includes(orientation),
-    [3, 4, 6, 7].includes(orientation),
-  ];
+  const fromRight = [2, 3, 7, 8].includes(orientation);
+  const fromBottom = [3, 4, 6, 7].includes(orientation);
   const rgba = new Uint8Array(stored.rgba.length);
   for (let y = 0; y < height; y += 1)
     for (let x = 0; x < width; x += 1) {

@@ -43,10 +43,8 @@ export function* pngChunks(
   bytes: Buffer,
 ): Generator<{ readonly type: string; readonly data: Buffer; readonly end: number }> {
   for (let at = 8; at + 12 <= bytes.length;) {
-    const [type, end] = [
-      bytes.toString('latin1', at + 4, at + 8),
-      at + 12 + bytes.readUInt32BE(at),
-    ];
+    const type = bytes.toString('latin1', at + 4, at + 8);
+    const end = at + 12 + bytes.readUInt32BE(at);
     yield { type, data: bytes.subarray(at + 8, end - 4), end };
     if (type === 'IEND') return;
     at = end;

@@ -10,7 +10,9 @@ import {
 import { exifOrientation, turnUpright, uprightSize } from './orientation.ts';
 
 /** Flags of the chunk VP8X, which begins files with more than pixels. */
-const [hasAlpha, hasExif, hasFrames] = [0x10, 0x08, 0x02];
+const hasAlpha = 0x10;
+const hasExif = 0x08;
+const hasFrames = 0x02;
 
 export const webp: PictureFormat = {
   ending: 'webp',
@@ -84,8 +86,10 @@ export function asFile(frame: Buffer): Buffer {
 
 /** Puts the pixels of a frame, which may be smaller than the animation, in their place. */
 function onCanvas(bytes: Buffer, frame: Buffer, part: Picture): Picture {
-  const [width, height] = [bytes.readUIntLE(24, 3) + 1, bytes.readUIntLE(27, 3) + 1];
-  const [left, top] = [2 * frame.readUIntLE(0, 3), 2 * frame.readUIntLE(3, 3)];
+  const width = bytes.readUIntLE(24, 3) + 1;
+  const height = bytes.readUIntLE(27, 3) + 1;
+  const left = 2 * frame.readUIntLE(0, 3);
+  const top = 2 * frame.readUIntLE(3, 3);
   const rgba = new Uint8Array(width * height * 4);
   for (let y = 0; y < part.height; y += 1)
     rgba.set(

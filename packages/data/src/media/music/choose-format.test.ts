@@ -15,7 +15,10 @@ test('the grid is the coarsest that fits, and a performance has none', () => {
     const { hasGrid, stepsPerBeat } = chosen(notes, settings).format;
     return hasGrid && stepsPerBeat;
   };
-  assert.deepEqual([2, 4, 8, 3, 6].map((parts) => gridOf(at((index) => index / parts))), [4, 4, 8, 12, 12]); // prettier-ignore
+  assert.deepEqual(
+    [2, 4, 8, 3, 6].map((parts) => gridOf(at((index) => index / parts))),
+    [4, 4, 8, 12, 12],
+  );
   assert.equal(gridOf([...at((index) => index / 8), ...at((index) => index / 3)]), 24);
   assert.equal(gridOf(at((index) => index / 4 + 0.01 * (index % 3))), 4, 'a little unevenness');
   assert.equal(gridOf(at((index) => 0.3719 * index)), false);

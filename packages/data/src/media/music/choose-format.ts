@@ -23,7 +23,8 @@ const grids = [4, 8, 12, 24];
  * A quarter of random times are within an eighth of a step of a grid. Pieces were played freely
  * unless twice that share is, on some grid.
  */
-const [nearStep, leastShareNear] = [1 / 8, 0.5];
+const nearStep = 1 / 8;
+const leastShareNear = 0.5;
 /**
  * Otherwise they get the coarsest grid that keeps this share of the notes in place. The finest
  * keeps all.
@@ -81,7 +82,8 @@ type Counts = Map<number, number>;
  * up over the pieces.
  */
 function survey(pieces: Iterable<Piece>) {
-  const [velocities, tempos]: [Counts, Counts] = [new Map(), new Map()];
+  const velocities: Counts = new Map();
+  const tempos: Counts = new Map();
   const add = (counts: Counts, value: number): unknown =>
     counts.set(value, (counts.get(value) ?? 0) + 1);
   const instruments = new Set<number>();
@@ -120,7 +122,8 @@ function spreadOf(
     (best, entry) => (entry[1] > best[1] ? entry : best),
     [otherwise, 0],
   );
-  let [all, far] = [0, 0];
+  let all = 0;
+  let far = 0;
   for (const [value, count] of counts) {
     all += count;
     if (Math.abs(value - usual) > toleranceAt(value)) far += count;

@@ -49,7 +49,8 @@ export interface MusicFormat extends MediumFormat {
 
 export const performedStepMs = 10;
 /** The longest note, and the longest time from one note to the next, beside the rest of a bar. */
-export const [longestNoteBeats, longestRestBeats] = [16, 32];
+export const longestNoteBeats = 16;
+export const longestRestBeats = 32;
 
 /** The parts of a format that depend on the data. */
 export interface Choices extends Pick<MusicFormat, 'context' | 'transpositions'> {

@@ -38,7 +38,8 @@ export const endOf = (notes: readonly Note[]): number =>
 
 /** The index of the change that holds at a beat. */
 export function changeAt(changes: readonly Change[], beat: number): number {
-  let [low, high] = [0, changes.length - 1];
+  let low = 0;
+  let high = changes.length - 1;
   while (low < high) {
     const middle = (low + high + 1) >> 1;
     if (changes[middle]!.start <= beat) low = middle;

@@ -51,10 +51,13 @@ test('both formats give the notes, instruments, drums, pedal, tempos and meter t
       note(3, 1, 67),
     ]);
     assert.deepEqual(rest, {
-      tempos: [{ start: 0, value: 100 }, { start: 3, value: 60 }],
+      tempos: [
+        { start: 0, value: 100 },
+        { start: 3, value: 60 },
+      ],
       meters: [{ start: 0, value: 3 }],
       remarks: ['have lyrics, which are left out', 'bend notes, which is left out'],
-    }); // prettier-ignore
+    });
   }
 });
 

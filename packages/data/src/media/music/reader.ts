@@ -19,7 +19,8 @@ import { recordBytes, recordsOf, toField } from './windows.ts';
 /** A file is parsed whole, which takes a hundred times its size. A symphony has 1 MB. */
 const mostFileMegabytes = 4;
 /** The format is chosen from at most this many files, at equal distances, and this many bytes. */
-const [mostSurveyed, mostSurveyedBytes] = [500, 32e6];
+const mostSurveyed = 500;
+const mostSurveyedBytes = 32e6;
 
 function pieceAt(path: string, remark: Remark): Piece {
   if (readingFrom(path, () => statSync(path)).size > mostFileMegabytes * 1e6)

@@ -53,7 +53,13 @@ test('file, tokens, file: each note stays within half a step, a 16th of its leng
     (others, first, second, grid) => {
       const format = rich(grid);
       const notes = [note(0, 1, 60), ...others.filter((each) => nameOf(each) !== '0 60')];
-      const piece = { ...pieceOf(notes, first, 3), tempos: [{ start: 0, value: first }, { start: 6, value: second }] }; // prettier-ignore
+      const piece = {
+        ...pieceOf(notes, first, 3),
+        tempos: [
+          { start: 0, value: first },
+          { start: 6, value: second },
+        ],
+      };
       const found = learned(piece, format);
       const halfStep = 0.5 / format.stepsPerBeat + 1e-4;
       assert.equal(found.notes.length, notes.length);
@@ -107,13 +113,31 @@ test('triplets, upbeats and changes of meter are kept, and empty bars at the sta
     note(15.5, 4, 64),
     note(19, 1, 65),
   ];
-  const found = learned({ ...pieceOf(notes), meters: [{ start: 0, value: 4 }, { start: 12, value: 3.5 }] }, formatWith({ grid: 12 })); // prettier-ignore
+  const found = learned(
+    {
+      ...pieceOf(notes),
+      meters: [
+        { start: 0, value: 4 },
+        { start: 12, value: 3.5 },
+      ],
+    },
+    formatWith({ grid: 12 }),
+  );
   const inSteps = (all: readonly Note[], from: number): number[] =>
     all
       .flatMap(({ start, length }) => [start - from, length])
       .map((beats) => Math.round(1200 * beats));
   assert.deepEqual(inSteps(found.notes, 0), inSteps(notes, 8));
-  assert.deepEqual([found.meters, found.remarks], [[{ start: 0, value: 4 }, { start: 4, value: 3.5 }], []]); // prettier-ignore
+  assert.deepEqual(
+    [found.meters, found.remarks],
+    [
+      [
+        { start: 0, value: 4 },
+        { start: 4, value: 3.5 },
+      ],
+      [],
+    ],
+  );
 });
 
 test('whatever a format cannot keep gets one remark', () => {

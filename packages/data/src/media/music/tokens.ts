@@ -33,7 +33,9 @@ interface QuantizedNote extends Note {
  * How far rounding may move a note unheard, and so without a remark: its start in beats, its
  * velocity, and its tempo as a share.
  */
-export const [startTolerance, velocityTolerance, tempoTolerance] = [1 / 32, 8, 0.03];
+export const startTolerance = 1 / 32;
+export const velocityTolerance = 8;
+export const tempoTolerance = 0.03;
 
 /** The beats from a note's start to the nearest step. */
 export const offGrid = ({ start }: Note, stepsPerBeat: number): number =>
@@ -94,7 +96,8 @@ function quantized({ notes, tempos }: Piece, format: MusicFormat, remark: Remark
     const start = Math.round(note.start * stepsPerBeat);
     const steps = Math.round((note.start + note.length) * stepsPerBeat) - start;
     const bpm = tempos[changeAt(tempos, start / stepsPerBeat)]!.value;
-    const [velocity, tempo] = [rounded('velocity', note.velocity), rounded('tempo', bpm)];
+    const velocity = rounded('velocity', note.velocity);
+    const tempo = rounded('tempo', bpm);
     const instrument = isPitched(note) ? nearestInstrument(note.instrument, format) : drums;
     if (offGrid(note, stepsPerBeat) > startTolerance)
       remark(

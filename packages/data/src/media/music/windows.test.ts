@@ -15,14 +15,18 @@ function windowsOf(tokens: readonly number[], format = formatWith(), random?: nu
 
 /** Each token tells its position, and none is a pitch. */
 const numbered = (length: number): number[] => Array.from({ length }, (_, index) => 1000 + index);
-const [lengths, contexts] = [fc.integer({ min: 2, max: 200 }), fc.integer({ min: 16, max: 41 })];
+const lengths = fc.integer({ min: 2, max: 200 });
+const contexts = fc.integer({ min: 16, max: 41 });
 
 test('evaluations predict each token once', () => {
   const property = fc.property(lengths, contexts, (length, context) => {
     const predicted = windowsOf(numbered(length), formatWith({ context })).flatMap((window) =>
       window.slice(1),
     );
-    assert.deepEqual(predicted.filter((token) => token !== marks.end), numbered(length).slice(1)); // prettier-ignore
+    assert.deepEqual(
+      predicted.filter((token) => token !== marks.end),
+      numbered(length).slice(1),
+    );
   });
   fc.assert(property);
 });

@@ -36,7 +36,8 @@ export function toField(
   const [source, target] = [record, out].map(
     ({ buffer, byteOffset, length }) => new DataView(buffer, byteOffset, length),
   ) as [DataView, DataView];
-  const [own, count] = [source.getUint16(0, true), source.getUint16(2, true)];
+  const own = source.getUint16(0, true);
+  const count = source.getUint16(2, true);
   const start =
     random === undefined
       ? own

@@ -19,7 +19,9 @@ interface Channel {
 }
 
 const drumChannel = 9;
-const [noteOff, noteOn, programChange] = [0x80, 0x90, 0xc0];
+const noteOff = 0x80;
+const noteOn = 0x90;
+const programChange = 0xc0;
 
 /** Times that are whole steps stay exact. */
 export function writeMidi({ notes, tempos, meters }: Piece, stepsPerBeat: number): Uint8Array {
@@ -34,7 +36,8 @@ export function writeMidi({ notes, tempos, meters }: Piece, stepsPerBeat: number
   }));
   const melodic = channels.filter(({ number }) => number !== drumChannel);
   for (const note of notes) {
-    const [tick, end] = [tickOf(note.start), tickOf(note.start + note.length)];
+    const tick = tickOf(note.start);
+    const end = tickOf(note.start + note.length);
     const channel = isPitched(note) ? channelFor(note, tick, melodic) : channels[drumChannel]!;
     const { number, messages } = channel;
     if (isPitched(note) && channel.program !== note.instrument)
@@ -59,7 +62,10 @@ export function writeMidi({ notes, tempos, meters }: Piece, stepsPerBeat: number
     conductor,
     ...channels.map(({ messages }) => messages).filter((messages) => messages.length > 0),
   ];
-  const header = chunk('MThd', [1, tracks.length, ticksPerBeat].flatMap((value) => bigEndian(value, 2))); // prettier-ignore
+  const header = chunk(
+    'MThd',
+    [1, tracks.length, ticksPerBeat].flatMap((value) => bigEndian(value, 2)),
+  );
   return Uint8Array.from([header, ...tracks.map(trackOf)].flat());
 }
 

@@ -32,7 +32,8 @@ export async function chooseFormat(
   sources: readonly Source[],
   settings: Settings,
 ): Promise<{ format: SoundFormat; summary: string }> {
-  const [givenRate, givenSeconds] = [settingOf(settings, 'rate'), settingOf(settings, 'seconds')];
+  const givenRate = settingOf(settings, 'rate');
+  const givenSeconds = settingOf(settings, 'seconds');
   const count = Math.min(mostProbed, sources.length);
   const probes: Probe[] = [];
   for (let index = 0; index < count; index += 1)

@@ -8,7 +8,8 @@ import { resample } from './resample.ts';
 import { all, amplitudeOf, differenceOf, tone } from './testing.ts';
 
 const format = soundFormat(8000, 0.5);
-const [length, lead] = [lengthOf(format), 240];
+const length = lengthOf(format);
+const lead = 240;
 const silence = (seconds: number, rate = 8000): Float32Array =>
   new Float32Array(Math.round(seconds * rate));
 
@@ -118,7 +119,8 @@ test('silence gives no piece, also with an offset or with dither', async () => {
 });
 
 test('channels are added up, unless they cancel', async () => {
-  const [low, high] = [tone(500, 0.4, 8000), tone(1000, 0.4, 8000)];
+  const low = tone(500, 0.4, 8000);
+  const high = tone(1000, 0.4, 8000);
   const heard = async (...channels: Float32Array[]) => {
     const { pieces, remarks } = await cut(channels);
     return [

@@ -29,7 +29,9 @@ export async function* stretchesOf(
   recording: AsyncIterable<Audio>,
   remark: Remark,
 ): AsyncGenerator<Stretch> {
-  let [waiting, length, peak] = [[] as Audio[], 0, 0];
+  let waiting = [] as Audio[];
+  let length = 0;
+  let peak = 0;
   const take = (): Stretch => {
     const { rate, channels } = waiting[0]!;
     const samples = mixDown(
@@ -96,7 +98,8 @@ export function soundIn(
   start = 0,
   end = samples.length,
 ): { first: number; last: number } | undefined {
-  let [first, last] = [start, Math.min(end, samples.length) - 1];
+  let first = start;
+  let last = Math.min(end, samples.length) - 1;
   while (first <= last && Math.abs(samples[first]!) < threshold) first += 1;
   while (first <= last && Math.abs(samples[last]!) < threshold) last -= 1;
   return first <= last ? { first, last } : undefined;
@@ -117,11 +120,14 @@ export async function* piecesOf(
    * The stretch that is not cut yet, and in it the end of the last piece, which is negative if that
    * lies before it.
    */
-  let [rest, cutAt] = [undefined as Stretch | undefined, -Infinity];
-  let [count, hasLostEnd] = [0, false];
+  let rest = undefined as Stretch | undefined;
+  let cutAt = -Infinity;
+  let count = 0;
+  let hasLostEnd = false;
   function* cut(stretch: Stretch, isLast: boolean): Generator<Float32Array> {
     const { samples, rate } = stretch;
-    const [lead, length] = [Math.round(leadSeconds * rate), Math.round(secondsOf(format) * rate)];
+    const lead = Math.round(leadSeconds * rate);
+    const length = Math.round(secondsOf(format) * rate);
     let kept = samples.length - lead;
     for (let sound; (sound = soundIn(stretch, Math.max(0, cutAt))) !== undefined;) {
       const start = sound.first - lead;

@@ -26,7 +26,8 @@ function source(name: string, bytes: Uint8Array | string): Source {
 
 test('the Fourier transform is that of its definition', () => {
   const values = noise(64);
-  const [real, imaginary] = [Float64Array.from(values), new Float64Array(64)];
+  const real = Float64Array.from(values);
+  const imaginary = new Float64Array(64);
   createFourier(64)(real, imaginary);
   for (let bin = 0; bin < 64; bin += 1) {
     const sum = (wave: (angle: number) => number) =>
@@ -95,7 +96,8 @@ test('rate and length are those of most recordings, unless they are set', async 
     const { format: own } = await reader.chooseFormat(sources, { ...sound.settings, ...settings });
     return [own.rate, Number((lengthOf(own) / own.rate).toFixed(1))];
   };
-  const [short, long] = [recording(0.2, 8000), recording(4, 8000)];
+  const short = recording(0.2, 8000);
+  const long = recording(4, 8000);
   assert.deepEqual(
     await chosen([...Array.from({ length: 30 }, () => short), long, source('damaged.wav', 'RIFF')]),
     [8000, 0.4],

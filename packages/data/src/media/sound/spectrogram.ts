@@ -63,7 +63,8 @@ function tablesOf(format: SoundFormat): Tables {
  * their neighbours, or be empty.
  */
 function melBands({ rate, window, bands }: SoundFormat): Band[] {
-  const [corner, top] = [(700 * window) / rate, window / 2];
+  const corner = (700 * window) / rate;
+  const top = window / 2;
   const centres = [0];
   for (let left = bands + 1; left > 0; left -= 1) {
     const last = centres.at(-1)!;
@@ -109,7 +110,8 @@ function analyse(
   { real, imaginary, powers }: Spectrum,
 ): void {
   const window = hann.length;
-  const [start, hop] = [frame * (window >> 1), window >> 2];
+  const start = frame * (window >> 1);
+  const hop = window >> 2;
   for (let index = 0; index < window; index += 1) {
     real[index] = padded[start + index]! * hann[index]!;
     imaginary[index] = padded[start + hop + index]! * hann[index]!;
@@ -137,11 +139,9 @@ export function spectrogramOf(piece: Float32Array, format: SoundFormat): Uint8Ar
   const { bands, frames } = format;
   const padded = new Float64Array(lengthOf(format) + 2 * marginOf(format));
   padded.set(piece, marginOf(format));
-  const [tables, spectrum, powers] = [
-    tablesOf(format),
-    emptySpectrum(format),
-    new Float64Array(bands * frames),
-  ];
+  const tables = tablesOf(format);
+  const spectrum = emptySpectrum(format);
+  const powers = new Float64Array(bands * frames);
   for (let frame = 0; frame < frames; frame += 1) {
     analyse(padded, frame, tables, spectrum);
     for (let band = 0; band < bands; band += 1)
@@ -167,14 +167,14 @@ export function waveformOf(levels: Sample, format: SoundFormat): Float32Array {
       powerAt(levels[(bands - 1 - band) * frames + frame]!),
     ),
   );
-  const [tables, spectrum, gains] = [
-    tablesOf(format),
-    emptySpectrum(format),
-    new Float64Array(window / 2),
-  ];
-  const [start, end] = [marginOf(format), marginOf(format) + lengthOf(format)];
+  const tables = tablesOf(format);
+  const spectrum = emptySpectrum(format);
+  const gains = new Float64Array(window / 2);
+  const start = marginOf(format);
+  const end = marginOf(format) + lengthOf(format);
   const ahead = noiseOf(end + start);
-  let [current, previous] = [new Float64Array(ahead.length), new Float64Array(ahead.length)];
+  let current = new Float64Array(ahead.length);
+  let previous = new Float64Array(ahead.length);
   for (let round = 0; round < rounds; round += 1) {
     [current, previous] = [previous.fill(0), current];
     for (let frame = 0; frame < frames; frame += 1) {
@@ -239,7 +239,8 @@ function overlapAdd(
   padded: Float64Array,
 ): void {
   const window = hann.length;
-  const [start, hop] = [frame * (window >> 1), window >> 2];
+  const start = frame * (window >> 1);
+  const hop = window >> 2;
   fourier(imaginary, real);
   // The squares of Hann windows that are a quarter of a window apart add up to 1.5.
   const scale = 1 / (1.5 * window);

@@ -57,7 +57,8 @@ test('a patch of a GIF is taken back if it says so', async () => {
 });
 
 test('a file with changed bytes gives clips or a sentence, and nothing is printed', async (t) => {
-  const [random, log] = [seeded(1), t.mock.method(console, 'log')];
+  const random = seeded(1);
+  const log = t.mock.method(console, 'log');
   let refused = 0;
   for (const name of ['kept.gif', 'cleared.gif', 'cleared.webp', 'cleared.png'])
     for (let trial = 0; trial < 25; trial += 1) {

@@ -9,7 +9,8 @@ import { footageOf } from './open-footage.ts';
 import { hasTravellingSubject } from './subject.ts';
 
 /** How many sources are looked at, and the side to which their frames are scaled for that. */
-const [mostSources, smallSide] = [32, 32];
+const mostSources = 32;
+const smallSide = 32;
 /** The most levels of a clip: 16 frames of 256 x 256 pixels in colour. */
 const mostLevels = 3 * 2 ** 20;
 

@@ -39,7 +39,8 @@ export async function* outputOf(
   const ended = new Promise<Error | number | null>(
     (done) => void child.once('error', done).once('close', done),
   );
-  let [complaints, isLate] = ['', false];
+  let complaints = '';
+  let isLate = false;
   child.stderr
     .setEncoding('utf8')
     .on('data', (text: string) => (complaints = (complaints + text).slice(0, mostComplaintLength)));

@@ -28,10 +28,8 @@ export const frameBytes = ({ width, height, channels }: VideoFormat): number =>
 
 /** The frames of a clip, rounded to bytes. */
 export function framesOf(sample: Sample, format: VideoFormat): Uint8Array[] {
-  const [levels, bytes] = [
-    new Uint8Array(Uint8ClampedArray.from(sample).buffer),
-    frameBytes(format),
-  ];
+  const levels = new Uint8Array(Uint8ClampedArray.from(sample).buffer);
+  const bytes = frameBytes(format);
   return Array.from({ length: format.frames }, (_, index) =>
     levels.subarray(index * bytes, (index + 1) * bytes),
   );

@@ -14,7 +14,12 @@ export function checkCodes(bytes: Uint8Array, offset: number, pixels: number): v
   const clear = 2 ** (firstBits - 1);
   /** The number of pixels that each code stands for. */
   const lengths = new Uint16Array(mostCodes).fill(1);
-  let [count, previous, next, bits, pending, pendingBits] = [0, 0, clear + 2, firstBits, 0, 0];
+  let count = 0;
+  let previous = 0;
+  let next = clear + 2;
+  let bits = firstBits;
+  let pending = 0;
+  let pendingBits = 0;
   let isValid = firstBits <= 9;
   for (let at = offset + 1, left = 0; isValid;) {
     if (pendingBits < bits) {

@@ -35,7 +35,8 @@ export function paletteFor(images: readonly Uint32Array[]): Palette {
     const errors = boxes.flatMap((box) => box.errors);
     const worst = errors.indexOf(Math.max(...errors));
     if (errors[worst] === 0) break;
-    const [index, channel] = [Math.floor(worst / 3), worst % 3];
+    const index = Math.floor(worst / 3);
+    const channel = worst % 3;
     const { colours, means } = boxes[index]!;
     const half = (isLow: boolean): number[] =>
       colours.filter((colour) => isLow === levelOf(colour, channel) <= means[channel]!);

@@ -66,7 +66,8 @@ function gifPatches(Reader: typeof GifReader): ReadPatches {
 const webpPatches: ReadPatches = (bytes, decode) => {
   if (bytes.length < 8 + bytes.readUInt32LE(4)) throw new Error(truncated);
   return [...riffChunks(bytes, 'ANMF')].map((frame): Patch => {
-    const [left, top] = [2 * frame.readUIntLE(0, 3), 2 * frame.readUIntLE(3, 3)];
+    const left = 2 * frame.readUIntLE(0, 3);
+    const top = 2 * frame.readUIntLE(3, 3);
     const size = { width: frame.readUIntLE(6, 3) + 1, height: frame.readUIntLE(9, 3) + 1 };
     const flags = frame.readUInt8(15);
     return {

@@ -34,7 +34,8 @@ async function* clipsOf(
   remark: Remark,
 ): AsyncGenerator<Uint8Array> {
   const { frames, width, height } = format;
-  const [hop, step] = [Math.floor(frames / 2), stepOf(footage, format)];
+  const hop = Math.floor(frames / 2);
+  const step = stepOf(footage, format);
   const recent: Uint8Array[] = [];
   let count = 0;
   for await (const picture of footage.frames(step, format)) {

@@ -11,7 +11,8 @@ import type { Extent } from './format.ts';
  * Bounds of a grid that is guessed: the side of a cell in pixels, and the frames of the longest
  * animation.
  */
-const [leastSide, leastFrames] = [8, 3];
+const leastSide = 8;
+const leastFrames = 3;
 
 /** Whether a rectangle has a pixel of another colour than the sheet's first. */
 type HasInk = (left: number, top: number, width: number, height: number) => boolean;

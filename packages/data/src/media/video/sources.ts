@@ -26,7 +26,8 @@ import { cellOf } from './sheet.ts';
  * The most files whose start is read to tell animations from stills, and the most images that are
  * decoded to tell sheets from frames.
  */
-const [mostStarts, mostDecoded] = [32, 4];
+const mostStarts = 32;
+const mostDecoded = 4;
 
 /** Films and animations; if the recipe asks for video, also sprite sheets and frames. */
 export async function sourcesAmong(
@@ -44,10 +45,8 @@ export async function sourcesAmong(
   const animated = isAsked
     ? new Set(candidates.filter((file) => usual.has(file) || hasFrames(file)))
     : usual;
-  const [moving, stills] = [
-    files.filter((file) => isFilm(file.name) || animated.has(file)),
-    images.filter((file) => !animated.has(file)),
-  ];
+  const moving = files.filter((file) => isFilm(file.name) || animated.has(file));
+  const stills = images.filter((file) => !animated.has(file));
   if (!isAsked) return withoutLivePhotos(moving, stills);
   // Thumbnails have the names of their videos. Numbered ones would pass for frames.
   const thumbnails = belongingTo(keeps(understood, 'surveysImagesAlone') ? [] : moving, stills);

@@ -33,7 +33,9 @@ function centredOnSubject(frame: Uint8Array, side: number): Uint8Array {
   const ground = [0, 1, 2].map(
     (channel) => border.reduce((sum, { at }) => sum + frame[at + channel]!, 0) / border.length,
   );
-  let [mass, down, right] = [0, 0, 0];
+  let mass = 0;
+  let down = 0;
+  let right = 0;
   for (const { y, x, at } of pixels) {
     const own = Math.max(
       0,

@@ -61,7 +61,8 @@ export async function read(
   source: Source | string,
   as = format,
 ): Promise<{ clips: Buffer[]; remarks: string[] }> {
-  const [clips, remarks] = [[] as Buffer[], new Set<string>()];
+  const clips = [] as Buffer[];
+  const remarks = new Set<string>();
   for await (const clip of reader.records(
     typeof source === 'string' ? sourceAt(source) : source,
     as,

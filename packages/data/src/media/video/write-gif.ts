@@ -6,7 +6,9 @@ import type { Drawing } from '../medium.ts';
 import { paletteFor } from './palette.ts';
 
 /** The two codes of LZW after those of the 256 colours, and the number of all codes. */
-const [clear, end, mostCodes] = [256, 257, 4096];
+const clear = 256;
+const end = 257;
+const mostCodes = 4096;
 const mostBlockBytes = 255;
 
 const word = (value: number): number[] => [value & 255, value >> 8];
@@ -43,7 +45,8 @@ function coloursOf({ shape: [height, width, channels], levels }: Drawing): Uint3
 function compressed(indices: Uint32Array): number[] {
   const bytes: number[] = [];
   const codes = new Map<number, number>();
-  let [pending, pendingBits] = [0, 0];
+  let pending = 0;
+  let pendingBits = 0;
   const put = (code: number): void => {
     pending |= code << pendingBits;
     // A code has as many bits as the highest one of the table needs.

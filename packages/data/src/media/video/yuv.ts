@@ -42,7 +42,8 @@ export async function* picturesIn(
   stream: AsyncIterable<Buffer>,
   conversion: Conversion,
 ): AsyncGenerator<Picture> {
-  let [header, filled] = ['', 0];
+  let header = '';
+  let filled = 0;
   let layout: Layout | undefined;
   for await (const chunk of stream) {
     let at = 0;

@@ -121,11 +121,14 @@ function structuralSimilarity(
   b: Tensor,
   shape: readonly [number, number, number],
 ): Scalar {
-  const [c1, c2] = [0.01 ** 2, 0.03 ** 2];
+  const c1 = 0.01 ** 2;
+  const c2 = 0.03 ** 2;
   const windows = (values: Tensor): Tensor =>
     tf.avgPool<Tensor4D>(tf.reshape(values, [-1, ...shape]), 7, 1, 'valid');
-  const [meanA, meanB] = [windows(a), windows(b)];
-  const [squares, product] = [tf.add(tf.square(meanA), tf.square(meanB)), tf.mul(meanA, meanB)];
+  const meanA = windows(a);
+  const meanB = windows(b);
+  const squares = tf.add(tf.square(meanA), tf.square(meanB));
+  const product = tf.mul(meanA, meanB);
   const variances = tf.sub(windows(tf.add(tf.square(a), tf.square(b))), squares);
   const covariance = tf.sub(windows(tf.mul(a, b)), product);
   const similarity = tf.mul(tf.add(tf.mul(product, 2), c1), tf.add(tf.mul(covariance, 2), c2));

@@ -42,7 +42,8 @@ type Networks = Readonly<Record<string, Apply>>;
 
 export const flow = defineRecipe(({ real: { shape }, samples }) => {
   const [height, across, depth] = shape as readonly [number, number, number];
-  const [rows, columns] = [height / blockSize, across / blockSize];
+  const rows = height / blockSize;
+  const columns = across / blockSize;
   if (rows % 1 > 0 || columns % 1 > 0)
     throw new Error(
       `sides of ${height} and ${across} pixels are not multiples of 4: give --picture-size`,

@@ -196,7 +196,8 @@ function predictWith(tf: Tf, network: Apply, hasGate: boolean): Predict {
  */
 function sharesAt(tf: Tf, angle: Tensor): Record<'cosine' | 'sine' | 'length', Tensor> {
   const column = (values: Tensor): Tensor => tf.reshape(values, [-1, 1, 1, 1]);
-  const [cosine, sine] = [column(tf.cos(angle)), column(tf.sin(angle))];
+  const cosine = column(tf.cos(angle));
+  const sine = column(tf.sin(angle));
   return {
     cosine,
     sine,
@@ -245,7 +246,8 @@ function draw(
     const hasOneClass = condition.dtype === 'float32' && condition.shape[1] === 1;
     const unconditional = hasOneClass ? conditional : predictFor(tf.zerosLike(condition));
     const prediction = tf.add(unconditional, tf.mul(tf.sub(conditional, unconditional), guidance));
-    const [cosine, sine] = [Math.cos(angle), Math.sin(angle)];
+    const cosine = Math.cos(angle);
+    const sine = Math.sin(angle);
     const length = Math.hypot(cosine, sine * detail);
     const image = tf.add(
       tf.mul(mixture, (sine * detail ** 2) / length ** 2),
@@ -276,7 +278,8 @@ function draw(
     drawingSteps,
     { mixture: first, previous: tf.zerosLike(first) },
     ({ mixture, previous }, step) => {
-      const [angle, next] = [angleAt(step), angleAt(step + 1)];
+      const angle = angleAt(step);
+      const next = angleAt(step + 1);
       const predictAt = (at: Tensor): Tensor => predictedImage(at, angle);
       const image =
         source?.mask === undefined

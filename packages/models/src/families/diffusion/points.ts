@@ -58,7 +58,8 @@ export const points = defineRecipe(({ data, samples }) => {
         updates: 'velocity',
         inputs: [name, 'noise', 'time'],
         loss({ tf, networks, ...inputs }) {
-          const [noise, time] = [inputs['noise']!, inputs['time']!];
+          const noise = inputs['noise']!;
+          const time = inputs['time']!;
           const velocity = tf.sub(standardized(tf, inputs[name]!), noise);
           const row = tf.add(noise, tf.mul(velocity, time));
           return {

@@ -148,7 +148,8 @@ const gridChannels = ({ width, depth }: Size): number => (depth === 0 ? 2 * widt
 function generator(tf: Tf, size: Size, [rows, columns, channels]: Shape): LayersModel {
   const { layers } = tf;
   const grid = [Math.ceil(rows / 4), Math.ceil(columns / 4), gridChannels(size)] as const;
-  const [spareRows, spareColumns] = [4 * grid[0] - rows, 4 * grid[1] - columns];
+  const spareRows = 4 * grid[0] - rows;
+  const spareColumns = 4 * grid[1] - columns;
   // A bias of -1 makes the first images dark, so that the background becomes black and not grey.
   const pixels = {
     activation: 'tanh',
@@ -175,7 +176,17 @@ function generator(tf: Tf, size: Size, [rows, columns, channels]: Shape): Layers
       ),
       ...leaky(tf, layers.conv2dTranspose({ name: 'up1', filters: size.width, ...strided })),
       layers.conv2dTranspose({ name: 'up2', filters: channels, ...strided, ...pixels }),
-      ...(spareRows + spareColumns === 0 ? [] : [layers.cropping2D({ name: 'crop', cropping: [[0, spareRows], [0, spareColumns]] })]), // prettier-ignore
+      ...(spareRows + spareColumns === 0
+        ? []
+        : [
+            layers.cropping2D({
+              name: 'crop',
+              cropping: [
+                [0, spareRows],
+                [0, spareColumns],
+              ],
+            }),
+          ]),
       layers.flatten({ name: 'pixels' }),
     ],
   );

@@ -90,7 +90,8 @@ export interface AdaptedLlama {
  */
 export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLlama {
   const config = parseLlamaConfig(json, 'The base model');
-  const [adapter, bits] = [adapterFor(options, config), bitsFor(options)];
+  const adapter = adapterFor(options, config);
+  const bits = bitsFor(options);
   const { layers, keyValueHeads, headSize, maxPositions } = config;
   const decoderOf =
     (layer: string): AdaptedLlama['decoder'] =>

@@ -67,7 +67,8 @@ export function adapterWeights(config: LlamaConfig, adapter: Adapter): AdapterWe
   const ofLayers = llamaWeights(config).flatMap(({ name, shape, module }): AdapterWeight[] => {
     if (!adapter.lora) return [{ name: deltaName(name), shape, limit: 0 }];
     if (module === undefined || !adapter.modules.includes(module)) return [];
-    const [[a, b], [outputs, inputs]] = [loraNames(name), shape as [number, number]];
+    const [a, b] = loraNames(name);
+    const [outputs, inputs] = shape as [number, number];
     return [
       { name: a, shape: [adapter.rank, inputs], limit: 1 / Math.sqrt(inputs) },
       { name: b, shape: [outputs, adapter.rank], limit: 0 },

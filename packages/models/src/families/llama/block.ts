@@ -42,10 +42,8 @@ export function attentionConstants(
   const { heads, keyValueHeads, headSize } = config;
   const [rows, length, keys] = isVisible.shape as [number, number, number];
   const flat = tf.reshape(positions, [-1]);
-  const [[cos, sin], queryScale] = [
-    anglesAt(tf, config, flat, keys),
-    queryScaleAt(tf, config, flat, keys),
-  ];
+  const [cos, sin] = anglesAt(tf, config, flat, keys);
+  const queryScale = queryScaleAt(tf, config, flat, keys);
   const repeated = (angles: Tensor, count: number): Tensor =>
     tf.reshape(tf.tile(angles, [1, count]), [-1, headSize]);
   const forQueries = (angles: Tensor): Tensor => repeated(tf.mul(angles, queryScale), heads);
@@ -85,7 +83,8 @@ export function decoderBlock(
   rows: number,
   useCache?: UseCache,
 ): Differentiable {
-  const [prefix, norms] = [blockPrefix(block), blockNorms(config)];
+  const prefix = blockPrefix(block);
+  const norms = blockNorms(config);
   const normed = (name: string | undefined): Differentiable[] =>
     name === undefined ? [] : [normLayer(`${prefix}${name}.weight`)];
   const branches = [
@@ -161,7 +160,8 @@ function attention(
     k: keyValueHeads * headSize,
     v: keyValueHeads * headSize,
   };
-  const [inputs, output] = [projections(tf, config, prefix, widths, 'qkv'), [`${prefix}o_proj`]];
+  const inputs = projections(tf, config, prefix, widths, 'qkv');
+  const output = [`${prefix}o_proj`];
   const swapAxes = (x: Tensor, first: number, second: number): Tensor =>
     tf.transpose(reshape(x, [rows, first, second, -1]), [0, 2, 1, 3]);
   // The queries of heads that share their keys become rows of one matrix, so keys and values are
@@ -186,11 +186,9 @@ function attention(
   return {
     forward(pass, x) {
       const [q, k, v] = inputs.forward(pass, x) as [Tensor, Tensor, Tensor];
-      const [query, key, value] = [
-        byHead(turn(pass, 'query', q)),
-        useCache(byHead(turn(pass, 'key', k))),
-        useCache(byHead(v)),
-      ];
+      const query = byHead(turn(pass, 'query', q));
+      const key = useCache(byHead(turn(pass, 'key', k)));
+      const value = useCache(byHead(v));
       const shares = tf.softmax(add(matMul(query, key, false, true), pass.saved['mask']!));
       const attended = matMul(shares, value);
       Object.assign(pass.saved, { query, key, value, shares, attended });
@@ -235,7 +233,8 @@ function mlp(tf: Tf, config: LlamaConfig, prefix: string): Differentiable {
     { gate: config.intermediateSize, up: config.intermediateSize },
     'gate_up',
   );
-  const [down, isSilu] = [[`${prefix}down_proj`], config.activation === 'silu'];
+  const down = [`${prefix}down_proj`];
+  const isSilu = config.activation === 'silu';
   const quadratic = (gate: Tensor, factor: number): Tensor =>
     add(mul(mul(gate, gate), factor), gelu.linear);
   return {

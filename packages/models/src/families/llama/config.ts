@@ -115,15 +115,11 @@ export function parseLlamaConfig(json: unknown, where: string): LlamaConfig {
   const { whole, positive } = readerOf(settings, refuse);
   const isOn = (name: string): boolean =>
     architecture.reads.includes(name) && settings[name] === true;
-  const [hiddenSize, heads, layers] = [
-    whole('hidden_size'),
-    whole('num_attention_heads'),
-    whole('num_hidden_layers'),
-  ];
-  const [keyValueHeads, headSize] = [
-    whole('num_key_value_heads', heads),
-    whole('head_dim', Math.floor(hiddenSize / heads)),
-  ];
+  const hiddenSize = whole('hidden_size');
+  const heads = whole('num_attention_heads');
+  const layers = whole('num_hidden_layers');
+  const keyValueHeads = whole('num_key_value_heads', heads);
+  const headSize = whole('head_dim', Math.floor(hiddenSize / heads));
   if (heads % keyValueHeads !== 0)
     refuse(
       `has ${heads} attention heads, which is no multiple of its ${keyValueHeads} num_key_value_heads`,
@@ -215,10 +211,8 @@ function positionsOf(
   };
   const ofRope = readerOf(rope, refuse);
   const share = ofRope.positive('partial_rotary_factor', positive('partial_rotary_factor', 1));
-  const [maxPositions, rotarySize] = [
-    whole('max_position_embeddings'),
-    Math.floor(share * headSize),
-  ];
+  const maxPositions = whole('max_position_embeddings');
+  const rotarySize = Math.floor(share * headSize);
   if (
     share !== 1 &&
     (!reads.includes('partial_rotary_factor') || share > 1 || rotarySize % 2 !== 0)

@@ -182,7 +182,8 @@ function step(
   const { hiddenSize, keyValueHeads } = config;
   const [rows, length] = tokens.shape as [number, number];
   const capacity = cache[0]!.shape[2]!;
-  const [own, slots] = [column(tf, positions), tf.range(0, capacity)];
+  const own = column(tf, positions);
+  const slots = tf.range(0, capacity);
   const blocks = blocksAt(
     model,
     tf.maximum(positions, tf.scalar(0, 'int32')),
@@ -257,11 +258,9 @@ function embedded(model: Model, tokens: Tensor): Tensor {
 /** The rows of a matrix for all of these tokens, [tokens, hiddenSize]. */
 function rowsOf(model: Model, name: string, tokens: Tensor): Tensor {
   const { tf, frozen, trained } = model;
-  const [matrix, ids, deltas] = [
-    trained(name)[name],
-    tf.reshape(tokens, [-1]),
-    tokenDeltas(model, name),
-  ];
+  const matrix = trained(name)[name];
+  const ids = tf.reshape(tokens, [-1]);
+  const deltas = tokenDeltas(model, name);
   const rows = matrix === undefined ? frozen.embedding(ids, name) : tf.gather(matrix, ids);
   return deltas === undefined ? rows : tf.add(rows, tf.matMul(trainedAmong(model, ids), deltas));
 }
@@ -310,7 +309,8 @@ function outputWeights({ config, trained }: Model): Tensors {
 function logitsOf(model: Model, x: Tensor, pass = startPass(model, outputWeights(model))): Tensor {
   const { tf } = model;
   const output = outputName(model.config);
-  const [logits, deltas] = [product(pass, x, output), pass.saved[tokenDeltaName(output)]];
+  const logits = product(pass, x, output);
+  const deltas = pass.saved[tokenDeltaName(output)];
   return deltas === undefined
     ? logits
     : tf.add(
@@ -346,10 +346,8 @@ function logNormalizer(model: Model, input: Tensor): Tensor {
       const factors = tf.expandDims(dy, 1);
       if (output in pass.saved)
         pass.gradients[output] = tf.matMul(probabilities, tf.mul(x, factors), true);
-      const [dx, deltas] = [
-        product(pass, probabilities, output, true),
-        pass.saved[tokenDeltaName(output)],
-      ];
+      const dx = product(pass, probabilities, output, true);
+      const deltas = pass.saved[tokenDeltaName(output)];
       if (deltas === undefined) return tf.mul(dx, factors);
       const ofTrained = tf.matMul(probabilities, trainedAmong(model));
       pass.gradients[tokenDeltaName(output)] = tf.matMul(ofTrained, tf.mul(x, factors), true);

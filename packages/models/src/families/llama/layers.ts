@@ -103,7 +103,9 @@ export function linearBack(pass: Pass, modules: readonly string[], dys: readonly
   const { tf, saved, gradients, loraScale } = pass;
   const x = saved[`${modules[0]} input`]!;
   const terms = modules.map((module, index) => {
-    const [dy, weight, bias] = [dys[index]!, `${module}.weight`, `${module}.bias`];
+    const dy = dys[index]!;
+    const weight = `${module}.weight`;
+    const bias = `${module}.bias`;
     if (weight in saved) gradients[weight] = tf.matMul(dy, x, true);
     if (bias in saved) gradients[bias] = tf.sum(dy, 0);
     return product(pass, dy, weight, true);
@@ -137,7 +139,8 @@ export function norm(pass: Pass, weight: string, x: Tensor): Tensor {
 
 export function normBack(pass: Pass, weight: string, dy: Tensor): Tensor {
   const { tf, saved, gradients } = pass;
-  const [factor, unit] = [saved[`${weight} factor`]!, saved[`${weight} unit`]!];
+  const factor = saved[`${weight} factor`]!;
+  const unit = saved[`${weight} unit`]!;
   if (weight in saved) gradients[weight] = tf.sum(tf.mul(dy, unit), 0);
   const dUnit = tf.mul(dy, gainOf(pass, weight));
   return tf.mul(tf.sub(dUnit, tf.mul(unit, tf.mean(tf.mul(dUnit, unit), 1, true))), factor);

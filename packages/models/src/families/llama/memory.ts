@@ -43,7 +43,8 @@ export function trainingBytes(config: LlamaConfig, shape: TrainingShape): number
   const { adapter, rows, length, predictions, recompute, isOnGpu = false } = shape;
   const { layers, hiddenSize, intermediateSize, heads, keyValueHeads, headSize, vocabSize } =
     config;
-  const [scores, projections] = [heads * length, (3 * heads + 2 * keyValueHeads) * headSize];
+  const scores = heads * length;
+  const projections = (3 * heads + 2 * keyValueHeads) * headSize;
   // Numbers for each token: what a block saves for its backward pass, and all that its forward pass
   // computes.
   const saved =

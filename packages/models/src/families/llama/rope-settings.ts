@@ -61,10 +61,8 @@ export function ropeScalingOf(rope: Json, sizes: Sizes, refuse: Refuse): RopeSca
   if (type === 'linear') return { type, factor: positive('factor') };
   const originalMaxPositions = whole('original_max_position_embeddings', sizes.maxPositions);
   if (type === 'llama3') {
-    const [lowFrequencyFactor, highFrequencyFactor] = [
-      positive('low_freq_factor'),
-      positive('high_freq_factor'),
-    ];
+    const lowFrequencyFactor = positive('low_freq_factor');
+    const highFrequencyFactor = positive('high_freq_factor');
     return {
       type,
       factor: positive('factor'),
@@ -84,7 +82,8 @@ export function ropeScalingOf(rope: Json, sizes: Sizes, refuse: Refuse): RopeSca
       ? yarnAttentionFactor(factor, positive('mscale')) /
         yarnAttentionFactor(factor, positive('mscale_all_dim'))
       : yarnAttentionFactor(factor);
-  const [betaFast, betaSlow] = [positive('beta_fast', 32), positive('beta_slow', 1)];
+  const betaFast = positive('beta_fast', 32);
+  const betaSlow = positive('beta_slow', 1);
   return {
     type,
     factor,
@@ -119,7 +118,8 @@ function longRopeOf(
   const stated = positive('factor', factor);
   const usual =
     stated > 1 ? Math.sqrt(1 + portableLog(stated) / portableLog(originalMaxPositions)) : 1;
-  const [shortFactors, longFactors] = [factors('short_factor'), factors('long_factor')];
+  const shortFactors = factors('short_factor');
+  const longFactors = factors('long_factor');
   return {
     type: 'longrope',
     factor,

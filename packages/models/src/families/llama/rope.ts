@@ -55,10 +55,8 @@ export function anglesAt(
     ropeScaling !== undefined && 'attentionFactor' in ropeScaling ? ropeScaling.attentionFactor : 1;
   const frequencies = Float32Array.from(ropeFrequencies(config));
   // Elements beyond `rotarySize` turn by nothing.
-  const [cos, sin] = [
-    new Float32Array(limit * headSize).fill(1),
-    new Float32Array(limit * headSize),
-  ];
+  const cos = new Float32Array(limit * headSize).fill(1);
+  const sin = new Float32Array(limit * headSize);
   for (let position = 0; position < limit; position += 1)
     for (let pair = 0; pair < half; pair += 1) {
       // Published models were trained with angles of float32.
@@ -82,7 +80,8 @@ export function rotate(
   isBack = false,
 ): Tensor {
   if (rotarySize === 0) return tf.mul(x, cos);
-  const [half, rest] = [rotarySize / 2, x.shape[1]! - rotarySize];
+  const half = rotarySize / 2;
+  const rest = x.shape[1]! - rotarySize;
   const swapParts = ([first, second, third]: Tensor[]): Tensor =>
     tf.concat([second!, first!, third!], 1);
   const swapped =

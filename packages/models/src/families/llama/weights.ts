@@ -150,7 +150,8 @@ function blockWeights(config: LlamaConfig, block: number): LlamaWeight[] {
       ? [matrix, { ...names(name, gguf, 'bias'), shape: [shape[0]], ...order }]
       : [matrix];
   };
-  const [queries, keys] = [heads * headSize, keyValueHeads * headSize];
+  const queries = heads * headSize;
+  const keys = keyValueHeads * headSize;
   const { attention, mlp } = blockNorms(config);
   return [
     norm(attention[0], 'attn_norm'),

@@ -30,11 +30,9 @@ export function foldResNet(published: BaseWeights): BaseWeights {
     );
     if (layer.endsWith('conv2') && inputs !== take(`${layer.slice(0, -1)}1.weight`).shape[0])
       refuseResNet(`its convolution '${layer}' has groups, as in ResNeXt`);
-    const [kernel, bias, taps] = [
-      new Float32Array(values.length),
-      new Float32Array(outputs),
-      height * width,
-    ];
+    const kernel = new Float32Array(values.length);
+    const bias = new Float32Array(outputs);
+    const taps = height * width;
     for (let output = 0, from = 0; output < outputs; output += 1) {
       const scale = gain![output]! / Math.sqrt(variance![output]! + normEpsilon);
       bias[output] = shift![output]! - mean![output]! * scale;

@@ -84,7 +84,8 @@ export function resnetFeatures(
   };
 
   return tf.tidy(() => {
-    const [black, span] = [range[0], range[1] - range[0]];
+    const black = range[0];
+    const span = range[1] - range[0];
     const mean = tf.tensor1d(imageNet.mean.map((each) => black + each * span));
     const scale = tf.tensor1d(imageNet.deviation.map((each) => 1 / (each * span)));
     // Broadcasting turns one grey channel into three.

@@ -53,10 +53,8 @@ export function tinyResNet({
     for (let block = 0; block < count; block += 1) {
       const name = `layer${stage + 1}.${block}`;
       sizes.forEach((size, index) => {
-        const [from, to] = [
-          index === 0 ? channels : inner,
-          index === sizes.length - 1 ? outputs : inner,
-        ];
+        const from = index === 0 ? channels : inner;
+        const to = index === sizes.length - 1 ? outputs : inner;
         convolution(`${name}.conv${index + 1}`, `${name}.bn${index + 1}`, from, to, size);
       });
       if (channels !== outputs)

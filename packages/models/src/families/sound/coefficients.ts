@@ -41,10 +41,8 @@ function transform(tf: Tf, values: Tensor, isInverse: boolean): Tensor {
 
 /** From [n, bands, frames, 1] to [n, positions, channels]. */
 export function coefficientsOf(tf: Tf, levels: Tensor): Tensor {
-  const [bands, [positions, channels]] = [
-    levels.shape[1]!,
-    coefficientShape(levels.shape.slice(1)),
-  ];
+  const bands = levels.shape[1]!;
+  const [positions, channels] = coefficientShape(levels.shape.slice(1));
   const overTime = transform(
     tf,
     tf.reshape(levels, [-1, bands, positions, framesPerPosition]),

@@ -36,7 +36,8 @@ const range = [-1, 3] as const;
  * Natural logarithms of the noise's standard deviation at the time 0, where sampling begins, and at
  * the time 1.
  */
-const [firstLogNoise, lastLogNoise] = [3.7, -0.9];
+const firstLogNoise = 3.7;
+const lastLogNoise = -0.9;
 /** Share of the training sounds whose class is hidden from the network. */
 const hiddenShare = 0.1;
 /** About how many frames a run reads in all epochs together. */
@@ -187,7 +188,8 @@ function squaredError(
   noise: Tensor,
   time: Tensor,
 ): Scalar {
-  const [clean, deviation] = [coefficientsOf(tf, levels), deviationAt(tf, time)];
+  const clean = coefficientsOf(tf, levels);
+  const deviation = deviationAt(tf, time);
   const predicted = denoise(tf, denoiser, tf.add(clean, tf.mul(noise, deviation)), classes, time);
   return tf.mean(tf.mul(tf.square(tf.sub(predicted, clean)), tf.rsqrt(deviation)));
 }

@@ -150,11 +150,9 @@ export function synthesisNetwork(tf: Tf, shape: readonly number[], width: number
   );
   let image: Features | undefined;
   for (let doubling = 1; doubling <= doublings; doubling += 1) {
-    const [name, channels, style] = [
-      `block${doubling}`,
-      channelsAfter(doubling),
-      doubling <= 2 ? coarse : fine,
-    ];
+    const name = `block${doubling}`;
+    const channels = channelsAfter(doubling);
+    const style = doubling <= 2 ? coarse : fine;
     features = chain(
       convolve(`${name}-conv1`, channels, features, style),
       double(name),

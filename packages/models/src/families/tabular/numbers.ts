@@ -95,10 +95,8 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
         name: 'test',
         inputs: read,
         metrics({ tf, networks, ...values }) {
-          const [predicted, actual] = [
-            networks.predictor(featuresOf(tf, inputs, values)),
-            values[name]!,
-          ];
+          const predicted = networks.predictor(featuresOf(tf, inputs, values));
+          const actual = values[name]!;
           return target.classes === undefined
             ? errorsOf(tf, target, ofTable !== undefined, predicted, actual)
             : hitsOf(tf, counts, predicted, actual);
@@ -219,7 +217,13 @@ function hitsOf(
   if (counts === undefined) return hits;
   const classes = tf.cast(tf.oneHot(actual, counts.length), 'float32');
   for (const [index, group] of groupsOf(counts).entries()) {
-    const isInGroup = tf.sum(tf.mul(classes, counts.map((_, each) => Number(group.includes(each)))), 1); // prettier-ignore
+    const isInGroup = tf.sum(
+      tf.mul(
+        classes,
+        counts.map((_, each) => Number(group.includes(each))),
+      ),
+      1,
+    );
     hits[`share${index}`] = tf.mean(isInGroup);
     hits[`hits${index}`] = tf.mean(tf.mul(isInGroup, isRight));
   }

@@ -30,10 +30,8 @@ export function valueIn(
 /** One of the numbers of a bin that have the column's decimals. */
 function numberIn(tf: Tf, { lows, highs, decimals }: Ranges, of: Lookup, dice: Tensor): Tensor {
   // Whole powers of ten are exact, and their inverses are not.
-  const [up, down] = [
-    Number(`1e${Math.min(30, Math.max(0, decimals))}`),
-    Number(`1e${Math.max(0, -decimals)}`),
-  ];
+  const up = Number(`1e${Math.min(30, Math.max(0, decimals))}`);
+  const down = Number(`1e${Math.max(0, -decimals)}`);
   const [firsts, lasts] = [lows, highs].map((ends) =>
     ends.map((end) => Math.round((end * up) / down)),
   ) as [number[], number[]];

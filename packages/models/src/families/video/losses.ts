@@ -17,7 +17,8 @@ const motionWeight = 3;
  * Weight of the codes' changes in time, and the steps in which it rises from 0. Codes that change
  * smoothly are easier to generate.
  */
-const [smoothWeight, smoothSteps] = [0.5, 250];
+const smoothWeight = 0.5;
+const smoothSteps = 250;
 /**
  * The flow learns from each clip with this many noises and masks, which saves encoding as many
  * clips.
@@ -45,10 +46,8 @@ export function reconstructionLoss(
     tf.cast(tf.lessEqual(tf.mul(difference, outwards), 0), 'float32'),
   );
   // The error of what moves is the whole error, less that of the mean frame.
-  const [whole, still] = [
-    tf.mean(tf.square(error), [1, 2, 3]),
-    tf.mean(tf.square(tf.mean(error, 1)), [1, 2]),
-  ];
+  const whole = tf.mean(tf.square(error), [1, 2, 3]);
+  const still = tf.mean(tf.square(tf.mean(error, 1)), [1, 2]);
   const weighted = tf.add(whole, tf.mul(tf.sub(whole, still), motionWeight));
   const changesOf = (all: Tensor): Tensor =>
     tf.sub(tf.slice(all, [0, 1]), tf.slice(all, [0, 0], [-1, all.shape[1]! - 1]));
@@ -129,7 +128,8 @@ export function predictionErrors(
   noise: Tensor,
 ): Record<string, Tensor> {
   const { frames, rows, columns } = model;
-  const [clips, known] = [model.shaped(images), Math.floor(frames / 2)];
+  const clips = model.shaped(images);
+  const known = Math.floor(frames / 2);
   const first = tf.reshape(tf.cast(tf.less(tf.range(0, frames), known), 'float32'), [
     1,
     frames,

@@ -72,10 +72,8 @@ export function encoderNetwork(
   { rows, columns, channels, code, width }: Sizes,
 ): LayersModel {
   const { dense, add, blocks } = layersOf(tf);
-  const [frame, mean] = [
-    tf.input({ name: 'frame', shape: [rows * columns * channels] }),
-    tf.input({ name: 'mean', shape: [1] }),
-  ];
+  const frame = tf.input({ name: 'frame', shape: [rows * columns * channels] });
+  const mean = tf.input({ name: 'mean', shape: [1] });
   const features = add('both', dense('pixels', frame, width), dense('brightness', mean, width));
   return tf.model({
     name: 'encoder',

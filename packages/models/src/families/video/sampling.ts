@@ -26,7 +26,8 @@ interface Guide {
 /** Follows the flow from noise to states, in steps that are short at first. */
 function sampleStates(tf: Tf, model: Model, noise: Tensor, label: Tensor, guide?: Guide): Tensor {
   const { drawingSteps, temperature, frames } = model;
-  const [ones, oneHot] = [tf.ones([noise.shape[0], 1]), model.oneHot(label)];
+  const ones = tf.ones([noise.shape[0], 1]);
+  const oneHot = model.oneHot(label);
   const { given = tf.zeros([noise.shape[0], frames, 1]), strength = 1 } = guide ?? {};
   const timeAt = (step: number): number => (1 - strength + (strength * step) / drawingSteps) ** 2;
   const start = tf.mul(noise, temperature * (1 - timeAt(0)));
@@ -35,7 +36,8 @@ function sampleStates(tf: Tf, model: Model, noise: Tensor, label: Tensor, guide?
   const first =
     guide === undefined ? start : withGiven(tf.add(start, tf.mul(guide.states, timeAt(0))));
   return iterate(tf, drawingSteps, first, (mixture, step) => {
-    const [time, next] = [timeAt(step), timeAt(step + 1)];
+    const time = timeAt(step);
+    const next = timeAt(step + 1);
     const predicted = tf.add(
       mixture,
       tf.mul(model.velocity(mixture, tf.mul(ones, time), given, oneHot), 1 - time),

@@ -16,7 +16,8 @@ const checksum = (pieces: readonly Uint8Array[]): number => {
 function checksumReference(bytes: Uint8Array): number {
   const words = new Uint32Array(Math.ceil(bytes.length / 32) * 8);
   new Uint8Array(words.buffer).set(bytes);
-  const [a, b] = [new Uint32Array(8), new Uint32Array(8)];
+  const a = new Uint32Array(8);
+  const b = new Uint32Array(8);
   words.forEach((word, index) => {
     const sum = a[index % 8]!;
     a[index % 8] = ((sum << 5) | (sum >>> 27)) + word;
@@ -65,7 +66,8 @@ test('a checksum is that of the bytes, however they are cut and wherever they li
 
 test('a checksum notices bytes that change places', () => {
   const words = Uint8Array.from({ length: 64 }, (_, index) => index);
-  const [first, second] = [words.subarray(0, 32), words.subarray(32)];
+  const first = words.subarray(0, 32);
+  const second = words.subarray(32);
   assert.notEqual(checksum([first, second]), checksum([second, first]));
 });
 

@@ -90,7 +90,8 @@ test(
   needsAddresses,
   () => {
     const { kernels, buffer } = createKernels(2 ** 32, 'A test');
-    const [target, source] = [2 ** 32 - 64, 2 ** 31 - 32];
+    const target = 2 ** 32 - 64;
+    const source = 2 ** 31 - 32;
     new Float32Array(buffer, target, 16).fill(1);
     new Float32Array(buffer, source, 16).fill(2);
     kernels.add(target, source, 16);

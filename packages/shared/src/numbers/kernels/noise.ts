@@ -78,7 +78,8 @@ export function drawRows(
   first: Coordinates,
 ): void {
   const { kernels, words, normals, rows } = memory();
-  let [done, held] = [0, 0];
+  let done = 0;
+  let held = 0;
   const copyOut = (): void => {
     target.set(rows.subarray(0, held), done);
     done += held;

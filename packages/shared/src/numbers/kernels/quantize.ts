@@ -28,7 +28,8 @@ export function quantizeRow(
   ) as [number, number, number];
   for (let start = 0; start < values.length; start += blockLength) {
     const block = values.subarray(start, start + blockLength);
-    const [first, groups] = [start / quantizedGroupLength, block.length / quantizedGroupLength];
+    const first = start / quantizedGroupLength;
+    const groups = block.length / quantizedGroupLength;
     if (block instanceof Float32Array) target.set(block);
     else {
       new Uint16Array(buffer, source.byteOffset, block.length).set(block);

@@ -105,7 +105,8 @@ const cases: Readonly<Record<string, Case>> = {
   rmspropWithMomentum: {
     update: (at, scale) => (kernels, weights, gradient, offset, count) => {
       const { decay, c, e, rate } = rmsprop;
-      const [v, velocity] = [at.second + offset, at.first + offset];
+      const v = at.second + offset;
+      const velocity = at.first + offset;
       kernels.rmspropWithMomentum(
         weights,
         gradient,
@@ -226,7 +227,8 @@ test('a limit clips each element of the gradient on its way, and leaves the grad
     (values, length, limit, lying) => {
       const [weights, given] = flatsOf(values, length, 2, 0) as [Float32Array, Float32Array];
       const copy = copier(length, lying);
-      const [own, gradient] = [copy('weights', weights), copy('gradient', given)];
+      const own = copy('weights', weights);
+      const gradient = copy('gradient', given);
       const resident = createResidentFlats(length, [], own);
       const before = bitsOf(gradient);
       const descend: Update = (kernels, w, g, _, count) => kernels.descend(w, g, count, 1, rate);
@@ -280,7 +282,8 @@ test('a gradient of another length is a mistake, and updates nothing', () => {
   const resident = createResidentFlats(9, names);
   const never: Update = () => assert.fail('it was updated');
   for (const length of [0, 8, 10]) {
-    const [other, own] = [new Float32Array(length), new Float32Array(9)];
+    const other = new Float32Array(length);
+    const own = new Float32Array(9);
     assert.throws(() => resident.update(own, other, never), /cannot update 9 weights/);
     assert.throws(
       () => resident.update(other, own, never),

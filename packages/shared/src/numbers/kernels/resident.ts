@@ -97,7 +97,8 @@ export function createResidentFlats<Name extends string>(
         throw new Error(
           `a gradient of ${gradient.length} elements cannot update ${weights.length} weights`,
         );
-      const [changed, direction] = [workspace.view(weights), workspace.view(gradient)];
+      const changed = workspace.view(weights);
+      const direction = workspace.view(gradient);
       for (let start = from; start < to; start += blockLength) {
         const end = Math.min(to, start + blockLength);
         updateBlock(

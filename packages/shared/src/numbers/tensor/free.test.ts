@@ -17,7 +17,8 @@ describe('freed memory', () => {
   });
 
   test("so is that of frames, which is ZeroMQ's", async (t) => {
-    const [router, dealer] = [new Router(), new Dealer()];
+    const router = new Router();
+    const dealer = new Dealer();
     t.after(() => [router, dealer].forEach((socket) => socket.close()));
     await router.bind('tcp://127.0.0.1:*');
     dealer.connect(router.lastEndpoint!);

@@ -39,7 +39,8 @@ export function fillOrthogonal(
   normal: () => number,
 ): void {
   const { rows, columns } = sizesOf(shape);
-  const [count, length] = [Math.min(rows, columns), Math.max(rows, columns)];
+  const count = Math.min(rows, columns);
+  const length = Math.max(rows, columns);
   const vectors: Float64Array[] = [];
   for (let index = 0; index < count; index += 1) {
     const vector = Float64Array.from({ length }, normal);

@@ -19,7 +19,8 @@ export interface Job {
   readonly counts: Int32Array;
 }
 
-const [taken, done] = [0, 1];
+const taken = 0;
+const done = 1;
 
 /**
  * Computes one part of long arrays at each step, until this and other threads have taken all parts.

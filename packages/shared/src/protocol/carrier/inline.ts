@@ -34,7 +34,8 @@ export const inlineCarrier: Carrier = {
 
   *pack(flats) {
     const rounded = flats.map((flat) => flat.rounded ?? notRounded);
-    const [checksums, frames]: [number[], Buffer[]] = [[], []];
+    const checksums: number[] = [];
+    const frames: Buffer[] = [];
     for (const [index, { live, snapshot, isConstant, allocate = emptyFlat }] of flats.entries()) {
       if (rounded[index]!.count > 0) {
         const packed =

@@ -10,12 +10,22 @@ import type { MemoryCalls } from './memory-calls.ts';
  * Constants of the C headers <sys/mman.h> and <fcntl.h>; the same on all of Linux's architectures
  * that Node runs on.
  */
-const [MFD_CLOEXEC, MFD_ALLOW_SEALING, MFD_NOEXEC_SEAL] = [1, 2, 8];
-const [PROT_READ, PROT_WRITE, MAP_SHARED] = [1, 2, 1];
-const [MAP_PRIVATE, MAP_FIXED, MAP_ANONYMOUS] = [2, 0x10, 0x20];
-const [MREMAP_MAYMOVE, MREMAP_FIXED] = [1, 2];
-const [F_ADD_SEALS, F_GET_SEALS, F_SEAL_SHRINK] = [1033, 1034, 2];
-const [O_NONBLOCK, O_CLOEXEC] = [0o4000, 0o2000000];
+const MFD_CLOEXEC = 1;
+const MFD_ALLOW_SEALING = 2;
+const MFD_NOEXEC_SEAL = 8;
+const PROT_READ = 1;
+const PROT_WRITE = 2;
+const MAP_SHARED = 1;
+const MAP_PRIVATE = 2;
+const MAP_FIXED = 0x10;
+const MAP_ANONYMOUS = 0x20;
+const MREMAP_MAYMOVE = 1;
+const MREMAP_FIXED = 2;
+const F_ADD_SEALS = 1033;
+const F_GET_SEALS = 1034;
+const F_SEAL_SHRINK = 2;
+const O_NONBLOCK = 0o4000;
+const O_CLOEXEC = 0o2000000;
 
 /** Throws for a C library without memfd_create: glibc before 2.27. */
 export function linuxCalls(ffi: typeof koffi): MemoryCalls {

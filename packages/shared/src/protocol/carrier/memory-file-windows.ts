@@ -13,9 +13,12 @@ import type koffi from 'koffi';
 import type { MemoryCalls } from './memory-calls.ts';
 
 /** libuv's flags for FILE_FLAG_DELETE_ON_CLOSE and FILE_ATTRIBUTE_TEMPORARY. */
-const [UV_FS_O_TEMPORARY, UV_FS_O_SHORT_LIVED] = [0x40, 0x1000];
-const [PAGE_READONLY, PAGE_READWRITE] = [2, 4];
-const [FILE_MAP_WRITE, FILE_MAP_READ] = [2, 4];
+const UV_FS_O_TEMPORARY = 0x40;
+const UV_FS_O_SHORT_LIVED = 0x1000;
+const PAGE_READONLY = 2;
+const PAGE_READWRITE = 4;
+const FILE_MAP_WRITE = 2;
+const FILE_MAP_READ = 4;
 
 /** A peer's token comes from outside: only its hexadecimal digits become part of a name. */
 const pathFor = (token: string): string =>

@@ -109,7 +109,9 @@ describe('files of keys', () => {
   );
 
   test("a file of root's may be read by a group, as Kubernetes mounts a Secret, and one of another user is refused", () => {
-    const [root, user, other] = [0, 1000, 1001];
+    const root = 0;
+    const user = 1000;
+    const other = 1001;
     assert.equal(faultOf({ mode: 0o100440, uid: root }, 'secret', user), undefined);
     assert.equal(faultOf({ mode: 0o100640, uid: root }, 'secret', user), undefined);
     assert.match(faultOf({ mode: 0o100644, uid: root }, 'secret', user)!, /read by others/);

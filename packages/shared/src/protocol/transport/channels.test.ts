@@ -13,9 +13,11 @@ import { createSeals } from './seals.ts';
 import type { Pieces } from './transport.ts';
 import { connect } from './zmq.ts';
 
-const [server, worker] = [createKeyPair(), createKeyPair()];
+const server = createKeyPair();
+const worker = createKeyPair();
 const keys = { ...worker, serverKey: server.publicKey };
-const [header, tensors] = [Buffer.from('header'), Buffer.from('tensors')];
+const header = Buffer.from('header');
+const tensors = Buffer.from('tensors');
 const patience = { timeout: 30_000 };
 
 /** What happens, as words; each can be waited for. */

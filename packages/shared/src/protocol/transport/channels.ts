@@ -132,7 +132,8 @@ export async function listenWithKeys(
       const offer = (peer: PeerId): void => {
         if (second === undefined) return;
         const port = /\d+$/.exec(second.endpoint)![0];
-        const [name, key] = [newSecret(), randomBytes(sealKeyBytes).toString('hex')];
+        const name = newSecret();
+        const key = randomBytes(sealKeyBytes).toString('hex');
         sessions!.begin(peer, { name, key }, (pieces) => events.message(peer, pieces));
         encrypted.send(peer, [Buffer.from(`channel ${port} ${password} ${name} ${key}`)]);
       };

@@ -31,12 +31,10 @@ interface Closed {
 }
 
 async function closed(t: TestContext): Promise<Closed> {
-  const [allowed, refusals, heard, down] = [
-    new Set<string>(),
-    [] as HandshakeRefusal[],
-    [] as string[],
-    [] as string[],
-  ];
+  const allowed = new Set<string>();
+  const refusals = [] as HandshakeRefusal[];
+  const heard = [] as string[];
+  const down = [] as string[];
   const waiting: (() => void)[] = [];
   const keys = { secretKey: server.secretKey, allows: (key: string) => allowed.has(key) };
   const transport = await listen('tcp://127.0.0.1:0', {
@@ -188,7 +186,8 @@ describe('keys', patience, () => {
 
   test('a key that is taken off the list while its owner is connected ends that connection; others come back', async (t) => {
     const { transport, allowed, heard, down } = await closed(t);
-    const [kept, revoked] = [createKeyPair(), createKeyPair()];
+    const kept = createKeyPair();
+    const revoked = createKeyPair();
     allowed.add(kept.publicKey).add(revoked.publicKey);
     const friend = client(t, transport.endpoint, 'friend', keysOf(kept));
     const former = client(t, transport.endpoint, 'former', keysOf(revoked));

@@ -3,7 +3,8 @@ import { test } from 'node:test';
 import { createRoutes, nameFrame } from './routes.ts';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
-const [first, second] = [bytes('\0one'), bytes('\0two')];
+const first = bytes('\0one');
+const second = bytes('\0two');
 const message = [bytes('\x85header'), bytes('flat')];
 const from = (name: string, connection = 1) => [nameFrame(name, connection), ...message];
 

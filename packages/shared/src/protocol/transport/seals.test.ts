@@ -14,7 +14,8 @@ test('a seal proves the next message of the other side, whole: not another one, 
   fc.assert(
     fc.property(messages, fc.nat(), (sent, at) => {
       const key = randomBytes(sealKeyBytes);
-      const [client, server] = [createSeals(key, 'client'), createSeals(key, 'server')];
+      const client = createSeals(key, 'client');
+      const server = createSeals(key, 'server');
       for (const frames of sent) {
         const seal = client.seal(frames);
         const [first, ...others] = frames as [Uint8Array, ...Uint8Array[]];
@@ -35,7 +36,8 @@ test('a seal proves the next message of the other side, whole: not another one, 
         assert.equal(server.proves(seal, cut(frames)), true);
         assert.equal(server.proves(seal, cut(frames)), false, 'it has come already');
       }
-      const [skipped, next] = [client.seal(sent[0]!), client.seal(sent[1]!)];
+      const skipped = client.seal(sent[0]!);
+      const next = client.seal(sent[1]!);
       assert.equal(server.proves(next, cut(sent[1]!)), false, 'the one before it is missing');
       assert.equal(server.proves(skipped, cut(sent[0]!)), true);
       assert.equal(server.proves(undefined, []), false);

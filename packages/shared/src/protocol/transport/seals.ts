@@ -16,7 +16,8 @@ const sealBytes = 16;
  * alone: the messages of each side are numbered from 0, and no number may come twice under one key.
  */
 export function createSeals(key: Uint8Array, side: 'server' | 'client') {
-  let [sent, received] = [0, 0];
+  let sent = 0;
+  let received = 0;
   return {
     /** Returns the authentication code of the next message to the other end. */
     seal(frames: Frames): Uint8Array {

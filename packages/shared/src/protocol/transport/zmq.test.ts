@@ -73,8 +73,10 @@ test(
 
 test('a client that sends faster than the server reads is down and ignored, and others are still heard', async (t) => {
   const server = await listen('tcp://127.0.0.1:0');
-  const [count, size] = [200, 2 ** 20 - 1];
-  let [delivered, isDown] = [0, false];
+  const count = 200;
+  const size = 2 ** 20 - 1;
+  let delivered = 0;
+  let isDown = false;
   const join = (name: string) =>
     new Promise<ClientTransport>((resolve) => {
       const client = connect(server.endpoint, name, {
@@ -84,7 +86,8 @@ test('a client that sends faster than the server reads is down and ignored, and 
       });
       t.after(() => client.close(0));
     });
-  const [flooder, other] = [await join('flooder'), await join('other')];
+  const flooder = await join('flooder');
+  const other = await join('other');
   // Well after the clients: libzmq aborts if a socket in the middle of a message is closed and
   // loses its peer at the same moment.
   t.after(() => setTimeout(200).then(() => server.close(0)));
@@ -127,7 +130,9 @@ test('short messages that take long to handle leave the event loop its turns', a
     message() {},
   });
   t.after(() => client.close(0));
-  let [delivered, inThisTurn, mostInATurn] = [0, 0, 0];
+  let delivered = 0;
+  let inThisTurn = 0;
+  let mostInATurn = 0;
   await new Promise<void>((resolve) =>
     server.serve({
       message() {

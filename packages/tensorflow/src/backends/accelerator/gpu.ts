@@ -205,11 +205,10 @@ interface KernelTools {
 function createLaunch(streams: Streams) {
   // struct Call. V8 may move a shorter array.
   const call = new Uint8Array(new ArrayBuffer(104));
-  const [pointers, factors] = [
-    new BigUint64Array(call.buffer, 0, 5),
-    new Float64Array(call.buffer, 40, 1),
-  ];
-  const [words, numbers] = [new Uint32Array(call.buffer, 48), new Float32Array(call.buffer, 56)];
+  const pointers = new BigUint64Array(call.buffer, 0, 5);
+  const factors = new Float64Array(call.buffer, 40, 1);
+  const words = new Uint32Array(call.buffer, 48);
+  const numbers = new Float32Array(call.buffer, 56);
   return (
     name: string,
     flats: readonly (DeviceFlat | undefined)[],
@@ -282,11 +281,9 @@ function prepareScatter(
       );
     offset += length;
   }
-  const [count, table, rows] = [
-    pieces.length / 2,
-    allocate(2 * pieces.length),
-    BigUint64Array.from(pieces),
-  ];
+  const count = pieces.length / 2;
+  const table = allocate(2 * pieces.length);
+  const rows = BigUint64Array.from(pieces);
   streams.upload(table.address, rows);
   streams.wait();
   return {

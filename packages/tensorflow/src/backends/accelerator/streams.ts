@@ -11,7 +11,11 @@ import { checked, type Driver, driverError } from '../cuda-driver.ts';
  * Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an
  * event that has not happened (cuda.h).
  */
-const [nonBlocking, withoutTiming, portable, readOnly, notReady] = [1, 2, 1, 8, 600];
+const nonBlocking = 1;
+const withoutTiming = 2;
+const portable = 1;
+const readOnly = 8;
+const notReady = 600;
 export const threadsOfBlock = 256;
 
 export type Streams = ReturnType<typeof openStreams>;
@@ -32,7 +36,8 @@ export function openStreams(
   const { launch, toDevice, toHost, record, waitFor, synchronize, query } = calls;
   setContext(retainContext(0));
   const module = loadModule(ptx);
-  const [work, downloads] = [newStream(nonBlocking), newStream(nonBlocking)];
+  const work = newStream(nonBlocking);
+  const downloads = newStream(nonBlocking);
   const kernels = new Map<string, unknown>();
   const { pin, pinForUploads, unpinUnused } = createPins(driver, warn);
   const afterKernels = newEvent(withoutTiming);
@@ -139,10 +144,8 @@ function callsOf(driver: Driver) {
  */
 function createPins(driver: Driver, warn: (sentence: string) => void) {
   const { address } = loadKoffi()!;
-  const [register, unregister] = [
-    driver('cuMemHostRegister_v2(void *, size_t, unsigned int)'),
-    driver('cuMemHostUnregister(void *)'),
-  ];
+  const register = driver('cuMemHostRegister_v2(void *, size_t, unsigned int)');
+  const unregister = driver('cuMemHostUnregister(void *)');
   /** By address. `view` keeps the memory mapped. */
   const pins = new Map<
     bigint,

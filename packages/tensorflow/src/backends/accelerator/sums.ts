@@ -21,7 +21,8 @@ export function createSums(functions: Functions): Pick<Accelerator, 'sum'> {
         leaves.push('sum' in each ? each.sum : each.gradient);
         return 'sum' in each ? 'sum' : 'gradient';
       };
-      const [form, { size }] = [formOf(terms), leaves[0]!];
+      const form = formOf(terms);
+      const { size } = leaves[0]!;
       const graphOf = (): Graph =>
         buildGraph(
           leaves.map(() => [size]),

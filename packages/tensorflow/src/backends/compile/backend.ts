@@ -73,7 +73,8 @@ export function tfjsNodeBackend(
  * The compute capabilities from which tensor cores take float16 (V100, T4), and bfloat16 too (A100,
  * RTX 3090).
  */
-const [withFloat16, withBfloat16] = [7, 8];
+const withFloat16 = 7;
+const withBfloat16 = 8;
 
 /** Returns the mixed precision in which a device computes, if any. A CPU does as a recent GPU. */
 export function mixedPrecisionOf(

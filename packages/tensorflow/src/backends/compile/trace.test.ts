@@ -69,7 +69,8 @@ const refusedWith =
 
 test('ops become nodes, inputs placeholders, literals constants, and every output a node of its own', () => {
   const fake = new FakeBackend();
-  const [used, unused] = [tensor([2]), tensor([5])];
+  const used = tensor([2]);
+  const unused = tensor([5]);
   const graph = run(fake, [unused, used], (backend) => {
     const [low, high] = backend.executeMultipleOutputs(
       'Split',

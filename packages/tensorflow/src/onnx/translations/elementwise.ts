@@ -11,17 +11,28 @@ function numbersOf(call: Call, inputs: readonly Value[] = call.all): Value[] {
 }
 
 const floatsOf = (call: Call): Value[] => call.all.map((each) => asFloats(call, each));
-const onFloats = (operator: string): Translation => (call: Call) => call.graph.op(operator, floatsOf(call)); // prettier-ignore
-const onNumbers = (operator: string): Translation => (call: Call) => call.graph.op(operator, numbersOf(call)); // prettier-ignore
-const onBools = (operator: string): Translation => (call: Call) => call.graph.op(operator, call.all); // prettier-ignore
+const onFloats =
+  (operator: string): Translation =>
+  (call: Call) =>
+    call.graph.op(operator, floatsOf(call));
+const onNumbers =
+  (operator: string): Translation =>
+  (call: Call) =>
+    call.graph.op(operator, numbersOf(call));
+const onBools =
+  (operator: string): Translation =>
+  (call: Call) =>
+    call.graph.op(operator, call.all);
 
 /** Kernels whose operator has the same name. */
 const alike = (names: string, translate: (operator: string) => Translation): Translations =>
   Object.fromEntries(names.split(' ').map((name) => [name, translate(name)]));
 
 /** A formula of float32. */
-const formula = (compute: (op: Call['graph']['op'], x: Value, y: Value) => Value): Translation => (call: Call) =>
-  compute(call.graph.op.bind(call.graph), ...(floatsOf(call) as [Value, Value])); // prettier-ignore
+const formula =
+  (compute: (op: Call['graph']['op'], x: Value, y: Value) => Value): Translation =>
+  (call: Call) =>
+    compute(call.graph.op.bind(call.graph), ...(floatsOf(call) as [Value, Value]));
 
 const squared = ({ graph }: Call, x: Value): Value => graph.op('Mul', [x, x]);
 
@@ -80,7 +91,8 @@ export const elementwise: Translations = {
   },
   Mod: (call: Call) => remainder(call, ...(numbersOf(call) as [Value, Value])),
   FloorDiv(call: Call) {
-    const [{ graph }, [a, b]] = [call, numbersOf(call) as [Value, Value]];
+    const { graph } = call;
+    const [a, b] = numbersOf(call) as [Value, Value];
     if (a.type === 'float32') return graph.op('Floor', [graph.op('Div', [a, b])]);
     // ONNX rounds a quotient of integers towards 0.
     return graph.op('Div', [graph.op('Sub', [a, remainder(call, a, b)]), b]);

@@ -44,7 +44,10 @@ function windowOf(
 ) {
   const { strides, pad, dimRoundingMode, dataFormat = 'NHWC' } = attributes;
   if (dataFormat !== 'NHWC') unsupported('channels first');
-  const [image, filter] = [[1, from[1], from[2], 1], [size[0], size[1], 1, 1]].map((shape) => shape.map(Number)); // prettier-ignore
+  const [image, filter] = [
+    [1, from[1], from[2], 1],
+    [size[0], size[1], 1, 1],
+  ].map((shape) => shape.map(Number));
   const info = tf.backend_util.computeConv2DInfo(
     image as never,
     filter as never,
@@ -116,7 +119,8 @@ function resizeToNearest({
   attributes: { alignCorners, halfPixelCenters },
 }: Resizing): Value {
   return [1, 2].reduce<Value>((images, axis) => {
-    const [from, to] = [Number(x.shape[axis]), Number(shape[axis])];
+    const from = Number(x.shape[axis]);
+    const to = Number(shape[axis]);
     const ratio = Math.fround(alignCorners && to > 1 ? (from - 1) / (to - 1) : from / to);
     const positions = Array.from({ length: to }, (_, index) =>
       Math.fround(ratio * (index + (halfPixelCenters ? 0.5 : 0))),
@@ -148,7 +152,11 @@ export const images: Translations = {
   AvgPool: pool('AveragePool'),
   ResizeNearestNeighbor: resizeToNearest,
   ResizeBilinear(call: Resizing) {
-    const { graph, shape, attributes: { alignCorners, halfPixelCenters } } = call; // prettier-ignore
+    const {
+      graph,
+      shape,
+      attributes: { alignCorners, halfPixelCenters },
+    } = call;
     const coordinates = alignCorners
       ? 'align_corners'
       : halfPixelCenters

@@ -45,7 +45,12 @@ export function fused(product: (call: Call<never>) => Value): Translation {
   return (
     call: Call<{ activation?: keyof typeof activations | 'linear'; leakyreluAlpha?: number }>,
   ) => {
-    const { graph, inputs: { bias, preluActivationWeights }, attributes: { activation = 'linear', leakyreluAlpha }, shape } = call; // prettier-ignore
+    const {
+      graph,
+      inputs: { bias, preluActivationWeights },
+      attributes: { activation = 'linear', leakyreluAlpha },
+      shape,
+    } = call;
     const plain = product(call as Call<never>);
     const x = {
       ...(bias === undefined ? plain : graph.op('Add', [plain, asFloats(call, bias)])),

@@ -69,7 +69,10 @@ export const shapes: Translations = {
   ZerosLike: (call: Call) => filled(call, 0),
   OnesLike: (call: Call) => filled(call, 1),
   Range(call: Call<Record<'start' | 'stop' | 'step', Size>>) {
-    const { graph, attributes: { start, stop, step } } = call; // prettier-ignore
+    const {
+      graph,
+      attributes: { start, stop, step },
+    } = call;
     const first = graph.scalar(start, typeOf(call));
     // TF.js counts down by itself. The number of elements is TF.js's too, so that rounding cannot
     // add one.
@@ -87,7 +90,11 @@ export const shapes: Translations = {
   // ONNX's OneHot counts a negative index from the end. TF.js gives it no class, and recipes use
   // that for missing values.
   OneHot(call: Call<Record<'depth' | 'onValue' | 'offValue', Size>>) {
-    const { graph, x, attributes: { depth, onValue, offValue } } = call; // prettier-ignore
+    const {
+      graph,
+      x,
+      attributes: { depth, onValue, offValue },
+    } = call;
     const classes = graph.op('Range', [0, graph.scalar(depth, 'int32'), 1]);
     const isOn = graph.op('Equal', [graph.op('Unsqueeze', [x, graph.integers([-1])]), classes]);
     return graph.op('Where', [
@@ -103,21 +110,34 @@ export const shapes: Translations = {
     return call.graph.op('Concat', parts, { axis: call.attributes.axis });
   },
   Pack({ graph, all, attributes: { axis } }: Call<{ axis: number }>) {
-    return graph.op('Concat', all.map((each) => graph.op('Unsqueeze', [each, graph.integers([axis])])), { axis }); // prettier-ignore
+    return graph.op(
+      'Concat',
+      all.map((each) => graph.op('Unsqueeze', [each, graph.integers([axis])])),
+      { axis },
+    );
   },
   Unpack: ({ graph, x, results, attributes: { axis } }: Call<{ axis: number }>) =>
     results.map((_, index) => graph.op('Gather', [x, graph.scalar(index, 'int64')], { axis })),
   SplitV({ graph, x, results, attributes }: Call<{ axis: number }>) {
     const axis = axisOf(attributes.axis, x);
     const sizes = graph.integers(results.map(({ shape }) => shape[axis]!));
-    return graph.node({ operator: 'Split', attributes: { axis } }, [x, sizes], results.map(() => x.type)); // prettier-ignore
+    return graph.node(
+      { operator: 'Split', attributes: { axis } },
+      [x, sizes],
+      results.map(() => x.type),
+    );
   },
   Slice(call: Call<{ begin: Size | readonly Size[] }>) {
     const axes = [...call.shape.keys()].filter(
       (axis) => !isDeepStrictEqual(call.shape[axis], call.x.shape[axis]),
     );
     const begin = [call.attributes.begin].flat();
-    return slice(call, axes, axes.map((axis) => begin[axis] ?? 0), axes.map((axis) => call.shape[axis]!)); // prettier-ignore
+    return slice(
+      call,
+      axes,
+      axes.map((axis) => begin[axis] ?? 0),
+      axes.map((axis) => call.shape[axis]!),
+    );
   },
   StridedSlice: stridedSlice,
   Reverse({
@@ -138,7 +158,8 @@ export const shapes: Translations = {
   Tile: ({ graph, x, attributes }: Call<{ reps: readonly Size[] }>) =>
     graph.op('Tile', [x, graph.integers(attributes.reps)]),
   PadV2(call: Call<{ paddings: Paddings; constantValue: Size }>) {
-    const [{ graph, attributes }, x] = [call, asNumbers(call, call.x)];
+    const { graph, attributes } = call;
+    const x = asNumbers(call, call.x);
     return graph.op('Pad', [
       x,
       padsOf(call, attributes.paddings),

@@ -45,7 +45,8 @@ export function chooseToken(
  */
 function keepNucleus(weights: Float64Array, wanted: number): number {
   const sorted = weights.filter((weight) => weight > 0).toSorted();
-  let [least, sum] = [Infinity, 0];
+  let least = Infinity;
+  let sum = 0;
   for (let rank = sorted.length - 1; rank >= 0 && (sum === 0 || sum < wanted); rank -= 1)
     sum += least = sorted[rank]!;
   let total = 0;
@@ -61,10 +62,12 @@ function keepNucleus(weights: Float64Array, wanted: number): number {
 function largest(logits: Float32Array, rank: number): number {
   const values = logits.slice();
   const index = rank - 1;
-  let [start, end] = [0, values.length - 1];
+  let start = 0;
+  let end = values.length - 1;
   while (start < end) {
     const pivot = values[(start + end) >> 1]!;
-    let [left, right] = [start, end];
+    let left = start;
+    let right = end;
     while (left <= right) {
       while (values[left]! > pivot) left += 1;
       while (values[right]! < pivot) right -= 1;

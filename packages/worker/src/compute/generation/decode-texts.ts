@@ -23,7 +23,8 @@ import { checked, read, vocabularyOf } from './recipe-logits.ts';
  * The most texts, and the most tokens of each prompt, that are computed at once. They bound the
  * memory.
  */
-const [textsAtOnce, promptTokensAtOnce] = [4, 128];
+const textsAtOnce = 4;
+const promptTokensAtOnce = 128;
 
 /** Computes the logits, followed by the tensors of the cache. */
 type Step = (given: PhaseInputs) => readonly Tensor[];

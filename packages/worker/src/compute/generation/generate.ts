@@ -91,7 +91,8 @@ export function interpolate(
     const first = rows.slice(start, start + length);
     const last = rows.slice(start + perLine - length, start + perLine);
     for (let column = 0; column < gridColumns; column += 1) {
-      const [from, to] = [1 - column / (gridColumns - 1), column / (gridColumns - 1)];
+      const from = 1 - column / (gridColumns - 1);
+      const to = column / (gridColumns - 1);
       const scale = distribution === 'normal' ? 1 / Math.sqrt(from ** 2 + to ** 2) : 1;
       for (let index = 0; index < length; index += 1)
         rows[start + column * length + index] = (from * first[index]! + to * last[index]!) * scale;
@@ -149,7 +150,8 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
  * The most logits of a whole text with which a model counts as small, and the texts that it then
  * writes at a time.
  */
-const [smallLogits, smallPortion] = [2 ** 18, 8];
+const smallLogits = 2 ** 18;
+const smallPortion = 8;
 
 /**
  * As many texts as a shard has samples need no more memory than training. On a CPU, a token of a

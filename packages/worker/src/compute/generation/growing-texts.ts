@@ -177,7 +177,9 @@ function part(tf: Tf, tensor: Tensor, start: number, count: number): Tensor {
 }
 
 function isClose(found: Float32Array, wanted: Float32Array): boolean {
-  let [least, most, difference] = [Infinity, -Infinity, 0];
+  let least = Infinity;
+  let most = -Infinity;
+  let difference = 0;
   for (let index = 0; index < wanted.length; index += 1) {
     least = Math.min(least, wanted[index]!);
     most = Math.max(most, wanted[index]!);

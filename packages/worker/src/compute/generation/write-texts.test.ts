@@ -11,7 +11,8 @@ async function written(
   writing: Partial<TextGenerationRequest>,
   spec: Pick<TextSpec, 'context' | 'stride'>,
 ) {
-  const [tokens, seen]: [number[], string[]] = [[], []];
+  const tokens: number[] = [];
+  const seen: string[] = [];
   const nextLogits = async (
     text: Int32Array,
     _: number,

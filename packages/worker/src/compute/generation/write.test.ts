@@ -77,7 +77,9 @@ test('without temperature each token is the likeliest after all before it, as th
     )!;
     return weights.subarray(offset, offset + shape.reduce((a, b) => a * b, 1));
   };
-  const [bytes, last, next] = [of('bytes/embeddings'), of('hidden/kernel'), of('next/kernel')];
+  const bytes = of('bytes/embeddings');
+  const last = of('hidden/kernel');
+  const next = of('next/kernel');
   // The first tokens, computed by hand: position 3 sees four bytes.
   const all = [...prompt, ...written];
   const hidden = Array.from({ length: 48 }, (_, filter) => {

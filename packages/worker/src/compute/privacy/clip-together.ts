@@ -115,7 +115,8 @@ function backpropagate(
   const ran = (call: KernelCall): void => {
     const slots = Object.keys(call.inputs).filter((slot) => aliases.has(call.inputs[slot]!.id));
     if (slots.length === 0) return;
-    const [slot, output] = [slots[0]!, call.outputs[0]!];
+    const slot = slots[0]!;
+    const output = call.outputs[0]!;
     const parameter = aliases.get(call.inputs[slot]!.id)!;
     // The tape is off within an operation that has a gradient of its own.
     const isPlain = tf.engine().isTapeOn() && slots.length === 1;

@@ -107,7 +107,8 @@ function keepsApart(
   flowOf: (tensor: Tensor) => Flow,
 ): boolean {
   const tensors = Object.values(inputs);
-  const [first, { shape }] = [tensors[0]!, outputs[0]!];
+  const first = tensors[0]!;
+  const { shape } = outputs[0]!;
   /** Whether an axis lies within each sample's block: the axes before it decide the sample. */
   const isInner = (sizes: readonly number[], axis: number): boolean =>
     elementCount(sizes.slice(0, axis)) % count === 0;

@@ -124,7 +124,8 @@ function patchesOf(
   // Padding is one more pixel, of zeros.
   const outside = inHeight * inWidth;
   const places = Int32Array.from({ length: outHeight * outWidth * height * width }, (_, index) => {
-    const [pixel, tap] = [Math.floor(index / (height * width)), index % (height * width)];
+    const pixel = Math.floor(index / (height * width));
+    const tap = index % (height * width);
     const row =
       Math.floor(pixel / outWidth) * info.strideHeight +
       Math.floor(tap / width) * info.dilationHeight -
@@ -149,7 +150,8 @@ export function combined(tf: Tf, uses: readonly SampleGradients[]): SampleGradie
     'ids' in use ? { left: oneHot(tf, use.ids, use.rows), right: use.right } : use,
   );
   const products = forms.filter((form) => 'left' in form);
-  const [p, q] = [products[0]?.left.shape[2], products[0]?.right.shape[2]];
+  const p = products[0]?.left.shape[2];
+  const q = products[0]?.right.shape[2];
   const t = products.reduce((sum, { left }) => sum + left.shape[1]!, 0);
   const areAlike =
     products.length === forms.length && products.every(({ left }) => left.shape[2] === p);

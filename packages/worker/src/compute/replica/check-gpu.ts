@@ -117,7 +117,9 @@ type Trial = readonly [
 ];
 
 function* trials(gpu: Gpu, { allocate, read, upload }: Memory): Generator<Trial> {
-  const [left, right, sum] = [upload(numbersOf(0)), upload(numbersOf(1)), allocate(length)];
+  const left = upload(numbersOf(0));
+  const right = upload(numbersOf(1));
+  const sum = allocate(length);
   const expected = read(left);
   sumInto(expected, [expected, read(right)]);
   gpu.add(sum, left, right);

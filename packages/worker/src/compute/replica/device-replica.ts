@@ -143,7 +143,8 @@ function allocateModel(
   /** Finds the tensors that the worker computes with now: an evaluation may have replaced them. */
   function findTensors(): void {
     for (const name of networks.keys()) {
-      const [tensors, count] = [held.changingOf(name), built[name]!.manifest.parameters.length];
+      const tensors = held.changingOf(name);
+      const count = built[name]!.manifest.parameters.length;
       backend.accelerator!.upload(tensors);
       for (const scatter of scatters.get(name) ?? []) scatter.dispose();
       scatters.set(name, [tensors.slice(0, count), tensors.slice(count)].map(gpu.scatterTo));
@@ -152,7 +153,8 @@ function allocateModel(
 
   /** Overwrites those tensors with a network's weights and state. */
   function publish(name: string): void {
-    const [{ weights, state }, [toWeights, toState]] = [networks.get(name)!, scatters.get(name)!];
+    const { weights, state } = networks.get(name)!;
+    const [toWeights, toState] = scatters.get(name)!;
     const used = format === undefined ? weights : scratch('rounded weights', weights.length);
     if (format !== undefined) gpu.round(used, weights, { format, count: weights.length });
     toWeights!.fill(used);

@@ -13,16 +13,15 @@ const daysPer4Years = 1461;
 /** From seconds since 1970, [n], to the features of these dates, [n, 5]. */
 export function dateFeaturesIn(graph: Graph, given: Value): Value {
   const whole = (operator: string) => (x: Value, y: Value | number) => graph.op(operator, [x, y]);
-  const [plus, times, quotient, remainder] = [
-    whole('Add'),
-    whole('Mul'),
-    whole('Div'),
-    whole('Mod'),
-  ];
+  const plus = whole('Add');
+  const times = whole('Mul');
+  const quotient = whole('Div');
+  const remainder = whole('Mod');
   const float = (x: Value): Value => graph.cast(x, 'float32');
 
   const seconds = plus(graph.cast(given, 'int64'), daysTo1970 * secondsPerDay);
-  const [days, ofDay] = [quotient(seconds, secondsPerDay), remainder(seconds, secondsPerDay)];
+  const days = quotient(seconds, secondsPerDay);
+  const ofDay = remainder(seconds, secondsPerDay);
   // In quarters of days, centuries and years have one length each (Neri & Schneider 2022,
   // arXiv:2102.06959).
   const dayWithin = (day: Value, quarters: number): Value =>
@@ -37,5 +36,9 @@ export function dateFeaturesIn(graph: Graph, given: Value): Value {
     float(remainder(plus(days, 2), 7)),
     quotient(float(quotient(ofDay, 60)), 60),
   ];
-  return graph.op('Concat', features.map((each) => graph.reshape(each, [-1, 1])), { axis: 1 }); // prettier-ignore
+  return graph.op(
+    'Concat',
+    features.map((each) => graph.reshape(each, [-1, 1])),
+    { axis: 1 },
+  );
 }

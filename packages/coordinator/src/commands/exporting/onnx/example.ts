@@ -61,7 +61,8 @@ export function exampleOf(tf: Tf, exported: ExportedFunction, model: OnnxModel):
 }
 
 function rowsOf(result: Tensor): Float32Array[] {
-  const [values, length] = [Float32Array.from(result.dataSync()), result.size / sizes.batch];
+  const values = Float32Array.from(result.dataSync());
+  const length = result.size / sizes.batch;
   return Array.from({ length: sizes.batch }, (_, row) =>
     values.subarray(row * length, (row + 1) * length),
   );

@@ -82,7 +82,8 @@ async function write(
   };
   for (const [name, content] of Object.entries(files))
     await writeFileAtomically(join(folder, name), content);
-  const [tokenizer, copy] = [join(run.path, tokenizerName), join(folder, tokenizerName)];
+  const tokenizer = join(run.path, tokenizerName);
+  const copy = join(folder, tokenizerName);
   if (await exists(tokenizer)) await onDisk(copy, () => copyFile(tokenizer, copy));
   return model;
 }

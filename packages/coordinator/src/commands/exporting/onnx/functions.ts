@@ -182,7 +182,12 @@ function network(name: string, model: LayersModel): ExportedFunction {
     name,
     inputs: Object.fromEntries(inputs.map((input) => [input.port.name, input])),
     run(given) {
-      const results = [model.apply(inputs.map(({ port }) => given[port.name]!), { training: false })].flat() as Tensor[]; // prettier-ignore
+      const results = [
+        model.apply(
+          inputs.map(({ port }) => given[port.name]!),
+          { training: false },
+        ),
+      ].flat() as Tensor[];
       return Object.fromEntries(results.map((result, index) => [nameOf('output', index), result]));
     },
   };

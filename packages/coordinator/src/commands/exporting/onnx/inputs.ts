@@ -287,7 +287,8 @@ function prepared(spec: NumberSpec, numbers: ArrayLike<number>): Float32Array {
 
 /** A number near the usual ones of the `index`-th element. */
 function usualNumber(spec: NumberSpec, random: number, index: number): number {
-  const [means, deviations] = [listOf(spec.mean, 0), listOf(spec.deviation, 1)];
+  const means = listOf(spec.mean, 0);
+  const deviations = listOf(spec.deviation, 1);
   return means[index % means.length]! + (2 * random - 1) * deviations[index % deviations.length]!;
 }
 
@@ -317,7 +318,11 @@ function dateInput(name: string, spec: NumberSpec): Input {
     },
     // The first feature of a date is its day.
     example: madeUp(name, ['batch'], (random) => Math.round(usualNumber(spec, random, 0)) * 86_400),
-    read: (elements: readonly number[]) => prepared(spec, elements.flatMap((seconds) => featuresOfDate(seconds * 1000))), // prettier-ignore
+    read: (elements: readonly number[]) =>
+      prepared(
+        spec,
+        elements.flatMap((seconds) => featuresOfDate(seconds * 1000)),
+      ),
     shape: spec.shape,
   };
 }

@@ -35,7 +35,11 @@ export function plainOutput(name: string, shape: Port['shape'], description?: st
     shape: ['batch', ...shape],
     ...(description && { description }),
   } as const;
-  return outputOf(port, (_, result) => result, (result) => result); // prettier-ignore
+  return outputOf(
+    port,
+    (_, result) => result,
+    (result) => result,
+  );
 }
 
 /** A predicted number, from what the network gives: [n, 1]. */
@@ -77,7 +81,9 @@ export function classOutputs(name: string, target: NumberSpec): Output[] {
 }
 
 export function imageOutput(name: string, { shape, range: [black, white] }: ImageLayout): Output {
-  const [height, width, channels] = [shape[0], shape[1], shape[2] ?? 1];
+  const height = shape[0];
+  const width = shape[1];
+  const channels = shape[2] ?? 1;
   return outputOf(
     { name, type: 'uint8', shape: ['batch', height, width, channels], description: 'pixels' },
     (graph, result) => {
@@ -114,7 +120,13 @@ export function columnOutputs(columns: NonNullable<Recipe['columns']>): Output[]
         names,
       };
     }
-    if (format?.date === undefined) return column('float32', 'NaN if missing', (_, x) => x, (x) => [x]); // prettier-ignore
+    if (format?.date === undefined)
+      return column(
+        'float32',
+        'NaN if missing',
+        (_, x) => x,
+        (x) => [x],
+      );
     // Days are rounded as in samples.csv.
     const [stepSeconds] = dateFormats[format.date];
     const stepsPerDay = 86_400 / stepSeconds;

@@ -26,10 +26,8 @@ export function scaledIn(
     isCropped
       ? op('Max', op('Min', side, rounded(op('Div', op('Mul', otherSide, to), otherTo))), 1)
       : side;
-  const [usedRows, usedColumns] = [
-    used(rows, height, columns, width),
-    used(columns, width, rows, height),
-  ];
+  const usedRows = used(rows, height, columns, width);
+  const usedColumns = used(columns, width, rows, height);
 
   /**
    * [to, side]: how much of each old pixel a new one covers, in whole `to`-ths of a pixel, so that

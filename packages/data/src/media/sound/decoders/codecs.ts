@@ -51,7 +51,8 @@ async function quietly(
   decode: () => DecodedAudio | Promise<DecodedAudio> | undefined,
 ): Promise<Audio[]> {
   const { error, warn } = console;
-  let [count, decoding] = [0, undefined as ReturnType<typeof decode>];
+  let count = 0;
+  let decoding = undefined as ReturnType<typeof decode>;
   console.error = console.warn = (message: unknown) => {
     if ((count += 1) > mostErrors) throw new Error(String(message));
   };
@@ -83,7 +84,8 @@ async function* decodeWith(
   remark: Remark,
 ): AsyncGenerator<Audio, number> {
   await codec.ready;
-  let [count, soundAt] = [0, start];
+  let count = 0;
+  let soundAt = start;
   for (let position = start; position < file.size + partBytes; position += partBytes) {
     if (position - soundAt > mostIdleBytes)
       throw new UnusableSource(`its ${format} data is damaged: megabytes of it hold no sound`);

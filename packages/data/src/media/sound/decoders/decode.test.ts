@@ -22,7 +22,8 @@ after(() => rmSync(folder, { recursive: true }));
 
 /** The file has a name that says nothing. */
 async function decoded(...parts: (Uint8Array | string)[]) {
-  const [path, remarks] = [join(folder, 'sound'), new Set<string>()];
+  const path = join(folder, 'sound');
+  const remarks = new Set<string>();
   writeFileSync(path, Buffer.concat(parts.map((part) => Buffer.from(part))));
   const audio = await all(decodeSound(listedFile('sound', path), (remark) => remarks.add(remark)));
   const channels = audio[0]!.channels.map((_, channel) =>
@@ -140,10 +141,8 @@ test('a big-endian WAV file is read', async () => {
 
 test('a file that is cut off is used as far as it goes, with a remark', async () => {
   for (const name of ['s24le.wav', 'tones.flac']) {
-    const [whole, cut] = [
-      await decoded(fixture(name)),
-      await decoded(fixture(name).subarray(0, -100)),
-    ];
+    const whole = await decoded(fixture(name));
+    const cut = await decoded(fixture(name).subarray(0, -100));
     assert.deepEqual(cut.remarks, [damaged]);
     assert.deepEqual(
       cut.channels[1],
@@ -156,7 +155,8 @@ test('a file that is cut off is used as far as it goes, with a remark', async ()
 });
 
 test('a file that cannot be used says why', async () => {
-  const [wav, floats] = [fixture('s16le.wav'), fixture('f32le.wav')];
+  const wav = fixture('s16le.wav');
+  const floats = fixture('f32le.wav');
   await refused(decoded(), /^it is empty$/);
   await refused(decoded('<html>Not found</html>'), /^it is not WAV, FLAC, MP3, Ogg Vorbis or Opus/);
   await refused(decoded('version https://git-lfs.github.com/spec/v1\n'), /git lfs pull/);

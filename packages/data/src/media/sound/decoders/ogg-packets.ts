@@ -19,10 +19,8 @@ export function* oggPackets(file: OpenFile, start: number, remark: Remark): Gene
     const header = file.read(position, headerBytes + 255);
     const count = header[headerBytes - 1] ?? 0;
     const sizes = header.subarray(headerBytes, headerBytes + count);
-    const [bodyAt, length] = [
-      position + headerBytes + count,
-      sizes.reduce((sum, size) => sum + size, 0),
-    ];
+    const bodyAt = position + headerBytes + count;
+    const length = sizes.reduce((sum, size) => sum + size, 0);
     if (header.toString('latin1', 0, 4) !== 'OggS' || bodyAt + length > file.size)
       return remark(damaged);
     let body = file.read(bodyAt, length);

@@ -39,7 +39,8 @@ const encodings: Readonly<Record<string, ReadSample>> = {
 
 /** The codes of ITU-T G.711 have a sign, three bits of exponent and four of mantissa. */
 function fromALaw(code: number): number {
-  const [exponent, mantissa] = [(code >> 4) & 7, ((code & 15) << 4) + 8];
+  const exponent = (code >> 4) & 7;
+  const mantissa = ((code & 15) << 4) + 8;
   return (code & 128 ? 1 : -1) * (exponent === 0 ? mantissa : (mantissa + 256) << (exponent - 1));
 }
 
@@ -87,7 +88,8 @@ function chunksOf(
   const chunks = new Map<string, Chunk>();
   for (let [at, count] = [first, 0]; at + 8 <= file.size && count < mostChunks; count += 1) {
     const header = file.read(at, 8);
-    const [name, size] = [header.toString('latin1', 0, 4), viewOf(header).getUint32(4, isLittle)];
+    const name = header.toString('latin1', 0, 4);
+    const size = viewOf(header).getUint32(4, isLittle);
     chunks.set(name, { at: at + 8, size });
     const [format, data, sizes] = ['fmt ', 'data', 'ds64'].map((each) => chunks.get(each));
     // RF64 has the size of the samples in a chunk of its own, in 64 bits.
@@ -105,11 +107,9 @@ function layoutOf(format: DataView, isLittle: boolean) {
   if (format.byteLength < 16) throw new UnusableSource('it is a WAV file with a damaged header');
   const word = (at: number): number => format.getUint16(at, isLittle);
   const isExtensible = word(0) === 0xfffe && format.byteLength >= 28;
-  const [tag, channelCount, bits] = [
-    isExtensible ? format.getUint32(24, isLittle) : word(0),
-    word(2),
-    word(14),
-  ];
+  const tag = isExtensible ? format.getUint32(24, isLittle) : word(0);
+  const channelCount = word(2);
+  const bits = word(14);
   if (channelCount === 0) throw new UnusableSource('its header says that it has no channels');
   // Some programs keep 24 bits in 4 bytes, which only the size of a frame tells. Others state a
   // size that is too small.
