@@ -11,6 +11,7 @@ import { createSampleReader, openDataset, systemPromptOf } from '@lockstep/data'
 import { dataInputs, type RecipeArguments } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
+import { resolveInitFrom } from '../../packages/coordinator/src/setup/initial-weights/source.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
 import type { PreparedRun } from '../../packages/coordinator/src/setup/plan.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
@@ -27,8 +28,10 @@ async function folderOf(t: TestContext): Promise<string> {
 }
 
 async function prepared(args: readonly string[]): Promise<PreparedRun> {
-  const found = await planRun(resolveOptions(await parseCommandLine(args), undefined), {
+  const flags = resolveOptions(await parseCommandLine(args), undefined);
+  const found = await planRun(flags, {
     devices: 'cpu',
+    source: await resolveInitFrom(flags, undefined, () => {}),
     secret,
     log: () => {},
   });

@@ -9,6 +9,7 @@ import { test, type TestContext } from 'node:test';
 import { copyOf, recipeNames } from '@lockstep/models';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
+import { resolveInitFrom } from '../../packages/coordinator/src/setup/initial-weights/source.ts';
 import { planModel } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { longOnly } from '../form.ts';
 import { requireBuild } from '../native/tensorflow.ts';
@@ -24,7 +25,8 @@ async function setUp(t: TestContext) {
   };
   const choose = async (recipe: string, args: readonly string[]) => {
     const flags = resolveOptions(await parseCommandLine(['--recipe', recipe, ...args]), undefined);
-    return (await planModel(flags, { devices: 'cpu', log: () => {} })).model;
+    const source = await resolveInitFrom(flags, undefined, () => {});
+    return (await planModel(flags, { devices: 'cpu', source, log: () => {} })).model;
   };
   return {
     argsOf,

@@ -73,3 +73,33 @@ test('a text trains the same by any workers, also by those that read it, and goe
   assert.deepEqual((await resumed.completed()).weightsSha256, reference.weightsSha256);
   assert.equal(await readFile(join(half.directory, 'tokenizer.json'), 'utf8'), tokenizerJson());
 });
+
+test('a resume refuses another --tokenizer, takes a copy of its own, and warns of one that is gone', async (t) => {
+  const directory = await temporaryDirectory(t);
+  const other = JSON.parse(tokenizerJson()) as { model: { merges: unknown[] } };
+  other.model.merges.pop();
+  await writeFiles(directory, {
+    'pairs.mjs': recipe,
+    'book.txt': await readFile(join(root, 'CONTRIBUTING.md'), 'utf8'),
+    'first/tokenizer.json': tokenizerJson(),
+    'copy/tokenizer.json': tokenizerJson(),
+    'other/tokenizer.json': JSON.stringify(other),
+  });
+  cacheIn(t, join(directory, 'cache'));
+  const text = ['--recipe', join(directory, 'pairs.mjs'), '--data', join(directory, 'book.txt')];
+  const train = (tokenizer: string, steps: number) =>
+    trainHere(t, {
+      args: [...text, '--resume', '--steps', `${steps}`, '--tokenizer', join(directory, tokenizer)],
+      directory: join(directory, 'run'),
+    });
+  await train('first', 1);
+  await assert.rejects(train('other', 2), {
+    code: 'resume-invalid',
+    message: /^--tokenizer cannot change when a run is resumed: .*other differs from the run's/,
+  });
+  assert.doesNotMatch((await train('copy', 2)).output(), /--tokenizer/);
+  assert.match(
+    (await train('gone', 3)).output(),
+    /--tokenizer .*gone cannot be read: the run keeps/,
+  );
+});

@@ -4,7 +4,7 @@
  */
 import type { Recipe } from '@lockstep/shared';
 import { takeWeights } from '../../packages/coordinator/src/setup/initial-weights/given-weights.ts';
-import { readWeights } from '../../packages/coordinator/src/setup/initial-weights/read.ts';
+import { readInitFrom } from '../../packages/coordinator/src/setup/initial-weights/testing.ts';
 import { createLogits } from '../../packages/worker/src/compute/generation/generate.ts';
 import { buildNetworks, manifestsOf } from '../../packages/worker/src/networks/networks.ts';
 import { wasm } from './setup.ts';
@@ -23,7 +23,7 @@ export async function logitsFrom(
 ): Promise<PublishedLogits> {
   const backend = await wasm();
   const networks = await buildNetworks(backend.tf, recipe);
-  const given = await readWeights(source, Object.keys(networks), () => {});
+  const given = await readInitFrom(source, Object.keys(networks), () => {});
   const { sentence, fill } = takeWeights(given, manifestsOf(networks));
   const weights = Object.entries(networks).map(([name, { manifest, split }]) => {
     const flat = new Float32Array(manifest.length);

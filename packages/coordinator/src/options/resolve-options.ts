@@ -60,6 +60,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
     )
       delete given.set;
     if (fromFile.keepBest === `${String(given.keepBest)}:max`) delete given.keepBest;
+    // `findOrigin` has compared the contents of the two.
     if (fromFile.tokenizer !== undefined) delete given.tokenizer;
   }
   // A mirror belongs to one run.

@@ -9,17 +9,17 @@ import { checkWorkers, usualWorkers } from '../options/resolve-options.ts';
 import type { LogFile } from '../reporting/log-file.ts';
 import { openMirror } from '../storage/mirror/mirror.ts';
 import { type Best, createBest } from '../storage/run/best.ts';
-import { localPath } from '../setup/initial-weights/read.ts';
+import { type InitSource, localPath, resolveInitFrom } from '../setup/initial-weights/source.ts';
 import { readRunMetadata } from '../setup/run-metadata.ts';
 import { readEvaluations } from '../storage/run/line-files.ts';
 import { openRun, type OpenRun } from '../setup/open-run.ts';
 import { type Origin, runsNear } from '../setup/origin.ts';
 import { checkEvaluated } from '../setup/evaluations.ts';
 import { planRun } from '../setup/plan-run.ts';
-import type { PreparedRun, RunPlan } from '../setup/plan.ts';
+import type { PlanContext, PreparedRun, RunPlan } from '../setup/plan.ts';
 import { describePrivacy } from '../setup/privacy.ts';
 import { inheritOptions } from '../setup/second-stage/earlier-stage.ts';
-import { openSecret, type Secret } from '../storage/run/privacy-secret.ts';
+import { openSecret } from '../storage/run/privacy-secret.ts';
 import type { BestEvaluation, Summary } from '../storage/run/summary.ts';
 import { openCollapseWatch } from './collapse-warnings.ts';
 import { finishRun } from './conclude.ts';
@@ -61,13 +61,20 @@ export interface SessionResult {
 export async function coordinate(asked: Coordination): Promise<SessionResult | undefined> {
   const { commandLine, origin, log, driver } = asked;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
-  const resolved =
-    origin.resumes === undefined ? await inheritOptions(asked.resolved, say) : asked.resolved;
-  const coordination = { ...asked, resolved };
   if (origin.choice !== undefined) log.info(origin.choice);
   for (const warning of origin.warnings ?? []) log.warn(warning);
+  const resumed = origin.resumes === undefined ? undefined : origin.base;
+  // The hub may take long to answer.
+  const source = await Promise.race([
+    resolveInitFrom(asked.resolved, resumed, say),
+    asked.stop.then(() => 'stopped' as const),
+  ]);
+  if (source === 'stopped') return undefined;
+  const resolved =
+    resumed === undefined ? await inheritOptions(asked.resolved, source, say) : asked.resolved;
+  const coordination = { ...asked, resolved };
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
-  const about = origin.resumes === undefined ? undefined : readRunMetadata(origin.base!.file);
+  const about = resumed && readRunMetadata(resumed.file);
   const offer = createNativeOffer(resolved, origin.base?.file.about === undefined, coordination);
   await offer.atStart();
   const expected = await expectDevices(resolved, origin, log);
@@ -75,10 +82,11 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
   const preparing = planRun(resolved, {
     devices: expected.kind,
     stored: about,
+    source,
     secret,
     open: driver && (async () => driver.data),
     log: say,
-  }).then((prepared) => (about === undefined ? withDownload(prepared, resolved, say) : prepared));
+  }).then((prepared) => (about === undefined ? withDownload(prepared, source, say) : prepared));
   // It may take minutes to read the data and to download a model.
   const prepared = await Promise.race([preparing, coordination.stop.then(() => undefined)]);
   if (prepared === undefined) {
@@ -88,7 +96,7 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
   try {
     await offer.before({ ...prepared.plan, dataset: prepared.dataset });
     const heldOut = driver?.heldOut ?? prepared.heldOut;
-    return await trainIn(coordination, { ...prepared, heldOut }, expected, secret);
+    return await trainIn(coordination, { ...prepared, heldOut }, expected, { source, secret });
   } finally {
     await prepared.close();
   }
@@ -100,11 +108,11 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
  */
 async function withDownload(
   prepared: PreparedRun,
-  { initFrom }: Options,
+  source: InitSource | undefined,
   say: Logger,
 ): Promise<PreparedRun> {
   try {
-    if (initFrom !== undefined) await localPath(initFrom, say);
+    if (source !== undefined) await localPath(source, say);
     return prepared;
   } catch (error) {
     await prepared.close();
@@ -129,7 +137,7 @@ async function trainIn(
   coordination: Coordination,
   prepared: PreparedRun,
   expected: ExpectedDevices,
-  secret?: Secret,
+  { source, secret }: Pick<PlanContext, 'source' | 'secret'>,
 ): Promise<SessionResult> {
   checkEvaluated(prepared);
   const { origin, resolved, logFile, log } = coordination;
@@ -139,7 +147,7 @@ async function trainIn(
       resolved.metricsToken === undefined ? undefined : await readToken(resolved.metricsToken),
   });
   const access = await openAccess();
-  const run = await openRun(origin, resolved, prepared, log);
+  const run = await openRun(origin, resolved, source, prepared, log);
   logFile.openAt(run.directory.logPath);
   let endedWell = false;
   try {
@@ -160,7 +168,7 @@ async function trainIn(
       log.info(error.message);
       await coordination.earlyHealth?.openAt({ ...resolved, ...error.addresses });
       // What there is to say of the data was said.
-      const other = await planRun(resolved, { devices: error.kind, secret, log: () => {} });
+      const other = await planRun(resolved, { devices: error.kind, source, secret, log: () => {} });
       try {
         await run.replan(other);
         const again = { ...coordination, resolved: { ...resolved, ...error.addresses } };

@@ -7,7 +7,6 @@ import { toStored } from '@lockstep/data';
 import { rowNames, version } from '@lockstep/shared';
 import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, fileOptions } from '../options/resolve-options.ts';
-import { absoluteSource } from './initial-weights/read.ts';
 import type { PreparedRun } from './plan.ts';
 import { readRunMetadata } from './run-metadata.ts';
 
@@ -46,7 +45,6 @@ export function buildConfigFile(
     tokenizer: absolute(tokenizer?.path),
     privacySecret: absolute(options.privacySecret),
     metricsToken: absolute(options.metricsToken),
-    initFrom: options.initFrom && absoluteSource(options.initFrom),
     ...plan.resolvedFlags,
     batchSize: run.batchSize,
     shards: run.shardCount,

@@ -11,18 +11,19 @@ import {
 } from '@lockstep/shared';
 import { isLlamaFamily, isRemote, usualRecipes } from '@lockstep/models';
 import { type Dataset, describeData } from '@lockstep/data';
-import type { Options } from '../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
-import { partsOf, readWeights } from './initial-weights/read.ts';
+import { readWeights } from './initial-weights/read.ts';
+import type { InitSource } from './initial-weights/source.ts';
 import type { TrainingSplit } from './training-split.ts';
 
 export async function chooseDefaultRecipe(
-  options: DataFlags & Pick<Options, 'initFrom'>,
+  options: DataFlags,
+  source: InitSource | undefined,
   base: GivenBase | undefined,
   split: TrainingSplit,
   log: Logger,
 ): Promise<string> {
-  const { initFrom, data } = options;
+  const { data } = options;
   const chosen = (name: string, why: string): string => {
     log(`${why}: training the recipe ${name} (--recipe takes another).`);
     return name;
@@ -30,13 +31,13 @@ export async function chooseDefaultRecipe(
   if (isLlamaFamily(base?.config))
     return chosen(
       usualRecipes.languageModel,
-      `${initFrom} is a language model of the Llama family`,
+      `${source!.text} is a language model of the Llama family`,
     );
   // A language model that is not implemented is refused by that recipe.
   if (String(base?.config['architectures']).endsWith('ForCausalLM'))
     return usualRecipes.languageModel;
   const forMnist = async (): Promise<string> =>
-    options.epsilon !== undefined || (await startsDense(initFrom))
+    options.epsilon !== undefined || (await startsDense(source))
       ? usualRecipes.denseMnist
       : usualRecipes.mnist;
   if (data === undefined) return forMnist();
@@ -60,12 +61,10 @@ export async function chooseDefaultRecipe(
  * Whether `--init-from` names weights without a convolution, such as a generator that `gan` has
  * exported.
  */
-async function startsDense(initFrom: string | undefined): Promise<boolean> {
-  if (initFrom === undefined || isRemote(partsOf(initFrom).place)) return false;
+async function startsDense(source: InitSource | undefined): Promise<boolean> {
+  if (source === undefined || isRemote(source.place)) return false;
   // Weights that cannot be read are refused later, in the terms of the chosen recipe.
-  const given = await readWeights(initFrom, [partsOf(initFrom).named ?? ''], () => {}).catch(
-    () => undefined,
-  );
+  const given = await readWeights(source, [source.name ?? ''], () => {}).catch(() => undefined);
   return (
     given !== undefined &&
     [...given.networks.values()].flat().every(({ shape }) => shape.length <= 2)

@@ -26,7 +26,8 @@ import type { Axis } from './initial-weights/axes.ts';
 import { changedAxes } from './initial-weights/recipe-axes.ts';
 import { inheritedTopic, readEarlierRun } from './second-stage/earlier-stage.ts';
 import type { GivenWeights } from './initial-weights/given-weights.ts';
-import { absoluteSource, pinnedSource, readWeights } from './initial-weights/read.ts';
+import { readWeights } from './initial-weights/read.ts';
+import type { InitSource } from './initial-weights/source.ts';
 import { changedNumerics, changedSources, buildConfigFile, type Numerics } from './config-file.ts';
 import { readRunMetadata } from './run-metadata.ts';
 import { hadCheckpoint } from '../storage/run/line-files.ts';
@@ -61,6 +62,7 @@ export type OpenRun = Awaited<ReturnType<typeof openLocked>>;
 
 interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly options: Options;
+  readonly source: InitSource | undefined;
   readonly prepared: PreparedRun;
   readonly log: Log;
 }
@@ -68,17 +70,13 @@ interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
 export async function openRun(
   { resumes, step, base }: Origin,
   asked: Options,
+  source: InitSource | undefined,
   prepared: PreparedRun,
   log: Log,
 ): Promise<OpenRun> {
-  const recorded = resumes === undefined ? undefined : base!.file.initFrom;
-  const options = {
-    ...asked,
-    initFrom:
-      asked.initFrom &&
-      (await pinnedSource(asked.initFrom, recorded, (sentence) => log.info(sentence))),
-  };
-  const opening = { resumes, base, step, options, prepared, log };
+  const recorded = resumes === undefined ? undefined : (base!.file.initFrom as string | undefined);
+  const options = { ...asked, initFrom: source?.canonical ?? recorded };
+  const opening = { resumes, base, step, options, source, prepared, log };
   if (resumes !== undefined) {
     const about = readRunMetadata(base!.file);
     checkSources(about, resumes, prepared);
@@ -91,7 +89,7 @@ export async function openRun(
   const initialWeights = await weightsOf(opening);
   if (base !== undefined) {
     // Another --init-from than the file's was chosen, so it needs no warning.
-    const isChosen = asked.initFrom !== undefined && asked.initFrom !== base.file.initFrom;
+    const isChosen = source !== undefined && source.text !== base.file.initFrom;
     const start = isChosen ? readRunMetadata(base.file).initialSha256 : initialWeights?.sha256;
     for (const sentence of changedSources(base, prepared, start)) log.warn(sentence);
   }
@@ -239,8 +237,7 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
   const checkpoint = latest?.checkpoint;
   // With a checkpoint the source of --init-from is not needed, and may be gone, unless a flag names
   // it again.
-  const isAsBefore =
-    options.initFrom === undefined || absoluteSource(options.initFrom) === file.initFrom;
+  const isAsBefore = options.initFrom === file.initFrom;
   const initialWeights =
     checkpoint !== undefined && isAsBefore ? undefined : await weightsOf(opening);
   if (
@@ -306,13 +303,14 @@ function directoryOptions(
 }
 
 async function weightsOf({
-  options: { initFrom, initOptimizer },
+  options: { initOptimizer },
+  source,
   prepared,
   log,
 }: OpenRunOptions): Promise<GivenWeights | undefined> {
   if (
-    initFrom === undefined ||
-    (await baseNamedBy({ ...prepared.plan, recipe: prepared.recipe, initFrom })) !== undefined
+    source === undefined ||
+    baseNamedBy({ ...prepared.plan, recipe: prepared.recipe, source }) !== undefined
   )
     return undefined;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
@@ -320,13 +318,13 @@ async function weightsOf({
     files.map(({ path }) => path),
   );
   const weights = await readWeights(
-    initFrom,
+    source,
     Object.keys(prepared.recipe.networks),
     say,
     initOptimizer,
     basePaths,
   );
-  return { ...weights, axes: await axesOf(initFrom, prepared) };
+  return { ...weights, axes: await axesOf(source, prepared) };
 }
 
 /**
@@ -334,10 +332,10 @@ async function weightsOf({
  * one.
  */
 async function axesOf(
-  initFrom: string,
+  source: InitSource,
   { recipe, plan: { recipeFile, run, dataDecisions } }: PreparedRun,
 ): Promise<Axis[]> {
-  const before = (await readEarlierRun(initFrom))?.about.given;
+  const before = (await readEarlierRun(source))?.about.given;
   const given = run.recipe.given;
   if (before === undefined || given === undefined) return [];
   // Runs of earlier versions lack some fields. A missing epsilon means that the run was not

@@ -20,6 +20,7 @@ import { checkpointNames } from '../storage/checkpoint/read.ts';
 import { withOwnCopies } from './initial-weights/bases.ts';
 import { openBucket } from '../storage/mirror/bucket.ts';
 import { restoreRun } from '../storage/mirror/restore.ts';
+import { loadTokenizer } from './resources.ts';
 import { readRunMetadata } from './run-metadata.ts';
 import { holdsRun, readRunConfig } from '../storage/run/run-directory.ts';
 
@@ -31,7 +32,7 @@ export interface Origin {
   readonly base: Base | undefined;
   /** A sentence that says which run was taken, if no --run-dir named one. */
   readonly choice?: string | undefined;
-  /** Warnings about the file of --config. */
+  /** Warnings about the file of --config, or about the flags of a resumed run. */
   readonly warnings?: readonly string[];
 }
 
@@ -58,7 +59,7 @@ export async function findOrigin(
   const { file, warnings } =
     resumes === undefined
       ? await readConfigOption(path)
-      : { file: await readRunConfig(resumes), warnings: [] };
+      : { file: await readRunConfig(resumes), warnings: [] as string[] };
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new LockstepError('config-invalid', `${path} is not a JSON object of options.`);
   const base = withOwnTokenizer(path, await withOwnBases(path, file));
@@ -77,6 +78,7 @@ export async function findOrigin(
       `${path} has ${flag} ${place}, which no longer exists: give its new location with ${flag}.`,
     );
   }
+  if (resumes !== undefined) warnings.push(...(await checkTokenizer(commandLine, base)));
   const isUntrained =
     resumes !== undefined && (await checkpointNames(join(resumes, 'checkpoints'))).length === 0;
   return { resumes, step, base: { ...base, isUntrained }, choice, warnings };
@@ -89,6 +91,27 @@ function withOwnTokenizer(path: string, file: ConfigFile): Base {
   const own = join(dirname(path), tokenizerName);
   const hasOwn = file.about !== undefined && file.tokenizer !== undefined && existsSync(own);
   return { path, file: hasOwn ? { ...file, tokenizer: own } : file };
+}
+
+/**
+ * Refuses a `--tokenizer` with other contents than that of the resumed run. One that cannot be read
+ * only gets a warning: supervisors repeat the first command, and the run has its own copy.
+ */
+async function checkTokenizer({ typed }: CommandLine, { file }: Base): Promise<string[]> {
+  if (typed.tokenizer === undefined || typeof file.tokenizer !== 'string') return [];
+  const place = optionTable.tokenizer.check(flagOf('tokenizer'), typed.tokenizer);
+  const own = await loadTokenizer(file.tokenizer, () => {});
+  const named = await loadTokenizer(place, () => {}).catch((error: unknown) => {
+    if (error instanceof LockstepError) return undefined;
+    throw error;
+  });
+  if (named === undefined)
+    return [`--tokenizer ${place} cannot be read: the run keeps its own, ${own.path}.`];
+  if (named.sha256 === own.sha256) return [];
+  throw new LockstepError(
+    'resume-invalid',
+    `--tokenizer cannot change when a run is resumed: ${place} differs from the run's ${own.path}. Drop the flag, or start a new run.`,
+  );
 }
 
 /** Has a run that was restored from its mirror use the bases that came with it. */

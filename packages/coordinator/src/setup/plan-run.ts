@@ -28,7 +28,7 @@ import { planNumerics } from './stages/plan-numerics.ts';
 import { planPrivacy } from './stages/plan-privacy.ts';
 import { planSchedule } from './stages/plan-schedule.ts';
 import { readModel } from './stages/read-model.ts';
-import { resolveInitFrom } from './stages/resolve-init-from.ts';
+import { readPretrained } from './stages/read-pretrained.ts';
 import { selectRecipe } from './stages/select-recipe.ts';
 import { createTrainingSplit, type TrainingSplit } from './training-split.ts';
 
@@ -43,7 +43,7 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
     const numerics = planNumerics(flags, model, data, schedule, context);
     const privacy = await planPrivacy(flags, model, data, schedule, context);
     // The bases come last, since they may take long to download.
-    const sources = { recipe, recipeFile, initFrom: flags.initFrom };
+    const sources = { recipe, recipeFile, source: context.source };
     const bases = await findBases(sources, model.bases, context.log);
     const run = { ...numerics.run, ...(bases && { bases }), ...(privacy && { privacy }) };
     const plan = assemblePlan(model, data, schedule, { ...numerics, run }, context);
@@ -71,13 +71,13 @@ async function planNewModel(
   detector: Detector,
   context: PlanContext,
 ): Promise<ConfiguredModel> {
-  const source = await resolveInitFrom(flags, context);
+  const pretrained = await readPretrained(context);
   // The first stage that needs the training split opens it.
   const split = createTrainingSplit(detector, context.devices, context.log);
   try {
-    const selected = await selectRecipe(flags, source, split, context);
-    const description = await describeData(flags, source, selected, split, context);
-    return await configureModel(flags, source, selected, description, context);
+    const selected = await selectRecipe(flags, pretrained, split, context);
+    const description = await describeData(flags, pretrained, selected, split, context);
+    return await configureModel(flags, pretrained, selected, description, context);
   } catch (error) {
     throw blameUnusableColumn(error, flags, split);
   } finally {

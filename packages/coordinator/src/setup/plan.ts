@@ -25,6 +25,7 @@ import type { HeldOut } from '../training/data/held-out.ts';
 import type { OpenData, openData } from '../training/data/open-data.ts';
 import type { PoissonSampler } from '../training/privacy/mechanism.ts';
 import type { Batch } from './batch.ts';
+import type { InitSource } from './initial-weights/source.ts';
 import type { KeyFacts, RunMetadata } from './run-metadata.ts';
 import type { EarlierStage } from './second-stage/earlier-stage.ts';
 
@@ -33,6 +34,8 @@ export interface PlanContext {
   readonly devices: DeviceKind;
   /** The metadata of a run that is resumed, or whose model is used. Undefined for a new run. */
   readonly stored?: RunMetadata | undefined;
+  /** What `--init-from` names, from `resolveInitFrom`. */
+  readonly source?: InitSource | undefined;
   /** The secret of a private run that is to be trained. */
   readonly secret?: Secret | undefined;
   /** A replacement for `openData`, for commands that read no samples. */
@@ -40,8 +43,8 @@ export interface PlanContext {
   readonly log: Logger;
 }
 
-/** The model or run that `--init-from` names. */
-export interface InitSource {
+/** The settings of the model or run that `--init-from` names. */
+export interface Pretrained {
   /** The config.json of a pretrained model. */
   readonly base: GivenBase | undefined;
   readonly earlier: EarlierStage | undefined;

@@ -27,11 +27,9 @@ import { describeInherited, type EarlierRun, namesSet } from './second-stage/ear
  */
 const usualLargestSide = { gpu: 64, cpu: 32 } as const;
 
-export type SplitFlags = DataFlags & Pick<Options, 'initFrom'>;
-
 /** The needs of a recipe function, with the flags and settings that it will get. */
 interface SplitRequest {
-  readonly flags: SplitFlags;
+  readonly flags: DataFlags;
   readonly needs: Needs;
   readonly settings: Settings;
 }
@@ -103,7 +101,7 @@ export function createTrainingSplit(
       const choices = before === undefined ? {} : tableOptionsAsIn(before, first, sized);
       const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
       if (Object.keys(choices).length === 0) return { dataset: first, filledIn };
-      log(describeInherited(flags, choices));
+      log(describeInherited(before!, choices));
       close();
       return { dataset: await open({ ...flags, ...filledIn }, needs), filledIn };
     },

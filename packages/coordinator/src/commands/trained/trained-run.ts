@@ -10,6 +10,7 @@ import { resolveOptions } from '../../options/resolve-options.ts';
 import { readRunMetadata } from '../../setup/run-metadata.ts';
 import { findOrigin, runsNear } from '../../setup/origin.ts';
 import { checkCheckpoint } from '../../setup/check-resume.ts';
+import { resolveInitFrom } from '../../setup/initial-weights/source.ts';
 import { planRun } from '../../setup/plan-run.ts';
 import type { PreparedRun } from '../../setup/plan.ts';
 
@@ -81,6 +82,7 @@ export async function readTrainedRun(
   const context = {
     devices: 'cpu',
     stored: readRunMetadata(origin.base!.file),
+    source: await resolveInitFrom(options, origin.base, say),
     open,
     log: say,
   } as const;

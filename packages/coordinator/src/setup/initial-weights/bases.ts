@@ -4,13 +4,7 @@
  */
 import { readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import {
-  describeBase,
-  findBaseFile,
-  isPublishedModel,
-  isRemote,
-  readBaseConfig,
-} from '@lockstep/models';
+import { describeBase, findBaseFile, isRemote, readBaseConfig } from '@lockstep/models';
 import {
   type BaseFile,
   type BaseSpec,
@@ -29,44 +23,33 @@ import {
   sizeText,
 } from '@lockstep/shared';
 import { copyNameOf } from '../../storage/mirror/mirror.ts';
-import { adapterAt, partsOf, runAt } from './read.ts';
+import type { InitSource } from './source.ts';
 
 /** The inputs that decide the bases of a new run. */
 export interface BaseSources {
   readonly recipe: Pick<Recipe, 'name' | 'bases'>;
   readonly recipeFile: string | undefined;
-  readonly initFrom: string | undefined;
+  readonly source: InitSource | undefined;
 }
 
 const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] =>
   Object.entries<BaseSpec>(recipe.bases ?? {});
 
 /**
- * The config.json of the model that `--init-from` names, or of the base of the run or adapter that
- * it names. No weights are downloaded for it.
+ * Reads the config.json of the model that `--init-from` names, or of the base of the run or adapter
+ * that it names. No weights are downloaded for it.
  *
  * @example
- * const base = await givenBase({ initFrom: 'hf:HuggingFaceTB/SmolLM2-135M' }, say);
- * base?.config['model_type']; // 'llama'
+ * (await givenBase(source, say))?.config['model_type']; // 'llama'
  */
-export async function givenBase(
-  { initFrom }: Pick<BaseSources, 'initFrom'>,
-  say: Logger,
-): Promise<GivenBase | undefined> {
-  if (initFrom === undefined) return undefined;
-  const { place } = partsOf(initFrom);
-  const run = await aboutRun(place);
-  return run === undefined
-    ? readBaseConfig((await adapterAt(place, say))?.base ?? place, say)
-    : givenSchema.safeParse(run['given']).data?.base;
+export async function givenBase(source: InitSource, say: Logger): Promise<GivenBase | undefined> {
+  if (source.kind === 'run')
+    return givenSchema.safeParse((await aboutRun(source.directory))['given']).data?.base;
+  return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.place, say);
 }
 
-/**
- * Reads a run's metadata from its config.json; undefined if there is no run directory at `place`.
- */
-async function aboutRun(place: string): Promise<Readonly<Record<string, unknown>> | undefined> {
-  const directory = await runAt(place);
-  if (directory === undefined) return undefined;
+/** Reads a run's metadata from its config.json, unchecked. */
+async function aboutRun(directory: string): Promise<Readonly<Record<string, unknown>>> {
   const config = objectIn(await readFile(join(directory, 'config.json'), 'utf8').catch(() => ''));
   return (config?.['about'] ?? {}) as Readonly<Record<string, unknown>>;
 }
@@ -76,19 +59,15 @@ async function aboutRun(place: string): Promise<Readonly<Record<string, unknown>
  * one. Undefined if it names the start of trained networks instead: a run, an adapter, a TF.js
  * model, or `NETWORK=PLACE`.
  */
-export async function baseNamedBy(
+export function baseNamedBy(
   sources: BaseSources,
-): Promise<{ readonly name: string; readonly place: string } | undefined> {
+): { readonly name: string; readonly place: string } | undefined {
   const specs = specsOf(sources);
-  if (sources.initFrom === undefined || specs.length === 0) return undefined;
-  const { named, place } = partsOf(sources.initFrom);
+  if (sources.source === undefined || specs.length === 0) return undefined;
+  const { kind, name: named, place } = sources.source;
   if (named !== undefined)
     return specs.some(([name]) => name === named) ? { name: named, place } : undefined;
-  const isLayersModel =
-    !isPublishedModel(place) &&
-    (place.endsWith('.json') || (await exists(join(place, 'model.json'))));
-  if (isLayersModel || (await runAt(place)) !== undefined || (await adapterAt(place)) !== undefined)
-    return undefined;
+  if (kind !== 'published') return undefined;
   const open = specs.length === 1 ? specs : specs.filter(([, { from }]) => from === undefined);
   if (open.length === 1) return { name: open[0]![0], place };
   const names = specs.map(([name]) => name);
@@ -117,7 +96,7 @@ export function firstNamedBase(sources: BaseSources): string | undefined {
  * resumed run began with.
  *
  * @example
- * const bases = await findBases({ recipe, recipeFile, initFrom: './my-model' }, about?.bases, say);
+ * const bases = await findBases({ recipe, recipeFile, source }, about?.bases, say);
  */
 export async function findBases(
   sources: BaseSources,
@@ -126,13 +105,11 @@ export async function findBases(
 ): Promise<RunBases | undefined> {
   const specs = specsOf(sources);
   if (specs.length === 0) return undefined;
-  const named = await baseNamedBy(sources);
+  const named = baseNamedBy(sources);
+  const { source } = sources;
   // Networks that were trained on a base are of no use on another.
-  const known = stored ?? (await basesOfRun(sources.initFrom));
-  const adapter =
-    stored === undefined && sources.initFrom !== undefined
-      ? await adapterAt(partsOf(sources.initFrom).place, say)
-      : undefined;
+  const known = stored ?? (await basesOfRun(source));
+  const adapter = stored === undefined && source?.kind === 'adapter' ? source.adapter : undefined;
   const bases: Record<string, RunBase> = {};
   for (const [name, spec] of specs) {
     const place = named?.name === name ? named.place : (placeOf(spec, sources) ?? adapter?.base);
@@ -173,9 +150,10 @@ function sentenceOn(
   return `The base '${name}' is ${source}, and stays frozen: ${size}, SHA-256 ${sha256.slice(0, 12)}.`;
 }
 
-async function basesOfRun(initFrom: string | undefined): Promise<RunBases | undefined> {
-  const bases = runBasesSchema.safeParse(initFrom && (await aboutRun(initFrom))?.['bases']).data;
-  return bases && withOwnCopies(bases, (await runAt(initFrom!))!);
+async function basesOfRun(source: InitSource | undefined): Promise<RunBases | undefined> {
+  if (source?.kind !== 'run' || source.name !== undefined) return undefined;
+  const bases = runBasesSchema.safeParse((await aboutRun(source.directory))['bases']).data;
+  return bases && withOwnCopies(bases, source.directory);
 }
 
 /** Has bases use the copies of their files in a run directory, where it has any. */

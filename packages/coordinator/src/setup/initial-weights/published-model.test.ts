@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import type { Manifest } from '@lockstep/shared';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { takeWeights } from './given-weights.ts';
-import { readWeights } from './read.ts';
+import { readInitFrom } from './testing.ts';
 import { float32, writeSafetensors } from '../../../../models/src/formats/testing.ts';
 
 const silent = assert.fail;
@@ -48,8 +48,8 @@ test('a folder, its file and its index give the same weights', async (t) => {
     'lm_head.weight': kernel,
   });
   const whole = [
-    await readWeights(folder, ['net'], silent),
-    await readWeights(`net=${path}`, ['other', 'net'], silent),
+    await readInitFrom(folder, ['net'], silent),
+    await readInitFrom(`net=${path}`, ['other', 'net'], silent),
   ];
 
   const parts = scratchDirectory(t);
@@ -60,7 +60,7 @@ test('a folder, its file and its index give the same weights', async (t) => {
     weight_map: { 'transformer.wpe.weight': 'a.safetensors', 'own.kernel': 'b.safetensors' },
   };
   writeFileSync(join(parts, 'model.safetensors.index.json'), JSON.stringify(index));
-  for (const { networks, sha256 } of [...whole, await readWeights(parts, ['net'], silent)]) {
+  for (const { networks, sha256 } of [...whole, await readInitFrom(parts, ['net'], silent)]) {
     assert.deepEqual(
       networks.get('net')!.map(({ name, values }) => [name, ...values]),
       [
@@ -74,11 +74,11 @@ test('a folder, its file and its index give the same weights', async (t) => {
     join(parts, 'model.safetensors.index.json'),
     JSON.stringify({ weight_map: { a: '../a.safetensors' } }),
   );
-  await assert.rejects(readWeights(parts, ['net'], silent), {
+  await assert.rejects(readInitFrom(parts, ['net'], silent), {
     message: /names the file \.\.\/a\.safetensors, which is not in its folder/,
   });
   writeFileSync(join(parts, 'model.safetensors.index.json'), '{}');
-  await assert.rejects(readWeights(parts, ['net'], silent), {
+  await assert.rejects(readInitFrom(parts, ['net'], silent), {
     code: 'init-invalid',
     message: /index\.json cannot be used: it is no index of safetensors files: weight_map: /,
   });
@@ -87,7 +87,7 @@ test('a folder, its file and its index give the same weights', async (t) => {
 test('a recipe that sees fewer positions takes the first, and one that sees more is refused', async (t) => {
   const folder = scratchDirectory(t);
   writeSafetensors(join(folder, 'model.safetensors'), { 'wpe.weight': float32([3, 1], 1, 2, 3) });
-  const given = await readWeights(folder, ['net'], silent);
+  const given = await readInitFrom(folder, ['net'], silent);
   assert.throws(() => takeWeights(given, { net: manifestWith(4) }), {
     message: /has the shape \[3, 1\] there and \[4, 1\] in the recipe/,
   });
@@ -106,7 +106,7 @@ test('an architecture that no shape shows is compared with the recipe, and anoth
   writeSafetensors(join(folder, 'model.safetensors'), { 'wpe.weight': float32([2, 1], 1, 2) });
   const take = async (config: object): Promise<boolean> => {
     writeFileSync(join(folder, 'config.json'), JSON.stringify(config));
-    return takeWeights(await readWeights(folder, ['net'], silent), { net: manifestWith(2) })
+    return takeWeights(await readInitFrom(folder, ['net'], silent), { net: manifestWith(2) })
       .isWhole;
   };
   const same = {
@@ -152,7 +152,7 @@ test('another scale of the scores of attention is moved into the queries', async
   });
   const queries = async (config: object): Promise<number[]> => {
     writeFileSync(join(folder, 'config.json'), JSON.stringify({ n_head: 2, ...config }));
-    const weights = (await readWeights(folder, ['net'], silent)).networks.get('net')!;
+    const weights = (await readInitFrom(folder, ['net'], silent)).networks.get('net')!;
     for (const { values } of weights) {
       assert.ok(values.subarray(0, 8).every((value) => value === values[0]));
       assert.ok(values.subarray(8).every((value) => value === 1));

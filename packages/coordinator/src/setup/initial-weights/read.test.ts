@@ -9,10 +9,10 @@ import { describe, test } from 'node:test';
 import * as tf from '@tensorflow/tfjs';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { exportNetwork } from '../../storage/run/model-export.ts';
-import { absoluteSource, readWeights as read } from './read.ts';
+import { readInitFrom } from './testing.ts';
 
 const readWeights = (source: string, networks: readonly string[]) =>
-  read(source, networks, assert.fail);
+  readInitFrom(source, networks, assert.fail);
 
 /** As `tf.LayersModel.save` writes it, the weights cut into files of these sizes. */
 async function save(directory: string, model: tf.LayersModel, cutAt: number): Promise<string> {
@@ -193,12 +193,6 @@ describe('refused, with the file and what to do:', () => {
       message: /it is a file of PyTorch: save .* save_pretrained/,
     });
   });
-});
-
-test('paths are made absolute, with the name of the network in front', () => {
-  assert.equal(absoluteSource('runs/old'), join(process.cwd(), 'runs/old'));
-  assert.equal(absoluteSource('net=runs/old'), `net=${join(process.cwd(), 'runs/old')}`);
-  assert.equal(absoluteSource('./a=b/c'), join(process.cwd(), 'a=b/c'));
 });
 
 test('the name of a model without hf: is not fetched, and gets a hint', async () => {

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { stat } from 'node:fs/promises';
-import { basename, dirname, join, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import {
   elementCount,
   exists,
@@ -14,147 +14,55 @@ import {
   type Logger,
   shellWord,
   squaredNorm,
-  tokenizerName,
 } from '@lockstep/shared';
 import {
   asRemote,
-  fetchAdapter,
-  fetchConfig,
-  fetchModel,
-  findPeftAdapter,
   ggufAt,
   indexFile,
   invalid,
   isPublishedModel,
   isRemote,
   type NamedWeight,
-  type PeftAdapter,
-  pinRevision,
   readLayersModel,
   readPeftWeights,
   readPublishedModel,
-  unpackTokenizer,
   weightsFile,
 } from '@lockstep/models';
-import { parseCheckpointName } from '../../storage/checkpoint/name.ts';
 import { latestCheckpoint, readCheckpoint } from '../../storage/checkpoint/read.ts';
 import { betterStep } from '../../storage/run/better-step.ts';
 import type { GivenWeights } from './given-weights.ts';
-
-/** Splits what follows --init-from, `NETWORK=PATH`; the network is undefined for a path alone. */
-export function partsOf(source: string): {
-  readonly named: string | undefined;
-  readonly place: string;
-} {
-  const [, named, place = source] = /^([A-Za-z][A-Za-z0-9_-]{0,63})=(.+)$/s.exec(source) ?? [];
-  return { named, place };
-}
+import { type InitSource, localPath } from './source.ts';
 
 /**
- * The run directory that a place names: itself, or the one of which it is a checkpoint. Undefined
- * for anything else.
- */
-export async function runAt(place: string): Promise<string | undefined> {
-  if (isRemote(place)) return undefined;
-  const isCheckpoint =
-    basename(dirname(resolve(place))) === 'checkpoints' &&
-    parseCheckpointName(basename(place)) !== undefined;
-  const directory = isCheckpoint ? join(place, '../..') : place;
-  return (await isDirectory(join(directory, 'checkpoints'))) ? directory : undefined;
-}
-
-/** Returns the value of --init-from with an absolute path, as config.json holds it. */
-export function absoluteSource(source: string): string {
-  const { named, place } = partsOf(source);
-  const absolute = isRemote(place) ? place : resolve(place);
-  return named === undefined ? absolute : `${named}=${absolute}`;
-}
-
-/**
- * Returns the value of --init-from, with the commit of a model from the hub. `recorded`: the value
- * that a resumed run began with, which its command still means when the branch has moved.
- */
-export async function pinnedSource(
-  source: string,
-  recorded: unknown,
-  say: Logger,
-): Promise<string> {
-  const { named, place } = partsOf(source);
-  if (!isRemote(place)) return source;
-  if (typeof recorded === 'string') {
-    const isAnotherCommit =
-      /@[0-9a-f]{40}$/.test(source) || recorded.split('@')[0] !== source.split('@')[0];
-    return isAnotherCommit ? source : recorded;
-  }
-  return `${named === undefined ? '' : `${named}=`}${await pinRevision(place, say)}`;
-}
-
-/**
- * The adapter of PEFT that a place names, in a folder or at the hub. Undefined for anything else.
- */
-export async function adapterAt(
-  place: string,
-  say: Logger = () => {},
-): Promise<PeftAdapter | undefined> {
-  const folder = isRemote(place) ? await fetchAdapter(place, say) : place;
-  return folder === undefined ? undefined : findPeftAdapter(folder);
-}
-
-/**
- * The tokenizer.json beside the weights or in their GGUF file, if there is one: they were trained
- * on its tokens.
- */
-export async function tokenizerBeside(source: string, say: Logger): Promise<string | undefined> {
-  const { place } = partsOf(source);
-  const path = isRemote(place)
-    ? ((await fetchAdapter(place, say)) ?? (await fetchConfig(place, say)))
-    : ((await runAt(place)) ?? place);
-  // A run has its tokenizer, and may have got an export into its directory.
-  const gguf = (await runAt(place)) === undefined ? await ggufAt(path) : undefined;
-  if (gguf !== undefined) return unpackTokenizer(gguf);
-  const tokenizer = join((await isDirectory(path)) ? path : dirname(path), tokenizerName);
-  if (await exists(tokenizer)) return tokenizer;
-  const adapter = await findPeftAdapter(path);
-  return adapter && tokenizerBeside(adapter.base, say);
-}
-
-/**
- * The path of what follows --init-from. A model from the hub is downloaded, unless it is cached.
- */
-export async function localPath(source: string, say: Logger): Promise<string> {
-  const { place } = partsOf(source);
-  return isRemote(place) ? ((await fetchAdapter(place, say)) ?? fetchModel(place, say)) : place;
-}
-
-/**
- * Reads the weights that --init-from names. `networks`: the names of the recipe's networks.
- * `basePaths`: the files of its base.
+ * Reads the weights that --init-from names.
+ *
+ * @param networks The names of the recipe's networks.
+ * @param basePaths The files of the recipe's base.
  */
 export async function readWeights(
-  source: string,
+  source: InitSource,
   networks: readonly string[],
   say: Logger,
   withOptimizer = false,
   basePaths: readonly string[] = [],
 ): Promise<GivenWeights> {
-  const { named, place } = partsOf(source);
+  const { kind, name, pinnedPlace: place } = source;
   const path = await localPath(source, say);
-  const facts = await stat(path).catch(() => missing(path));
-  const run = await runAt(path);
-  const isRun = run !== undefined;
-  if (isRun && named !== undefined)
+  await stat(path).catch(() => missing(path));
+  if (kind === 'run' && name !== undefined)
     invalid(
       path,
-      `it is a run, whose networks have names: drop '${named}=', or name the model.json of a network in its model/ directory`,
+      `it is a run, whose networks have names: drop '${name}=', or name the model.json of a network in its model/ directory`,
     );
-  if (withOptimizer && !isRun)
+  if (withOptimizer && kind !== 'run')
     invalid(
       path,
       '--init-optimizer takes what the optimizers of a run remember, and this is no run directory: drop it, or name one',
     );
-  const found = isRun
-    ? await readRun(run, path, withOptimizer, say)
-    : await readModel(path, facts.isDirectory(), named, networks, basePaths);
+  const found =
+    kind === 'run'
+      ? await readRun(source.directory, path, withOptimizer, say)
+      : await readModel(source, path, networks, basePaths);
   for (const [network, weights] of found.networks)
     for (const { name, values } of weights)
       if (!Number.isFinite(squaredNorm(values)))
@@ -172,7 +80,11 @@ async function missing(path: string): Promise<never> {
 
 type UnhashedWeights = Omit<GivenWeights, 'sha256'>;
 
-/** `chosen`: the run directory, for its newest checkpoint, or another checkpoint of it. */
+/**
+ * Reads the weights of the run at `path`.
+ *
+ * @param chosen The run directory, for its newest checkpoint, or another checkpoint of it.
+ */
 async function readRun(
   path: string,
   chosen: string,
@@ -224,16 +136,16 @@ async function readRun(
 }
 
 async function readModel(
+  source: InitSource,
   place: string,
-  isFolder: boolean,
-  named: string | undefined,
   networks: readonly string[],
   basePaths: readonly string[],
 ): Promise<UnhashedWeights> {
   if ((await ggufAt(place)) !== undefined)
     invalid(place, 'a GGUF file is a frozen base, and this recipe has none. Give --recipe llama');
-  const adapter = await findPeftAdapter(place);
-  const path = isFolder && adapter === undefined ? await modelIn(place) : place;
+  const named = source.name;
+  const adapter = source.kind === 'adapter' ? source.adapter : undefined;
+  const path = adapter === undefined && (await isDirectory(place)) ? await modelIn(place) : place;
   // `adaptLlama` wants its network to have this name.
   const network = named ?? (networks.length === 1 ? networks[0] : adapter && 'adapter');
   if (network === undefined || !networks.includes(network)) {

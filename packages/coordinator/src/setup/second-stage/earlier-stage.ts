@@ -19,7 +19,7 @@ import { type Options, optionTable } from '../../options/option-table.ts';
 import { type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
 import { readRunConfig } from '../../storage/run/run-directory.ts';
 import { type RunMetadata, readRunMetadata } from '../run-metadata.ts';
-import { adapterAt, partsOf, runAt } from '../initial-weights/read.ts';
+import type { InitSource } from '../initial-weights/source.ts';
 
 /**
  * The topic of the decision that says what a run has inherited. Its value lists the settings among
@@ -28,6 +28,8 @@ import { adapterAt, partsOf, runAt } from '../initial-weights/read.ts';
 export const inheritedTopic = 'inherited';
 
 export interface EarlierRun {
+  /** Its directory or checkpoint, as `--init-from` names it. */
+  readonly place: string;
   readonly options: Options;
   readonly about: RunMetadata;
 }
@@ -45,24 +47,25 @@ export interface EarlierStage {
  * Reads the config.json of the run that `--init-from` names. Undefined for other sources, and for
  * bare checkpoints.
  */
-export async function readEarlierRun(
-  initFrom: string | undefined,
-): Promise<EarlierRun | undefined> {
-  const directory = initFrom === undefined ? undefined : await runAt(initFrom);
-  const path = resolve(directory ?? '', 'config.json');
-  if (directory === undefined || !(await exists(path))) return undefined;
-  const file = (await readRunConfig(directory)) as ConfigFile;
-  return { options: fileOptions({ path, file }), about: readRunMetadata(file) };
+export async function readEarlierRun(source: InitSource): Promise<EarlierRun | undefined> {
+  if (source.kind !== 'run' || source.name !== undefined) return undefined;
+  const path = resolve(source.directory, 'config.json');
+  if (!(await exists(path))) return undefined;
+  const file = (await readRunConfig(source.directory)) as ConfigFile;
+  return {
+    place: source.place,
+    options: fileOptions({ path, file }),
+    about: readRunMetadata(file),
+  };
 }
 
-export async function readEarlierStage({
-  initFrom,
-}: Pick<Options, 'initFrom'>): Promise<EarlierStage | undefined> {
-  const run = await readEarlierRun(initFrom);
-  if (run === undefined) {
-    const adapter = initFrom === undefined ? undefined : await adapterAt(partsOf(initFrom).place);
-    return adapter && { settings: adapter.settings, chosen: Object.keys(adapter.settings) };
+export async function readEarlierStage(source: InitSource): Promise<EarlierStage | undefined> {
+  if (source.kind === 'adapter') {
+    const { settings } = source.adapter;
+    return { settings, chosen: Object.keys(settings) };
   }
+  const run = await readEarlierRun(source);
+  if (run === undefined) return undefined;
   const { options, about } = run;
   const inherited =
     z
@@ -98,12 +101,17 @@ const readingOptions = [
  * The options of a new run, with the recipe of the earlier one and, for data at the same place, how
  * that was read.
  */
-export async function inheritOptions(options: Options, say: Logger): Promise<Options> {
-  const earlier = (await readEarlierRun(options.initFrom))?.options;
+export async function inheritOptions(
+  options: Options,
+  source: InitSource | undefined,
+  say: Logger,
+): Promise<Options> {
+  if (source === undefined) return options;
+  const earlier = (await readEarlierRun(source))?.options;
   if (earlier === undefined) return options;
   if (earlier.epsilon !== undefined && options.epsilon === undefined)
     say(
-      `The run ${options.initFrom} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
+      `The run ${source.text} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
       true,
     );
   // No recipe and no data mean MNIST, if the earlier recipe is a default for it.
@@ -128,22 +136,22 @@ export async function inheritOptions(options: Options, say: Logger): Promise<Opt
     const flag = flagOf(name);
     throw new LockstepError(
       `${name}-invalid`,
-      `The run ${options.initFrom} has ${flag} ${place}, which no longer exists: give its new location, or another, with ${flag}.`,
+      `The run ${source.text} has ${flag} ${place}, which no longer exists: give its new location, or another, with ${flag}.`,
     );
   }
   const inherited = Object.fromEntries(taken.map((name) => [name, earlier[name]!]));
-  if (taken.length > 0) say(describeInherited(options, inherited));
+  if (taken.length > 0) say(describeInherited(source, inherited));
   return { ...options, ...inherited };
 }
 
 export function describeInherited(
-  { initFrom }: Pick<Options, 'initFrom'>,
+  { place }: Pick<EarlierRun, 'place'>,
   inherited: Readonly<Record<string, string>>,
 ): string {
   const flags = Object.entries(inherited).map(
     ([name, value]) => `${flagOf(name)} ${shellWord(value)}`,
   );
-  return `As in the run ${initFrom}: ${flags.join(' ')}.`;
+  return `As in the run ${place}: ${flags.join(' ')}.`;
 }
 
 /**

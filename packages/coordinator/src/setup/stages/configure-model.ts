@@ -17,31 +17,31 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { type BatchFlags, chooseBatch } from '../batch.ts';
-import { partsOf } from '../initial-weights/read.ts';
+import type { InitSource } from '../initial-weights/source.ts';
 import { fitToMemory, type MemoryFlags } from '../memory.ts';
 import type {
   ConfiguredModel,
   DataDescription,
-  InitSource,
   PlanContext,
+  Pretrained,
   ResolvedDataFlags,
   SelectedRecipe,
 } from '../plan.ts';
 import { planTokenRows } from '../token-rows.ts';
 
-type Flags = BatchFlags & MemoryFlags & Pick<Options, 'initFrom' | 'epsilon'>;
+type Flags = BatchFlags & MemoryFlags & Pick<Options, 'epsilon'>;
 
 export async function configureModel(
   flags: Flags,
-  { base }: InitSource,
+  { base }: Pretrained,
   { definition, needs }: SelectedRecipe,
   description: DataDescription,
   context: PlanContext,
 ): Promise<ConfiguredModel> {
-  const trial = makeTrial(definition, description.given, base, flags.initFrom);
+  const trial = makeTrial(definition, description.given, base, context.source);
   checkFlagsApply(description.resolvedFlags, trial, needs);
   const fit = needs.memory && (await fitShards(flags, needs.memory, trial, context));
-  const sources = { recipe: trial.recipe, recipeFile: trial.file, initFrom: flags.initFrom };
+  const sources = { recipe: trial.recipe, recipeFile: trial.file, source: context.source };
   const fitted = fit?.given ?? trial.given;
   const rows = await planTokenRows(fitted, needs, sources, description.tokenizer, context.log);
   const given = rows.given ?? fitted;
@@ -57,15 +57,16 @@ function makeTrial(
   definition: RecipeDefinition,
   given: RecipeArguments | undefined,
   base: GivenBase | undefined,
-  initFrom: string | undefined,
+  source: InitSource | undefined,
 ): LoadedRecipe {
-  if (given === undefined || base === undefined) return definition.make(given);
-  const loaded = definition.make({ ...given, base });
-  const { named } = partsOf(initFrom!);
-  const { bases } = loaded.recipe;
-  if (bases === undefined || (named !== undefined && !Object.hasOwn(bases, named)))
+  if (given === undefined || base === undefined || source === undefined)
     return definition.make(given);
-  checkBaseConfig(initFrom!, base);
+  const loaded = definition.make({ ...given, base });
+  const { name, text } = source;
+  const { bases } = loaded.recipe;
+  if (bases === undefined || (name !== undefined && !Object.hasOwn(bases, name)))
+    return definition.make(given);
+  checkBaseConfig(text, base);
   return loaded;
 }
 

@@ -20,21 +20,21 @@ import {
   shellWord,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
+import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { describeForRecipe } from '../columns/describe-for-recipe.ts';
 import type {
   DataDescription,
-  InitSource,
   PlanContext,
+  Pretrained,
   ResolvedDataFlags,
   SelectedRecipe,
 } from '../plan.ts';
 import { findTokenizer } from '../resources.ts';
 import { inheritSettings } from '../second-stage/earlier-stage.ts';
 import { inherit } from '../second-stage/inherit.ts';
-import type { SplitFlags, TrainingSplit } from '../training-split.ts';
+import type { TrainingSplit } from '../training-split.ts';
 
-type Flags = SplitFlags & Pick<Options, 'recipe' | 'delta'>;
+type Flags = DataFlags & Pick<Options, 'recipe' | 'delta'>;
 
 interface DescriptionRequest {
   readonly flags: Flags;
@@ -47,20 +47,20 @@ type OwnDescription = DataDescription & { readonly given: RecipeArguments };
 
 export async function describeData(
   typed: Flags,
-  source: InitSource,
+  pretrained: Pretrained,
   { definition: { settings: defaults }, needs, set }: SelectedRecipe,
   split: TrainingSplit,
   context: PlanContext,
 ): Promise<DataDescription> {
   const flags = { ...typed, set };
   if (defaults === undefined) return { resolvedFlags: pickResolved(flags), decisions: [] };
-  const { earlier, base } = source;
+  const { earlier, base } = pretrained;
   const taken = earlier && inheritSettings(earlier, flags, defaults, needs);
   const settings = { ...settingsOf(defaults, set ?? [], 'the recipe'), ...taken?.settings };
   const target = chooseTarget(flags, needs, settings, defaults);
   const request = { flags: { ...flags, target }, needs, settings };
   const own = await (needs.packedRows === undefined
-    ? describeSamples(request, source, split, context)
+    ? describeSamples(request, pretrained, split, context)
     : describePackedRows(request, base, split.detector, context));
   if (earlier === undefined) return own;
   const inherited = inherit(earlier, own.given, taken!);
@@ -87,7 +87,7 @@ function chooseTarget(
 /** Describes images, arrays, a table, media or text. */
 async function describeSamples(
   request: DescriptionRequest,
-  { earlier }: InitSource,
+  { earlier }: Pretrained,
   split: TrainingSplit,
   { secret, log }: PlanContext,
 ): Promise<OwnDescription> {
@@ -125,7 +125,7 @@ async function describePackedRows(
   { flags, needs, settings }: DescriptionRequest,
   base: GivenBase | undefined,
   detector: Detector,
-  { log }: PlanContext,
+  { source, log }: PlanContext,
 ): Promise<OwnDescription> {
   const example = '--init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data chats.jsonl';
   if (base === undefined || flags.data === undefined)
@@ -141,7 +141,7 @@ async function describePackedRows(
       ? error
       : new LockstepError('usage', `--set ${(error as Error).message}.`, { cause: error });
   }
-  const tokenizer = await findTokenizer(flags, log);
+  const tokenizer = await findTokenizer(flags, source, log);
   const request = { ...requestOf({ ...flags, tokenizer: tokenizer?.path }, 'train'), packing };
   const dataset = await openDataset(await detector.plan(request), { say: log });
   try {

@@ -1,21 +1,24 @@
 /** Finds the files of both splits for the recipe, and the tokenizer. */
 import type { DataRequest, Detector } from '@lockstep/data';
-import { requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
+import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { firstNamedBase } from '../initial-weights/bases.ts';
+import { locateModel } from '../initial-weights/source.ts';
 import type { ConfiguredModel, LocatedData, PlanContext } from '../plan.ts';
 import { findTokenizer } from '../resources.ts';
-import type { SplitFlags } from '../training-split.ts';
 
 export async function locateData(
-  flags: SplitFlags,
+  flags: DataFlags,
   { recipe, file, given, description }: ConfiguredModel,
   detector: Detector,
-  { stored, open, log }: PlanContext,
+  { source, stored, open, log }: PlanContext,
 ): Promise<LocatedData> {
-  const initFrom =
-    flags.initFrom ?? firstNamedBase({ recipe, recipeFile: file, initFrom: undefined });
-  const tokenizer =
-    description.tokenizer ?? (await findTokenizer({ tokenizer: flags.tokenizer, initFrom }, log));
+  // Without either flag, the tokenizer is that of a base that the recipe names.
+  const ownBase =
+    source === undefined && flags.tokenizer === undefined
+      ? firstNamedBase({ recipe, recipeFile: file, source })
+      : undefined;
+  const model = ownBase === undefined ? source : await locateModel(ownBase, log);
+  const tokenizer = description.tokenizer ?? (await findTokenizer(flags, model, log));
   const resolved = { ...flags, ...description.resolvedFlags, tokenizer: tokenizer?.path };
   const request: DataRequest = {
     ...requestOf(resolved, 'train', recipe, stored?.data),

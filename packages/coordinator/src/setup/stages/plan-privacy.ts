@@ -7,12 +7,12 @@ import { readRunConfig } from '../../storage/run/run-directory.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
 import { createAccountant, noiseMultiplierFor } from '../../training/privacy/accountant.ts';
 import { privateRounds } from '../../training/privacy/spent.ts';
-import { partsOf } from '../initial-weights/read.ts';
+import { type InitSource, parseInitFrom } from '../initial-weights/source.ts';
 import type { ConfiguredModel, PlanContext, Schedule, TrainingData } from '../plan.ts';
 import { chooseDelta } from '../privacy.ts';
 import { readRunMetadata, type RunMetadata } from '../run-metadata.ts';
 
-type Flags = Pick<Options, 'epsilon' | 'delta' | 'maxGradNorm' | 'initFrom' | 'data'>;
+type Flags = Pick<Options, 'epsilon' | 'delta' | 'maxGradNorm' | 'data'>;
 
 interface PlannedTraining extends Schedule {
   readonly recipe: Recipe;
@@ -26,11 +26,11 @@ export async function planPrivacy(
   { recipe, description }: ConfiguredModel,
   { dataset, batch: { batchSize } }: TrainingData,
   schedule: Schedule,
-  { stored }: PlanContext,
+  { source, stored }: PlanContext,
 ): Promise<Privacy | undefined> {
   const training = { ...schedule, recipe, dataset, batchSize };
   return stored === undefined
-    ? chooseNoise(flags, training, description.statisticsNoise)
+    ? chooseNoise(flags, source, training, description.statisticsNoise)
     : readStoredPrivacy(flags, stored, training);
 }
 
@@ -41,6 +41,7 @@ function refuse(sentence: string): never {
 /** Chooses the least noise that keeps the budget of a new run. Throws `usage`. */
 async function chooseNoise(
   flags: Flags,
+  source: InitSource | undefined,
   training: PlannedTraining,
   statisticsNoise: number | undefined,
 ): Promise<Privacy | undefined> {
@@ -48,7 +49,7 @@ async function chooseNoise(
   const { epsilon, maxGradNorm = 1 } = flags;
   if (epsilon === undefined) return undefined;
   checkRecipe(training);
-  await checkInitialWeights(flags, training);
+  if (source !== undefined) await checkInitialWeights(source, flags, training);
   const samples = dataset.expectedCount ?? dataset.count;
   if (batchSize > samples)
     refuse(
@@ -89,16 +90,13 @@ const longestAncestry = 32;
  * have spent privacy that the new budget does not count.
  */
 async function checkInitialWeights(
-  { initFrom, data }: Flags,
+  source: InitSource,
+  { data }: Flags,
   { dataset }: PlannedTraining,
 ): Promise<void> {
-  let source: unknown = initFrom;
-  for (
-    let generation = 0;
-    typeof source === 'string' && generation < longestAncestry;
-    generation += 1
-  ) {
-    const config = await findRunConfig(partsOf(source).place);
+  let ancestor: Pick<InitSource, 'text' | 'place'> = source;
+  for (let generation = 0; generation < longestAncestry; generation += 1) {
+    const config = await findRunConfig(ancestor.place);
     if (config === undefined) return;
     const about = readRunMetadata(config);
     const hasSameFiles =
@@ -116,11 +114,13 @@ async function checkInitialWeights(
         about.privacy === undefined
           ? 'without privacy'
           : `with epsilon ${about.privacy.epsilon}, which the new run would add to`;
-      const subject = generation === 0 ? initFrom : `${initFrom} goes back to ${source}, which`;
+      const subject =
+        generation === 0 ? source.text : `${source.text} goes back to ${ancestor.text}, which`;
       const advice = `Start from weights of other data, or drop --init-from.${remark}`;
       refuse(`--init-from ${subject} was trained on the same data, ${spent}. ${advice}`);
     }
-    source = config.initFrom;
+    if (typeof config.initFrom !== 'string') return;
+    ancestor = { text: config.initFrom, place: parseInitFrom(config.initFrom).place };
   }
 }
 

@@ -2,25 +2,28 @@
 import { openRecipe } from '@lockstep/models';
 import type { DeviceKind, Needs } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
+import type { DataFlags } from '../../training/data/open-data.ts';
 import { takesGpuDefaults } from '../batch.ts';
 import { chooseDefaultRecipe } from '../default-recipe.ts';
-import type { InitSource, PlanContext, SelectedRecipe } from '../plan.ts';
+import type { PlanContext, Pretrained, SelectedRecipe } from '../plan.ts';
 import { recipeNeeds } from '../recipe-needs.ts';
 import { namesSet } from '../second-stage/earlier-stage.ts';
-import type { SplitFlags, TrainingSplit } from '../training-split.ts';
+import type { TrainingSplit } from '../training-split.ts';
 
-type Flags = SplitFlags & Pick<Options, 'recipe' | 'batchSize'>;
+type Flags = DataFlags & Pick<Options, 'recipe' | 'batchSize'>;
 
 export async function selectRecipe(
   flags: Flags,
-  { base }: InitSource,
+  { base }: Pretrained,
   split: TrainingSplit,
-  { devices, log }: PlanContext,
+  { source, devices, log }: PlanContext,
 ): Promise<SelectedRecipe> {
-  const name = flags.recipe ?? (await chooseDefaultRecipe(flags, base, split, log));
+  const name = flags.recipe ?? (await chooseDefaultRecipe(flags, source, base, split, log));
   const definition = await openRecipe(name);
   const needs = recipeNeeds(definition, base);
-  return { definition, needs, set: addGpuSettings(flags, needs, devices) };
+  // Trained weights fit the settings that they were made with.
+  const set = source === undefined ? addGpuSettings(flags, needs, devices) : flags.set;
+  return { definition, needs, set };
 }
 
 /**
@@ -32,7 +35,7 @@ function addGpuSettings(
   { settingsOnGpu = {} }: Needs,
   devices: DeviceKind,
 ): Flags['set'] {
-  if (!takesGpuDefaults(flags, devices) || flags.initFrom !== undefined) return flags.set;
+  if (!takesGpuDefaults(flags, devices)) return flags.set;
   const added = Object.entries(settingsOnGpu).filter(([name]) => !namesSet(flags).includes(name));
   return added.length === 0
     ? flags.set
