@@ -19,9 +19,9 @@ import {
   sequence,
   systemClock,
 } from '@lockstep/shared';
-import type { Compute } from '../../packages/worker/src/compute/compute.ts';
+import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
-import type { GradientJob } from '../../packages/worker/src/compute/shard-gradients.ts';
+import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';

@@ -15,7 +15,7 @@ import {
   type Stop,
   systemClock,
 } from '@lockstep/shared';
-import type { Compute } from '../../packages/worker/src/compute/compute.ts';
+import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';

@@ -1,7 +1,7 @@
 /** A replica on a worker's GPU, without a coordinator that lends it. */
 import assert from 'node:assert/strict';
 import { atOnce, createOptimizer, initialFlat, type Recipe, streams } from '@lockstep/shared';
-import type { Compute } from '../../packages/worker/src/compute/compute.ts';
+import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 
 export async function replicaOf(compute: Compute, recipe: Recipe): Promise<Replica> {

@@ -31,7 +31,7 @@ import { busyWeights, relativeDistance } from '../numerics/setup.ts';
 import { requireBuild } from './tensorflow.ts';
 import type { Recipe, RunSettings, Tensor } from '@lockstep/shared';
 import type { Backend, Terms } from '../../packages/tensorflow/src/backends/backend.ts';
-import type { LocalCompute } from '../../packages/worker/src/compute/compute.ts';
+import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 
 const run = { seed: 5, batchSize: 8, shardCount: 4, arithmetic: newestArithmetic };
 const all = [0, 1, 2, 3];

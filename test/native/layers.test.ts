@@ -18,7 +18,8 @@ import { loadRecipe } from '@lockstep/models';
 import { dcgan } from '../../packages/models/src/families/gan/dcgan.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import { type Compute, createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { loadNative } from './tensorflow.ts';
 
 const noisy = defineRecipe({

@@ -15,8 +15,9 @@ import {
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { allowTf32 } from '../../packages/tensorflow/src/backends/tf32.ts';
-import { type Compute, createCompute } from '../../packages/worker/src/compute/compute.ts';
-import type { GradientAnswer } from '../../packages/worker/src/compute/shard-gradients.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
+import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
 import { startRun } from '../e2e/harness.ts';
 import { busyWeights, randomPixels, relativeDistance } from '../numerics/setup.ts';
 import { requireBuild } from './tensorflow.ts';

@@ -4,7 +4,8 @@
  */
 import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
-import { type ComputeOptions, createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import type { ComputeOptions } from '../../packages/worker/src/compute/compute-context.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
 import { busyWeights } from './setup.ts';
 

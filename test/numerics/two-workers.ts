@@ -14,8 +14,8 @@ import {
   shardStarts,
 } from '@lockstep/shared';
 import { batchIn } from '../../packages/coordinator/src/training/data/read-ahead.ts';
-import type { Compute } from '../../packages/worker/src/compute/compute.ts';
-import type { GradientJob } from '../../packages/worker/src/compute/shard-gradients.ts';
+import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
+import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
 import { randomPixels } from './setup.ts';
 
 /** Size of the batch, in three shards, as `compute` was made for it. */

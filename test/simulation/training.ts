@@ -25,7 +25,7 @@ import {
 } from '@lockstep/shared';
 import { type Dataset, type DatasetInfo, fileDataset, residentFile } from '@lockstep/data';
 import type { PlannedPhase } from '../../packages/coordinator/src/training/core/plan.ts';
-import type { EvaluationJob } from '../../packages/worker/src/compute/compute.ts';
+import type { EvaluationJob } from '../../packages/worker/src/compute/compute-interface.ts';
 
 export const pixels = 4;
 const samples = 16;

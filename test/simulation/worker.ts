@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { RunSettings } from '@lockstep/shared';
-import type { Compute } from '../../packages/worker/src/compute/compute.ts';
+import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { readingSamples } from '../../packages/worker/src/compute/own-samples.ts';
 import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';

@@ -266,6 +266,7 @@ export type {
 export { maximumPictures, maximumWritten, tasks } from './protocol/work-messages.ts';
 export type {
   Apply,
+  Augmentation,
   CaptionSpec,
   ClassSpec,
   DataSpec,
@@ -289,7 +290,6 @@ export type {
   PhaseResult,
   RealSpec,
   Recipe,
-  RecipeFunction,
   Scalar,
   Settings,
   Tensor,
@@ -323,23 +323,16 @@ export {
   unblended,
 } from './recipe/styles.ts';
 export { iterate, type LoopState, watchLoops } from './recipe/iterate.ts';
-export type { Augmentation } from './recipe/augment.ts';
-export { withAugmentation } from './recipe/augment.ts';
+export { pictureGenerator, stepName, textGenerator, updatedNetworks } from './recipe/recipe.ts';
+export { defineRecipe, type RecipeFunction } from './recipe/define-recipe.ts';
+export { modulatedConv2d } from './recipe/modulated-conv2d.ts';
+export { causalAttention, registerLayers } from './recipe/causal-attention.ts';
 export {
   augment,
   augmentationDice,
   augmentationNoiseSize,
-  causalAttention,
-  defineRecipe,
-  gridColumns,
-  gridPictures,
-  modulatedConv2d,
-  pictureGenerator,
-  registerLayers,
-  stepName,
-  textGenerator,
-  updatedNetworks,
-} from './recipe/recipe.ts';
+  withAugmentation,
+} from './recipe/augment.ts';
 export type { DataInput, DataSpecs, DataType, SampleBlock } from './recipe/data-inputs.ts';
 export {
   dataInputs,
@@ -392,7 +385,14 @@ export {
 export { checkNeeds } from './recipe/check-needs.ts';
 export { givenMnist, hashWith, isRecipeFunction, recipeFor, settingsOf } from './recipe/given.ts';
 export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';
-export { conditionOf, conditionRows, rowNames, type Wanted } from './recipe/conditioning.ts';
+export {
+  conditionOf,
+  conditionRows,
+  gridColumns,
+  gridPictures,
+  rowNames,
+  type Wanted,
+} from './recipe/conditioning.ts';
 export {
   coordinatesOf,
   inputRows,

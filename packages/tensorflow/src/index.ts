@@ -15,7 +15,6 @@ export type {
   BegunCalls,
   CallResults,
   CombinedCalls,
-  CopiedBytes,
   LateInputs,
   PhaseFunction,
   PhaseInputs,
@@ -23,6 +22,7 @@ export type {
   Replayed,
   Terms,
 } from './backends/backend.ts';
+export type { CopiedBytes } from './backends/accelerator/streams.ts';
 export { backendFor } from './backends/execution.ts';
 export { gpuFailure } from './backends/gpu-failure.ts';
 export { loadBackend, type LoadedBackend, type Skipped } from './backends/index.ts';

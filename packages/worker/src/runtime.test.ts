@@ -18,7 +18,7 @@ import {
   type ToCoordinator,
   toCoordinator,
 } from '@lockstep/shared';
-import type { Compute } from './compute/compute.ts';
+import type { Compute } from './compute/compute-interface.ts';
 import { runWorker } from './runtime.ts';
 import { noSharing } from './wire/sharing.ts';
 

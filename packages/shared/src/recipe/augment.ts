@@ -2,21 +2,7 @@
  * Random changes to images, differentiable so that GANs can change generated images too (Zhao et
  * al. 2020, arXiv:2006.10738).
  */
-import type { Phase, PhaseContext, RealSpec, Recipe, Tensor, Tf } from './recipe.ts';
-
-export interface Augmentation {
-  /** Mirrors half of the images, left to right. */
-  readonly flip?: boolean;
-  /**
-   * The largest random shift of an image, as a share of height and width. The gap is filled with
-   * the pixels at the edge.
-   */
-  readonly shift?: number;
-  /** The largest random change in an image's size, as a share of the size. */
-  readonly zoom?: number;
-  /** How much brightness, saturation and contrast change: 0.2 is little, 1 much. */
-  readonly colour?: number;
-}
+import type { Augmentation, Phase, PhaseContext, RealSpec, Recipe, Tensor, Tf } from './recipe.ts';
 
 /**
  * The number of uniform random numbers that `augment` takes for each image. Recipes declare an

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { invalidRecipe } from './invalid-recipe.ts';
 import type { Needs } from './needs.ts';
-import type { RecipeFunction } from './recipe.ts';
+import type { RecipeFunction } from './define-recipe.ts';
 
 /** Checks the needs that a recipe function declares. Throws `recipe-invalid`. */
 export function checkNeeds(

@@ -5,7 +5,8 @@
 import { sha256 } from '../numbers/sha256.ts';
 import { invalidRecipe } from './invalid-recipe.ts';
 import type { Needs } from './needs.ts';
-import type { RecipeArguments, Recipe, RecipeFunction, Settings } from './recipe.ts';
+import type { RecipeArguments, Recipe, Settings } from './recipe.ts';
+import type { RecipeFunction } from './define-recipe.ts';
 
 /**
  * Returns what a recipe function gets: a description of the data, and the settings, from their

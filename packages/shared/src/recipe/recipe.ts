@@ -3,9 +3,7 @@
  * without it, and they run on every backend.
  */
 import type * as TensorFlow from '@tensorflow/tfjs';
-import type { Augmentation } from './augment.ts';
 import type { Base, BaseSpec, GivenBase } from './base.ts';
-import type { Needs } from './needs.ts';
 import type { OptimizerSpec } from './optimizers.ts';
 
 export type Tf = typeof TensorFlow;
@@ -120,6 +118,20 @@ export interface CaptionSpec extends NumberSpec {
   readonly dtype: 'int32';
   readonly classes: number;
   readonly names: readonly string[];
+}
+
+export interface Augmentation {
+  /** Mirrors half of the images, left to right. */
+  readonly flip?: boolean;
+  /**
+   * The largest random shift of an image, as a share of height and width. The gap is filled with
+   * the pixels at the edge.
+   */
+  readonly shift?: number;
+  /** The largest random change in an image's size, as a share of the size. */
+  readonly zoom?: number;
+  /** How much brightness, saturation and contrast change: 0.2 is little, 1 much. */
+  readonly colour?: number;
 }
 
 export type DataSpec = RealSpec | NumberSpec;
@@ -461,8 +473,6 @@ export interface GeneratedColumn {
   readonly format?: NumberFormat;
 }
 
-export { gridColumns, gridPictures } from './conditioning.ts';
-
 export function pictureGenerator({
   generate,
 }: Pick<Recipe, 'generate'>): Exclude<Recipe['generate'], TextSpec> {
@@ -472,11 +482,6 @@ export function pictureGenerator({
 export function textGenerator({ generate }: Pick<Recipe, 'generate'>): TextSpec | undefined {
   return typeof generate === 'object' ? generate : undefined;
 }
-
-export { elementCount } from '../numbers/shape.ts';
-export { augment, type Augmentation, augmentationDice, augmentationNoiseSize } from './augment.ts';
-export { causalAttention, registerLayers } from './causal-attention.ts';
-export { modulatedConv2d } from './modulated-conv2d.ts';
 
 /** The recipe's own settings, which `--set NAME=VALUE` changes. */
 export type Settings = Readonly<Record<string, number | string | boolean>>;
@@ -577,79 +582,6 @@ export interface RecipeArguments<S extends Settings = Settings> {
   readonly settings: S;
   /** The base that `--init-from` names, if it has a config.json and the recipe has `bases`. */
   readonly base?: GivenBase;
-}
-
-export interface RecipeFunction<S extends Settings = Settings> {
-  (given: RecipeArguments<S>): Recipe;
-  /** Defaults of the recipe's settings. */
-  readonly settings: S;
-  readonly needs?: Needs;
-}
-
-// Both cases have one return type: with a type for each, the compiler would not mark a typo where
-// it is.
-/**
- * Returns the recipe or recipe function that it is given, so that editors check it: each network,
- * input and field must exist.
- *
- * @example
- * import { defineRecipe } from 'lockstep';
- *
- * export default defineRecipe({
- *   name: 'linear',
- *   batchSize: 64,
- *   epochs: 3,
- *   data: { image: { shape: [28, 28, 1], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 10 } },
- *   inputs: {},
- *   networks: {
- *     classifier: (tf) =>
- *       tf.sequential({ layers: [tf.layers.flatten({ inputShape: [28, 28, 1] }), tf.layers.dense({ name: 'logits', units: 10 })] }),
- *   },
- *   phases: [
- *     {
- *       name: 'classify',
- *       updates: 'classifier',
- *       inputs: ['image', 'label'],
- *       loss: ({ tf, networks, image, label }) => ({ loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, 10), networks.classifier(image)) }),
- *     },
- *   ],
- *   optimizers: { classifier: { kind: 'adam', learningRate: 1e-3 } },
- * });
- */
-export function defineRecipe<
-  const N extends string,
-  const I extends string,
-  const D extends string = never,
-  const C extends string = never,
-  const B extends string = never,
->(recipe: Recipe<N, I, D, C, B> | ((given: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
-/**
- * Defines a recipe as a function of the data and of settings. `settings` holds their defaults,
- * which `--set width=128` changes. `needs` says how the data is to be prepared for it, such as
- * `{ classes: true }` for a classifier.
- *
- * @example
- * import { defineRecipe, type Recipe } from 'lockstep';
- *
- * declare function autoencoder(shape: readonly number[], width: number): Recipe;
- * export default defineRecipe(
- *   ({ data, settings }) => autoencoder(data['image']!.shape, settings.width),
- *   { width: 64 },
- * );
- */
-export function defineRecipe<S extends Settings>(
-  make: (given: RecipeArguments<S>) => Recipe,
-  settings: S,
-  needs?: Needs<NoInfer<S>>,
-): RecipeFunction<S>;
-export function defineRecipe(
-  recipe: object | ((given: RecipeArguments) => Recipe),
-  settings: Settings = {},
-  needs?: Needs,
-): object {
-  return typeof recipe === 'function'
-    ? Object.assign((given: RecipeArguments) => recipe(given), { settings }, needs && { needs })
-    : recipe;
 }
 
 /** The networks that a phase updates, in the order of their gradients in the phase's flat array. */

@@ -1,6 +1,7 @@
 /** The interface of backends: a device, TF.js on it, and its way of running a phase. */
 import type { Precision, Rounded, Tensor, Tf } from '@lockstep/shared';
 import type { Gpu } from './accelerator/gpu.ts';
+import type { CopiedBytes } from './accelerator/streams.ts';
 
 export interface PhaseInputs {
   /** The parameters of every network by its name, in manifest order. */
@@ -33,11 +34,6 @@ export type TensorFunction = (inputs: PhaseInputs) => readonly Tensor[];
 export interface Replayed {
   readonly run: TensorFunction;
   close(): void;
-}
-
-export interface CopiedBytes {
-  toDevice: number;
-  fromDevice: number;
 }
 
 /**

@@ -3,7 +3,6 @@
  * memory, and the calls of `accelerator/gpu.ts`.
  */
 import { loadKoffi, LockstepError } from '@lockstep/shared';
-import type { Staging } from './accelerator/transfers.ts';
 
 const library = 'libcuda.so.1';
 /** cuMemHostAlloc's flag for memory that is pinned for every context. */
@@ -78,6 +77,9 @@ export function computeCapability(): number {
   });
   return major! + minor! / 10;
 }
+
+/** Returns memory of this many elements to upload from. It may be the same at each call. */
+export type Staging = (length: number) => Float32Array;
 
 /**
  * Returns pinned memory, which a GPU reads and writes by itself. From other memory the driver

@@ -12,7 +12,7 @@ import {
   sumInto,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import type { LocalCompute } from './compute.ts';
+import type { LocalCompute } from './compute-interface.ts';
 import { createCompute } from './compute.ts';
 import { type Context, cpu, type Loss, ready, tf, tiny } from './testing.ts';
 

@@ -7,7 +7,7 @@ import {
   maximumSentence,
 } from '@lockstep/shared';
 import type { NetworkFacts } from '../core/events.ts';
-import type { Compute } from './compute.ts';
+import type { Compute } from './compute-interface.ts';
 
 export async function describeNetworks(
   compute: Compute,

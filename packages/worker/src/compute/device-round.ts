@@ -12,13 +12,13 @@ import {
   type Tensor,
 } from '@lockstep/shared';
 import type { Accelerator, CallResults, Terms } from '@lockstep/tensorflow';
-import type { ComputeContext } from './compute.ts';
+import type { ComputeContext } from './compute-context.ts';
 import type { Device } from './device.ts';
 import { pack } from './input-memory.ts';
 import { noiseName } from './phase-pass.ts';
-import { createDataRows, type FieldBytes } from './rows.ts';
-import type { ShardsToSum } from './shard-gradients.ts';
-import { createInputTensors, type Rows } from './tensors.ts';
+import { createDataRows } from './rows.ts';
+import { createInputTensors, type FieldBytes, type Rows } from './tensors.ts';
+import type { ShardsToSum } from './gradient-job.ts';
 
 /** The sums of a round, and for each shard its loss, followed by the metrics of these names. */
 export type RoundResults = CallResults & { readonly metrics: readonly string[] };

@@ -11,12 +11,12 @@
  */
 import { LockstepError, type Tensor, updatedNetworks } from '@lockstep/shared';
 import { type BegunCalls, gpuFailure } from '@lockstep/tensorflow';
-import type { ComputeContext } from './compute.ts';
+import type { ComputeContext } from './compute-context.ts';
 import { type DeviceRound, openRound, type RoundResults } from './device-round.ts';
 import { combineRound, downloadSums } from './device-sums.ts';
 import { createDeviceWeights } from './device-weights.ts';
 import type { CombinedRound, Device } from './device.ts';
-import type { ShardsToSum, SumMemory, Sums } from './shard-gradients.ts';
+import type { ShardsToSum, SumMemory, Sums } from './gradient-job.ts';
 
 /** A round whose inputs are on the GPU. */
 interface OpenRound {

@@ -3,10 +3,10 @@
  */
 import { free, type ShardOutcome, type Tf } from '@lockstep/shared';
 import type { CallResults, LateInputs } from '@lockstep/tensorflow';
-import type { ComputeContext } from './compute.ts';
+import type { ComputeContext } from './compute-context.ts';
 import { type DeviceRound, openRound, type RoundResults } from './device-round.ts';
 import type { CombinedRound, Device } from './device.ts';
-import type { KeptAnswer, ShardsToSum, SumMemory, Sums } from './shard-gradients.ts';
+import type { KeptAnswer, ShardsToSum, SumMemory, Sums } from './gradient-job.ts';
 import { statsOf } from './tensors.ts';
 
 /**

@@ -4,7 +4,7 @@ import test from 'node:test';
 import type { Recipe, Tf } from '@lockstep/shared';
 import { defineRecipe, LockstepError } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import type { LocalCompute } from './compute.ts';
+import type { LocalCompute } from './compute-interface.ts';
 import { createCompute } from './compute.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;

@@ -30,7 +30,7 @@ import {
 import { whereIn } from '@lockstep/models';
 import { type Backend, explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { drawsInInference } from '../networks/seeded-random.ts';
-import type { ComputeContext } from './compute.ts';
+import type { ComputeContext } from './compute-context.ts';
 import { checkedSums } from './check-sums.ts';
 import type { Device } from './device.ts';
 import { normalsFromDevice } from './device-sums.ts';

@@ -16,12 +16,12 @@ import {
 import type { Answer, Event, Order, RoundOrder, Run } from '../core/events.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import type { Observer } from '../metrics/observer.ts';
-import type { Compute } from './compute.ts';
+import type { Compute } from './compute-interface.ts';
 import { describeNetworks } from './describe-networks.ts';
 import { createKeptReplica, type KeptReplica } from './replica/kept-replica.ts';
 import { type ActiveLoan, createLoan, type LoanTools } from './replica/loan.ts';
 import { type ModelTransfer, ReplicasDiffer } from './replica/replica.ts';
-import type { SumMemory } from './shard-gradients.ts';
+import type { SumMemory } from './gradient-job.ts';
 
 export interface JobsOptions {
   readonly createCompute: (run: Run) => Promise<Compute>;

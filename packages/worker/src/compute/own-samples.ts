@@ -27,8 +27,9 @@ import {
   describeData,
   mediumOf,
 } from '@lockstep/data';
-import type { Compute } from './compute.ts';
-import { ascending, type GradientJob } from './shard-gradients.ts';
+import type { Compute } from './compute-interface.ts';
+import { ascending } from './shard-gradients.ts';
+import type { GradientJob } from './gradient-job.ts';
 import { supplyingSamples } from './supply-samples.ts';
 
 export interface OwnData {

@@ -19,7 +19,7 @@ import {
 } from '@lockstep/shared';
 import type { DeviceNoise } from './device-noise.ts';
 import type { DrawNoise } from './phase-pass.ts';
-import type { Rows } from './tensors.ts';
+import type { FieldBytes, Rows } from './tensors.ts';
 
 type DrawnRows = Readonly<Record<string, Float32Array>>;
 
@@ -165,14 +165,6 @@ export function dataRows(
   if (dtype === 'int32') return new Int32Array(buffer, byteOffset, length);
   const values = new Float32Array(buffer, byteOffset, length);
   return spec.standardize === true ? standardized(spec, values) : values;
-}
-
-/** The samples of one shard, of one field of the data. */
-export interface FieldBytes {
-  readonly input: DataInput;
-  readonly bytes: Uint8Array;
-  /** The rows of all samples and the ids of these, if the worker has such a table. */
-  readonly inTable?: { readonly rows: Uint8Array; readonly ids: Uint32Array };
 }
 
 /**

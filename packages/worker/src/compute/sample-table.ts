@@ -13,7 +13,7 @@ import {
   shardStarts,
 } from '@lockstep/shared';
 import type { SampleTable } from '../core/events.ts';
-import type { FieldBytes } from './rows.ts';
+import type { FieldBytes } from './tensors.ts';
 
 type Place = {
   readonly phase: number;

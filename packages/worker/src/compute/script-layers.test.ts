@@ -8,7 +8,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import type { LocalCompute } from './compute.ts';
+import type { LocalCompute } from './compute-interface.ts';
 import { ready } from './testing.ts';
 
 type Layers = (tf: Tf) => unknown[];

@@ -2,7 +2,7 @@
  * The gradient of each shard that a worker was given, summed as far as the worker has whole
  * subtrees.
  */
-import type { RoundAhead, Rounded, ShardOutcome, Tensor, TreeNode, Work } from '@lockstep/shared';
+import type { Rounded, ShardOutcome } from '@lockstep/shared';
 import {
   atOnce,
   cover,
@@ -15,88 +15,21 @@ import {
   shardsUnder,
   sumInto,
 } from '@lockstep/shared';
-import type { CopiedBytes } from '@lockstep/tensorflow';
-import type { SampleTable } from '../core/events.ts';
-import type { ComputeContext } from './compute.ts';
+import type { ComputeContext } from './compute-context.ts';
 import { createDeviceStar, type Outlook } from './device-star.ts';
 import { keepOnDevice, normalsFromDevice } from './device-sums.ts';
 import type { Evaluator } from './evaluate.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
-import {
-  createDataRows,
-  createDeclaredInputs,
-  cutSamples,
-  type DeclaredInputs,
-  type FieldBytes,
-} from './rows.ts';
+import { createDataRows, createDeclaredInputs, cutSamples, type DeclaredInputs } from './rows.ts';
 import { createTableReader } from './sample-table.ts';
-
-export interface ShardsJob {
-  readonly shards: readonly number[];
-  /** Samples of these shards as bytes, in shard order (`sampleBlocks`); empty if none are read. */
-  readonly samples: Uint8Array;
-  /** Indices of the shards that `samples` contains, if it contains more than those in `shards`. */
-  readonly sampled?: readonly number[];
-  readonly shardDone?: (() => void) | undefined;
-}
-
-export interface GradientJob
-  extends ShardsJob, Pick<Work, 'phase' | 'round' | 'samplePosition' | 'batchSize' | 'poisson'> {
-  /** Has the samples, if the job has a `samplePosition`. */
-  readonly table?: SampleTable | undefined;
-  /** The round that is handed out after this one, with the same shards. */
-  readonly next?: RoundAhead | undefined;
-}
-
-/**
- * Offers memory for one of an answer's sums, by its index: where the sum is needed next, which
- * saves copying it there. A backend that returns arrays of its own does not ask.
- */
-export type SumMemory = (sum: number, length: number) => Float32Array | undefined;
-
-export interface GradientAnswer {
-  /**
-   * The fewest nodes of the summation tree that cover the shards, one for each sum in `flats`, in
-   * shard order.
-   */
-  readonly nodes: TreeNode[];
-  /**
-   * Sums of gradients and batch statistics, already weighted by n_shard / n_batch or the outcomes'
-   * weights. The caller frees them.
-   */
-  readonly flats: Float32Array[];
-  /** Mean loss and metrics of each shard, unweighted, in ascending shard order. */
-  readonly outcomes: ShardOutcome[];
-  /**
-   * Bytes copied to and from the device for these shards, weights included; absent where the
-   * backend computes in the host's memory.
-   */
-  readonly copied?: Readonly<CopiedBytes>;
-}
-
-/** The same with sums that stay on the GPU. The caller disposes them. */
-export interface KeptAnswer extends Omit<GradientAnswer, 'flats'> {
-  readonly tensors: Tensor[];
-  readonly rounded: Rounded;
-}
-
-/** The shards of one WORK, with all that their gradients are computed from. */
-export interface ShardsToSum extends Pick<
+import type {
+  GradientAnswer,
   GradientJob,
-  'phase' | 'round' | 'shards' | 'shardDone' | 'table'
-> {
-  readonly samplePosition: number | undefined;
-  readonly nodes: readonly TreeNode[];
-  /** Samples in each shard of the batch. */
-  readonly sizes: readonly number[];
-  /** The part of each gradient and sum that is rounded. */
-  readonly rounded: Rounded;
-  readonly weights: WeightsByNetwork;
-  readonly fieldsOf: (shard: number) => FieldBytes[];
-  readonly random: DeclaredInputs;
-}
-
-export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
+  KeptAnswer,
+  ShardsToSum,
+  SumMemory,
+  Sums,
+} from './gradient-job.ts';
 
 export function createGradient(
   context: ComputeContext,

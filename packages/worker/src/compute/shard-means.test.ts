@@ -16,8 +16,9 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { createCompute, type LocalCompute } from './compute.ts';
-import type { GradientAnswer } from './shard-gradients.ts';
+import { createCompute } from './compute.ts';
+import type { LocalCompute } from './compute-interface.ts';
+import type { GradientAnswer } from './gradient-job.ts';
 import { cpu } from './testing.ts';
 
 interface Context {

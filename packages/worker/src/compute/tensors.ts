@@ -1,5 +1,6 @@
 /** Inputs and results of a recipe's functions: from plain arrays to tensors, and back. */
 import {
+  type DataInput,
   dataInputs,
   emptyFlat,
   type PhaseResult,
@@ -123,4 +124,12 @@ export function statsOf(names: readonly string[], scalars: readonly ArrayLike<nu
 
 function zeros(metrics: Stats['metrics']): Stats['metrics'] {
   return Object.fromEntries(Object.keys(metrics).map((name) => [name, 0]));
+}
+
+/** The samples of one shard, of one field of the data. */
+export interface FieldBytes {
+  readonly input: DataInput;
+  readonly bytes: Uint8Array;
+  /** The rows of all samples and the ids of these, if the worker has such a table. */
+  readonly inTable?: { readonly rows: Uint8Array; readonly ids: Uint32Array };
 }

@@ -10,7 +10,9 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import { type ComputeOptions, createCompute, type LocalCompute } from './compute.ts';
+import { createCompute } from './compute.ts';
+import type { LocalCompute } from './compute-interface.ts';
+import type { ComputeOptions } from './compute-context.ts';
 
 export const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');

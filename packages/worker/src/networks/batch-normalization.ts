@@ -4,8 +4,9 @@
  * variables, and reads gamma and beta even where it has none.
  */
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import { inputOf, type Layer } from './layers.ts';
+import { inputOf } from './layers.ts';
 import type { Pass } from './pass.ts';
+import type { Layer } from './network-rules.ts';
 
 export type LayerVariable = Omit<LayersModel['weights'][number], 'val'> & { val: Tensor };
 

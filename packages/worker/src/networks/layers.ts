@@ -2,10 +2,9 @@
  * Layers of TF.js that compute in another way than TF.js's own, to the same result but for
  * rounding. Each function leaves other layers alone.
  */
-import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
+import type { Tensor, Tf } from '@lockstep/shared';
 import { remembered } from './kv-cache.ts';
-
-export type Layer = LayersModel['layers'][number];
+import type { Layer } from './network-rules.ts';
 
 interface Weight {
   read(): Tensor;

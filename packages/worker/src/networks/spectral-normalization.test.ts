@@ -13,7 +13,8 @@ import {
   uniform,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import { type LocalCompute, createCompute } from '../compute/compute.ts';
+import { createCompute } from '../compute/compute.ts';
+import type { LocalCompute } from '../compute/compute-interface.ts';
 import { buildNetworks } from './networks.ts';
 import { plainPass } from './pass.ts';
 

@@ -1,8 +1,9 @@
 /** How a process of a team answers the requests of its worker, with a backend of its own. */
 import { atOnce, createLog, free, type RunSettings, systemClock } from '@lockstep/shared';
 import { type Backend, backendFor, loadBackend } from '@lockstep/tensorflow';
-import { createCompute, type LocalCompute } from '../compute/compute.ts';
-import type { GradientAnswer } from '../compute/shard-gradients.ts';
+import { createCompute } from '../compute/compute.ts';
+import type { LocalCompute } from '../compute/compute-interface.ts';
+import type { GradientAnswer } from '../compute/gradient-job.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
 import { openListener } from '../mesh/listener.ts';
 import { createMesh, type Mesh } from '../mesh/mesh.ts';

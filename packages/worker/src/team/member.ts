@@ -15,7 +15,7 @@ import {
   movedLength,
   type RegionOffer,
 } from '@lockstep/shared';
-import type { GradientAnswer } from '../compute/shard-gradients.ts';
+import type { GradientAnswer } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
 import {
   type PayloadLayout,

@@ -19,9 +19,9 @@ import {
   type Work,
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
-import type { DescribeJob, GenerateJob, EvaluationJob } from '../compute/compute.ts';
+import type { DescribeJob, GenerateJob, EvaluationJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica/replica.ts';
-import type { GradientAnswer, GradientJob } from '../compute/shard-gradients.ts';
+import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
 
 /** A job as it is sent to a process: without its tensors. */

@@ -1,7 +1,8 @@
 /** Opens the backend of a worker: in its own process, or in a team of processes. */
 import { findLauncher, type Log, type Recipe, systemClock } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
-import { type Compute, createCompute } from '../compute/compute.ts';
+import { createCompute } from '../compute/compute.ts';
+import type { Compute } from '../compute/compute-interface.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
 import { createTableReader } from '../compute/sample-table.ts';
 import { ascending } from '../compute/shard-gradients.ts';

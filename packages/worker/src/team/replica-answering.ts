@@ -3,7 +3,7 @@
  * (`team-replica.ts`).
  */
 import { atOnce, type Clock, type RunSettings } from '@lockstep/shared';
-import type { Compute } from '../compute/compute.ts';
+import type { Compute } from '../compute/compute-interface.ts';
 import { checksumOfReplica, createReplica } from '../compute/replica/create-replica.ts';
 import type { Replica, ReplicaRound } from '../compute/replica/replica.ts';
 import { allReduce, type Sums } from '../mesh/all-reduce.ts';

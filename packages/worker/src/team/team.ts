@@ -21,8 +21,9 @@ import {
   threadsBeside,
   type Timer,
 } from '@lockstep/shared';
-import { ascending, type GradientAnswer } from '../compute/shard-gradients.ts';
-import type { Compute } from '../compute/compute.ts';
+import { ascending } from '../compute/shard-gradients.ts';
+import type { GradientAnswer } from '../compute/gradient-job.ts';
+import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
 import type { Devices } from './devices.ts';
 import type { ComputeFacts, Task } from './messages.ts';

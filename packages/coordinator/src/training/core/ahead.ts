@@ -16,16 +16,7 @@ import {
   isGridDue,
   isStepBoundary,
 } from './cursor.ts';
-import type { State, Worker } from './state.ts';
-
-/**
- * The rounds that a worker of a star was told of, and has not begun: from `round` to `endRound`.
- */
-export interface HandedOut {
-  readonly shards: readonly number[];
-  round: number;
-  readonly endRound: number;
-}
+import type { HandedOut, State, Worker } from './state.ts';
 
 /** Whether training pauses after the step of this cursor, since the coordinator needs the model. */
 export function pausesAfterStep({ plan, restStep }: State, cursor: Cursor): boolean {

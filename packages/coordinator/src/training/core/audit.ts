@@ -7,16 +7,14 @@
  * since what is compared is what workers send: sums over subtrees.
  */
 import { sequence, streams, uniform } from '@lockstep/shared';
-import { readyWorkers, shardsOwed, type State, type Task, type Worker } from './state.ts';
-
-export interface Audit {
-  readonly shards: readonly number[];
-  /**
-   * Hashes of workers' results for these shards so far, by the worker's name: a machine that joins
-   * again is no second opinion.
-   */
-  readonly answers: Map<string, string[]>;
-}
+import {
+  type Audit,
+  readyWorkers,
+  shardsOwed,
+  type State,
+  type Task,
+  type Worker,
+} from './state.ts';
 
 /**
  * How many times one worker may compute the same audited shards. The second time it can correct an

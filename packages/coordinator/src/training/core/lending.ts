@@ -6,19 +6,13 @@ import { deviceKindOf, maximumMembers } from '@lockstep/shared';
 import { describeHandingOut } from './ahead.ts';
 import { isStepBoundary } from './cursor.ts';
 import type { Lending } from './plan.ts';
-import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
+import { type Choice, isIdle, readyWorkers, type State, type Worker } from './state.ts';
 
 /**
  * Computing time of a round from which one worker on a CPU gains too little by a replica: a stop
  * would wait for that round.
  */
 const longRoundMs = 1000;
-
-export interface Choice {
-  readonly way: 'star' | 'replicas';
-  /** The way and its reason, in sentences for people. */
-  readonly reason: string;
-}
 
 /**
  * The workers that would borrow the model now: those that are idle or have it, without spares, and

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { lateAfterMs, learn, median, type Pace, type WorkerPace } from './pace.ts';
+import { lateAfterMs, learn, median } from './pace.ts';
+import type { Pace, WorkerPace } from './state.ts';
 
 const fresh = (): WorkerPace => ({ slowness: 1, recent: [] });
 

@@ -10,20 +10,15 @@ import type { PeerId } from '@lockstep/shared';
 import { mayCompute } from './audit.ts';
 import { canReturn } from './replicas.ts';
 import { noteLate } from './quarantine.ts';
-import { isIdle, readyWorkers, shardsOwed, type State, type Worker } from './state.ts';
-
-/** How long workers took for a shard in their last answers, in ms, by kind of work. */
-export type Pace = Map<number, number[]>;
-
-export interface WorkerPace {
-  /**
-   * How many times longer than usual a worker takes for a shard: the more, the fewer shards it is
-   * given.
-   */
-  slowness: number;
-  /** The worker's last times for a shard, as multiples of the usual time. */
-  readonly recent: number[];
-}
+import {
+  isIdle,
+  type Pace,
+  readyWorkers,
+  shardsOwed,
+  type State,
+  type Worker,
+  type WorkerPace,
+} from './state.ts';
 
 const timesKept = 64;
 const timesNeeded = 4;

@@ -1,18 +1,6 @@
 /** Quarantine: a worker that is late again and again gets no work for a while. */
 import type { State, Worker } from './state.ts';
 
-export interface Reliability {
-  /** How many of the worker's answers in a row were in time or, below zero, late. */
-  streak: number;
-  /**
-   * When the worker was given the first WORK of those that it was late with in a row; undefined
-   * while there is none.
-   */
-  lateSinceMs: number | undefined;
-  quarantines: number;
-  quarantinedUntilMs: number;
-}
-
 const latesBeforeQuarantine = 4;
 /**
  * How long a worker must have been late before its quarantine: one pause of the system can make it

@@ -2,16 +2,15 @@
  * Effects of the core that only report, and change nothing in the run: for the log, metrics and the
  * run's files.
  */
-import type { CarrierName, ErrorCode } from '@lockstep/shared';
+import type { CarrierName, ErrorCode, Result } from '@lockstep/shared';
 import type { Cursor } from './cursor.ts';
-import type { TaskKind } from './events.ts';
 
 export type Report =
   | { readonly do: 'record'; readonly entry: RecordEntry }
   | {
       readonly do: 'measure';
       readonly worker: string;
-      readonly task: TaskKind;
+      readonly task: Result['task'];
       /** Index of the recipe's phase. Pictures and evaluations have numbers after the phases. */
       readonly phase: number;
       readonly shards: number;

@@ -1,13 +1,8 @@
 /** The whole state of the coordinator's core. */
 import type { Contact, Failure, Hello, PeerId, RoundReport, Stop } from '@lockstep/shared';
-import type { HandedOut } from './ahead.ts';
-import type { Audit } from './audit.ts';
 import type { Cursor, EvaluationBatch } from './cursor.ts';
 import type { Effect, Payload, TaskKind } from './events.ts';
-import type { Choice } from './lending.ts';
-import type { Pace, WorkerPace } from './pace.ts';
 import type { Plan } from './plan.ts';
-import type { Reliability } from './quarantine.ts';
 
 /** Shards that a worker was given to compute (WORK), and has not answered yet. */
 export interface Work {
@@ -21,6 +16,55 @@ export interface Work {
   /** The shards whose results are still wanted: none once another worker has computed them. */
   shards: readonly number[];
   readonly sinceMs: number;
+}
+
+/**
+ * The rounds that a worker of a star was told of, and has not begun: from `round` to `endRound`.
+ */
+export interface HandedOut {
+  readonly shards: readonly number[];
+  round: number;
+  readonly endRound: number;
+}
+
+export interface Audit {
+  readonly shards: readonly number[];
+  /**
+   * Hashes of workers' results for these shards so far, by the worker's name: a machine that joins
+   * again is no second opinion.
+   */
+  readonly answers: Map<string, string[]>;
+}
+
+export interface Choice {
+  readonly way: 'star' | 'replicas';
+  /** The way and its reason, in sentences for people. */
+  readonly reason: string;
+}
+
+/** How long workers took for a shard in their last answers, in ms, by kind of work. */
+export type Pace = Map<number, number[]>;
+
+export interface WorkerPace {
+  /**
+   * How many times longer than usual a worker takes for a shard: the more, the fewer shards it is
+   * given.
+   */
+  slowness: number;
+  /** The worker's last times for a shard, as multiples of the usual time. */
+  readonly recent: number[];
+}
+
+export interface Reliability {
+  /** How many of the worker's answers in a row were in time or, below zero, late. */
+  streak: number;
+  /**
+   * When the worker was given the first WORK of those that it was late with in a row; undefined
+   * while there is none.
+   */
+  lateSinceMs: number | undefined;
+  quarantines: number;
+  quarantinedUntilMs: number;
 }
 
 /** A worker's copy of the model, from a loan. */

@@ -3,8 +3,7 @@
  * when the run is in doubt.
  */
 import type { PeerId } from '@lockstep/shared';
-import type { Audit } from './audit.ts';
-import type { State, Worker } from './state.ts';
+import type { Audit, State, Worker } from './state.ts';
 
 /**
  * How many names of workers are remembered for audits. Bounds the memory that workers with ever new

@@ -3,7 +3,8 @@
  * code computes numbers.
  */
 import type { Tf } from '@lockstep/shared';
-import type { Accelerator, CopiedBytes } from '../backend.ts';
+import type { Accelerator } from '../backend.ts';
+import type { CopiedBytes } from './streams.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import { type Graph, graphOf, recordableOps } from '../compile/trace.ts';
 import { widenedLate } from '../frozen.ts';
@@ -12,7 +13,8 @@ import { createCombine } from './combine.ts';
 import { openFunctions } from './functions.ts';
 import { type Gpu, type GpuDependencies, openGpu } from './gpu.ts';
 import { createSums } from './sums.ts';
-import { createTransfers, type Staging } from './transfers.ts';
+import { createTransfers } from './transfers.ts';
+import type { Staging } from '../cuda-driver.ts';
 
 export interface NativeAccelerator extends Accelerator {
   readonly copied: Readonly<CopiedBytes>;

@@ -14,11 +14,9 @@ import {
   type UpdateTask,
 } from '@lockstep/shared';
 import { bindingOf, tensorHandle } from '../../binding/binding.ts';
-import type { CopiedBytes } from '../backend.ts';
-import type { Driver } from '../cuda-driver.ts';
+import { type CopiedBytes, openStreams, type Streams, threadsOfBlock } from './streams.ts';
+import type { Driver, Staging } from '../cuda-driver.ts';
 import { kernelsPtx } from './kernels.ptx.ts';
-import { openStreams, type Streams, threadsOfBlock } from './streams.ts';
-import type { Staging } from './transfers.ts';
 
 /** Float32 elements in the GPU's memory. */
 export interface DeviceFlat {

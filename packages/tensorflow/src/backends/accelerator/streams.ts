@@ -4,8 +4,12 @@
  * directions at once.
  */
 import { isSharedMemory, loadKoffi } from '@lockstep/shared';
-import type { CopiedBytes } from '../backend.ts';
 import { checked, type Driver, driverError } from '../cuda-driver.ts';
+
+export interface CopiedBytes {
+  toDevice: number;
+  fromDevice: number;
+}
 
 /**
  * Flags of cuStreamCreate, cuEventCreate and cuMemHostRegister; and cuEventQuery's answer for an

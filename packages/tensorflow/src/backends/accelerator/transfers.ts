@@ -3,14 +3,13 @@
  * small.
  */
 import { elementCount, owningBuffer, type Tensor, type Tf } from '@lockstep/shared';
-import type { Accelerator, CopiedBytes, PackedImages } from '../backend.ts';
+import type { Accelerator, PackedImages } from '../backend.ts';
+import type { CopiedBytes } from './streams.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Functions } from './functions.ts';
 import { buildGraph, typeOf } from './graph-builder.ts';
-
-/** Returns memory of this many elements to upload from. It may be the same at each call. */
-export type Staging = (length: number) => Float32Array;
+import type { Staging } from '../cuda-driver.ts';
 
 /**
  * Tensors begin at multiples of 256 bytes, as those of TensorFlow's allocator do. So they can share

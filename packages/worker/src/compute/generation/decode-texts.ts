@@ -15,7 +15,8 @@ import {
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import { inferencePass } from '../../networks/pass.ts';
 import { chooseToken } from './choose-token.ts';
-import type { Compute, GenerateJob, ComputeContext } from '../compute.ts';
+import type { Compute, GenerateJob } from '../compute-interface.ts';
+import type { ComputeContext } from '../compute-context.ts';
 import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
 import { checked, read, vocabularyOf } from './recipe-logits.ts';
 

@@ -16,7 +16,8 @@ import {
   textGenerator,
 } from '@lockstep/shared';
 import { inferencePass } from '../../networks/pass.ts';
-import type { Compute, ComputeContext } from '../compute.ts';
+import type { Compute } from '../compute-interface.ts';
+import type { ComputeContext } from '../compute-context.ts';
 import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
 import { createGrowingTexts } from './growing-texts.ts';
 import { checked, logitsOf, read, vocabularyOf } from './recipe-logits.ts';

@@ -1,7 +1,7 @@
 /** A worker's part of the evaluation `quality`: it generates images, and computes features. */
 import { loadQualityFeatures } from '@lockstep/outputs';
 import { free, pictureInput, type Tensor } from '@lockstep/shared';
-import type { ComputeContext } from '../compute.ts';
+import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe-functions.ts';
 import type { Rows } from '../tensors.ts';
 

@@ -19,7 +19,8 @@ import {
   type Styling,
   unblended,
 } from '@lockstep/shared';
-import type { GenerateJob, ComputeContext } from '../compute.ts';
+import type { GenerateJob } from '../compute-interface.ts';
+import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe-functions.ts';
 import { checked } from './recipe-logits.ts';
 import { drawInputs } from '../rows.ts';

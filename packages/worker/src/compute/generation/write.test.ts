@@ -10,7 +10,8 @@ import {
 import { loadRecipe } from '@lockstep/models';
 import { fileURLToPath } from 'node:url';
 import { loadWasm } from '../../../../tensorflow/src/backends/wasm.ts';
-import { createCompute, type GenerateJob } from '../compute.ts';
+import { createCompute } from '../compute.ts';
+import type { GenerateJob } from '../compute-interface.ts';
 
 const backend = await loadWasm();
 const { recipe } = await loadRecipe(

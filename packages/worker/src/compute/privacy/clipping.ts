@@ -14,9 +14,9 @@ import {
   stepName,
   updatedNetworks,
 } from '@lockstep/shared';
-import type { PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
+import type { Backend, PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
 import { type Pass, plainPass } from '../../networks/pass.ts';
-import type { ComputeContext } from '../compute.ts';
+import type { Evaluator } from '../evaluate.ts';
 import { fixedRows } from '../fixed-rows.ts';
 import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from '../phase-pass.ts';
 import {
@@ -53,7 +53,10 @@ export interface Clipping {
   dispose(): void;
 }
 
-type Tools = Pick<ComputeContext, 'backend' | 'recipe' | 'networks' | 'evaluator'>;
+interface Tools extends Pick<Model, 'recipe' | 'networks'> {
+  readonly backend: Backend;
+  readonly evaluator: Evaluator;
+}
 
 /** Takes the rows of some samples of a shard, and their noise. */
 type Take = (samples: readonly number[]) => { readonly rows: Rows; readonly drawNoise: DrawNoise };

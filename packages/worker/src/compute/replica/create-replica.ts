@@ -6,7 +6,7 @@ import {
   type ModelSegment,
   type RunSettings,
 } from '@lockstep/shared';
-import type { Compute } from '../compute.ts';
+import type { Compute } from '../compute-interface.ts';
 import { createHostReplica } from './host-replica.ts';
 import type { Replica, ReplicaOptions } from './replica.ts';
 

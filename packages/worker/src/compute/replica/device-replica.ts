@@ -17,8 +17,8 @@ import {
 } from '@lockstep/shared';
 import { type DeviceFlat, type Gpu, gpuFailure, sliceOnDevice } from '@lockstep/tensorflow';
 import type { Sums } from '../../mesh/all-reduce.ts';
-import type { ComputeContext } from '../compute.ts';
-import type { GradientJob, KeptAnswer } from '../shard-gradients.ts';
+import type { ComputeContext } from '../compute-context.ts';
+import type { GradientJob, KeptAnswer } from '../gradient-job.ts';
 import {
   allocateNetwork,
   changingFlats,

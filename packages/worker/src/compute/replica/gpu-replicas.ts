@@ -1,8 +1,9 @@
 /** Whether a worker keeps replicas on its GPU, and how it creates them. */
 import { LockstepError, replicaArithmetic } from '@lockstep/shared';
 import { type Gpu, gpuFailure } from '@lockstep/tensorflow';
-import type { Compute, ComputeContext } from '../compute.ts';
-import type { GradientJob, KeptAnswer } from '../shard-gradients.ts';
+import type { Compute } from '../compute-interface.ts';
+import type { ComputeContext } from '../compute-context.ts';
+import type { GradientJob, KeptAnswer } from '../gradient-job.ts';
 import { findDisagreement } from './check-gpu.ts';
 import { createDeviceReplica } from './device-replica.ts';
 

@@ -17,7 +17,7 @@ import {
   squaredNormInBlocks,
   type TrainedNetwork,
 } from '@lockstep/shared';
-import type { Compute } from '../compute.ts';
+import type { Compute } from '../compute-interface.ts';
 import { createScratch, sumsOnHost } from './host-sums.ts';
 import type { LentNetwork, Replica, Update, NetworkUpdate } from './replica.ts';
 

@@ -1,7 +1,7 @@
 /** A round's sums in the host's memory, as an all-reduce takes them. */
 import { type Bounds, foldSums, type Rounded, roundedInSlice, sumInto } from '@lockstep/shared';
 import type { Sums } from '../../mesh/all-reduce.ts';
-import type { GradientAnswer } from '../shard-gradients.ts';
+import type { GradientAnswer } from '../gradient-job.ts';
 
 type Scratch = (index: number, length: number) => Float32Array;
 

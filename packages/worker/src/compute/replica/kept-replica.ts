@@ -9,7 +9,7 @@ import {
   modelSegments,
   type RunSettings,
 } from '@lockstep/shared';
-import type { Compute } from '../compute.ts';
+import type { Compute } from '../compute-interface.ts';
 import { checksumOfReplica, createReplica } from './create-replica.ts';
 import type { ModelTransfer, Replica } from './replica.ts';
 

@@ -11,7 +11,7 @@ import type {
   UpdatedNetwork,
 } from '@lockstep/shared';
 import type { Sums } from '../../mesh/all-reduce.ts';
-import type { GradientAnswer, GradientJob } from '../shard-gradients.ts';
+import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
 
 /** A network as it is lent: its optimizer, and the names of that one's arrays. */
 export type LentNetwork = Omit<Loan['networks'][number], 'scalars'>;

@@ -1,0 +1,76 @@
+/** `defineRecipe`, which gives a recipe its types, and a recipe function its settings and needs. */
+import type { Needs } from './needs.ts';
+import type { Recipe, RecipeArguments, Settings } from './recipe.ts';
+
+export interface RecipeFunction<S extends Settings = Settings> {
+  (given: RecipeArguments<S>): Recipe;
+  /** Defaults of the recipe's settings. */
+  readonly settings: S;
+  readonly needs?: Needs;
+}
+
+// Both cases have one return type: with a type for each, the compiler would not mark a typo where
+// it is.
+/**
+ * Returns the recipe or recipe function that it is given, so that editors check it: each network,
+ * input and field must exist.
+ *
+ * @example
+ * import { defineRecipe } from 'lockstep';
+ *
+ * export default defineRecipe({
+ *   name: 'linear',
+ *   batchSize: 64,
+ *   epochs: 3,
+ *   data: { image: { shape: [28, 28, 1], range: [0, 1] }, label: { shape: [], dtype: 'int32', classes: 10 } },
+ *   inputs: {},
+ *   networks: {
+ *     classifier: (tf) =>
+ *       tf.sequential({ layers: [tf.layers.flatten({ inputShape: [28, 28, 1] }), tf.layers.dense({ name: 'logits', units: 10 })] }),
+ *   },
+ *   phases: [
+ *     {
+ *       name: 'classify',
+ *       updates: 'classifier',
+ *       inputs: ['image', 'label'],
+ *       loss: ({ tf, networks, image, label }) => ({ loss: tf.losses.softmaxCrossEntropy(tf.oneHot(label, 10), networks.classifier(image)) }),
+ *     },
+ *   ],
+ *   optimizers: { classifier: { kind: 'adam', learningRate: 1e-3 } },
+ * });
+ */
+export function defineRecipe<
+  const N extends string,
+  const I extends string,
+  const D extends string = never,
+  const C extends string = never,
+  const B extends string = never,
+>(recipe: Recipe<N, I, D, C, B> | ((given: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
+/**
+ * Defines a recipe as a function of the data and of settings. `settings` holds their defaults,
+ * which `--set width=128` changes. `needs` says how the data is to be prepared for it, such as
+ * `{ classes: true }` for a classifier.
+ *
+ * @example
+ * import { defineRecipe, type Recipe } from 'lockstep';
+ *
+ * declare function autoencoder(shape: readonly number[], width: number): Recipe;
+ * export default defineRecipe(
+ *   ({ data, settings }) => autoencoder(data['image']!.shape, settings.width),
+ *   { width: 64 },
+ * );
+ */
+export function defineRecipe<S extends Settings>(
+  make: (given: RecipeArguments<S>) => Recipe,
+  settings: S,
+  needs?: Needs<NoInfer<S>>,
+): RecipeFunction<S>;
+export function defineRecipe(
+  recipe: object | ((given: RecipeArguments) => Recipe),
+  settings: Settings = {},
+  needs?: Needs,
+): object {
+  return typeof recipe === 'function'
+    ? Object.assign((given: RecipeArguments) => recipe(given), { settings }, needs && { needs })
+    : recipe;
+}

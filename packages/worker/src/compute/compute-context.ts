@@ -1,0 +1,31 @@
+/** What `createCompute` builds, and hands to each of its parts. Types only. */
+import type { Recipe, RunSettings } from '@lockstep/shared';
+import type { Backend } from '@lockstep/tensorflow';
+import type { Device } from './device.ts';
+import type { Evaluator } from './evaluate.ts';
+import type { HeldWeights } from './held-weights.ts';
+import type { Clipping } from './privacy/clipping.ts';
+import type { Networks } from './recipe-functions.ts';
+
+export interface ComputeOptions {
+  readonly backend: Backend;
+  readonly recipe: Recipe;
+  readonly run: Pick<
+    RunSettings,
+    'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases' | 'privacy'
+  > &
+    Partial<Pick<RunSettings, 'recipe'>>;
+}
+
+export interface ComputeContext extends ComputeOptions {
+  readonly networks: Networks;
+  readonly evaluator: Evaluator;
+  readonly held: HeldWeights;
+  /**
+   * The GPU that adds shards and makes noise, if the backend has one and the run's arithmetic lets
+   * it.
+   */
+  readonly device: Device | undefined;
+  /** The clipping that computes the phases of a private run that read data. */
+  readonly clipping?: Clipping | undefined;
+}

@@ -1,0 +1,114 @@
+/** The interface of a worker's computations, in one process or in a team. Types only. */
+import type { Manifests, Rounded, ShardOutcome, Work } from '@lockstep/shared';
+import type { Averages } from './held-weights.ts';
+import type { LentNetwork, Replica, ReplicaCheck, ReplicaOptions } from './replica/replica.ts';
+import type { GradientAnswer, GradientJob, ShardsJob, SumMemory } from './gradient-job.ts';
+
+/** Which images, rows or texts to generate. */
+export interface GenerateJob extends Pick<
+  Work,
+  'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'
+> {
+  readonly count: number;
+  readonly averages?: Averages;
+  /** For the recipe's `edit`: how much changes, and the bytes of an image with its mask. */
+  readonly strength?: number;
+  readonly samples?: Uint8Array;
+  /** Called with each token of the first text, as soon as it is chosen. */
+  readonly onToken?: (token: number, index: number) => void;
+  /** Called with the share of the job that is done, from 0 to 1. */
+  readonly onProgress?: ((share: number) => Promise<void>) | undefined;
+}
+
+export interface DescribeJob extends Pick<GenerateJob, 'onProgress'> {
+  /** Samples of the input that `describe` reads, as bytes of an array [count, ...shape]. */
+  readonly samples: Uint8Array;
+  readonly count: number;
+  readonly averages?: Averages;
+}
+
+export interface EvaluationJob extends ShardsJob {
+  readonly evaluation: number;
+  readonly rows: NonNullable<Work['rows']>;
+  readonly averages?: Averages;
+}
+
+export interface EvaluatedShard extends ShardOutcome {
+  /** The result of the evaluation `quality`, in place of metrics (`FeaturesOf`). */
+  readonly features?: Float32Array;
+}
+
+export interface Compute {
+  readonly manifests: Manifests;
+  /**
+   * Number of elements of the longest sum that `gradient` returns in any phase, batch statistics
+   * included.
+   */
+  readonly longestGradient: number;
+  /** By phase, the part of its gradient that `--wire` rounds. */
+  readonly rounded: readonly Rounded[];
+  /**
+   * Replaces a network's weights, and its state, if it has any. A state that ends before its frozen
+   * weights keeps those that were set last. The arrays must not change as long as this version is
+   * used.
+   */
+  setWeights(network: string, version: number, flat: Float32Array, state?: Float32Array): void;
+  /** Whether it needs `setWeights` for a network, although its replica has those weights. */
+  lacks?(network: string): boolean;
+  /**
+   * Computes the summed gradients of a job's shards. One call at a time. Throws `compute-failed`
+   * when the backend fails.
+   */
+  gradient(job: GradientJob, memory?: SumMemory): Promise<GradientAnswer>;
+  /** Whether this device needs norms of gradients summed block by block. */
+  readonly isNormInBlocks?: boolean;
+  /**
+   * Finds out whether its GPU updates weights with the coordinator's bits. Absent if replicas stay
+   * in the host's memory.
+   */
+  checkReplica?(warn: (sentence: string) => void): Promise<ReplicaCheck>;
+  /**
+   * Creates an empty replica where it computes: on its GPU, or in the processes of its team.
+   * Undefined if it cannot.
+   */
+  createReplica?(
+    networks: readonly LentNetwork[],
+    options: ReplicaOptions,
+  ): Promise<Replica | undefined>;
+  /**
+   * Does what it can of a job that may come next, without that job's weights: it draws random
+   * inputs, and a GPU begins to compute. Absent if the implementation does so by itself.
+   */
+  workAhead?(job: Pick<GradientJob, 'round' | 'shards'>): void;
+  /**
+   * Generates pictures, or tokens of texts. As far as whole grids go, the first ones of a set have
+   * equal bits, however many follow.
+   */
+  generate(job: GenerateJob): Promise<Float32Array>;
+  /**
+   * Computes an evaluation's metrics for each shard, as means over its samples, in ascending shard
+   * order.
+   */
+  evaluate(job: EvaluationJob): Promise<EvaluatedShard[]>;
+  /**
+   * Computes, for each sample, its features, then the probability of each class. Only for a recipe
+   * with `describe`.
+   */
+  describe(job: DescribeJob): Promise<Float32Array>;
+  /**
+   * Computes the hash that shows whether workers compute equal bits. `warn` is called with what a
+   * person should know of the recipe.
+   */
+  fingerprint(warn?: (sentence: string) => void): Promise<string>;
+  dispose(): void;
+}
+
+/** A `Compute` whose backend is loaded in this process, and not in others (`team/team.ts`). */
+export interface LocalCompute extends Compute {
+  workAhead(job: Pick<GradientJob, 'round' | 'shards'>): void;
+  version(network: string): number | undefined;
+  /**
+   * Number of tensors that the backend holds: constant from one job to the next, unless some leak.
+   */
+  tensorCount(): number;
+}
