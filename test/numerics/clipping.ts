@@ -6,10 +6,15 @@ import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { ComputeOptions } from '../../packages/worker/src/compute/compute-context.ts';
+import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
 import { busyWeights } from './setup.ts';
 
-export async function computeOf(backend: Backend, recipe: Recipe, run: ComputeOptions['run']) {
+export async function computeOf(
+  backend: Backend,
+  recipe: Recipe,
+  run: ComputeOptions['run'],
+): Promise<LocalCompute> {
   const compute = await createCompute({ backend, recipe, run: { arithmetic: 5, ...run } });
   Object.entries(compute.manifests).forEach(([network, manifest], index) =>
     compute.setWeights(

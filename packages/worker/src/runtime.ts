@@ -85,21 +85,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     ignore,
   };
   const transport = options.connect({
-    up() {
-      observer.connected(true);
-      tell({ type: 'up' });
-    },
-    down() {
-      answers.drop();
-      observer.connected(false);
-      tell({ type: 'down' });
-    },
-    refused: (reason) =>
-      tell({
-        type: 'failed',
-        code: 'refused',
-        reason: `The coordinator refused this worker: ${reason}`,
-      }),
+    ...connectionEvents(observer, tell, answers.drop),
     message: (pieces) => take(receive(pieces, receiver)),
   });
   sharing.listen((frames) => take(receive(frames, receiver)));
@@ -142,6 +128,31 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   await transport.close(lingerMs);
   sharing.close();
   return outcome;
+}
+
+/** Turns the changes of the connection into events. A lost one also drops waiting answers. */
+function connectionEvents(
+  observer: Observer,
+  tell: (event: Event) => void,
+  dropAnswers: () => void,
+): Omit<ClientEvents, 'message'> {
+  return {
+    up() {
+      observer.connected(true);
+      tell({ type: 'up' });
+    },
+    down() {
+      dropAnswers();
+      observer.connected(false);
+      tell({ type: 'down' });
+    },
+    refused: (reason) =>
+      tell({
+        type: 'failed',
+        code: 'refused',
+        reason: `The coordinator refused this worker: ${reason}`,
+      }),
+  };
 }
 
 /**

@@ -243,17 +243,7 @@ async function trainOrFinish(
     backend: await chooseBackend(resolved, known, log.info),
   };
   const devices = await devicesFor(options, prepared.plan, run, expected, log);
-  const isDefaultBatch = options.batchSize === undefined && options.shards === undefined;
-  const isTrial = options.steps !== undefined && prepared.plan.recipeFile === undefined;
-  const notes = [
-    sharingNote(options, devices),
-    workNote(
-      { ...options, ...prepared.plan.run, ...devices, isDefaultBatch },
-      origin.resumes !== undefined,
-    ),
-    ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate, isTrial),
-  ];
-  for (const note of notes) if (note !== undefined) log.warn(note);
+  warnOfUnsuitableOptions(options, prepared, devices, origin, log);
   const guessedDevices =
     expected.isGuess && prepared.plan.dependsOnDevices ? expected.kind : undefined;
   return runSession({
@@ -273,6 +263,28 @@ async function trainOrFinish(
     driver,
     earlyHealth,
   });
+}
+
+/** Warns of shared devices, of workers without enough work, and of schedules that do not fit. */
+function warnOfUnsuitableOptions(
+  options: Options,
+  prepared: PreparedRun,
+  devices: Devices,
+  origin: Origin,
+  log: Log,
+): void {
+  const { learningRate } = options;
+  const isDefaultBatch = options.batchSize === undefined && options.shards === undefined;
+  const isTrial = options.steps !== undefined && prepared.plan.recipeFile === undefined;
+  const notes = [
+    sharingNote(options, devices),
+    workNote(
+      { ...options, ...prepared.plan.run, ...devices, isDefaultBatch },
+      origin.resumes !== undefined,
+    ),
+    ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate, isTrial),
+  ];
+  for (const note of notes) if (note !== undefined) log.warn(note);
 }
 
 /**

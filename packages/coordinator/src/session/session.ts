@@ -129,54 +129,24 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
     const { plan, start, previewer } = await planOf(session, endpoint, () => served);
     reporting = await startReporting(session, plan, start.cursor.step, () => served, ends);
     const { http, metrics, progress, sinks } = reporting;
-    const { recipe, dataset, heldOut } = prepared;
+    const { dataset, heldOut } = prepared;
     const batches = dataset.batches(plan, prepared.key?.sampler);
     await Promise.all([
       batches.until(start.cursor),
       start.evaluation && heldOut!.until(start.evaluation),
     ]);
-    const isOpenToRead = session.metricsToken === undefined && !isLoopback(http.host);
-    announce({
-      endpoint,
-      url: http.url,
-      link: http.link(),
-      isOpenToRead,
-      hasKeys: keys !== undefined,
-      options,
-      prepared,
-      run,
-      log,
-    });
-    session.driver?.announce(http.link());
+    announceSession(session, endpoint, http);
     await run.begun();
-    const parts = {
+    served = serve({
+      ...servingOptions(session, plan),
       plan,
       start,
-      recipe,
-      dataset,
-      heldOut,
       batches,
-      best,
-      watch,
       transport,
       previewer,
       metrics,
       progress,
       sinks,
-      log,
-    };
-    served = serve({
-      ...run,
-      ...parts,
-      driver: session.driver,
-      carriers: createCarriers(options.carrier),
-      // All cores: local workers wait while the weights are updated.
-      threads: createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
-      clock: clockOf(session),
-      learningRate: options.learningRate,
-      trace: options.trace
-        ? createTrace({ plan, directory: directory.path, clock: clockOf(session), log })
-        : undefined,
       participants: (workers) => localWorkers?.watch(workers.values()),
     });
     const { runtime } = served;
@@ -214,6 +184,49 @@ export async function runSession(session: SessionOptions): Promise<Summary | und
   }
 }
 
+/** Says where the run listens, and where its live page is. */
+function announceSession(session: SessionOptions, endpoint: string, http: HttpServer): void {
+  const { options, prepared, run, keys, log } = session;
+  const isOpenToRead = session.metricsToken === undefined && !isLoopback(http.host);
+  announce({
+    endpoint,
+    url: http.url,
+    link: http.link(),
+    isOpenToRead,
+    hasKeys: keys !== undefined,
+    options,
+    prepared,
+    run,
+    log,
+  });
+  session.driver?.announce(http.link());
+}
+
+/** Returns what `serve` takes from the session: the run's files, its data, and what flags choose. */
+function servingOptions(session: SessionOptions, plan: Plan) {
+  const { options, prepared, run, best, watch, driver, log } = session;
+  const { recipe, dataset, heldOut } = prepared;
+  const clock = clockOf(session);
+  return {
+    ...run,
+    recipe,
+    dataset,
+    heldOut,
+    best,
+    watch,
+    driver,
+    clock,
+    log,
+    carriers: createCarriers(options.carrier),
+    // All cores: local workers wait while the weights are updated.
+    threads: createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
+    learningRate: options.learningRate,
+    trace: options.trace
+      ? createTrace({ plan, directory: run.directory.path, clock, log })
+      : undefined,
+  };
+}
+
 type Reporting = Awaited<ReturnType<typeof startReporting>>;
 
 /**
@@ -227,9 +240,9 @@ async function startReporting(
   served: () => RunServices | undefined,
   ends: Ends,
 ) {
-  const { options, prepared, run, onStep, log } = session;
+  const { options, prepared, run, log } = session;
   const { directory } = run;
-  const { recipe, dataset } = prepared;
+  const { recipe } = prepared;
   const { nowMs } = systemClock;
   const about = {
     name: recipe.name,
@@ -287,14 +300,23 @@ async function startReporting(
     isInBackground: isInBackground(session),
   });
   ends.push(http.close, lastScrape.wait, live.end);
+  const sinks = [live.stats, ...createSinks(session, plan, step)];
+  return { metrics, progress, http, sinks };
+}
+
+/** Creates the sinks that need no server: advice, TensorBoard's files, and a program's steps. */
+function createSinks(
+  { options, prepared: { dataset }, run: { directory }, onStep, log }: SessionOptions,
+  plan: Plan,
+  step: number,
+) {
   const tensorboard = {
     directory: join(directory.path, 'tensorboard'),
     term: plan.term,
     step,
     log,
   };
-  const sinks = [
-    live.stats,
+  return [
     createGpuAdvice(plan.run, log),
     createNetworkAdvice(plan, hostname(), log),
     ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
@@ -302,7 +324,6 @@ async function startReporting(
       ? []
       : [createTrainingSteps({ plan, samples: dataset.count, emit: onStep })]),
   ];
-  return { metrics, progress, http, sinks };
 }
 
 async function bind(

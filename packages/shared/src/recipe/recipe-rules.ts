@@ -306,20 +306,33 @@ export function checkRecipe(value: unknown, subject: string): Recipe {
  * Throws if a recipe refers to a network, an input or a field that it does not have, or uses a name
  * twice, or a reserved one.
  */
-function checkNames(recipe: Fields, fail: (field: string, problem: string) => never): void {
-  const {
-    data = {},
-    phases,
-    evaluations = [],
-    optimizers,
-    spectralNormalization = [],
-    describe,
-    conditionedOn,
-  } = recipe;
+function checkNames(recipe: Fields, fail: Fail): void {
+  checkDeclaredNames(recipe, fail);
+  checkSampling(recipe, fail);
+  checkOptimizers(recipe, fail);
+  for (const network of recipe.spectralNormalization ?? [])
+    checkList('spectralNormalization', network, 'network', Object.keys(recipe.networks), fail);
+  checkReadInputs(recipe, fail);
+  const { phases, evaluations = [] } = recipe;
+  for (const [field, named] of Object.entries({ phases, evaluations }))
+    named.forEach(({ name }, index) => {
+      if (named.findIndex((other) => other.name === name) !== index)
+        fail(`${field}[${index}].name`, `'${name}' is used twice`);
+    });
+}
+
+type Fail = (field: string, problem: string) => never;
+
+/** Returns the names of the inputs that hold samples of the data. */
+function sampleNames({ real, data = {} }: Fields): string[] {
+  return [...(real === undefined ? [] : [realName]), ...Object.keys(data)];
+}
+
+/** Throws if a field, an input or a base has a name that is reserved or taken. */
+function checkDeclaredNames(recipe: Fields, fail: Fail): void {
+  const { data = {} } = recipe;
   const networks = Object.keys(recipe.networks);
   const inputs = Object.keys(recipe.inputs);
-  const samples = [...(recipe.real === undefined ? [] : [realName]), ...Object.keys(data)];
-
   const reserved = [realName, stepName, 'tf', 'networks'];
   for (const [field, names] of Object.entries({ data: Object.keys(data), inputs }))
     for (const name of names)
@@ -329,7 +342,12 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
     if (Object.hasOwn(data, name)) fail(`data.${name}`, 'has the same name as one of the inputs');
   for (const name of Object.keys(recipe.bases ?? {}))
     if (networks.includes(name)) fail(`bases.${name}`, 'has the same name as a network');
+}
 
+/** Throws unless `generate`, `describe` and `conditionedOn` have the fields that they need. */
+function checkSampling(recipe: Fields, fail: Fail): void {
+  const { data = {}, describe, conditionedOn } = recipe;
+  const samples = sampleNames(recipe);
   const written = textGenerator(recipe as unknown as Recipe);
   if (written !== undefined && data[written.continues]?.classes === undefined)
     fail(
@@ -364,22 +382,12 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
     if (!isClass && !isCaption)
       fail('conditionedOn', `names neither classes nor captions: '${conditionedOn}' ${wanted}`);
   }
+}
 
-  /**
-   * Throws unless each network or input that a part of the recipe names is `known`, and named once.
-   */
-  const checkList = (
-    field: string,
-    names: string | readonly string[],
-    kind: 'network' | 'input',
-    known: readonly string[],
-  ): void =>
-    [names].flat().forEach((name, index) => {
-      const path = typeof names === 'string' ? field : `${field}[${index}]`;
-      if (!known.includes(name))
-        fail(path, `names no ${kind}: '${name}' (${kind}s are ${known.join(', ')})`);
-      if (names.indexOf(name) !== index) fail(path, `names '${name}' twice`);
-    });
+/** Throws unless networks and optimizers belong together, one to one. */
+function checkOptimizers(recipe: Fields, fail: Fail): void {
+  const { optimizers } = recipe;
+  const networks = Object.keys(recipe.networks);
   for (const network of networks)
     if (!Object.hasOwn(optimizers, network))
       fail(`optimizers.${network}`, 'is missing: every network needs one');
@@ -392,17 +400,22 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
         `is exported as '${network}-average', the name of another network`,
       );
   }
-  for (const network of spectralNormalization)
-    checkList('spectralNormalization', network, 'network', networks);
+}
 
+/** Throws unless phases, evaluations and `predict` name networks and inputs that exist. */
+function checkReadInputs(recipe: Fields, fail: Fail): void {
+  const { data = {}, phases, evaluations = [] } = recipe;
+  const networks = Object.keys(recipe.networks);
+  const inputs = Object.keys(recipe.inputs);
+  const samples = sampleNames(recipe);
   phases.forEach(({ updates, inputs: read }, index) => {
-    checkList(`phases[${index}].updates`, updates, 'network', networks);
+    checkList(`phases[${index}].updates`, updates, 'network', networks, fail);
     if (read.every((input) => input === stepName))
       fail(
         `phases[${index}].inputs`,
         'must name at least one input with samples, or its loss has nothing to average over',
       );
-    checkList(`phases[${index}].inputs`, read, 'input', [...samples, stepName, ...inputs]);
+    checkList(`phases[${index}].inputs`, read, 'input', [...samples, stepName, ...inputs], fail);
   });
   evaluations.forEach(({ inputs: read }, index) => {
     if (!read.some((input) => samples.includes(input)))
@@ -410,22 +423,33 @@ function checkNames(recipe: Fields, fail: (field: string, problem: string) => ne
         `evaluations[${index}].inputs`,
         "must name 'real' or a field of data: an evaluation goes through the samples of a split",
       );
-    checkList(`evaluations[${index}].inputs`, read, 'input', [...samples, ...inputs]);
+    checkList(`evaluations[${index}].inputs`, read, 'input', [...samples, ...inputs], fail);
   });
   if (recipe.predict !== undefined) {
     const { target, inputs: read } = recipe.predict;
-    checkList('predict.inputs', read, 'input', samples);
+    checkList('predict.inputs', read, 'input', samples, fail);
     if (data[target]?.dtype === undefined || data[target].shape.length > 0)
       fail(
         'predict.target',
         `names no number or class: '${target}' must be a field of data with shape [] and a dtype`,
       );
   }
-  for (const [field, named] of Object.entries({ phases, evaluations }))
-    named.forEach(({ name }, index) => {
-      if (named.findIndex((other) => other.name === name) !== index)
-        fail(`${field}[${index}].name`, `'${name}' is used twice`);
-    });
+}
+
+/** Throws unless each network or input that a part of the recipe names is `known`, and named once. */
+function checkList(
+  field: string,
+  names: string | readonly string[],
+  kind: 'network' | 'input',
+  known: readonly string[],
+  fail: Fail,
+): void {
+  [names].flat().forEach((name, index) => {
+    const path = typeof names === 'string' ? field : `${field}[${index}]`;
+    if (!known.includes(name))
+      fail(path, `names no ${kind}: '${name}' (${kind}s are ${known.join(', ')})`);
+    if (names.indexOf(name) !== index) fail(path, `names '${name}' twice`);
+  });
 }
 
 /** Throws if a recipe has fields that are for generators of images, and is none. */

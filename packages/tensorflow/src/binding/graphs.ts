@@ -71,26 +71,8 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
 
   return {
     loadSavedModel(directory, tags, config) {
-      const options = c.TF_NewSessionOptions();
-      const graph = c.TF_NewGraph();
-      const list = tags.split(',');
-      if (config !== undefined) c.TF_SetConfig(options, config, config.length, status);
-      const session = guarded(() =>
-        c.TF_LoadSessionFromSavedModel(
-          options,
-          null,
-          directory,
-          list,
-          list.length,
-          graph,
-          null,
-          status,
-        ),
-      );
-      c.TF_DeleteSessionOptions(options);
-      if (session === null) c.TF_DeleteGraph(graph);
-      checked(session, 'Failed to load SavedModel: ');
-      models.set((lastId += 1), { session, graph, ports: new Map() });
+      const model = loadSession(runtime, directory, tags, config);
+      models.set((lastId += 1), model);
       return lastId;
     },
 
@@ -141,6 +123,35 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
 
     getNumOfSavedModels: () => models.size,
   };
+}
+
+/** Loads a SavedModel into a new graph and session. */
+function loadSession(
+  { c, status, checked, guarded }: Runtime,
+  directory: string,
+  tags: string,
+  config: Uint8Array | undefined,
+): SavedModel {
+  const options = c.TF_NewSessionOptions();
+  const graph = c.TF_NewGraph();
+  const list = tags.split(',');
+  if (config !== undefined) c.TF_SetConfig(options, config, config.length, status);
+  const session = guarded(() =>
+    c.TF_LoadSessionFromSavedModel(
+      options,
+      null,
+      directory,
+      list,
+      list.length,
+      graph,
+      null,
+      status,
+    ),
+  );
+  c.TF_DeleteSessionOptions(options);
+  if (session === null) c.TF_DeleteGraph(graph);
+  checked(session, 'Failed to load SavedModel: ');
+  return { session, graph, ports: new Map() };
 }
 
 /** An encoded AttrValue whose field 5, `b`, is true. */

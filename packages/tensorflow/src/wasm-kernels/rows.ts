@@ -15,7 +15,15 @@ import { type Inputs, replaceKernel } from './kernel-host.ts';
 const lanes = 8;
 
 export function repairRows(tf: Tf): void {
-  // Whole rows are copied, where TF.js computes the source of each number.
+  speedUpGather(tf);
+  addSegmentSum(tf);
+  repairOneHot(tf);
+  speedUpRowSums(tf);
+  speedUpChannelSums(tf);
+}
+
+/** Copies whole rows, where TF.js computes the source of each number. */
+function speedUpGather(tf: Tf): void {
   replaceKernel(
     tf,
     'GatherV2',
@@ -42,8 +50,10 @@ export function repairRows(tf: Tf): void {
       return result;
     },
   );
+}
 
-  // TF.js lacks it. Rows of one segment are added in their order.
+/** Adds `UnsortedSegmentSum`, which TF.js lacks. Rows of one segment are added in their order. */
+function addSegmentSum(tf: Tf): void {
   type SegmentInputs = Inputs<'x' | 'segmentIds'>;
   replaceKernel(
     tf,
@@ -67,8 +77,10 @@ export function repairRows(tf: Tf): void {
       return result;
     },
   );
+}
 
-  // TF.js writes integers, whose bits are not those of 1 and 0 in float32.
+/** Writes one-hot rows in float32. TF.js writes integers, whose bits are not those of 1 and 0. */
+function repairOneHot(tf: Tf): void {
   replaceKernel(
     tf,
     'OneHot',
@@ -82,9 +94,13 @@ export function repairRows(tf: Tf): void {
       return result;
     },
   );
+}
 
-  // Over the first axes: rows are added to each other, where TF.js transposes first. The additions
-  // are the same.
+/**
+ * Sums over the first axes by adding rows to each other, where TF.js transposes first. The
+ * additions are the same.
+ */
+function speedUpRowSums(tf: Tf): void {
   replaceKernel(tf, 'Sum', (host, { x }: Inputs<'x'>, { axis, keepDims }: SumAttrs) => {
     const axes = [axis].flat();
     const rowShape = x.shape.slice(axes.length);
@@ -99,9 +115,13 @@ export function repairRows(tf: Tf): void {
       host.kernels.add(target, start + row, length);
     return result;
   });
+}
 
-  // Of each channel of pictures, some ten times faster: XNNPACK's pooling takes the mean of each
-  // picture first.
+/**
+ * Computes the sum or mean of each channel of images some ten times faster: XNNPACK's pooling takes
+ * the mean of each image first.
+ */
+function speedUpChannelSums(tf: Tf): void {
   for (const kernelName of ['Sum', 'Mean'])
     replaceKernel(
       tf,

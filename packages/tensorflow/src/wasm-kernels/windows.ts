@@ -18,6 +18,11 @@ import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
 type Geometry = backend_util.Conv2DInfo | backend_util.Conv3DInfo;
 
 export function repairWindows(tf: Tf): void {
+  addDepthwiseGradients(tf);
+  repairMaxPooling(tf);
+}
+
+function addDepthwiseGradients(tf: Tf): void {
   // With x: [batch, height, width, in], filter: [u, v, in, multiplier] and dy: [batch, rows,
   // columns, in * multiplier],
   //   dfilter[u, v, c, m] = sum over batch, row, column of x[.., row * stride + u - top, column * stride + v - left, c] dy[.., c * multiplier + m]
@@ -74,7 +79,9 @@ export function repairWindows(tf: Tf): void {
       return result;
     },
   );
+}
 
+function repairMaxPooling(tf: Tf): void {
   const planes = (
     { shape }: TensorInfo,
     { filterSize, strides, pad, dimRoundingMode }: MaxPoolGradAttrs,

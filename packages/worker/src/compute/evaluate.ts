@@ -9,6 +9,7 @@ import { createPhases } from './phases.ts';
 import {
   callLoss,
   callMetrics,
+  type Model,
   type Networks,
   runGenerate,
   type WeightsByNetwork,
@@ -54,6 +55,38 @@ export function createEvaluator(
     phase,
     compiledFor,
     infer: inference.run,
+    ...createSampling(model, inference, tensors),
+    /** Returns the function that computes an evaluation's metrics. `isRepeated`: of a split. */
+    evaluation(index: number, weights: WeightsByNetwork, isRepeated = false): MeansOf {
+      const { inputs } = recipe.evaluations![index]!;
+      const meansOf = means(
+        `evaluation ${index}`,
+        weights,
+        (networks, inputs) => callMetrics(model, index, networks, inputs),
+        isRepeated,
+      );
+      return async (count, rows) => {
+        const stats = await meansOf(count, rows);
+        return weighed(stats, Object.values(stats.metrics), () =>
+          countNothing(recipe, inputs, count, rows, meansOf),
+        );
+      };
+    },
+    dispose() {
+      dispose();
+      inference.dispose();
+    },
+  };
+}
+
+/** Creates the functions that run a recipe's `generate` and `edit`. */
+function createSampling(
+  model: Model,
+  inference: ReturnType<typeof createInference>,
+  tensors: ReturnType<typeof createInputTensors>,
+) {
+  const { tf, recipe } = model;
+  return {
     /**
      * Generates pictures [count, ...shape of `sampleInput`], with values in the range of that
      * input. Only for a recipe that draws.
@@ -96,26 +129,6 @@ export function createEvaluator(
       const inputs = () => ({ ...tensors(rows, count), ...source() });
       const { samples } = await inference.run(`edit ${count} ${strength}`, weights, inputs, call);
       return samples!;
-    },
-    /** Returns the function that computes an evaluation's metrics. `isRepeated`: of a split. */
-    evaluation(index: number, weights: WeightsByNetwork, isRepeated = false): MeansOf {
-      const { inputs } = recipe.evaluations![index]!;
-      const meansOf = means(
-        `evaluation ${index}`,
-        weights,
-        (networks, inputs) => callMetrics(model, index, networks, inputs),
-        isRepeated,
-      );
-      return async (count, rows) => {
-        const stats = await meansOf(count, rows);
-        return weighed(stats, Object.values(stats.metrics), () =>
-          countNothing(recipe, inputs, count, rows, meansOf),
-        );
-      };
-    },
-    dispose() {
-      dispose();
-      inference.dispose();
     },
   };
 }

@@ -94,7 +94,7 @@ export function createJobs(given: JobsOptions) {
   let mesh: Mesh | undefined;
   let loan: ActiveLoan | undefined;
   let [lending, returning]: [ModelTransfer?, ModelTransfer?] = [];
-  let queue: Promise<void> = Promise.resolve();
+  const enqueue = createQueue(given);
 
   /** Ends the loan after the round under way, or at once if that is `abandonsFrom` or later. */
   const recall = (why: StopCause, abandonsFrom: number): void => {
@@ -104,12 +104,6 @@ export function createJobs(given: JobsOptions) {
   const endLoan = (): void => {
     recall('recalled', 0);
     returning?.cancel();
-  };
-  const enqueue = (job: () => Promise<void>, run?: Run): void => {
-    queue = queue.then(job).catch((error: unknown) => {
-      if (!(error instanceof LockstepError)) log.error(stackOf(error));
-      tell({ ...failure(error), ...(run === undefined ? {} : { run }) });
-    });
   };
   return {
     prepare(run: Run): void {
@@ -174,6 +168,17 @@ export function createJobs(given: JobsOptions) {
       endLoan();
       await mesh?.close();
     },
+  };
+}
+
+/** Creates the function that runs jobs one after the other, and reports their failures. */
+function createQueue({ log, tell }: Pick<JobsOptions, 'log' | 'tell'>) {
+  let queue: Promise<void> = Promise.resolve();
+  return (job: () => Promise<void>, run?: Run): void => {
+    queue = queue.then(job).catch((error: unknown) => {
+      if (!(error instanceof LockstepError)) log.error(stackOf(error));
+      tell({ ...failure(error), ...(run === undefined ? {} : { run }) });
+    });
   };
 }
 

@@ -45,47 +45,7 @@ export function createPhases(
 ) {
   const { tf, recipe, networks } = model;
   const tensors = createInputTensors(tf, recipe);
-  const drawsNoise = Object.values(networks).some((network) => network.drawsNoise);
-
-  const compile = (phase: Phase, count: number, { weights, inputs }: PhaseInputs) => {
-    const where = whereIs(recipe, 'phase', phase);
-    const run = (pass: Pass): void =>
-      void callLoss(model, phase, applyAll(networks, weights, pass), inputs);
-    const noise = drawsNoise ? findNoise(tf, count, where, run) : [];
-    const compiled = backend.compile(
-      eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined),
-    );
-    return {
-      noise,
-      run: (given: PhaseInputs) => naming(where, () => compiled(given)),
-      close: compiled.close,
-    };
-  };
-  /** A compiled function for each phase and shard size. A batch size has at most two of those. */
-  const phases = new Map<string, ReturnType<typeof compile>>();
-
-  /**
-   * The compiled phase, and the noise that its layers draw. The first call for a shard size runs
-   * the loss on `rows` to find it.
-   */
-  const compiledFor = (
-    phase: number,
-    count: number,
-    weights: WeightsByNetwork,
-    rows: () => Rows,
-  ): ReturnType<typeof compile> => {
-    const key = `${phase}/${count}`;
-    if (!phases.has(key))
-      tf.tidy(
-        () =>
-          void phases.set(
-            key,
-            compile(recipe.phases[phase]!, count, { weights, inputs: tensors(rows(), count) }),
-          ),
-      );
-    return phases.get(key)!;
-  };
-
+  const { compiledFor, dispose } = createPhaseCache(backend, model, batchSize, tensors);
   return {
     compiledFor,
     /**
@@ -131,8 +91,60 @@ export function createPhases(
       flat.fill(0, 0, length);
       return { flat, loss: 0, ...stats };
     },
-    dispose: (): void => phases.forEach(({ close }) => close?.()),
+    dispose,
   };
+}
+
+/** Compiles phases when they are first needed, and keeps them. */
+function createPhaseCache(
+  backend: Backend,
+  model: Model,
+  batchSize: number,
+  tensors: ReturnType<typeof createInputTensors>,
+) {
+  const { tf, recipe, networks } = model;
+  const drawsNoise = Object.values(networks).some((network) => network.drawsNoise);
+
+  const compile = (phase: Phase, count: number, { weights, inputs }: PhaseInputs) => {
+    const where = whereIs(recipe, 'phase', phase);
+    const run = (pass: Pass): void =>
+      void callLoss(model, phase, applyAll(networks, weights, pass), inputs);
+    const noise = drawsNoise ? findNoise(tf, count, where, run) : [];
+    const compiled = backend.compile(
+      eagerPhase(model, phase, count, batchSize, backend.readInto !== undefined),
+    );
+    return {
+      noise,
+      run: (given: PhaseInputs) => naming(where, () => compiled(given)),
+      close: compiled.close,
+    };
+  };
+  /** A compiled function for each phase and shard size. A batch size has at most two of those. */
+  const phases = new Map<string, ReturnType<typeof compile>>();
+
+  /**
+   * The compiled phase, and the noise that its layers draw. The first call for a shard size runs
+   * the loss on `rows` to find it.
+   */
+  const compiledFor = (
+    phase: number,
+    count: number,
+    weights: WeightsByNetwork,
+    rows: () => Rows,
+  ): ReturnType<typeof compile> => {
+    const key = `${phase}/${count}`;
+    if (!phases.has(key))
+      tf.tidy(
+        () =>
+          void phases.set(
+            key,
+            compile(recipe.phases[phase]!, count, { weights, inputs: tensors(rows(), count) }),
+          ),
+      );
+    return phases.get(key)!;
+  };
+
+  return { compiledFor, dispose: (): void => phases.forEach(({ close }) => close?.()) };
 }
 
 const refusals: ReadonlySet<string> = new Set(['recipe-invalid', 'numerics-mismatch']);

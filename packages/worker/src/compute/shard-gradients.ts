@@ -36,47 +36,12 @@ export function createGradient(
   inputs: DeclaredInputs,
   roundedIn: readonly Rounded[],
 ) {
-  const { backend, recipe, run, held, device, clipping } = context;
+  const { backend, recipe, held, device, clipping } = context;
   const dataRows = createDataRows();
-  const tableReader = createTableReader(recipe, run);
+  const { shardsOf, outlookOf } = createJobReader(context, inputs, roundedIn);
   const star = device && createDeviceStar(device, context);
   /** The bytes of the weights that were copied to the GPU since the last job. */
   let weightBytes = 0;
-
-  function shardsOf(job: GradientJob, weights: WeightsByNetwork): ShardsToSum {
-    const { phase, round, sampled, samples, shardDone, poisson, samplePosition, table } = job;
-    const batchSize = poisson?.samples ?? job.batchSize ?? run.batchSize;
-    const sizes = shardSizes(batchSize, run.shardCount);
-    const random =
-      poisson === undefined && job.batchSize === undefined
-        ? inputs
-        : createDeclaredInputs(
-            recipe,
-            { seed: poisson?.seed ?? run.seed, batchSize, shardCount: run.shardCount },
-            poisson === undefined ? device?.noise : undefined,
-          );
-    const shards = ascending(job.shards);
-    const fieldsOf =
-      tableReader.fieldsOf(job) ??
-      cutSamples(dataInputsOf(recipe, recipe.phases[phase]!), sizes, sampled ?? shards, samples);
-    const nodes = cover(shards, sizes.length);
-    const place = { phase, round, shards, nodes, sizes, samplePosition, table };
-    return { ...place, rounded: roundedIn[phase]!, weights, fieldsOf, random, shardDone };
-  }
-
-  function outlookOf(
-    { next, round, shards, table }: GradientJob,
-    { weights }: ShardsToSum,
-  ): Outlook {
-    if (next === undefined) return undefined;
-    return () => {
-      const job = { ...next, round: round + 1, shards, table, samples: new Uint8Array(0) };
-      const lacksSamples =
-        dataInputsOf(recipe, recipe.phases[next.phase]!).length > 0 &&
-        tableReader.fieldsOf(job) === undefined;
-      return lacksSamples ? undefined : shardsOf(job, weights);
-    };
-  }
 
   async function compute<Found>(job: GradientJob, sum: (all: ShardsToSum) => Promise<Found>) {
     if ((job.poisson !== undefined) !== (clipping?.covers(job.phase) === true))
@@ -125,6 +90,52 @@ export function createGradient(
     },
     dispose: (): void => star?.dropAhead(),
   };
+}
+
+/** Creates the functions that find the shards, samples and noise of a job, and of its next round. */
+function createJobReader(
+  { recipe, run, device }: ComputeContext,
+  inputs: DeclaredInputs,
+  roundedIn: readonly Rounded[],
+) {
+  const tableReader = createTableReader(recipe, run);
+
+  function shardsOf(job: GradientJob, weights: WeightsByNetwork): ShardsToSum {
+    const { phase, round, sampled, samples, shardDone, poisson, samplePosition, table } = job;
+    const batchSize = poisson?.samples ?? job.batchSize ?? run.batchSize;
+    const sizes = shardSizes(batchSize, run.shardCount);
+    const random =
+      poisson === undefined && job.batchSize === undefined
+        ? inputs
+        : createDeclaredInputs(
+            recipe,
+            { seed: poisson?.seed ?? run.seed, batchSize, shardCount: run.shardCount },
+            poisson === undefined ? device?.noise : undefined,
+          );
+    const shards = ascending(job.shards);
+    const fieldsOf =
+      tableReader.fieldsOf(job) ??
+      cutSamples(dataInputsOf(recipe, recipe.phases[phase]!), sizes, sampled ?? shards, samples);
+    const nodes = cover(shards, sizes.length);
+    const place = { phase, round, shards, nodes, sizes, samplePosition, table };
+    return { ...place, rounded: roundedIn[phase]!, weights, fieldsOf, random, shardDone };
+  }
+
+  function outlookOf(
+    { next, round, shards, table }: GradientJob,
+    { weights }: ShardsToSum,
+  ): Outlook {
+    if (next === undefined) return undefined;
+    return () => {
+      const job = { ...next, round: round + 1, shards, table, samples: new Uint8Array(0) };
+      const lacksSamples =
+        dataInputsOf(recipe, recipe.phases[next.phase]!).length > 0 &&
+        tableReader.fieldsOf(job) === undefined;
+      return lacksSamples ? undefined : shardsOf(job, weights);
+    };
+  }
+
+  return { shardsOf, outlookOf };
 }
 
 async function sumOnHost(

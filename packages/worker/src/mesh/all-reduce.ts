@@ -78,25 +78,8 @@ export async function allReduce(
   { round, shardCount, outcomes: own, nowMs }: Round,
 ): Promise<AllReduceResult> {
   const { size, place, others } = group;
-  const { length, nodes } = sums;
-  const segments = Array.from(
-    { length: segmentsOf(length, size, group.segmentBytes) },
-    (_, segment) => segment,
-  );
-  const boundsOf = (member: number, segment: number): Bounds =>
-    sliceBounds(length, size * segments.length, member * segments.length + segment);
-  const sliceAt = (
-    bounds: Bounds,
-    name: string,
-    fill: (box: () => Float32Array) => Float32Array,
-  ): Slice => {
-    const key = `${name} ${bounds.start} to ${bounds.end} of ${length}`;
-    return {
-      key,
-      flat: fill(() => group.box(key, bounds.end - bounds.start)),
-      rounded: roundedInSlice(bounds, sums.rounded),
-    };
-  };
+  const { nodes } = sums;
+  const { segments, boundsOf, sliceAt } = createSlicing(group, sums);
   const outcomes = [...own];
   let reduceMs = 0;
   const beganMs = nowMs();
@@ -171,6 +154,31 @@ export async function allReduce(
     waitedMs,
     sentBytes: (await Promise.all(sent)).reduce((sum, bytes) => sum + bytes, 0),
   };
+}
+
+/** Cuts the sums into a slice for each member, and each slice into segments. */
+function createSlicing(group: Group, sums: Sums) {
+  const { size } = group;
+  const { length } = sums;
+  const segments = Array.from(
+    { length: segmentsOf(length, size, group.segmentBytes) },
+    (_, segment) => segment,
+  );
+  const boundsOf = (member: number, segment: number): Bounds =>
+    sliceBounds(length, size * segments.length, member * segments.length + segment);
+  const sliceAt = (
+    bounds: Bounds,
+    name: string,
+    fill: (box: () => Float32Array) => Float32Array,
+  ): Slice => {
+    const key = `${name} ${bounds.start} to ${bounds.end} of ${length}`;
+    return {
+      key,
+      flat: fill(() => group.box(key, bounds.end - bounds.start)),
+      rounded: roundedInSlice(bounds, sums.rounded),
+    };
+  };
+  return { segments, boundsOf, sliceAt };
 }
 
 function coversOnce(nodes: readonly TreeNode[], shardCount: number): boolean {

@@ -4,9 +4,8 @@
  * variables, and reads gamma and beta even where it has none.
  */
 import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import { inputOf } from './layers.ts';
+import { inputOf, type Layer } from './layer.ts';
 import type { Pass } from './pass.ts';
-import type { Layer } from './network-rules.ts';
 
 export type LayerVariable = Omit<LayersModel['weights'][number], 'val'> & { val: Tensor };
 

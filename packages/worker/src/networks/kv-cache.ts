@@ -4,7 +4,7 @@
  * here compute each position by itself. A network with any other layer needs whole texts.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import type { Layer } from './network-rules.ts';
+import type { Layer } from './layer.ts';
 
 export interface TextMemory {
   /**

@@ -4,14 +4,10 @@
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import { remembered } from './kv-cache.ts';
-import type { Layer } from './network-rules.ts';
+import { inputOf, type Layer } from './layer.ts';
 
 interface Weight {
   read(): Tensor;
-}
-
-export function inputOf(inputs: Tensor | Tensor[]): Tensor {
-  return Array.isArray(inputs) ? inputs[0]! : inputs;
 }
 
 function replaceCall(tf: Tf, layer: Layer, name: string, call: (input: Tensor) => Tensor): void {

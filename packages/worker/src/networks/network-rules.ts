@@ -7,6 +7,7 @@
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
 import { isBatchNormalization } from './batch-normalization.ts';
 import { isAutomaticName } from './topology.ts';
+import type { Layer } from './layer.ts';
 
 type Refuse = (problem: string) => never;
 
@@ -89,8 +90,6 @@ function ownUntrained(layer: Layer): number {
   };
   return own.length + (cell === undefined ? 0 : ownUntrained(cell));
 }
-
-export type Layer = LayersModel['layers'][number];
 
 /**
  * Lists the layers of a model, of nested models and inside wrappers. `enters` can leave out a layer

@@ -33,6 +33,7 @@ import {
 } from './layers.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
+import type { Layer } from './layer.ts';
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
 import { mayCallRandom, withNoiseOf, withSeededRandom } from './seeded-random.ts';
@@ -105,25 +106,12 @@ async function buildNetwork(
   isPrivate: boolean,
 ): Promise<Network> {
   const where = `Recipe '${recipe.name}', network '${name}'`;
-  const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
-  const [model, given] = await notingSettings(tf, async () => {
-    const built = await build();
-    return [built, await givenNames(built, build)] as const;
-  });
-  checkNetwork(model, where, given);
-  checkWeights(model, where);
+  const [model, given] = await buildModel(tf, recipe, name, where);
   const variables = model.trainableWeights as unknown as LayerVariable[];
   const regularizers = variables.map((variable) => settingsOf(variable)?.regularizer);
   let current: Pass = plainPass;
   const layers = layersOf(model);
-  for (const layer of layers) {
-    composeConvolution(tf, layer);
-    composeAttention(tf, layer);
-    if (isPrivate) composeDense(tf, layer);
-    if (arithmetic < 3) composeEmbedding(tf, layer);
-    if (arithmetic > 1) composeLayerNormalization(tf, layer);
-    if (arithmetic > 2) composeGelu(tf, layer);
-  }
+  for (const layer of layers) composeLayer(tf, layer, arithmetic, isPrivate);
   // For every layer: `some` would stop at the first.
   const hasNoiseLayers = layers.filter((layer) => feedNoise(tf, layer, () => current)).length > 0;
   const trained = model.trainable ? layersOf(model, (layer) => layer.trainable) : [];
@@ -184,6 +172,28 @@ async function buildNetwork(
     },
     dispose: () => void model.dispose(),
   };
+}
+
+/** Builds and checks a network's model. Returns it with the names that its builder has given. */
+async function buildModel(tf: Tf, recipe: Recipe, name: string, where: string) {
+  const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
+  const [model, given] = await notingSettings(tf, async () => {
+    const built = await build();
+    return [built, await givenNames(built, build)] as const;
+  });
+  checkNetwork(model, where, given);
+  checkWeights(model, where);
+  return [model, given] as const;
+}
+
+/** Has a layer compute in the way of this version of the arithmetic (`layers.ts`). */
+function composeLayer(tf: Tf, layer: Layer, arithmetic: number, isPrivate: boolean): void {
+  composeConvolution(tf, layer);
+  composeAttention(tf, layer);
+  if (isPrivate) composeDense(tf, layer);
+  if (arithmetic < 3) composeEmbedding(tf, layer);
+  if (arithmetic > 1) composeLayerNormalization(tf, layer);
+  if (arithmetic > 2) composeGelu(tf, layer);
 }
 
 /**

@@ -4,9 +4,8 @@
  * is ignored: the run's seed decides.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { inputOf } from './layers.ts';
+import { inputOf, type Layer } from './layer.ts';
 import type { Pass } from './pass.ts';
-import type { Layer } from './network-rules.ts';
 
 /**
  * Computes the output of a noise layer in training; undefined if the layer's settings make it

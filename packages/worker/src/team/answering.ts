@@ -8,7 +8,7 @@ import { findRecipe } from '../compute/find-recipe.ts';
 import { openListener } from '../mesh/listener.ts';
 import { createMesh, type Mesh } from '../mesh/mesh.ts';
 import { tensorsOf } from '../wire/inbound.ts';
-import { createSharing } from '../wire/sharing.ts';
+import { createSharing, type MemorySharing } from '../wire/sharing.ts';
 import { type Answers, flatsOf, type TeamRequest } from './messages.ts';
 import { createReplicaAnswering } from './replica-answering.ts';
 
@@ -56,46 +56,6 @@ export function createAnswering(
     return { manifests, longestGradient, rounded, fingerprint, remark, carrier, ...device };
   }
 
-  async function computeTask({
-    task,
-    cargo,
-    ...packed
-  }: RequestOfKind<'compute'>): Promise<Answers['compute']> {
-    const { setWeights, longestGradient, workAhead } = compute!;
-    if (task.task === 'gradient') replicas.drop();
-    answers += 1;
-    const version = answers;
-    const { weights, states, averages, samples } = tensorsOf(
-      flatsOf(sharing.carrier(), packed),
-      cargo,
-    )!;
-    for (const [index, network] of cargo.sends.entries())
-      setWeights(network, cargo.versions[network]!, weights[index]!, states[network]);
-    const run = compute![task.task] as (
-      job: object,
-    ) => Promise<GradientAnswer | GradientAnswer['outcomes'] | Float32Array>;
-    const found = await run({ ...task, samples, averages });
-    const none = { nodes: [], outcomes: [], flats: [] };
-    const { flats, ...answer }: GradientAnswer =
-      found instanceof Float32Array
-        ? { ...none, flats: [found] }
-        : Array.isArray(found)
-          ? { ...none, outcomes: found }
-          : found;
-    const keyed = flats.map((live, index) => ({
-      key: String(index),
-      version,
-      room: longestGradient,
-      live,
-    }));
-    const tensors = atOnce(sharing.carrier().pack(keyed));
-    if (tensors.frames.length === 0) flats.forEach(free);
-    // After this answer, draws the inputs of the next round, which usually brings the same shards.
-    if (task.task === 'gradient')
-      setImmediate(() => workAhead({ round: task.round + 1, shards: task.shards }));
-    return { ...answer, ...tensors };
-  }
-
   return async (question) => {
     switch (question.ask) {
       case 'load': {
@@ -112,9 +72,50 @@ export function createAnswering(
       case 'prepare':
         return prepare(question);
       case 'compute':
-        return computeTask(question);
+        if (question.task.task === 'gradient') replicas.drop();
+        answers += 1;
+        return computeTask(question, compute!, sharing, answers);
       default:
         return replicas.answer(question, compute!, settings);
     }
   };
+}
+
+/** Computes a job with the weights that come with it, and packs its arrays under `version`. */
+async function computeTask(
+  { task, cargo, ...packed }: RequestOfKind<'compute'>,
+  compute: LocalCompute,
+  sharing: MemorySharing,
+  version: number,
+): Promise<Answers['compute']> {
+  const { setWeights, longestGradient, workAhead } = compute;
+  const { weights, states, averages, samples } = tensorsOf(
+    flatsOf(sharing.carrier(), packed),
+    cargo,
+  )!;
+  for (const [index, network] of cargo.sends.entries())
+    setWeights(network, cargo.versions[network]!, weights[index]!, states[network]);
+  const run = compute[task.task] as (
+    job: object,
+  ) => Promise<GradientAnswer | GradientAnswer['outcomes'] | Float32Array>;
+  const found = await run({ ...task, samples, averages });
+  const none = { nodes: [], outcomes: [], flats: [] };
+  const { flats, ...answer }: GradientAnswer =
+    found instanceof Float32Array
+      ? { ...none, flats: [found] }
+      : Array.isArray(found)
+        ? { ...none, outcomes: found }
+        : found;
+  const keyed = flats.map((live, index) => ({
+    key: String(index),
+    version,
+    room: longestGradient,
+    live,
+  }));
+  const tensors = atOnce(sharing.carrier().pack(keyed));
+  if (tensors.frames.length === 0) flats.forEach(free);
+  // After this answer, draws the inputs of the next round, which usually brings the same shards.
+  if (task.task === 'gradient')
+    setImmediate(() => workAhead({ round: task.round + 1, shards: task.shards }));
+  return { ...answer, ...tensors };
 }

@@ -27,8 +27,9 @@ export interface ReplicaMeans {
 }
 
 export function createReplicaAnswering({ sharing, openMesh, clock, warn }: ReplicaMeans) {
-  let [replica, mesh, group, round]: [Replica?, Mesh?, Group?, ReplicaRound?] = [];
-  let patience = createPatience(0);
+  let replica: Replica | undefined;
+  let round: ReplicaRound | undefined;
+  const exchange = createExchange(openMesh, clock);
   /** Into these a GPU downloads sums that the worker adds. */
   const boxes = createBoxes(false);
 
@@ -60,19 +61,13 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
       ...(copiedBytes && { copied: copiedBytes }),
     };
     if (!addsUp) return { ...answer, ...packed(sharing, 'sum', await onHost(sums!, boxes)) };
-    if (group === undefined) return { ...answer, ...packed(sharing, 'sum', []) };
-    const exchange = () =>
-      allReduce(group!, sums!, { round: job.round, shardCount, outcomes, nowMs: clock.nowMs });
-    const reduced = await group
-      .within(job.round, patience.after(clock.nowMs() - startMs), exchange)
-      .catch(undefinedIfMissing);
-    patience.note(clock.nowMs() - startMs);
-    return {
-      ...answer,
-      outcomes: [...(reduced?.outcomes ?? [])],
-      isBroken: reduced === undefined,
-      ...packed(sharing, 'sum', []),
-    };
+    if (!exchange.hasGroup()) return { ...answer, ...packed(sharing, 'sum', []) };
+    const reduced = await exchange.reduce(
+      sums!,
+      { round: job.round, shardCount, outcomes },
+      startMs,
+    );
+    return { ...answer, ...reduced, ...packed(sharing, 'sum', []) };
   }
 
   async function answer(
@@ -84,18 +79,13 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
     switch (question.ask) {
       case 'borrow':
         replica = await createReplica(compute, run, { ...question, warn }, clock, replica);
-        return { contact: (mesh ??= await openMesh(question.peer)).contact };
+        return { contact: await exchange.open(question.peer) };
       case 'write':
         await replica!.write(question.segment, flatsOf(sharing.carrier(), question)[0]!);
         return {};
-      case 'resume': {
-        const { loan } = question;
-        await replica!.resume(loan);
-        patience = createPatience(loan.timeoutMs);
-        group =
-          loan.members.length > 1 ? await mesh!.join(loan).catch(undefinedIfMissing) : undefined;
-        return { isBroken: loan.members.length > 1 && group === undefined };
-      }
+      case 'resume':
+        await replica!.resume(question.loan);
+        return { isBroken: !(await exchange.join(question.loan)) };
       case 'round':
         return gradient(question, run.shardCount);
       case 'update': {
@@ -119,6 +109,36 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
   }
 
   return { answer, drop };
+}
+
+/** Creates this process's side of the all-reduce among the processes of its team. */
+function createExchange(openMesh: ReplicaMeans['openMesh'], clock: Clock) {
+  let mesh: Mesh | undefined;
+  let group: Group | undefined;
+  let patience = createPatience(0);
+  return {
+    /** Opens the port, once. Returns how the other processes reach it. */
+    open: async (peer: string) => (mesh ??= await openMesh(peer)).contact,
+    /** Connects to the other members, if there are any. Resolves with false if that fails. */
+    async join(loan: RequestOfKind<'resume'>['loan']): Promise<boolean> {
+      const isAlone = loan.members.length <= 1;
+      patience = createPatience(loan.timeoutMs);
+      group = isAlone ? undefined : await mesh!.join(loan).catch(undefinedIfMissing);
+      return isAlone || group !== undefined;
+    },
+    hasGroup: (): boolean => group !== undefined,
+    /** Adds up the sums of a round that began at `startMs`. It is broken if slices are missing. */
+    async reduce(sums: Sums, own: Omit<Parameters<typeof allReduce>[2], 'nowMs'>, startMs: number) {
+      const round = { ...own, nowMs: clock.nowMs };
+      const reduced = await group!
+        .within(round.round, patience.after(clock.nowMs() - startMs), () =>
+          allReduce(group!, sums, round),
+        )
+        .catch(undefinedIfMissing);
+      patience.note(clock.nowMs() - startMs);
+      return { outcomes: [...(reduced?.outcomes ?? [])], isBroken: reduced === undefined };
+    },
+  };
 }
 
 async function onHost(sums: Sums, boxes: Boxes): Promise<Float32Array[]> {

@@ -123,6 +123,19 @@ export async function createTeamReplica(
         close() {},
       };
     },
+    ...createSegmentAccess(team, holders),
+    isLost: () => !holders.some(({ isAlive }) => isAlive()),
+    // Each process frees its replica when it is asked for something else.
+    dispose() {},
+  };
+}
+
+/** Creates the functions that write, compare and read segments of the processes' replicas. */
+function createSegmentAccess(
+  { together }: Team,
+  holders: readonly Holder[],
+): Pick<Replica, 'write' | 'checksum' | 'read'> {
+  return {
     async write(segment, values) {
       const flats = keyed('model segment', [values]);
       await together(holders, ({ ask, pack }) =>
@@ -149,9 +162,6 @@ export async function createTeamReplica(
         'The processes of this worker have ended, and with them its replica of the model.',
       );
     },
-    isLost: () => !holders.some(({ isAlive }) => isAlive()),
-    // Each process frees its replica when it is asked for something else.
-    dispose() {},
   };
 }
 

@@ -38,7 +38,50 @@ const batchMs = 1000;
 const batchEvents = 256;
 
 /** Creates a trace file. All times in calls are the coordinator's, in milliseconds. */
-export function createTraceFile(
+export function createTraceFile(path: string, options: TraceFileOptions) {
+  const { write, microseconds, close } = createEventWriter(path, options);
+  return {
+    span(
+      { process, thread }: Lane,
+      name: string,
+      startMs: number,
+      endMs: number,
+      args?: Arguments,
+    ): void {
+      // The end is rounded, not the duration: spans then nest as the times do.
+      const ts = microseconds(startMs);
+      write({
+        name,
+        ph: 'X',
+        ts,
+        dur: Math.max(0, microseconds(endMs) - ts),
+        pid: process,
+        tid: thread,
+        args,
+      });
+    },
+    instant({ process, thread }: Lane, name: string, atMs: number, args?: Arguments): void {
+      write({ name, ph: 'i', s: 'p', ts: microseconds(atMs), pid: process, tid: thread, args });
+    },
+    /** Names a group of lanes on the timeline, and each lane. */
+    group(process: number, name: string, threads: readonly string[]): void {
+      write({ name: 'process_name', ph: 'M', pid: process, args: { name } });
+      write({ name: 'process_sort_index', ph: 'M', pid: process, args: { sort_index: process } });
+      for (const [index, thread] of threads.entries())
+        write({
+          name: 'thread_name',
+          ph: 'M',
+          pid: process,
+          tid: index + 1,
+          args: { name: thread },
+        });
+    },
+    close,
+  };
+}
+
+/** Begins the file, and appends events to it in batches, up to `maximumEvents`. */
+function createEventWriter(
   path: string,
   { clock, log, maximumEvents = usualEvents }: TraceFileOptions,
 ) {
@@ -89,41 +132,8 @@ export function createTraceFile(
     else timer ??= clock.after(batchMs, flush);
   }
   return {
-    span(
-      { process, thread }: Lane,
-      name: string,
-      startMs: number,
-      endMs: number,
-      args?: Arguments,
-    ): void {
-      // The end is rounded, not the duration: spans then nest as the times do.
-      const ts = microseconds(startMs);
-      write({
-        name,
-        ph: 'X',
-        ts,
-        dur: Math.max(0, microseconds(endMs) - ts),
-        pid: process,
-        tid: thread,
-        args,
-      });
-    },
-    instant({ process, thread }: Lane, name: string, atMs: number, args?: Arguments): void {
-      write({ name, ph: 'i', s: 'p', ts: microseconds(atMs), pid: process, tid: thread, args });
-    },
-    /** Names a group of lanes on the timeline, and each lane. */
-    group(process: number, name: string, threads: readonly string[]): void {
-      write({ name: 'process_name', ph: 'M', pid: process, args: { name } });
-      write({ name: 'process_sort_index', ph: 'M', pid: process, args: { sort_index: process } });
-      for (const [index, thread] of threads.entries())
-        write({
-          name: 'thread_name',
-          ph: 'M',
-          pid: process,
-          tid: index + 1,
-          args: { name: thread },
-        });
-    },
+    write,
+    microseconds,
     async close(): Promise<void> {
       flush();
       file.append(Buffer.from('\n]\n'));

@@ -78,8 +78,7 @@ export function createTrainer(options: TrainerOptions) {
   /** The buffer in which the samples of each WORK are gathered in turn. */
   const sampleMemory =
     described?.samples ?? new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
-  /** When the norm of a phase's next update is measured, by the index of the phase. */
-  const measureDueMs = new Map<number, number>();
+  const commit = createCommit(clock);
 
   return {
     /** The networks in training. Undefined until the first worker is ready. */
@@ -163,21 +162,7 @@ export function createTrainer(options: TrainerOptions) {
       if (round === undefined) evaluation!.accept(outcomes, payload as readonly Float32Array[]);
       else yield* round.accept(nodes, payload as readonly Float32Array[], outcomes);
     },
-    *commit({
-      cursor: { phase },
-      isBeingSent,
-      isNormInBlocks,
-    }: Do<'commit'>): Chunked<CommittedRound | NotFinite> {
-      const startMs = clock.nowMs();
-      const isMeasured = startMs >= (measureDueMs.get(phase) ?? -Infinity);
-      const committed = yield* round!.commit({ isMeasured, isBeingSent, isNormInBlocks });
-      if (isMeasured)
-        measureDueMs.set(
-          phase,
-          startMs + Math.max(measureEveryMs, (clock.nowMs() - startMs) / measureShare),
-        );
-      return committed;
-    },
+    commit: (effect: Do<'commit'>) => commit(round!, effect),
     /**
      * Ends a batch of an evaluation. Returns the evaluation's results, once its last batch is
      * complete.
@@ -188,16 +173,41 @@ export function createTrainer(options: TrainerOptions) {
      * Resolves when the samples that are needed at this cursor are in memory, those of an
      * evaluation too; undefined if they are.
      */
-    until(next: Cursor): Promise<void> | undefined {
-      const samples = batches.until(next);
-      const evaluated = evaluation?.untilFirst(next);
-      return samples === undefined || evaluated === undefined
-        ? (samples ?? evaluated)
-        : Promise.all([samples, evaluated]).then(() => {});
-    },
+    until: (next: Cursor): Promise<void> | undefined =>
+      untilBoth(batches.until(next), evaluation?.untilFirst(next)),
     untilAfter: (tallied: EvaluationBatch): Promise<void> | undefined =>
       evaluation!.untilAfter(tallied),
   };
+}
+
+/** Creates the function that commits a round, and now and then measures the norm of its update. */
+function createCommit(clock: Clock) {
+  /** When the norm of a phase's next update is measured, by the index of the phase. */
+  const measureDueMs = new Map<number, number>();
+  return function* (
+    round: Round,
+    { cursor: { phase }, isBeingSent, isNormInBlocks }: Do<'commit'>,
+  ): Chunked<CommittedRound | NotFinite> {
+    const startMs = clock.nowMs();
+    const isMeasured = startMs >= (measureDueMs.get(phase) ?? -Infinity);
+    const committed = yield* round.commit({ isMeasured, isBeingSent, isNormInBlocks });
+    if (isMeasured)
+      measureDueMs.set(
+        phase,
+        startMs + Math.max(measureEveryMs, (clock.nowMs() - startMs) / measureShare),
+      );
+    return committed;
+  };
+}
+
+/** Resolves when two waits are over. Undefined, like each of them, if there is nothing to wait for. */
+function untilBoth(
+  first: Promise<void> | undefined,
+  second: Promise<void> | undefined,
+): Promise<void> | undefined {
+  return first === undefined || second === undefined
+    ? (first ?? second)
+    : Promise.all([first, second]).then(() => {});
 }
 
 function createSumPool({ run, phases }: Plan, model: Model): FlatPool {

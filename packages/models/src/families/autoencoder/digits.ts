@@ -95,13 +95,7 @@ export const digits = defineRecipe(({ data: { image, label }, samples }) => {
           const code = tf.add(mean, tf.mul(tf.exp(tf.mul(logVariance, 0.5)), noise));
           const restored = networks.generator(withLabel(tf, code, label));
           const reconstruction = perImage(tf, tf.square(tf.sub(restored, image)));
-          // The KL divergence between the distribution of the codes and the normal distribution
-          // that new codes are drawn from.
-          const terms = tf.sub(
-            tf.sub(tf.add(tf.square(mean), tf.exp(logVariance)), logVariance),
-            1,
-          );
-          const divergence = perImage(tf, tf.mul(terms, 0.5));
+          const divergence = klDivergence(tf, mean, logVariance);
           const adversarial: Scalar = tf.mean(
             tf.softplus(tf.neg(networks.discriminator(withLabel(tf, restored, label)))),
           );
@@ -122,6 +116,15 @@ export const digits = defineRecipe(({ data: { image, label }, samples }) => {
       networks.generator(withLabel(tf, tf.mul(noise, noiseScale), label)),
   });
 });
+
+/**
+ * Computes the KL divergence between the distribution of the codes and the normal distribution that
+ * new codes are drawn from.
+ */
+function klDivergence(tf: Tf, mean: Tensor, logVariance: Tensor): Scalar {
+  const terms = tf.sub(tf.sub(tf.add(tf.square(mean), tf.exp(logVariance)), logVariance), 1);
+  return perImage(tf, tf.mul(terms, 0.5));
+}
 
 function perImage(tf: Tf, values: Tensor): Scalar {
   return tf.mean(tf.sum(values, 1));

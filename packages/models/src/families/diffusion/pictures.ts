@@ -409,6 +409,23 @@ function network(
       add(`skip${halving}`, skipped[halving - 1]!, chain(features, layers.conv2dTranspose(up))),
     );
   }
+  const outputs = outputLayers(tf, features, colours, padding, hasGate);
+  return tf.model({
+    name: 'change',
+    inputs: [mixture, angle, ...(caption === undefined ? [] : [caption.input])],
+    outputs,
+  });
+}
+
+/** Turns the last features into an image of the full size, and with `hasGate` into a second one. */
+function outputLayers(
+  tf: Tf,
+  features: Features,
+  colours: number,
+  padding: [[number, number], [number, number]],
+  hasGate: boolean,
+): Features | Features[] {
+  const { layers } = tf;
   const last = chain(
     features,
     layers.layerNormalization({ name: 'last-norm' }),
@@ -427,14 +444,7 @@ function network(
       }),
       layers.cropping2D({ name: cut, cropping: padding }),
     );
-  const outputs = hasGate
-    ? [output('up1', 'cut'), output('gate', 'gate-cut')]
-    : output('up1', 'cut');
-  return tf.model({
-    name: 'change',
-    inputs: [mixture, angle, ...(caption === undefined ? [] : [caption.input])],
-    outputs,
-  });
+  return hasGate ? [output('up1', 'cut'), output('gate', 'gate-cut')] : output('up1', 'cut');
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   type RecipeArguments,
   type Recipe,
   type GivenColumn,
+  type LayersModel,
   type NumberSpec,
   type Tensor,
   type Tf,
@@ -36,15 +37,7 @@ export function formerTable({ data, samples, settings, columns: given }: RecipeA
   // Without a table, the labels are one.
   const found = given ?? [{ name: 'label', field: 'label', hasMissing: false }];
   const specOf = ({ field }: GivenColumn): NumberSpec => data[field] as NumberSpec;
-  const columns: Column[] = [];
-  for (const column of found) {
-    const last = columns.at(-1);
-    columns.push({
-      ...column,
-      ...cellsOf(column, specOf(column), Number(settings['bins'])),
-      offset: last ? last.offset + last.cells.length : 0,
-    });
-  }
+  const columns = layOutColumns(found, specOf, Number(settings['bins']));
   const size = columns.reduce((sum, { cells }) => sum + cells.length, 0);
   const batchSize = Math.min(1024, Math.max(4, Math.ceil(samples / 8)));
   const fields = columns.map(({ field }) => field);
@@ -76,18 +69,7 @@ export function formerTable({ data, samples, settings, columns: given }: RecipeA
       'value-dice': { shape: [columns.length], distribution: 'uniform' },
     },
     networks: {
-      predictor: (tf) =>
-        tf.sequential({
-          layers: [
-            tf.layers.dense({
-              name: 'hidden',
-              inputShape: [null, size],
-              units: width,
-              activation: 'tanh',
-            }),
-            tf.layers.dense({ name: 'logits', units: size, kernelInitializer: 'zeros' }),
-          ],
-        }),
+      predictor: (tf) => buildPredictor(tf, size, width),
     },
     phases: [
       {
@@ -121,6 +103,38 @@ export function formerTable({ data, samples, settings, columns: given }: RecipeA
       ...(specOf(column).names && { names: specOf(column).names! }),
     })),
   };
+}
+
+/** Cuts each column into cells, and numbers those of all columns in a row. */
+function layOutColumns(
+  found: readonly GivenColumn[],
+  specOf: (column: GivenColumn) => NumberSpec,
+  bins: number,
+): Column[] {
+  const columns: Column[] = [];
+  for (const column of found) {
+    const last = columns.at(-1);
+    columns.push({
+      ...column,
+      ...cellsOf(column, specOf(column), bins),
+      offset: last ? last.offset + last.cells.length : 0,
+    });
+  }
+  return columns;
+}
+
+function buildPredictor(tf: Tf, size: number, width: number): LayersModel {
+  return tf.sequential({
+    layers: [
+      tf.layers.dense({
+        name: 'hidden',
+        inputShape: [null, size],
+        units: width,
+        activation: 'tanh',
+      }),
+      tf.layers.dense({ name: 'logits', units: size, kernelInitializer: 'zeros' }),
+    ],
+  });
 }
 
 type Network = (rows: Tensor) => Tensor;

@@ -83,26 +83,8 @@ export function createRegion() {
   const descriptor = createMemoryFile(token);
   const views = descriptor === undefined ? undefined : viewMemoryFile(descriptor, 'write');
   if (descriptor === undefined || views === undefined) return undefined;
-  let end = slotAlignmentBytes;
   let sequence = 0;
-  const slots = new Map<string, Slot>();
-
-  const slotFor = (key: string, bytes: number, room = 0): Slot => {
-    let slot = slots.get(key);
-    // The slot that a longer flat outgrows stays unused. A run has a handful of lengths.
-    if (slot === undefined || slot.capacity < bytes) {
-      slot = {
-        offset: end,
-        capacity: Math.max(room * 4, bytes),
-        sequence: 0,
-        version: undefined,
-        reserved: undefined,
-      };
-      end += Math.ceil((guardBytes + slot.capacity) / slotAlignmentBytes) * slotAlignmentBytes;
-      slots.set(key, slot);
-    }
-    return slot;
-  };
+  const slotFor = createSlotAllocator();
   /** The file has at least so many bytes. It never shrinks, and asking takes a system call. */
   let grownBytes = 0;
   const grow = function* ({ offset, capacity }: Slot): Chunked<void> {
@@ -172,6 +154,28 @@ export function createRegion() {
       return views(mailboxStart, mailboxLength);
     },
     close: () => closeSync(descriptor),
+  };
+}
+
+/** Creates the function that finds the slot of a key, or sets one aside at the end of the region. */
+function createSlotAllocator(): (key: string, bytes: number, room?: number) => Slot {
+  let end = slotAlignmentBytes;
+  const slots = new Map<string, Slot>();
+  return (key, bytes, room = 0) => {
+    let slot = slots.get(key);
+    // The slot that a longer flat outgrows stays unused. A run has a handful of lengths.
+    if (slot === undefined || slot.capacity < bytes) {
+      slot = {
+        offset: end,
+        capacity: Math.max(room * 4, bytes),
+        sequence: 0,
+        version: undefined,
+        reserved: undefined,
+      };
+      end += Math.ceil((guardBytes + slot.capacity) / slotAlignmentBytes) * slotAlignmentBytes;
+      slots.set(key, slot);
+    }
+    return slot;
   };
 }
 

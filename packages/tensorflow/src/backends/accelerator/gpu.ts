@@ -120,46 +120,9 @@ export function openGpu(
     wait: streams.wait,
     pinForUploads: streams.pinForUploads,
     unpinUnused: streams.unpinUnused,
-    /** As `sumInto`, before it rounds. */
-    add: (sum: DeviceFlat, left: DeviceFlat, right: DeviceFlat): void =>
-      launch('add', [sum, left, right], sum.length),
-    /** As `roundFlat`. */
-    round(into: DeviceFlat, flat: DeviceFlat, { format, count }: Rounded): void {
-      if (format === 'bf16') launch('roundToBfloat16', [into, flat], count);
-      else
-        launch('roundToBytes', [into, flat], Math.ceil(count / scaledBlock), {
-          kind: Number(format === 'fp8'),
-          words: [count],
-        });
-    },
-    multiply: (flat: DeviceFlat, factor: number): void =>
-      launch('multiply', [flat], flat.length, { factor }),
+    ...createArithmetic(launch),
     /** `squaredNormInBlocks` of each flat. Waits for them. */
     squaredNorms: createSquaredNorms(tools, staging()),
-    update({
-      weights,
-      gradient,
-      slots,
-      average,
-      kernel,
-      constants,
-      limit = Infinity,
-      averageShare = 0,
-      keepsChange,
-    }: DeviceUpdate): void {
-      const all = Object.assign(Array<number>(12).fill(0), constants, {
-        10: limit,
-        11: averageShare,
-      });
-      const given = {
-        kind: updateKernels.indexOf(kernel),
-        numbers: all,
-        factor: Number(keepsChange),
-      };
-      launch('update', [weights, gradient, slots[0], slots[1], average], weights.length, given);
-    },
-    moveState: (state: DeviceFlat, moments: DeviceFlat, shares: DeviceFlat): void =>
-      launch('moveState', [state, moments, shares], state.length),
     /**
      * Prepares to overwrite tensors, one after the other, with the elements of a flat, in one
      * launch.
@@ -171,19 +134,6 @@ export function openGpu(
      */
     gatherInto: (rows: DeviceFlat, count: number, purpose: string): Gather =>
       prepareGather(tools, rows, count, stagingFor(purpose)),
-    /** As `drawRows`. */
-    drawRows(
-      rows: DeviceFlat,
-      distribution: Distribution,
-      length: number,
-      { key, counter }: Coordinates,
-    ): void {
-      const given = {
-        kind: Number(distribution === 'normal'),
-        words: [...key, ...counter, length],
-      };
-      launch('noise', [rows], (rows.length / length) * Math.ceil(length / 4), given);
-    },
   };
 }
 
@@ -221,6 +171,63 @@ function createLaunch(streams: Streams) {
     words.set([count, given.kind ?? 0, ...(given.words ?? [])]);
     numbers.set(given.numbers ?? []);
     streams.launch(name, blocks ?? Math.ceil(count / threadsOfBlock), call);
+  };
+}
+
+/** Creates the operations on flats that are one launch each, and keep nothing between calls. */
+function createArithmetic(launch: KernelTools['launch']) {
+  return {
+    /** As `sumInto`, before it rounds. */
+    add: (sum: DeviceFlat, left: DeviceFlat, right: DeviceFlat): void =>
+      launch('add', [sum, left, right], sum.length),
+    /** As `roundFlat`. */
+    round(into: DeviceFlat, flat: DeviceFlat, { format, count }: Rounded): void {
+      if (format === 'bf16') launch('roundToBfloat16', [into, flat], count);
+      else
+        launch('roundToBytes', [into, flat], Math.ceil(count / scaledBlock), {
+          kind: Number(format === 'fp8'),
+          words: [count],
+        });
+    },
+    multiply: (flat: DeviceFlat, factor: number): void =>
+      launch('multiply', [flat], flat.length, { factor }),
+    update({
+      weights,
+      gradient,
+      slots,
+      average,
+      kernel,
+      constants,
+      limit = Infinity,
+      averageShare = 0,
+      keepsChange,
+    }: DeviceUpdate): void {
+      const all = Object.assign(Array<number>(12).fill(0), constants, {
+        10: limit,
+        11: averageShare,
+      });
+      const given = {
+        kind: updateKernels.indexOf(kernel),
+        numbers: all,
+        factor: Number(keepsChange),
+      };
+      launch('update', [weights, gradient, slots[0], slots[1], average], weights.length, given);
+    },
+    moveState: (state: DeviceFlat, moments: DeviceFlat, shares: DeviceFlat): void =>
+      launch('moveState', [state, moments, shares], state.length),
+    /** As `drawRows`. */
+    drawRows(
+      rows: DeviceFlat,
+      distribution: Distribution,
+      length: number,
+      { key, counter }: Coordinates,
+    ): void {
+      const given = {
+        kind: Number(distribution === 'normal'),
+        words: [...key, ...counter, length],
+      };
+      launch('noise', [rows], (rows.length / length) * Math.ceil(length / 4), given);
+    },
   };
 }
 

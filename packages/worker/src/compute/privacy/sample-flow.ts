@@ -101,104 +101,133 @@ export function followSamples(
   };
 }
 
-function keepsApart(
-  { name, inputs, attributes, outputs }: KernelCall,
-  count: number,
-  flowOf: (tensor: Tensor) => Flow,
-): boolean {
-  const tensors = Object.values(inputs);
-  const first = tensors[0]!;
-  const { shape } = outputs[0]!;
+function keepsApart(call: KernelCall, count: number, flowOf: (tensor: Tensor) => Flow): boolean {
+  const { name, inputs, attributes } = call;
+  const samples = describeSamples(count, flowOf);
+  if (reshaping.has(name)) return true;
+  if (elementwise.has(name)) return elementwiseKeepsApart(call, samples);
+  if (alongAxes.has(name) || name === 'Softmax' || name === 'Reverse')
+    return alongAxesKeepsApart(call, samples);
+  if (alongOthers.has(name)) return batchedKeepsApart(call, samples);
+  switch (name) {
+    case 'Transpose':
+      return (attributes['perm'] as number[]).every(
+        (from, axis) => from === axis || samples.isInner(Object.values(inputs)[0]!.shape, axis),
+      );
+    case 'BatchMatMul':
+    case '_FusedMatMul':
+      return productKeepsApart(call, samples);
+    case 'GatherV2':
+      return gatherKeepsApart(call, samples);
+    case 'CropAndResize':
+      return cropKeepsApart(call, samples);
+    default:
+      return false;
+  }
+}
+
+type Samples = ReturnType<typeof describeSamples>;
+
+/** Returns the questions that the rules below ask about tensors with `count` samples. */
+function describeSamples(count: number, flowOf: (tensor: Tensor) => Flow) {
   /** Whether an axis lies within each sample's block: the axes before it decide the sample. */
   const isInner = (sizes: readonly number[], axis: number): boolean =>
     elementCount(sizes.slice(0, axis)) % count === 0;
   const isShared = (tensor: Tensor): boolean => flowOf(tensor) === 'shared';
   const isConstant = (tensor: Tensor): boolean => flowOf(tensor) !== 'apart';
+  return { count, flowOf, isInner, isShared, isConstant };
+}
 
-  if (reshaping.has(name)) return true;
-  if (elementwise.has(name))
-    return (
-      isInner(shape, shape.length) &&
-      tensors.every((tensor) => {
-        const own = [...Array<number>(shape.length - tensor.rank).fill(1), ...tensor.shape];
-        // Samples may be repeated within their blocks, and what they share may differ within them.
-        const matters = (axis: number): boolean =>
-          isShared(tensor) ? own[axis] !== 1 : own[axis] !== shape[axis];
-        return (
-          flowOf(tensor) === 'uniform' ||
-          shape.every((_, axis) => !matters(axis) || isInner(shape, axis))
-        );
-      })
-    );
-  if (alongAxes.has(name) || name === 'Softmax' || name === 'Reverse') {
-    const along =
-      attributes['axis'] ??
-      attributes['reductionIndices'] ??
-      attributes['dim'] ??
-      attributes['dims'];
-    const axes = along === undefined || along === null ? [0] : ([along].flat() as number[]);
-    const rank = name === 'Pack' ? shape.length : first.rank;
-    return (
-      !tensors.some(isShared) &&
-      axes.every((axis) => isInner(first.shape, axis < 0 ? axis + rank : axis))
-    );
-  }
-  if (alongOthers.has(name)) {
-    const { filter, ...others } = inputs;
-    const isWhole = (tensor: Tensor): boolean => !isShared(tensor) && tensor.shape[0] === shape[0];
-    return (
-      (filter === undefined || isConstant(filter)) &&
-      isInner(shape, 1) &&
-      Object.values(others).every(isWhole)
-    );
-  }
-  switch (name) {
-    case 'Transpose':
-      return (attributes['perm'] as number[]).every(
-        (from, axis) => from === axis || isInner(first.shape, axis),
-      );
-    case 'BatchMatMul':
-    case '_FusedMatMul': {
-      const { a, b, ...added } = inputs as Readonly<Record<'a' | 'b', Tensor>>;
-      if (!Object.values<Tensor>(added).every((tensor) => tensor.rank <= 1 && isConstant(tensor)))
-        return false;
-      const matrices = elementCount(shape.slice(0, -2));
-      const matricesOf = (factor: Tensor): number => elementCount(factor.shape.slice(0, -2));
-      const isOwn = (factor: Tensor): boolean =>
-        !isShared(factor) && matricesOf(factor) === matrices;
-      const isCommon = (factor: Tensor): boolean => isConstant(factor) && matricesOf(factor) === 1;
-      if (matrices % count === 0)
-        return [a, b].some(isOwn) && [a, b].every((factor) => isOwn(factor) || isCommon(factor));
+function elementwiseKeepsApart(
+  { inputs, outputs }: KernelCall,
+  { flowOf, isInner, isShared }: Samples,
+): boolean {
+  const { shape } = outputs[0]!;
+  return (
+    isInner(shape, shape.length) &&
+    Object.values(inputs).every((tensor) => {
+      const own = [...Array<number>(shape.length - tensor.rank).fill(1), ...tensor.shape];
+      // Samples may be repeated within their blocks, and what they share may differ within them.
+      const matters = (axis: number): boolean =>
+        isShared(tensor) ? own[axis] !== 1 : own[axis] !== shape[axis];
       return (
-        isOwn(a) &&
-        isCommon(b) &&
-        attributes['transposeA'] !== true &&
-        isInner(shape, shape.length - 1)
+        flowOf(tensor) === 'uniform' ||
+        shape.every((_, axis) => !matters(axis) || isInner(shape, axis))
       );
-    }
-    case 'GatherV2': {
-      const { x, indices } = inputs as Readonly<Record<'x' | 'indices', Tensor>>;
-      const { axis, batchDims = 0 } = attributes as {
-        readonly axis: number;
-        readonly batchDims?: number;
-      };
-      if (batchDims !== 0 || axis < 0) return false;
-      if (isConstant(x))
-        return axis === 0 && !isShared(indices) && isInner(indices.shape, indices.rank);
-      return isConstant(indices) && isInner(x.shape, axis);
-    }
-    case 'CropAndResize': {
-      const { image, boxes, boxInd } = inputs as Readonly<
-        Record<'image' | 'boxes' | 'boxInd', Tensor>
-      >;
-      const isOwnImage =
-        isShared(boxInd) && boxInd.dataSync().every((index: number, box: number) => index === box);
-      return (
-        isOwnImage &&
-        [image, boxes].every((tensor) => !isShared(tensor) && tensor.shape[0] === count)
-      );
-    }
-    default:
-      return false;
-  }
+    })
+  );
+}
+
+function alongAxesKeepsApart(
+  { name, inputs, attributes, outputs }: KernelCall,
+  { isInner, isShared }: Samples,
+): boolean {
+  const tensors = Object.values(inputs);
+  const first = tensors[0]!;
+  const { shape } = outputs[0]!;
+  const along =
+    attributes['axis'] ?? attributes['reductionIndices'] ?? attributes['dim'] ?? attributes['dims'];
+  const axes = along === undefined || along === null ? [0] : ([along].flat() as number[]);
+  const rank = name === 'Pack' ? shape.length : first.rank;
+  return (
+    !tensors.some(isShared) &&
+    axes.every((axis) => isInner(first.shape, axis < 0 ? axis + rank : axis))
+  );
+}
+
+function batchedKeepsApart(
+  { inputs, outputs }: KernelCall,
+  { isInner, isShared, isConstant }: Samples,
+): boolean {
+  const { shape } = outputs[0]!;
+  const { filter, ...others } = inputs;
+  const isWhole = (tensor: Tensor): boolean => !isShared(tensor) && tensor.shape[0] === shape[0];
+  return (
+    (filter === undefined || isConstant(filter)) &&
+    isInner(shape, 1) &&
+    Object.values(others).every(isWhole)
+  );
+}
+
+function productKeepsApart(
+  { inputs, attributes, outputs }: KernelCall,
+  { count, isInner, isShared, isConstant }: Samples,
+): boolean {
+  const { shape } = outputs[0]!;
+  const { a, b, ...added } = inputs as Readonly<Record<'a' | 'b', Tensor>>;
+  if (!Object.values<Tensor>(added).every((tensor) => tensor.rank <= 1 && isConstant(tensor)))
+    return false;
+  const matrices = elementCount(shape.slice(0, -2));
+  const matricesOf = (factor: Tensor): number => elementCount(factor.shape.slice(0, -2));
+  const isOwn = (factor: Tensor): boolean => !isShared(factor) && matricesOf(factor) === matrices;
+  const isCommon = (factor: Tensor): boolean => isConstant(factor) && matricesOf(factor) === 1;
+  if (matrices % count === 0)
+    return [a, b].some(isOwn) && [a, b].every((factor) => isOwn(factor) || isCommon(factor));
+  return (
+    isOwn(a) && isCommon(b) && attributes['transposeA'] !== true && isInner(shape, shape.length - 1)
+  );
+}
+
+function gatherKeepsApart(
+  { inputs, attributes }: KernelCall,
+  { isInner, isShared, isConstant }: Samples,
+): boolean {
+  const { x, indices } = inputs as Readonly<Record<'x' | 'indices', Tensor>>;
+  const { axis, batchDims = 0 } = attributes as {
+    readonly axis: number;
+    readonly batchDims?: number;
+  };
+  if (batchDims !== 0 || axis < 0) return false;
+  if (isConstant(x))
+    return axis === 0 && !isShared(indices) && isInner(indices.shape, indices.rank);
+  return isConstant(indices) && isInner(x.shape, axis);
+}
+
+function cropKeepsApart({ inputs }: KernelCall, { count, isShared }: Samples): boolean {
+  const { image, boxes, boxInd } = inputs as Readonly<Record<'image' | 'boxes' | 'boxInd', Tensor>>;
+  const isOwnImage =
+    isShared(boxInd) && boxInd.dataSync().every((index: number, box: number) => index === box);
+  return (
+    isOwnImage && [image, boxes].every((tensor) => !isShared(tensor) && tensor.shape[0] === count)
+  );
 }

@@ -50,38 +50,8 @@ export function createDeviceReplica(
   const { networks, scratch, findTensors, publish, dispose } = guarded(() =>
     allocateModel(context, gpu, lent),
   );
-  const staging = gpu.staging('model segment');
-  const arrays = [...networks.values()].flatMap((network) =>
-    changingFlats(network).map((flat) => ({ network, flat })),
-  );
-  /** The frozen weights of the network whose state is arriving. */
-  let frozen: Float32Array | undefined;
   return {
-    async write({ array, start, end }, values) {
-      const { network, flat } = arrays[array]!;
-      // Only a state is longer than its array here: it ends with frozen weights.
-      const moved = Math.max(start, Math.min(end, flat.length));
-      guarded(() => {
-        const pinned = staging(moved - start).subarray(0, moved - start);
-        pinned.set(values.subarray(0, pinned.length));
-        gpu.upload(sliceOnDevice(flat, start, moved), pinned);
-        gpu.wait();
-      });
-      if (moved === end) return;
-      const { length } = context.networks[network.name]!.manifest.state!;
-      frozen ??= new Float32Array(length - flat.length);
-      frozen.set(values.subarray(moved - start), moved - flat.length);
-      if (end < length) return;
-      context.held.setFrozen(network.name, frozen);
-      frozen = undefined;
-    },
-    read: async ({ array, start, end }) =>
-      guarded(() => {
-        const values = staging(end - start).subarray(0, end - start);
-        gpu.download(values, sliceOnDevice(arrays[array]!.flat, start, end));
-        gpu.wait();
-        return values;
-      }),
+    ...createSegmentAccess(context, gpu, [...networks.values()], guarded),
     async resume(loan) {
       guarded(() => {
         findTensors();
@@ -116,6 +86,48 @@ export function createDeviceReplica(
       };
     },
     dispose,
+  };
+}
+
+/** Creates the functions that copy segments of the model to and from the GPU. */
+function createSegmentAccess(
+  context: ReplicaContext,
+  gpu: Gpu,
+  networks: readonly DeviceNetwork[],
+  guarded: <T>(work: () => T) => T,
+): Pick<Replica, 'write' | 'read'> {
+  const staging = gpu.staging('model segment');
+  const arrays = networks.flatMap((network) =>
+    changingFlats(network).map((flat) => ({ network, flat })),
+  );
+  /** The frozen weights of the network whose state is arriving. */
+  let frozen: Float32Array | undefined;
+  return {
+    async write({ array, start, end }, values) {
+      const { network, flat } = arrays[array]!;
+      // Only a state is longer than its array here: it ends with frozen weights.
+      const moved = Math.max(start, Math.min(end, flat.length));
+      guarded(() => {
+        const pinned = staging(moved - start).subarray(0, moved - start);
+        pinned.set(values.subarray(0, pinned.length));
+        gpu.upload(sliceOnDevice(flat, start, moved), pinned);
+        gpu.wait();
+      });
+      if (moved === end) return;
+      const { length } = context.networks[network.name]!.manifest.state!;
+      frozen ??= new Float32Array(length - flat.length);
+      frozen.set(values.subarray(moved - start), moved - flat.length);
+      if (end < length) return;
+      context.held.setFrozen(network.name, frozen);
+      frozen = undefined;
+    },
+    read: async ({ array, start, end }) =>
+      guarded(() => {
+        const values = staging(end - start).subarray(0, end - start);
+        gpu.download(values, sliceOnDevice(arrays[array]!.flat, start, end));
+        gpu.wait();
+        return values;
+      }),
   };
 }
 

@@ -40,7 +40,7 @@ export async function createHostReplica(
     inTurns(work, (goOn) => void clock.after(0, goOn));
   const { weight: format } = formatsOf(run.wire);
   const networks = new Map<string, Network>();
-  let version = 0;
+  const { publish, update } = createUpdater(compute, run, networks);
   const allocate = arenaFor(compute, lent, format !== undefined);
 
   function* createNetwork({ name, optimizer: spec }: LentNetwork): Chunked<Network> {
@@ -50,40 +50,6 @@ export async function createHostReplica(
     const used = format === undefined ? weights : allocate(weights.length);
     const state = manifest.state && new Float32Array(manifest.state.length);
     return { name, manifest, weights, used, optimizer, state, hasFrozen: false };
-  }
-
-  /** Has the worker compute with a network's present weights, and this much of its state. */
-  function* publish(
-    { name, weights, used }: Network,
-    state: Float32Array | undefined,
-  ): Chunked<void> {
-    if (format !== undefined) yield* roundFlat(weights, { format, count: weights.length }, used);
-    compute.setWeights(name, (version += 1), used, state);
-  }
-
-  function* update(
-    gradient: Float32Array,
-    { networks: names, ...options }: Update,
-  ): Chunked<NetworkUpdate[] | undefined> {
-    const changed = names.map((name) => networks.get(name)!);
-    const optimizers = Object.fromEntries(
-      changed.map(({ name, optimizer }) => [name, optimizer.spec]),
-    );
-    const updated: NetworkUpdate[] | undefined = yield* applyGradients(
-      changed,
-      { optimizers },
-      gradient,
-      options,
-    );
-    for (const [index, network] of updated === undefined ? [] : changed.entries()) {
-      yield* publish(network, movedState(network));
-      if (options.isMeasured)
-        updated![index] = {
-          ...updated![index]!,
-          weightNorm: Math.sqrt(yield* squaredNormInBlocks(network.weights)),
-        };
-    }
-    return updated;
   }
 
   for (const network of lent) networks.set(network.name, await paused(createNetwork(network)));
@@ -129,6 +95,48 @@ export async function createHostReplica(
     // The garbage collector frees it, once the worker computes with other weights.
     dispose: () => networks.clear(),
   };
+}
+
+/** Creates the functions that update the networks, and hand their weights to `compute`. */
+function createUpdater(compute: Compute, run: Run, networks: ReadonlyMap<string, Network>) {
+  const { weight: format } = formatsOf(run.wire);
+  let version = 0;
+
+  /** Has the worker compute with a network's present weights, and this much of its state. */
+  function* publish(
+    { name, weights, used }: Network,
+    state: Float32Array | undefined,
+  ): Chunked<void> {
+    if (format !== undefined) yield* roundFlat(weights, { format, count: weights.length }, used);
+    compute.setWeights(name, (version += 1), used, state);
+  }
+
+  function* update(
+    gradient: Float32Array,
+    { networks: names, ...options }: Update,
+  ): Chunked<NetworkUpdate[] | undefined> {
+    const changed = names.map((name) => networks.get(name)!);
+    const optimizers = Object.fromEntries(
+      changed.map(({ name, optimizer }) => [name, optimizer.spec]),
+    );
+    const updated: NetworkUpdate[] | undefined = yield* applyGradients(
+      changed,
+      { optimizers },
+      gradient,
+      options,
+    );
+    for (const [index, network] of updated === undefined ? [] : changed.entries()) {
+      yield* publish(network, movedState(network));
+      if (options.isMeasured)
+        updated![index] = {
+          ...updated![index]!,
+          weightNorm: Math.sqrt(yield* squaredNormInBlocks(network.weights)),
+        };
+    }
+    return updated;
+  }
+
+  return { publish, update };
 }
 
 /**
