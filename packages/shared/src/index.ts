@@ -42,12 +42,7 @@ export type { Clock, Timer } from './program/clock.ts';
 export { backgroundClock, systemClock } from './program/clock.ts';
 export type { ErrorCode, ErrorEntry } from './program/errors.ts';
 export type { ExportedRun } from './protocol/exported-run.ts';
-export type {
-  Execution,
-  NonfinitePolicy,
-  Precision,
-  RunSettings,
-} from './protocol/run-settings.ts';
+export type { Execution, Precision, RunSettings } from './protocol/run-settings.ts';
 export {
   arithmeticVariable,
   executions,
@@ -225,7 +220,7 @@ export type {
   StopCause,
   Stopped,
 } from './protocol/loan-messages.ts';
-export type { Contact, ExchangeStage, Member, Slices, Wildcard } from './protocol/mesh-messages.ts';
+export type { Contact, Member, Slices, Wildcard } from './protocol/mesh-messages.ts';
 export { maximumMembers, slices, wildcards } from './protocol/mesh-messages.ts';
 export {
   frameModelSegment,
@@ -503,7 +498,7 @@ export { version } from './program/version.ts';
 export type { TextFormat, TextRequest, TextGenerationRequest } from './text/texts.ts';
 /** The released name of `TextGenerationRequest`. */
 export type { TextGenerationRequest as Writing } from './text/texts.ts';
-export { textFormat, defaultSamplingOptions, usualTexts } from './text/texts.ts';
+export { textFormat, defaultSamplingOptions } from './text/texts.ts';
 export type { Tokenizer } from './text/tokenizer.ts';
 export { byteTokenizer } from './text/tokenizer.ts';
 export {

@@ -39,7 +39,6 @@ export type Member = Readonly<z.infer<typeof member>>;
  * `scatter`, the receiver's slice of their sums, and `gather`, their own slice of the total.
  */
 export const exchangeStages = ['offer', 'accept', 'scatter', 'gather'] as const;
-export type ExchangeStage = (typeof exchangeStages)[number];
 
 /**
  * SLICES, from each member of a loan to every other, `peer` being the sender. For `scatter`, the

@@ -20,7 +20,6 @@ export type Execution = (typeof executions)[number];
  * the run, or leave the round out.
  */
 export const nonfinitePolicies = ['stop', 'skip'] as const;
-export type NonfinitePolicy = (typeof nonfinitePolicies)[number];
 
 /**
  * Precision of matrix products and convolutions. `float32`: all 23 bits behind the point. `tf32`: a
@@ -39,25 +38,25 @@ export const formerPrecision: Precision = 'float32';
  * The newest version of how workers compute. Each gives other results than the one before, mostly
  * in their last bits:
  *
- * 1: TensorFlow uses its oneDNN kernels only where it does so by itself, on processors with
- * AVX-512.
- * 2: It uses them on every processor. Some gradients take a shorter way
- * (`tensorflow/src/backends/gradients.ts`), and layer normalization repeats
- *    nothing.
- * 3: Embeddings gather rows, and add up their gradients row by row, where they were products with
- * one-hot matrices. GELU takes a shorter way. 4: Gradients within a loss are differentiated in
- * full. Before, what passes through the results of tanh, sigmoid, exp or softmax was left out.
- *    On wasm, whole numbers are computed as such, and a `concat` that would cut others to whole ones is refused.
- * 5: On cuda, shards are added on the GPU, without elements below 2^-103, and it makes large noise
- * normal. Batch normalization is fused,
- *    and embeddings add rows by segment.
- *    Everywhere, calls and gradients that TF.js gets wrong are corrected or refused (`tensorflow/src/backends/corrections.ts`).
- *    Without a GPU, the fingerprint covers two generated images instead of a grid.
- * 6: On cuda, the norm of a gradient is summed block by block, so that a GPU can keep the model and
- * update it. Large normal noise
- *    has the bits of a CPU. With TensorFlow, the largest matrices of a base are multiplied in slices.
- *    XLA compiles a phase in one piece, recomputes what a recipe does, and leaves products to cuBLAS.
- * 7: The losses that layers declare with `addLoss` are part of a phase's loss. TensorFlow on a CPU
+ * 1. TensorFlow uses its oneDNN kernels only where it does so by itself, on processors with
+ *    AVX-512.
+ * 2. It uses them on every processor. Some gradients take a shorter way
+ *    (`tensorflow/src/backends/gradients.ts`), and layer normalization repeats nothing.
+ * 3. Embeddings gather rows, and add up their gradients row by row, where they were products with
+ *    one-hot matrices. GELU takes a shorter way.
+ * 4. Gradients within a loss are differentiated in full. Before, what passes through the results of
+ *    tanh, sigmoid, exp or softmax was left out. On wasm, whole numbers are computed as such, and a
+ *    `concat` that would cut others to whole ones is refused.
+ * 5. On cuda, shards are added on the GPU, without elements below 2^-103, and it makes large noise
+ *    normal. Batch normalization is fused, and embeddings add rows by segment. Everywhere, calls
+ *    and gradients that TF.js gets wrong are corrected or refused
+ *    (`tensorflow/src/backends/corrections.ts`). Without a GPU, the fingerprint covers two
+ *    generated images instead of a grid.
+ * 6. On cuda, the norm of a gradient is summed block by block, so that a GPU can keep the model and
+ *    update it. Large normal noise has the bits of a CPU. With TensorFlow, the largest matrices of
+ *    a base are multiplied in slices. XLA compiles a phase in one piece, recomputes what a recipe
+ *    does, and leaves products to cuBLAS.
+ * 7. The losses that layers declare with `addLoss` are part of a phase's loss. TensorFlow on a CPU
  *    runs very large graphs, such as those of long recurrences, without optimizing them.
  *
  * A run keeps the version it began with. One that names none began with 1, before there was a

@@ -122,6 +122,3 @@ export function textFormat(
       ),
   };
 }
-
-/** The released name of `defaultSamplingOptions`. */
-export const usualTexts = defaultSamplingOptions;
