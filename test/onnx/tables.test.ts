@@ -18,7 +18,7 @@ import {
   schemaOf,
 } from '@lockstep/data';
 import type { DataInput, GeneratedColumn } from '@lockstep/shared';
-import { tableReader } from '../../packages/coordinator/src/commands/exporting/onnx/table-reader.ts';
+import { readTableProgram } from '../../packages/coordinator/src/commands/exporting/onnx/programs.ts';
 import { said, valuesOf } from '../../packages/data/src/testing.ts';
 import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
 import { bins, root, temporaryDirectory } from '../e2e/harness.ts';
@@ -105,7 +105,7 @@ test('training, predict and read_table.py read the same values', { skip: noRunti
   const all: Awaited<ReturnType<typeof readingsOf>>[] = [];
   for (const [path, choices] of tables) all.push(await readingsOf(path, choices));
 
-  await writeFile(join(folder, 'read_table.py'), tableReader);
+  await writeFile(join(folder, 'read_table.py'), readTableProgram());
   await writeFile(join(folder, 'read_all.py'), readAll);
   await writeFile(join(folder, 'calls.json'), JSON.stringify(all.map(({ call }) => call)));
   const inPython = JSON.parse(

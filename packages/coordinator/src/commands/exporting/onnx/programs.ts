@@ -2,8 +2,10 @@
  * The programs beside an exported model. They are short, to be copied from, and the same for every
  * model: example.json has the rest.
  */
+import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
 import type { ExportedFunction } from './functions.ts';
-import { tableReader } from './table-reader.ts';
 
 const python = `# Runs model.onnx on the inputs of example.json, and compares its outputs with those of Lockstep.
 #   pip install onnxruntime && python run.py
@@ -113,6 +115,19 @@ for path in sys.argv[1:]:
     out.writerow([path, *answer(session.run(None, {given.name: pixels(path)[None]}), 0)])
 `;
 
+/**
+ * Reads read_table.py, which turns the cells of a table into the inputs of an exported model by the
+ * schema in its metadata. It follows packages/data/src/tables, function by function, and
+ * test/onnx/tables.test.ts holds the two together.
+ */
+export function readTableProgram(): string {
+  // The package is published with its sources, while this module may run from a bundle.
+  const root = dirname(
+    createRequire(import.meta.url).resolve('@lockstep/coordinator/package.json'),
+  );
+  return readFileSync(join(root, 'src/commands/exporting/onnx/read_table.py'), 'utf8');
+}
+
 /** The programs for a model, by the names of their files. */
 export function programsFor(reads: ExportedFunction['reads']): Record<string, string> {
   return {
@@ -120,6 +135,6 @@ export function programsFor(reads: ExportedFunction['reads']): Record<string, st
     'run.mjs': node,
     'index.html': browser,
     ...(reads && { 'predict.py': { table, images }[reads] }),
-    ...(reads === 'table' && { 'read_table.py': tableReader }),
+    ...(reads === 'table' && { 'read_table.py': readTableProgram() }),
   };
 }

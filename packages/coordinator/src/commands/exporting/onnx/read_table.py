@@ -1,9 +1,4 @@
-/**
- * read_table.py, which turns the cells of a table into the inputs of an exported model by the
- * schema in its metadata. It follows packages/data/src/tables, function by function, and
- * test/onnx/tables.test.ts holds the two together.
- */
-export const tableReader = String.raw`# Reads a table as Lockstep does, by the schema in the metadata "table" of model.onnx.
+# Reads a table as Lockstep does, by the schema in the metadata "table" of model.onnx.
 # Parquet needs pyarrow, and workbooks need openpyxl.
 import datetime, gzip, json, math, re, sys, unicodedata
 
@@ -291,4 +286,3 @@ def date_order(column, cells):
         print(f"The column '{column['name']}' holds dates such as '{either}', which are read with the"
               f" {'day' if order == 'dmy' else 'month'} first. If that is wrong, write them as 2021-11-30.", file=sys.stderr)
     return order
-`;
