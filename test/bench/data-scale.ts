@@ -12,7 +12,7 @@ import { zipSync } from 'fflate';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import { PNG } from 'pngjs';
 import { Header } from 'tar';
-import { openDataset } from '@lockstep/data';
+import { loadDataset } from '@lockstep/data';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 
 type Files = Readonly<Record<string, Uint8Array>>;
@@ -120,7 +120,7 @@ const subjects: Readonly<Record<string, readonly [number, (count: number) => Fil
 
 async function measure(path: string): Promise<void> {
   const before = process.cpuUsage();
-  (await openDataset({ path, split: 'train', table: { hasTarget: true } })).computeSha256();
+  (await loadDataset({ path, split: 'train', table: { hasTarget: true } })).computeSha256();
   const { user, system } = process.cpuUsage(before);
   console.log(
     `${((user + system) / 1e6).toFixed(1)} s, ${Math.round(process.resourceUsage().maxRSS / 1000)} MB`,

@@ -7,7 +7,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { LockstepError, type Recipe } from '@lockstep/shared';
-import { checkFields, type Dataset, fieldBytes, openDataset, type Split } from '@lockstep/data';
+import { checkFields, type Dataset, fieldBytes, loadDataset, type Split } from '@lockstep/data';
 import fc from 'fast-check';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
@@ -334,7 +334,7 @@ for (const implementation of implementations) {
       const directory = await temporaryDirectory(t);
       await writeFiles(directory, implementation.files);
       const open = (split: Split = 'train', path = implementation.path): Promise<Dataset> =>
-        openDataset({
+        loadDataset({
           path: join(directory, path),
           split,
           recipe: { name: recipe.name, data: recipe.data },

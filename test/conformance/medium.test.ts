@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { describeData, mediumOf, openDataset, type Sample } from '@lockstep/data';
+import { describeData, mediumOf, loadDataset, type Sample } from '@lockstep/data';
 import { openRecipe } from '@lockstep/models';
 import { elementCount, LockstepError, sequence, uniform } from '@lockstep/shared';
 import { readSpacedSamples } from '../../packages/outputs/src/media/splits.ts';
@@ -21,7 +21,7 @@ for (const medium of media)
     async function setUp(t: TestContext) {
       const { folder, argsFor } = await writeRecipeData(t);
       const path = argsFor(usualRecipe)[argsFor(usualRecipe).indexOf('--data') + 1]!;
-      const dataset = await openDataset({ path, split: 'train', medium: { kind } });
+      const dataset = await loadDataset({ path, split: 'train', medium: { kind } });
       t.after(() => dataset.close());
       const field = dataset.fields[0]!;
       const format = field.medium!;
@@ -29,7 +29,7 @@ for (const medium of media)
         data: { [field.name]: { shape: field.shape, dtype: 'int32', medium: format } },
       })!;
       const reopen = (other: string) =>
-        openDataset({ path: other, split: 'train', medium: { kind, format } });
+        loadDataset({ path: other, split: 'train', medium: { kind, format } });
       return {
         folder,
         path,

@@ -2,7 +2,7 @@
  * A seventh kind of output, which only tests have: time series, with flags, files, a preview and a
  * score of their own. It is written as a contributor would write one, against the interface alone.
  */
-import { openDataset, readColumns } from '@lockstep/data';
+import { loadDataset, readColumns } from '@lockstep/data';
 import { type OptionTable, real } from '@lockstep/shared';
 import { describeModel } from '../../packages/outputs/src/common/describe-model.ts';
 import { checkSampleFlags, refuseOtherFlags } from '../../packages/outputs/src/common/flags.ts';
@@ -66,7 +66,7 @@ export const series: OutputKind<typeof sampleFlags> = {
   },
   async evaluate({ model, seed }, flags) {
     refuseOtherFlags(flags, [], () => 'is not for time series');
-    const heldOut = await openDataset({ ...model.dataRequest, split: 'test' });
+    const heldOut = await loadDataset({ ...model.dataRequest, split: 'test' });
     const [firstValues] = readColumns(heldOut, heldOut.fields[0]!);
     heldOut.close();
     const { values } = await model.generate({ count: flags.count ?? 64, sampleSeed: seed });

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
-import { checkFields, openDataset } from '@lockstep/data';
+import { checkFields, loadDataset } from '@lockstep/data';
 import { LockstepError } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
@@ -28,10 +28,10 @@ async function opened(
   const options = resolveOptions(await parseCommandLine(args), undefined);
   const { model, located } = await planModel(options, { devices: 'cpu', log: () => {} });
   const { request } = located;
-  const dataset = await openDataset(request);
+  const dataset = await loadDataset(request);
   checkFields(model.recipe, dataset);
   dataset.computeSha256();
-  const heldOut = await openDataset({ ...request, split: 'test' }).catch((error: Error) =>
+  const heldOut = await loadDataset({ ...request, split: 'test' }).catch((error: Error) =>
     needsTestSplit ? Promise.reject(error) : undefined,
   );
   const learned = dataset.fields.flatMap(({ name, names = [], isTarget }) =>

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { oddPairs, rankingsOf, spreadsheet, visitsOf } from '../fixtures/grouped-data.ts';
-import { type Finished, root, startRun, start, temporaryDirectory, within } from './harness.ts';
+import { type Finished, root, start, startRun, temporaryDirectory } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 
 async function setUp(t: TestContext, name: string, content: string) {
@@ -87,19 +87,15 @@ for (const [recipe, file, content] of [
     );
   });
 
-test('a worker with --data joins a run of 0.8.0 when it follows the advice', async (t) => {
+test('a worker with --data joins a run of 0.8.0, and reads as that run does', async (t) => {
   const { folder, data } = await setUp(t, 'sheet.csv', spreadsheet);
   const directory = join(folder, 'run');
   await cp(join(stored, 'numbers'), directory, { recursive: true });
   const args = ['--resume', '--steps', '4', '--no-spawn', ...data];
   const run = await startRun(t, { directory, args });
   const worker = ['--connect', await run.endpoint(), '--backend', 'wasm', ...data];
-  // This worker leaves out the row of totals, which the run has begun to learn.
-  const refused = start(t, 'worker', [...worker, '--hold-out', '0.25']);
-  assert.notEqual((await within(refused, 'its exit', refused.exited)).code, 0);
-  assert.match(refused.output(), /With --run-config, it reads the data as the run does/);
-
-  start(t, 'worker', [...worker, '--run-config', join(directory, 'config.json')]);
+  // On its own, this worker would leave out the row of totals, which the run has begun to learn.
+  start(t, 'worker', worker);
   const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8'));
   assert.deepEqual((await run.completed()).weightsSha256, expected.numbers.weightsSha256);
 });

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { createSampleReader, openDataset, systemPromptOf } from '@lockstep/data';
+import { createSampleReader, loadDataset, systemPromptOf } from '@lockstep/data';
 import { dataInputs, type RecipeArguments } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
@@ -68,7 +68,7 @@ async function seen(args: readonly string[]): Promise<Seen> {
     JSON.stringify(run.recipe.given, (key, value: unknown) => (noisy.has(key) ? 'noisy' : value)),
   ) as RecipeArguments;
   const samplesOf = async (split: 'train' | 'test'): Promise<string[]> => {
-    const dataset = await openDataset({ ...request, understood, split });
+    const dataset = await loadDataset({ ...request, split });
     // Missing numbers become the mean, which has noise.
     const inputs = dataInputs(recipe).map((input) => ({
       ...input,

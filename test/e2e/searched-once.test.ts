@@ -9,7 +9,7 @@ import { join, relative } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
-import { type DataPlan, openDataset } from '@lockstep/data';
+import { type DataPlan, loadDataset } from '@lockstep/data';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
@@ -94,8 +94,8 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
 
     listed.length = 0;
     const plan = JSON.parse(JSON.stringify(prepared.plan.request)) as DataPlan;
-    const training = await openDataset(plan);
-    const heldOut = await openDataset({ ...plan, split: 'test' });
+    const training = await loadDataset(plan);
+    const heldOut = await loadDataset({ ...plan, split: 'test' });
     assert.deepEqual(
       [training.computeSha256(), heldOut.count > 0, listed],
       [prepared.dataset.sha256, true, []],

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
-import { copyOf } from '@lockstep/models';
+import { copyOf, openRecipe } from '@lockstep/models';
 import {
   loadPredictor,
   type Prediction,
@@ -17,7 +17,7 @@ import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/
 import { npy, tokenizerJson, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { useMockHub } from '../../packages/models/src/hub/testing.ts';
-import { openOwnData, requestOfRun } from '../../packages/worker/src/compute/own-samples.ts';
+import { openOwnData, prepareOwnData } from '../../packages/worker/src/compute/own-samples.ts';
 import { wasm } from '../numerics/setup.ts';
 import { silentLog } from '../simulation/coordinator.ts';
 import { type Finished, start, temporaryDirectory, within } from './harness.ts';
@@ -327,10 +327,13 @@ test('a classifier of images answers as before, with other classes, sizes and co
 
   const grown = await write('', changes['a class that comes first']);
   const second = await goOn(first.directory, '--data', grown, '--batch-size', '4');
-  const own = await openOwnData(
-    { ...(await requestOfRun(join(second.directory, 'config.json'))), path: grown },
-    silentLog,
-  );
+  const openAsWorker = async (runConfig?: string) => {
+    const { about } = JSON.parse(await readFile(join(second.directory, 'config.json'), 'utf8'));
+    const recipe = (await openRecipe('small-classifier')).make(about.given).recipe;
+    const run = { recipe: { name: recipe.name, hash: about.recipeHash, given: about.given } };
+    return openOwnData(await prepareOwnData({ path: grown }, runConfig), run, recipe, silentLog);
+  };
+  const own = await openAsWorker(join(second.directory, 'config.json'));
   const labels = new Int32Array(2);
   own.dataset.read('label', Uint32Array.of(0, 4), new Uint8Array(labels.buffer));
   assert.deepEqual(
@@ -338,11 +341,7 @@ test('a classifier of images answers as before, with other classes, sizes and co
     [3, 0],
     'a worker with --data numbers amber and blue as the run does',
   );
-  assert.notEqual(
-    own.sha256,
-    (await openOwnData({ path: grown }, silentLog)).sha256,
-    'and is noticed if it does not',
-  );
+  assert.notEqual(own.sha256, (await openAsWorker()).sha256, 'and is noticed if it does not');
 
   const two = await train(
     '--recipe',

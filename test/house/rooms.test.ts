@@ -39,6 +39,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
   tensorflow: ['installer', 'onnx', 'backends', 'binding', 'store', 'wasm-kernels'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers'],
   data: [
+    'legacy',
     'loading',
     'archives',
     'chats',

@@ -12,7 +12,7 @@ import {
   exportedSchemaOf,
   featuresOfDate,
   newestReading,
-  openDataset,
+  loadDataset,
   originOfInput,
   sampleSourceFor,
   schemaOf,
@@ -47,7 +47,7 @@ const missing = -1;
 
 /** What a model gets of a table in training and from `predict`, and what its export would carry. */
 async function readingsOf(path: string, table: DataRequest['table']) {
-  const dataset = await openDataset({ path, split: 'train', table: { hasTarget: true, ...table } });
+  const dataset = await loadDataset({ path, split: 'train', table: { hasTarget: true, ...table } });
   const understood = { reading: newestReading, decisions: dataset.decisions! };
   const fields = dataset.fields.filter(({ isTarget }) => isTarget !== true);
   const inputs = fields.map(
@@ -137,8 +137,8 @@ async function readBack(path: string, synthetic: Uint8Array) {
   await writeFile(join(folder, 'test.csv'), synthetic);
   const request = { path: folder, table: { isGenerated: true, isPreferred: true } };
   return {
-    real: await openDataset({ ...request, split: 'train' }),
-    back: await openDataset({ ...request, split: 'test' }),
+    real: await loadDataset({ ...request, split: 'train' }),
+    back: await loadDataset({ ...request, split: 'test' }),
   };
 }
 
@@ -147,7 +147,7 @@ test('rows that are written by a schema are read back by it as they were', async
   for (const seed of seeds) {
     const path = await writeTable(folder, seed);
     const table = { isGenerated: true, isPreferred: true };
-    const real = await openDataset({ path, split: 'train', table });
+    const real = await loadDataset({ path, split: 'train', table });
     const columns = real.fields.map(
       ({ name, storedName = name, names, isDate, writing }) =>
         ({

@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { listFiles } from '../../packages/data/src/common/file-list.ts';
 import type { Sample } from '../../packages/data/src/media/medium.ts';
+import { chooseFormat } from '../../packages/data/src/media/sound/infer-format.ts';
 import { sound } from '../../packages/data/src/media/sound/sound.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import type { Samples } from '../../packages/outputs/src/media/media-output.ts';
@@ -19,7 +20,7 @@ const filesOf = (split: string) =>
   files.filter(({ name }) => name.startsWith(`${split}/`) && sound.reads(name));
 const classOf = ({ name }: { readonly name: string }): string => name.split('/')[1]!;
 const classes = [...new Set(filesOf('train').map(classOf))];
-const { format } = await reader.chooseFormat(filesOf('train'), sound.settings);
+const { format } = await chooseFormat(filesOf('train'), sound.settings);
 
 async function read(split: string): Promise<Samples> {
   const set = { samples: [] as Sample[], labels: [] as number[] };

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { mediumNamed, openDataset } from '@lockstep/data';
+import { mediumNamed, loadDataset } from '@lockstep/data';
 import { withOutput } from '@lockstep/outputs';
 
 const fixtures = fileURLToPath(new URL('../fixtures', import.meta.url));
@@ -14,7 +14,7 @@ const folders = {
 };
 
 for (const [kind, { path, include }] of Object.entries(folders)) {
-  const dataset = await openDataset({
+  const dataset = await loadDataset({
     path: join(fixtures, path),
     include,
     split: 'train',

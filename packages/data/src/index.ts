@@ -6,7 +6,7 @@ export { isCaption } from './images/caption-field.ts';
 export { maximumResidentBytes, residentFile } from './common/data-file.ts';
 export type { Dataset, DatasetInfo, Field, Split } from './common/dataset.ts';
 export { fieldBytes, sha256ToCompare } from './common/dataset.ts';
-export { type DataDescription, describeData } from './loading/detect-kind.ts';
+export { type DataDescription, describeData } from './loading/infer-kind.ts';
 export { classesOfRows, givenData } from './loading/field-specs.ts';
 export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
@@ -23,11 +23,11 @@ export {
   darkPictures,
   fieldOf,
 } from './common/samples.ts';
-export { readsIndependently } from './common/private-reading.ts';
 export { cachedSha256 } from './common/cache.ts';
 export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-tokenizer.ts';
 export { createIdStream } from '@lockstep/shared';
-export { formerRulesOf, fromStored, newestReading, toStored } from './common/former-rules.ts';
+export { formerRulesOf, newestReading } from './common/former-rules.ts';
+export { fromStored, type StoredData, toStored, wasIndependent } from './legacy/stored-data.ts';
 export { type Decision, sentenceOf, type DataDecisions } from './common/understanding.ts';
 /** The released name of `DataDecisions`. */
 export type { DataDecisions as Understanding } from './common/understanding.ts';
@@ -51,7 +51,11 @@ export type { ChatFacts } from './common/dataset.ts';
 export { UnfitDataError } from './common/refuse-data.ts';
 export { type ClassOrder, classOrderTopic } from './common/class-order.ts';
 export { choicesAsIn } from './loading/earlier-table.ts';
-export { createDetector, type DataPlan, type Detector } from './loading/detector.ts';
+export { checkPath } from './common/folder.ts';
+export { createListings, type Listings } from './common/listings.ts';
+export type { DataPlan } from './loading/find-files.ts';
+export { type DatasetSpec, datasetSpecSchema } from './loading/spec.ts';
+export { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 export { type InputOrigin, originOfInput } from './loading/input-origin.ts';
 export { formatDay } from './tables/day-patterns.ts';
 export { exportedSchemaOf } from './tables/exported-schema.ts';

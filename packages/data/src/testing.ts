@@ -3,11 +3,10 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { LockstepError, portablePath, type Recipe } from '@lockstep/shared';
-import type { DataRequest } from './common/data-request.ts';
 import { type Dataset, fieldBytes } from './common/dataset.ts';
-import { openDataset } from './loading/open-dataset.ts';
-import { sentenceOf } from './common/understanding.ts';
 import { numbersIn } from './common/reading.ts';
+import { sentenceOf } from './common/understanding.ts';
+import { loadDataset, type PlanRequest } from './plan-data.ts';
 
 export function npy(type: string, shape: readonly number[], elements: NodeJS.TypedArray): Buffer {
   const text = `{'descr': '${type}', 'fortran_order': False, 'shape': (${shape.map((size) => `${size},`).join(' ')}), }`;
@@ -85,11 +84,11 @@ export const textRecipe = (length: number, classes = 256): Recipe =>
     data: { tokens: { shape: [length], dtype: 'int32', classes } },
   }) as unknown as Recipe;
 
-/** Reads text with `openDataset`, and returns that of both splits together. */
-export async function readText(path: string, more: Partial<DataRequest> = {}): Promise<string> {
+/** Reads text with `loadDataset`, and returns that of both splits together. */
+export async function readText(path: string, more: Partial<PlanRequest> = {}): Promise<string> {
   const values: number[] = [];
   for (const split of ['train', 'test'] as const) {
-    const dataset = await openDataset({ path, split, recipe: textRecipe(2), ...more });
+    const dataset = await loadDataset({ path, split, recipe: textRecipe(2), ...more });
     values.push(...valuesOf(dataset));
     dataset.close();
   }

@@ -173,7 +173,13 @@ export { findLauncher } from './program/launcher.ts';
 export type { Log, LogDestination, LogLevel } from './program/log.ts';
 export { bothLogs, createLog, logLevels } from './program/log.ts';
 export type { Draft } from './protocol/codec.ts';
-export { decode, encode, manifestsBytes, maximumManifestsBytes } from './protocol/codec.ts';
+export {
+  decode,
+  encode,
+  manifestsBytes,
+  maximumDataSpecBytes,
+  maximumManifestsBytes,
+} from './protocol/codec.ts';
 export {
   cudaCacheEnvironment,
   cudnnFits,

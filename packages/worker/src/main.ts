@@ -58,6 +58,7 @@ async function main(): Promise<number> {
       backend,
       device,
       startedMs,
+      ...(options.data !== undefined && { readsData: true }),
       ...metrics?.identity,
     },
     reconnectTimeoutMs: options.reconnectTimeout * 1000,

@@ -8,7 +8,7 @@ import {
   shellWord,
   version,
 } from '@lockstep/shared';
-import { hasTestSplit } from '@lockstep/data';
+import { hasTestSplit, planData } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
@@ -144,7 +144,7 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   if (overfitting !== undefined) log.warn(overfitting);
   if (plan.evaluate === undefined && (recipe.evaluations ?? []).length > 0)
     log.info(
-      (await hasTestSplit(prepared.request))
+      (await hasTestSplit(await planData(prepared.request)))
         ? `What it does on held-out data: ${commandFor('coordinator')} --resume --evaluate-every 0 --run-dir ${shellWord(directory.path)}`
         : 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
     );

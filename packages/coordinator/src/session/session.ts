@@ -50,6 +50,7 @@ import { createTrainingSteps, type TrainingStep } from '../reporting/training-st
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { CollapseWatch } from '../storage/run/collapse.ts';
+import { specForWorkers } from '../setup/data-decisions.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
 import { previewPath } from '../storage/run/run-directory.ts';
@@ -388,6 +389,7 @@ async function planOf(
     }),
     run: prepared.plan.run,
     dataSha256: prepared.dataset.filesSha256,
+    dataSpec: specForWorkers(prepared.plan.dataDecisions),
     phases: prepared.plan.phases,
     networks: Object.keys(recipe.networks),
     totalSteps: prepared.plan.totalSteps,

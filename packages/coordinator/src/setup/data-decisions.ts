@@ -1,4 +1,5 @@
-import { type DataDecisions, type Decision, newestReading } from '@lockstep/data';
+import { type DataDecisions, type Decision, newestReading, type StoredData } from '@lockstep/data';
+import { maximumDataSpecBytes } from '@lockstep/shared';
 
 /**
  * Merges new decisions about the data with those of a stored run, which keeps its version of the
@@ -12,4 +13,16 @@ export function mergeDecisions(
     [...(stored?.decisions ?? []), ...decisions].map((each) => [each.topic, each]),
   );
   return { reading: stored?.reading ?? newestReading, decisions: [...byTopic.values()] };
+}
+
+/**
+ * The spec of a run's data for its WELCOME. Undefined if it is too long, as the list of a million
+ * images from a former release is: such a run's workers need `--run-config`.
+ */
+export function specForWorkers({ spec }: StoredData): string | undefined {
+  const json = spec && JSON.stringify(spec);
+  // msgpack puts up to five bytes before a string.
+  return json !== undefined && Buffer.byteLength(json) + 5 <= maximumDataSpecBytes
+    ? json
+    : undefined;
 }

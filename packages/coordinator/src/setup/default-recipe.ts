@@ -47,7 +47,7 @@ export async function chooseDefaultRecipe(
     kind,
     why,
     usualRecipe: ofMedium,
-  } = await describeData(data, { ...requestOf(options, 'train'), table }, split.detector);
+  } = await describeData(data, { ...requestOf(options, 'train'), table }, split.listings);
   const name =
     kind === 'media'
       ? ofMedium!

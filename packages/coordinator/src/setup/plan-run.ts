@@ -2,7 +2,7 @@
  * Plans a run in stages. Each stage is a file in `stages/` that takes its own flags and the results
  * of earlier stages. None imports another, or changes an earlier result.
  */
-import { createDetector, type Detector } from '@lockstep/data';
+import { createListings, type Listings } from '@lockstep/data';
 import { LockstepError } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { mergeDecisions } from './data-decisions.ts';
@@ -59,21 +59,21 @@ export async function planModel(
   flags: Options,
   context: PlanContext,
 ): Promise<{ readonly model: ConfiguredModel; readonly located: LocatedData }> {
-  const detector = createDetector(context.log);
+  const listings = createListings(context.log);
   const model = await (context.stored === undefined
-    ? planNewModel(flags, detector, context)
+    ? planNewModel(flags, listings, context)
     : readModel(flags, context.stored));
-  return { model, located: await locateData(flags, model, detector, context) };
+  return { model, located: await locateData(flags, model, listings, context) };
 }
 
 async function planNewModel(
   flags: Options,
-  detector: Detector,
+  listings: Listings,
   context: PlanContext,
 ): Promise<ConfiguredModel> {
   const pretrained = await readPretrained(context);
   // The first stage that needs the training split opens it.
-  const split = createTrainingSplit(detector, context.devices, context.log);
+  const split = createTrainingSplit(listings, context.devices, context.log);
   try {
     const selected = await selectRecipe(flags, pretrained, split, context);
     const description = await describeData(flags, pretrained, selected, split, context);
@@ -95,7 +95,7 @@ function blameUnusableColumn(error: unknown, { set = [] }: Options, split: Train
 
 function assemblePlan(
   { file, given, needs, ownHash, formerHashes, description }: ConfiguredModel,
-  { request, dataset, batch }: TrainingData,
+  { request, spec, dataset, batch }: TrainingData,
   schedule: Schedule,
   { run, precision, dependsOnDevices }: NumericsPlan,
   { stored }: PlanContext,
@@ -108,7 +108,7 @@ function assemblePlan(
     formerRecipe: { ownHash, formerHashes },
     resolvedFlags: { ...description.resolvedFlags, precision, learningRate: batch.learningRate },
     request,
-    dataDecisions: mergeDecisions(stored?.data, decisions),
+    dataDecisions: { ...mergeDecisions(stored?.data, decisions), spec },
     workerBytes: given && needs.memory?.bytes(given, shardShape(given, batch.shardRows)),
     dependsOnDevices,
   };

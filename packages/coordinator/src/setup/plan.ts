@@ -1,8 +1,9 @@
 /** The plan of a run, and the results of the stages that lead to it (`plan-run.ts`). Types only. */
 import type {
   ClassOrder,
-  DataDecisions,
-  DataRequest,
+  DatasetSpec,
+  StoredData,
+  PlanRequest,
   Decision,
   StoredTokenizer,
 } from '@lockstep/data';
@@ -85,7 +86,9 @@ export interface ConfiguredModel extends LoadedRecipe {
 
 export interface LocatedData {
   /** The request that opens the training split, and with another `split` the test split. */
-  readonly request: DataRequest;
+  readonly request: PlanRequest;
+  /** Undefined if a run of a former release is used without its data. */
+  readonly spec: DatasetSpec | undefined;
   readonly tokenizer: StoredTokenizer | undefined;
 }
 
@@ -129,8 +132,8 @@ export interface RunPlan extends Schedule {
   };
   /** The values that config.json stores in place of those that were typed. */
   readonly resolvedFlags: ResolvedDataFlags & Pick<Options, 'precision' | 'learningRate'>;
-  readonly request: DataRequest;
-  readonly dataDecisions: DataDecisions;
+  readonly request: PlanRequest;
+  readonly dataDecisions: StoredData;
   /** The memory that a worker needs, if the recipe estimates it. */
   readonly workerBytes: number | undefined;
   /** Whether the plan would differ on the other kind of device. */

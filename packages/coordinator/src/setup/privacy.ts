@@ -1,5 +1,5 @@
 /** The guarantee of a private run (`--epsilon`): its delta, and what it does not cover. */
-import { readsIndependently } from '@lockstep/data';
+import { wasIndependent } from '@lockstep/data';
 import { LockstepError, manualPage } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
@@ -22,11 +22,11 @@ export function describePrivacy(
   { initFrom }: Pick<Options, 'initFrom'>,
 ): { readonly guarantee: string; readonly gaps: string } {
   const { plan } = prepared;
-  const { run, totalSteps, dataDecisions: understood } = plan;
+  const { run, totalSteps, dataDecisions } = plan;
   const { delta, samples, maxGradNorm, noiseMultiplier } = run.privacy!;
   const gaps = [
     ...listExactFacts(prepared),
-    ...(readsIndependently({ understood }) ? [] : gapsOfFormerRuns),
+    ...(wasIndependent(dataDecisions) ? [] : gapsOfFormerRuns),
     ...(initFrom === undefined ? [] : ['what the model of --init-from has learned']),
     'losses, metrics and evaluations',
     'this log, and the run directory except for model/',

@@ -1,5 +1,5 @@
 /** `about` in config.json: what a run was made with, beside its options. Pure. */
-import { type DataDecisions, fromStored } from '@lockstep/data';
+import { type StoredData, fromStored } from '@lockstep/data';
 import {
   givenSchema,
   type Privacy,
@@ -34,8 +34,8 @@ const facts = [
 export interface RunMetadata extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
   /** The arguments of the recipe, if that is a function. */
   readonly given?: RecipeArguments;
-  /** The decisions on how the data is read. */
-  readonly data?: DataDecisions;
+  /** How the data is read. */
+  readonly data?: StoredData;
   /** The files of the run's frozen bases, and where they last were. */
   readonly bases?: RunBases;
   /** The `fileMarksOf` the run's data. */

@@ -12,10 +12,11 @@ import {
   choicesAsIn,
   type DataRequest,
   type Dataset,
-  type Detector,
+  type Listings,
   mediumNamed,
   mediumOf,
-  openDataset,
+  loadDataset,
+  planData,
 } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
@@ -37,7 +38,7 @@ interface SplitRequest {
 type FilledInFlags = Partial<Pick<Options, 'pictureSize' | 'target' | 'columns'>>;
 
 export interface TrainingSplit {
-  readonly detector: Detector;
+  readonly listings: Listings;
   /** Opens the data as a recipe gets it that predicts a column. Later calls return the same. */
   open(flags: DataFlags): Promise<Dataset>;
   /**
@@ -53,7 +54,7 @@ export interface TrainingSplit {
 }
 
 export function createTrainingSplit(
-  detector: Detector,
+  listings: Listings,
   devices: DeviceKind,
   log: Logger,
 ): TrainingSplit {
@@ -78,14 +79,14 @@ export function createTrainingSplit(
       ...sizes,
       largestPicture,
     };
-    return (dataset ??= await openDataset(await detector.plan(request), { say: log }));
+    return (dataset ??= await loadDataset(await planData(request, listings), { say: log }));
   };
   const close = (): void => {
     dataset?.close();
     dataset = undefined;
   };
   return {
-    detector,
+    listings,
     open,
     async openFor({ flags, needs, settings }, earlier) {
       const isResized =

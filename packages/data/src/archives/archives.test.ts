@@ -10,7 +10,7 @@ import { parquetWriteBuffer } from 'hyparquet-writer';
 import { PNG } from 'pngjs';
 import { Header, type HeaderData } from 'tar/header';
 import type { DataRequest } from '../common/data-request.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { readText, refused, samplesOf, warnings, writeFiles } from '../testing.ts';
 
 let directory: string;
@@ -23,7 +23,7 @@ afterEach(() => rm(directory, { recursive: true, force: true }));
 type Files = Readonly<Record<string, Uint8Array | string>>;
 const png = PNG.sync.write(new PNG({ width: 1, height: 1 }));
 const open = (name = '.', more: Partial<DataRequest> = {}) =>
-  openDataset({ path: join(directory, name), split: 'train', ...more });
+  loadDataset({ path: join(directory, name), split: 'train', ...more });
 const zip = (files: Files): Uint8Array =>
   zipSync(
     Object.fromEntries(

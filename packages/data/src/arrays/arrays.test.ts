@@ -7,12 +7,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import { dataInputs, type Recipe } from '@lockstep/shared';
 import { zipSync } from 'fflate';
+import { dataInputs, type Recipe } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { openDataset } from '../loading/open-dataset.ts';
 import { checkFields, checkValues, createSampleReader, darkPictures } from '../common/samples.ts';
+import { loadDataset } from '../plan-data.ts';
 import { npy, refused, valuesOf, writeFiles } from '../testing.ts';
 
 let directory: string;
@@ -43,7 +43,7 @@ async function both(arrays: Arrays, request: Partial<DataRequest> = {}): Promise
   await writeFiles(directory, { 'archive.npz': zipSync(files, { level: 0 }) });
   return Promise.all(
     ['folder', 'archive.npz'].map((path) =>
-      openDataset({ path: join(directory, path), split: 'train', ...request }),
+      loadDataset({ path: join(directory, path), split: 'train', ...request }),
     ),
   );
 }
@@ -363,8 +363,8 @@ test('archives with the names of splits are one data set, also with an array eac
     'k49-test-imgs.npz': archive(pictures(1)),
     'k49-test-labels.npz': archive(npy('|u1', [1], Uint8Array.of(1))),
   });
-  const training = await openDataset({ path: directory, split: 'train' });
-  const heldOut = await openDataset({ path: directory, split: 'test' });
+  const training = await loadDataset({ path: directory, split: 'train' });
+  const heldOut = await loadDataset({ path: directory, split: 'test' });
   assert.deepEqual(
     [valuesOf(training, 'image').length, valuesOf(training, 'label'), valuesOf(heldOut, 'label')],
     [12, [2, 0, 1], [1]],

@@ -4,15 +4,15 @@
  */
 import { readdir, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { adviceToRead } from '../common/cache.ts';
 import type { DataFile } from '../common/data-file.ts';
 import type { Dataset, Field, Split } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
-import { readIdxHeader } from './idx.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { isTransposed, withTransposedImages } from './orientation.ts';
+import { readIdxHeader } from './idx.ts';
+import { withTransposedImages } from './orientation.ts';
+import type { ArraysSpec } from './spec.ts';
 
 const prefixes: Readonly<Record<Split, readonly string[]>> = {
   train: ['train'],
@@ -29,24 +29,24 @@ export const isIdx = (name: string): boolean => pattern.test(name);
 /** The name of an EMNIST set at the start of a file's name, such as `emnist-letters-`, or ''. */
 const setOf = (name: string): string => pattern.exec(name)?.[1] ?? '';
 
-export function openIdxDirectory(
-  split: Split,
-  directory: string,
-  names: readonly string[],
-  stored?: DataDecisions,
-): Promise<Dataset> {
-  const files = names.filter(isIdx);
-  const sets = [...new Set(files.map(setOf))];
-  if (sets.length === 1 || sets.includes(''))
-    return openIdx(split, directory, sets.includes('') ? '' : sets[0], stored);
-  refuseData(
-    `${directory} holds several data sets: ${sets.map((set) => set.slice(0, -1)).join(', ')}. Name the one that you want: ${adviceToRead(join(directory, files[0]!), `${sets[0]}*`)}.`,
-  );
+/** The sets to which IDX files belong. Files without the name of a set come before all others. */
+export function idxSetsAmong(names: readonly string[]): string[] {
+  const sets = [...new Set(names.filter(isIdx).map(setOf))];
+  return sets.includes('') ? [''] : sets;
 }
 
-/** Opens a split of the data set to which an IDX file belongs. */
-export function openIdxOf(path: string, split: Split, stored?: DataDecisions): Promise<Dataset> {
-  return openIdx(split, dirname(path), setOf(basename(path)), stored);
+/** Opens a split of the data set to which IDX files of a directory belong. */
+export function openIdxFiles(
+  spec: ArraysSpec,
+  directory: string,
+  names: readonly string[],
+  split: Split,
+): Promise<Dataset> {
+  const sets = idxSetsAmong(names);
+  if (sets.length === 1) return openIdx(split, directory, sets[0], spec.isTransposed);
+  refuseData(
+    `${directory} holds several data sets: ${sets.map((set) => set.slice(0, -1)).join(', ')}. Name the one that you want: ${adviceToRead(join(directory, names[0]!), `${sets[0]}*`)}.`,
+  );
 }
 
 /**
@@ -56,7 +56,7 @@ export async function openIdx(
   split: Split,
   given?: string,
   set = '',
-  stored?: DataDecisions,
+  isTransposed = false,
 ): Promise<Dataset> {
   const directory = given ?? bundledMnist();
   const images = await find(directory, set, split, 'images');
@@ -67,7 +67,7 @@ export async function openIdx(
   const labels = await find(directory, set, split, 'labels');
   return withFiles(labels === undefined ? [images] : [images, labels], (files) => {
     const dataset = datasetOf(given === undefined ? 'MNIST' : `IDX files in ${directory}`, files);
-    return isTransposed(set, stored) ? withTransposedImages(dataset) : dataset;
+    return isTransposed ? withTransposedImages(dataset) : dataset;
   });
 }
 

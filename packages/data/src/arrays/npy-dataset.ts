@@ -11,11 +11,10 @@ import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../co
 import { type Dataset, distinguished, type Split, type UnusableField } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
 import type { Folder } from '../common/folder.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { keeps } from '../common/former-rules.ts';
-import { NoSamples, readNpyHeader } from './npy.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfArray } from '../common/split-names.ts';
+import { NoSamples, readNpyHeader } from './npy.ts';
+import type { ArraysSpec } from './spec.ts';
 
 interface NamedArray {
   readonly name: string;
@@ -27,29 +26,24 @@ interface NamedArray {
 const hasSplitEndings = (names: readonly string[]): boolean =>
   names.some((name) => /_(train|test)$/.test(name));
 
-export function openNpy(path: string, understood?: DataDecisions): Promise<Dataset> {
+export function openNpy(spec: ArraysSpec, path: string): Promise<Dataset> {
   const name = nameOf(path);
   return withFiles([path], (files) =>
-    datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files, understood),
+    datasetOf(`NumPy file ${path}`, [[{ name, storedName: name }, files[0]!]], files, spec),
   );
 }
 
 /** Opens a split of the .npy files in a folder. `isOfSplit`: the folder holds this split alone. */
 export async function openNpyFolder(
+  spec: ArraysSpec,
   { path, files: names }: Pick<Folder, 'path' | 'files'>,
   split: Split,
   isOfSplit: boolean,
-  understood?: DataDecisions,
 ): Promise<Dataset> {
   const arrays = new Map(
     names.filter((name) => /\.npy$/i.test(name)).map((name) => [nameOf(name), name]),
   );
-  const chosen = arraysOf(
-    split,
-    [...arrays.keys()],
-    isOfSplit,
-    keeps(understood, 'knowsOnlyTrainAndTest'),
-  );
+  const chosen = arraysOf(split, [...arrays.keys()], isOfSplit, !spec.findsSplitsInNames);
   if (chosen.length === 0)
     noSplit(
       path,
@@ -63,11 +57,11 @@ export async function openNpyFolder(
     const named = chosen.map(
       (array) => [array, files.find((file) => nameOf(file.path) === array.storedName)!] as const,
     );
-    return datasetOf(`NumPy files in ${path}`, named, files, understood);
+    return datasetOf(`NumPy files in ${path}`, named, files, spec);
   });
 }
 
-export function openNpz(path: string, split: Split, understood?: DataDecisions): Promise<Dataset> {
+export function openNpz(spec: ArraysSpec, path: string, split: Split): Promise<Dataset> {
   return withFiles([path], async (files) => {
     const arrays = await openArchive(files[0]!);
     const names = [...arrays.keys()];
@@ -75,13 +69,12 @@ export function openNpz(path: string, split: Split, understood?: DataDecisions):
       split,
       names,
       false,
-      keeps(understood, 'knowsOnlyTrainAndTest') && !hasSplitEndings(names),
+      !spec.findsSplitsInNames && !hasSplitEndings(names),
     );
     if (chosen.length === 0) noSplit(path, split, names, `Name arrays such as image_${split}`);
     const own = chosen.map((array) => [array, arrays.get(array.storedName)!] as const);
-    const dataset = datasetOf(`NumPy archive ${path}`, own, files, understood);
-    // 0.1.0 read such archives as one split, and could train on the arrays of the test split: that
-    // was other data.
+    const dataset = datasetOf(`NumPy archive ${path}`, own, files, spec);
+    // Read as one split, such an archive is other data, so its SHA-256 must differ.
     const wasOneSplit = chosen.length < names.length && !hasSplitEndings(names);
     return wasOneSplit ? distinguished(dataset, `the ${split} split`) : dataset;
   });
@@ -99,6 +92,7 @@ function fieldOfArchive(path: string): string {
  * `kmnist-train-imgs.npz` and `kmnist-train-labels.npz`.
  */
 export function openNpzFiles(
+  spec: ArraysSpec,
   folder: string,
   names: readonly string[],
   split: Split,
@@ -123,7 +117,7 @@ export function openNpzFiles(
           );
         arrays.set(name, [{ name, storedName: name }, array]);
       }
-    return datasetOf(`NumPy archives in ${folder}`, [...arrays.values()], files, undefined);
+    return datasetOf(`NumPy archives in ${folder}`, [...arrays.values()], files, spec);
   });
 }
 
@@ -168,7 +162,7 @@ function datasetOf(
   source: string,
   arrays: readonly (readonly [NamedArray, DataFile])[],
   files: readonly DataFile[],
-  understood: DataDecisions | undefined,
+  spec: ArraysSpec,
 ): Dataset {
   const unusable: UnusableField[] = [];
   const read = arrays.flatMap(([{ name, storedName }, file]) => {
@@ -194,7 +188,7 @@ function datasetOf(
       continue;
     }
     const more = {
-      ...(isBoolean && !keeps(understood, 'readsTrueAsOne') && { isBoolean }),
+      ...(isBoolean && spec.readsTrueAsWhite && { isBoolean }),
       ...(storedName !== name && { storedName }),
     };
     columns.push({
@@ -213,7 +207,7 @@ function datasetOf(
   );
   const summary = `Only the ${count} samples of ${largest.storedName} are read, and not those of ${shortList(alike.map(({ storedName }) => storedName))}. If each array is a class, join them: numpy.savez('data.npz', ${largest.dtype === 'uint8' ? 'image' : 'x'}=numpy.concatenate(ARRAYS), label=numpy.repeat(range(len(ARRAYS)), [len(x) for x in ARRAYS])).`;
   const decisions = alike.length === 0 ? [] : [{ topic: 'arrays', isWarning: true, summary }];
-  const isDark = keeps(understood, 'readsTrueAsOne') && read.some(({ isBoolean }) => isBoolean);
+  const isDark = !spec.readsTrueAsWhite && read.some(({ isBoolean }) => isBoolean);
   return {
     ...fileDataset({ source, count, files, columns }),
     unusable,

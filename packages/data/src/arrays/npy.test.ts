@@ -7,16 +7,16 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/shared';
-import fc from 'fast-check';
 import { residentFile } from '../common/data-file.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { readNpyHeader } from './npy.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { refused, valuesOf } from '../testing.ts';
+import { readNpyHeader } from './npy.ts';
+import fc from 'fast-check';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
 const open = (name: string): Promise<Dataset> =>
-  openDataset({ path: join(fixtures, name), split: 'train' });
+  loadDataset({ path: join(fixtures, name), split: 'train' });
 
 const good: readonly [file: string, dtype: string, shape: number[], values: number[]][] = [
   ['f8-version1.npy', 'float32', [2], [0.1, -2.5, 1e30, 3].map(Math.fround)],
@@ -89,10 +89,10 @@ test("arrays of an archive are fields, and those that end in a split's name belo
     ],
   );
   assert.deepEqual(valuesOf(train, 'x'), pixels);
-  const heldOut = await openDataset({ path: join(fixtures, 'splits.npz'), split: 'test' });
+  const heldOut = await loadDataset({ path: join(fixtures, 'splits.npz'), split: 'test' });
   assert.deepEqual([heldOut.count, valuesOf(heldOut, 'y')], [2, [0, 1]]);
   await assert.rejects(
-    openDataset({ path: join(fixtures, 'compressed.npz'), split: 'test' }),
+    loadDataset({ path: join(fixtures, 'compressed.npz'), split: 'test' }),
     /has no test split: its arrays are image, label\. Name arrays such as image_test/,
   );
 });

@@ -1,17 +1,11 @@
-/** Images that are stored column by column, as EMNIST's are: the guess, and their reading. */
+/** Reads images that are stored column by column, as EMNIST's are. */
 import { type Dataset, distinguished } from '../common/dataset.ts';
-import type { DataDecisions, Decision } from '../common/understanding.ts';
+import type { Decision } from '../common/understanding.ts';
 
 const transposed: Decision = {
   topic: 'orientation',
   summary: 'EMNIST stores its images with rows and columns exchanged. They are read upright.',
-  value: 'transposed',
 };
-
-/** Whether IDX files whose names begin with `set` are transposed. A stored run has decided that. */
-export function isTransposed(set: string, stored: DataDecisions | undefined): boolean {
-  return stored?.decisions.some(({ topic }) => topic === transposed.topic) ?? /^emnist/i.test(set);
-}
 
 /** Exchanges rows and columns of the field `image`, if it has square images of bytes. */
 export function withTransposedImages(dataset: Dataset): Dataset {

@@ -3,7 +3,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import fc from 'fast-check';
 import {
   chatMlTemplate,
   tinyChats,
@@ -11,12 +10,13 @@ import {
 } from '../../../models/src/families/llama/testing.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { chatFormatOf } from './chat-format.ts';
 import { type Conversation, exampleOf, unreadFields } from './conversation.ts';
 import { cutToFit, fieldsOfRow, pack } from './packing.ts';
 import { marked, sequencesOf } from './sequences.ts';
+import fc from 'fast-check';
 
 const root = await mkdtemp(join(tmpdir(), 'lockstep-chats-'));
 after(() => rm(root, { recursive: true }));
@@ -301,7 +301,7 @@ const lines = (...records: unknown[]) =>
   records.map((each) => `${JSON.stringify(each)}\n`).join('');
 async function open(name: string, content: string, request: Partial<DataRequest> = {}) {
   const path = join(await folderOf({ [name]: content }), name);
-  return openDataset({
+  return loadDataset({
     path,
     split: 'train',
     tokenizer: model,

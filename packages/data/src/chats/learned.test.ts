@@ -7,13 +7,8 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { Template } from '@huggingface/jinja';
 import { parquetWriteBuffer } from 'hyparquet-writer';
-import { fromStored } from '../common/former-rules.ts';
-import { readExamples } from './read-examples.ts';
-import { decisionsOf, type RemarkKind } from './remarks.ts';
-import { marked } from './sequences.ts';
-import { callsAsTextInJinja, resultsAsTextInJinja } from './tool-calls.ts';
+import { Template } from '@huggingface/jinja';
 import {
   type Learned,
   learnedFrom,
@@ -22,6 +17,11 @@ import {
   templates,
   tokenizerWith,
 } from '../../../../test/fixtures/chats.ts';
+import { fromStored } from '../legacy/stored-data.ts';
+import { readExamples } from './read-examples.ts';
+import { decisionsOf, type RemarkKind } from './remarks.ts';
+import { marked } from './sequences.ts';
+import { callsAsTextInJinja, resultsAsTextInJinja } from './tool-calls.ts';
 
 const root = await mkdtemp(join(tmpdir(), 'lockstep-learned-'));
 after(() => rm(root, { recursive: true }));

@@ -3,10 +3,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { chatMlTemplate } from '../../../models/src/families/llama/testing.ts';
 import { tokenizerWith } from '../../../../test/fixtures/chats.ts';
+import { chatMlTemplate } from '../../../models/src/families/llama/testing.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { refused, said } from '../testing.ts';
 import { splitChats } from './chat-splits.ts';
 import {
@@ -93,7 +93,7 @@ async function fileOf(records: readonly object[]): Promise<string> {
   return path;
 }
 const open = async (records: readonly object[], more: Partial<DataRequest> = {}) =>
-  openDataset({
+  loadDataset({
     path: await fileOf(records),
     split: 'train',
     tokenizer,

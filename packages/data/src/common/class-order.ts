@@ -3,20 +3,14 @@
  * order.
  */
 import type { DataSpecs } from '@lockstep/shared';
-import { z } from 'zod';
 import type { Dataset, Field } from './dataset.ts';
 import { numbersIn } from './reading.ts';
-import { storedValue, type DataDecisions } from './understanding.ts';
 
 /** The names of classes in the order of their numbers, by field. */
 export type ClassOrder = Readonly<Record<string, readonly string[]>>;
 
-/** The topic of the decision whose value is a run's `ClassOrder`. */
+/** The topic of the decision that a run has the classes of an earlier one. */
 export const classOrderTopic = 'class order';
-
-export function storedClassOrder(understood: DataDecisions | undefined): ClassOrder | undefined {
-  return storedValue(understood, classOrderTopic, z.record(z.string(), z.array(z.string())));
-}
 
 /** Numbers classes as an earlier run did. The SHA-256 that workers compare tells that. */
 export function withClassOrder(dataset: Dataset, order: ClassOrder = {}): Dataset {

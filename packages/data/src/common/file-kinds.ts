@@ -9,8 +9,7 @@ export const isPicture = (name: string): boolean =>
   /\.(png|jpe?g|jpe|jfif|webp|gif|bmp|tiff?|heic|heif|avif)$/i.test(name);
 
 /**
- * Whether a file is a PBM, PGM or PPM image. Runs that began before these were read have left them
- * out, and go on so.
+ * Whether a file is a PBM, PGM or PPM image. A spec says whether these count.
  */
 export const isNetpbm = (name: string): boolean => /\.p[bgpn]m$/i.test(name);
 export const isAnyPicture = (name: string): boolean => isPicture(name) || isNetpbm(name);

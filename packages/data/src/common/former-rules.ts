@@ -3,8 +3,7 @@
  * only file that knows of releases: a reader asks whether a run `keeps` a rule. A better guess needs
  * no rule here if stored runs have the former one as a `Decision`.
  */
-import { z } from 'zod';
-import { parsed, type DataDecisions } from './understanding.ts';
+import type { DataDecisions } from './understanding.ts';
 
 /** The last release of each former edition of the rules, by its number. */
 const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2', '0.7.0', '0.8.0'] as const;
@@ -96,34 +95,10 @@ export function formerRulesOf(understood: DataDecisions | undefined): string[] {
     .map((rule) => rules[rule][1]);
 }
 
-const storedSchema = z.object({
-  reading: z.int().min(0).max(newestReading),
-  decisions: z.array(
-    z.object({ topic: z.string(), summary: z.string(), value: z.unknown().optional() }),
-  ),
-});
-
-/** Returns the part of the decisions that a run's config.json keeps. */
-export const toStored = (understood: DataDecisions): DataDecisions =>
-  storedSchema.parse(understood);
-
-/**
- * Reads the value from `about` of a run's config.json. Runs that stored none read as their version
- * did. Throws `config-invalid`.
- */
-export function fromStored({
-  data,
-  lockstepVersion,
-}: {
-  readonly data?: unknown;
-  readonly lockstepVersion?: unknown;
-}): DataDecisions {
-  if (data !== undefined) return parsed(storedSchema, data);
+/** The edition of a run that stored no decisions, by the version that wrote its config.json. */
+export function readingOfVersion(version: unknown): number {
   const index = lastReleases.findIndex(
-    (release) => String(lockstepVersion).localeCompare(release, 'en', { numeric: true }) <= 0,
+    (release) => String(version).localeCompare(release, 'en', { numeric: true }) <= 0,
   );
-  return {
-    reading: Math.min(index < 0 ? Infinity : index, lastReleases.indexOf('0.6.2')),
-    decisions: [],
-  };
+  return Math.min(index < 0 ? Infinity : index, lastReleases.indexOf('0.6.2'));
 }

@@ -1,23 +1,35 @@
-/** Lists the folders of the data. Each is read once, however many guesses look at it. */
+/**
+ * Keeps what has been read of the data's folders while a run is planned, so that each is read once,
+ * however many guesses and readers look at it.
+ */
 import { resolve } from 'node:path';
+import type { Logger } from '@lockstep/shared';
 import { type FileList, listFiles } from './file-list.ts';
-import { type ReadFolder, readFolder } from './folder.ts';
+import { readFolder, type ReadFolder } from './folder.ts';
 
 export interface Listings {
   readonly folder: ReadFolder;
   /** All files below a folder. */
   readonly files: (path: string) => Promise<FileList>;
+  /** Returns what `make` returned when it was first called with this key, which is JSON. */
+  readonly once: <T>(key: readonly unknown[], make: () => T) => T;
+  /** Gets a sentence before work that takes long, such as unpacking. */
+  readonly say: Logger | undefined;
 }
 
-export function createListings(): Listings {
-  const read = once(readFolder);
+export function createListings(say?: Logger): Listings {
+  const known = new Map<string, unknown>();
+  const once = <T>(key: readonly unknown[], make: () => T): T => {
+    const text = JSON.stringify(key);
+    if (!known.has(text)) known.set(text, make());
+    return known.get(text) as T;
+  };
   // A folder keeps the spelling of its path, which messages and stamps have.
-  const folder: ReadFolder = async (path) => ({ ...(await read(path)), path });
-  return { folder, files: once((path) => listFiles(path, folder)) };
-}
-
-function once<T>(read: (path: string) => Promise<T>): (path: string) => Promise<T> {
-  const known = new Map<string, Promise<T>>();
-  return (path) =>
-    known.get(resolve(path)) ?? known.set(resolve(path), read(path)).get(resolve(path))!;
+  const folder: ReadFolder = async (path) => ({
+    ...(await once(['folder', resolve(path)], () => readFolder(path))),
+    path,
+  });
+  const files = (path: string): Promise<FileList> =>
+    once(['files', resolve(path)], () => listFiles(path, folder));
+  return { folder, files, once, say };
 }

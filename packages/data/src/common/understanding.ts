@@ -61,3 +61,4 @@ export function parsed<T>(schema: z.ZodType<T>, value: unknown): T {
 /** A decision as a line of the log. */
 export const sentenceOf = ({ summary, option }: Decision): string =>
   option === undefined ? summary : `${summary.replace(/\.$/, '')} (${option}).`;
+export type FormerRun = DataDecisions;

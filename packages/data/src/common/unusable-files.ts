@@ -1,13 +1,9 @@
-/**
- * The policy for files of samples that cannot be used. A few are left out with a warning, and the
- * run stores their names. Many are refused, in one message for both splits.
- */
-import { LockstepError, nameFirst, shellWord } from '@lockstep/shared';
+/** Files of samples that cannot be used: those that a spec leaves out, and errors for others. */
 import { z } from 'zod';
-import type { DataChoices } from './data-request.ts';
+import { LockstepError, nameFirst, shellWord } from '@lockstep/shared';
 import { grouped, type ListedFile } from './file-list.ts';
 import { refuseData } from './refuse-data.ts';
-import { type DataDecisions, type Decision, storedValue } from './understanding.ts';
+import type { Decision } from './understanding.ts';
 import { counted } from './wording.ts';
 
 export class UnusableFile extends LockstepError {
@@ -26,7 +22,7 @@ export class UnusableFile extends LockstepError {
 }
 
 /** The files of a split, and the class of each, as a `SampleSet` has them. */
-interface SplitFiles {
+export interface CheckedSplit {
   readonly files: readonly ListedFile[];
   readonly prefix: string;
   readonly labels?: { readonly numbers: readonly number[] } | undefined;
@@ -35,16 +31,9 @@ interface SplitFiles {
 /** The problem of each unusable file, by its path. */
 export type Problems = ReadonlyMap<string, string>;
 
-/** The share of the files that is left out without `--skip-unusable`. It is rounded up. */
-const toleratedShare = 0.05;
-
 /** The most files that a message names for each problem, and the most problems. */
 const maximumNamed = 8;
 const maximumProblems = 8;
-
-const topic = 'unusable';
-/** The names of the files that a run leaves out, by their problems. */
-const storedSchema = z.record(z.string(), z.array(z.string()));
 
 /** Returns the result of `read`. If the file that it reads is unusable, adds it to `problems`. */
 export function collecting<T>(problems: Map<string, string>, read: () => T): T | undefined {
@@ -57,52 +46,37 @@ export function collecting<T>(problems: Map<string, string>, read: () => T): T |
   }
 }
 
-/** The names of the files that a stored run has left out. */
-export const storedUnusable = (understood: DataDecisions | undefined): Set<string> =>
-  new Set(Object.values(storedValue(understood, topic, storedSchema) ?? {}).flat());
+/** The names of the files that are left out, by their problems. */
+export const unusableSchema = z.record(z.string(), z.array(z.string()));
+export type UnusableFiles = z.infer<typeof unusableSchema>;
 
-/**
- * Decides that the files with `problems` are left out of `splits`, the first of which is for
- * training. Throws `data-invalid` if they are many, or if a stored run has used them.
- */
-export function decideOnUnusable(
-  problems: Problems,
-  splits: readonly SplitFiles[],
-  noun: string,
-  { understood, skipUnusable }: Pick<DataChoices, 'understood' | 'skipUnusable'>,
-): Decision[] {
-  const stored = storedUnusable(understood);
-  const isUsable = ({ path }: ListedFile): boolean => !problems.has(path);
-  const files = filesWith(problems, splits).filter(({ name }) => !stored.has(name));
-  const isTolerated =
-    skipUnusable === true ? splits[0]!.files.some(isUsable) : areFew(splits, isUsable);
-  if (files.length > 0 && (understood !== undefined || !isTolerated))
-    refuse(files, noun, understood === undefined && splits[0]!.files.some(isUsable));
-  const value =
-    storedValue(understood, topic, storedSchema) ?? namesByProblem(files, ({ name }) => name);
-  const details = Object.entries(value).flatMap(([problem, names]) =>
+export const namesOfUnusable = (unusable: UnusableFiles): Set<string> =>
+  new Set(Object.values(unusable).flat());
+
+export function describeUnusable(unusable: UnusableFiles, noun: string): Decision[] {
+  const details = Object.entries(unusable).flatMap(([problem, names]) =>
     names.map((name) => `${name}: ${problem}`),
   );
-  const summary = `Left out ${counted(details.length, noun)} that cannot be used: ${listOf(value)}. coordinator inspect and the run's config.json list them.`;
-  return details.length === 0 ? [] : [{ topic, isWarning: true, summary, details, value }];
+  const summary = `Left out ${counted(details.length, noun)} that cannot be used: ${listOf(unusable)}. coordinator inspect and the run's config.json list them.`;
+  return details.length === 0 ? [] : [{ topic: 'unusable', isWarning: true, summary, details }];
+}
+
+/** Throws `data-invalid` if files have `problems` that had none when the spec was inferred. */
+export function checkStillUsable(
+  problems: Problems,
+  split: CheckedSplit,
+  unusable: UnusableFiles,
+  noun: string,
+): void {
+  const known = namesOfUnusable(unusable);
+  const files = filesWith(problems, [split]).filter(({ name }) => !known.has(name));
+  if (files.length > 0) refuseFiles(files, noun, false);
 }
 
 /** Throws `data-invalid` for `problems` that show only after the samples have been counted. */
-export function refuseUnusable(problems: Problems, split: SplitFiles, noun: string): void {
+export function refuseUnusable(problems: Problems, split: CheckedSplit, noun: string): void {
   if (problems.size > 0)
-    refuse(filesWith(problems, [split]), noun, problems.size < split.files.length);
-}
-
-/** Unusable files are few if each split keeps most of its files, and each class keeps some. */
-function areFew(splits: readonly SplitFiles[], isUsable: (file: ListedFile) => boolean): boolean {
-  const all = splits.flatMap(({ files }) => files);
-  const { files, labels } = splits[0]!;
-  const keptClasses = new Set(labels?.numbers.filter((_, index) => isUsable(files[index]!)));
-  return (
-    all.length - all.filter(isUsable).length <= Math.ceil(toleratedShare * all.length) &&
-    splits.every((split) => 2 * split.files.filter(isUsable).length > split.files.length) &&
-    keptClasses.size === new Set(labels?.numbers).size
-  );
+    refuseFiles(filesWith(problems, [split]), noun, problems.size < split.files.length);
 }
 
 interface NamedProblem {
@@ -111,14 +85,14 @@ interface NamedProblem {
   readonly problem: string;
 }
 
-const filesWith = (problems: Problems, splits: readonly SplitFiles[]): NamedProblem[] =>
+export const filesWith = (problems: Problems, splits: readonly CheckedSplit[]): NamedProblem[] =>
   splits.flatMap(({ files, prefix }) =>
     files
       .filter(({ path }) => problems.has(path))
       .map(({ name, path }) => ({ name: prefix + name, path, problem: problems.get(path)! })),
   );
 
-const namesByProblem = (
+export const namesByProblem = (
   files: readonly NamedProblem[],
   nameOf: (file: NamedProblem) => string,
 ): Record<string, string[]> =>
@@ -134,7 +108,11 @@ function listOf(byProblem: Readonly<Record<string, readonly string[]>>): string 
   return [...named, ...(all.length > maximumProblems ? ['and others'] : [])].join('; ');
 }
 
-function refuse(files: readonly NamedProblem[], noun: string, canLeaveOut: boolean): never {
+export function refuseFiles(
+  files: readonly NamedProblem[],
+  noun: string,
+  canLeaveOut: boolean,
+): never {
   const option =
     files.length > maximumNamed
       ? '--skip-unusable'

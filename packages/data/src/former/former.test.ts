@@ -10,10 +10,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { PNG } from 'pngjs';
 import { sha256 } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
 import { sha256ToCompare } from '../common/dataset.ts';
-import { fromStored } from '../common/former-rules.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { fromStored } from '../legacy/stored-data.ts';
+import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import { npy, textRecipe, valuesOf, writeFiles } from '../testing.ts';
 
 function png(alpha: number): Buffer {
@@ -37,7 +36,7 @@ const text = { recipe: textRecipe(64) };
 interface Case {
   readonly version: string;
   readonly files: Parameters<typeof writeFiles>[1];
-  readonly request?: Partial<DataRequest>;
+  readonly request?: Partial<PlanRequest>;
   /** The fields that the version could read, if not all. */
   readonly fields?: readonly string[];
   readonly hashes: string;
@@ -127,11 +126,11 @@ for (const [name, { version, files, request, fields, hashes }] of Object.entries
     // 0.7.0 was the first to store its reading.
     const about =
       version === '0.7.0' ? { data: { reading: 5, decisions: [] } } : { lockstepVersion: version };
-    const dataset = await openDataset({
+    const dataset = await loadDataset({
       path,
       split: 'train',
       ...request,
-      understood: fromStored(about),
+      stored: fromStored(about),
     });
     const values = (fields ?? dataset.fields.map((field) => field.name)).map((field) =>
       valuesOf(dataset, field),
@@ -144,7 +143,7 @@ for (const [name, { version, files, request, fields, hashes }] of Object.entries
     );
     // So a worker that reads the data in today's way is refused.
     assert.notEqual(
-      (await openDataset({ path, split: 'train', ...request })).computeSha256(),
+      (await loadDataset({ path, split: 'train', ...request })).computeSha256(),
       dataset.computeSha256(),
     );
   });
@@ -154,7 +153,7 @@ test('a run of 0.1.0 reads true as the pixel 1', async (t) => {
   t.after(() => rm(path, { recursive: true, force: true }));
   await writeFiles(path, { 'image.npy': npy('|b1', [1, 2, 2], Uint8Array.of(0, 1, 1, 0)) });
   const openAs = (lockstepVersion: string) =>
-    openDataset({ path, split: 'train', understood: fromStored({ lockstepVersion }) });
+    loadDataset({ path, split: 'train', stored: fromStored({ lockstepVersion }) });
   const first = await openAs('0.1.0');
   const later = await openAs('0.2.0');
   assert.deepEqual([first.fields[0]!.isBoolean, later.fields[0]!.isBoolean], [undefined, true]);

@@ -1,10 +1,11 @@
 /** Captions as a field of a data set. The commonest words of the training split are its classes. */
 import { exampleCount, mostWords, sha256, wordsOf } from '@lockstep/shared';
-import { counted } from '../common/wording.ts';
-import type { SampleSet } from '../layouts/sample-set.ts';
+import type { DataRequest } from '../common/data-request.ts';
 import { type Dataset, distinguished, type Field } from '../common/dataset.ts';
 import { columnInMemory, fileDataset } from '../common/file-dataset.ts';
 import { shortList } from '../common/refuse-data.ts';
+import { counted } from '../common/wording.ts';
+import type { SampleSet } from '../layouts/sample-set.ts';
 
 export const captionField = 'caption';
 
@@ -144,3 +145,7 @@ export function exampleCaptions({
   read(captionField, ids, new Uint8Array(rows.buffer));
   return Array.from(ids, (_, row) => [...rows.subarray(row * length, (row + 1) * length)]);
 }
+
+/** Whether a recipe reads captions. One that is not known yet may. */
+export const readsCaptions = ({ recipe }: Pick<DataRequest, 'recipe'>): boolean =>
+  recipe === undefined || Object.hasOwn(recipe.data ?? {}, captionField);

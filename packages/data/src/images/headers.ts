@@ -1,9 +1,9 @@
 /** Reads the header of each image of a split, and sums them up. */
 import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
 import { grouped, type ListedFile } from '../common/file-list.ts';
-import { keeps } from '../common/former-rules.ts';
+import type { Listings } from '../common/listings.ts';
 import { readingFrom } from '../common/refuse-data.ts';
-import type { DataDecisions } from '../common/understanding.ts';
+import { collecting } from '../common/unusable-files.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import {
   type FileHeader,
@@ -12,7 +12,7 @@ import {
   storedHeader,
   wholeHeader,
 } from './pictures.ts';
-import { collecting, refuseUnusable } from '../common/unusable-files.ts';
+import type { ImagesSpec } from './spec.ts';
 
 /** The facts about all images that a reader needs before it decodes one. Plain JSON. */
 export interface HeaderSummary {
@@ -38,7 +38,11 @@ export interface ImageFile extends FileHeader {
 }
 
 /** Reads the headers of a split, and adds the files that have none to `problems`. */
-export function readHeaders({ files }: SampleSet, problems: Map<string, string>): ImageFile[] {
+export function readHeaders(
+  { files }: SampleSet,
+  problems: Map<string, string>,
+  listings?: Listings,
+): ImageFile[] {
   const read = ({ path, size }: ListedFile): ImageFile => {
     const first = readStart(path);
     const header = pictureHeader(path, first) ?? wholeHeader(path, readWhole(path));
@@ -46,25 +50,16 @@ export function readHeaders({ files }: SampleSet, problems: Map<string, string>)
     const looksIntact = header.format.looksIntact?.(first, last, size) === true;
     return { ...header, path, isAnimated: isAnimated(first), looksIntact };
   };
-  return files.flatMap((file) => collecting(problems, () => read(file)) ?? []);
+  const readOnce = (file: ListedFile): ImageFile =>
+    listings?.once(['header', file.path], () => read(file)) ?? read(file);
+  return files.flatMap((file) => collecting(problems, () => readOnce(file)) ?? []);
 }
 
-/** Throws `data-invalid`, naming all images that cannot be used. */
 export function summarizeHeaders(
-  set: SampleSet,
-  understood: DataDecisions | undefined,
-): HeaderSummary {
-  const problems = new Map<string, string>();
-  const headers = readHeaders(set, problems);
-  refuseUnusable(problems, set, 'image');
-  return summaryOf(headers, understood);
-}
-
-export function summaryOf(
   upright: readonly ImageFile[],
-  understood: DataDecisions | undefined,
+  { adjustsPixels }: ImagesSpec,
 ): HeaderSummary {
-  const headers = keeps(understood, 'readsPixelsAsStored') ? upright.map(storedHeader) : upright;
+  const headers = adjustsPixels ? upright : upright.map(storedHeader);
   const bySize = [...grouped(headers, ({ width, height }) => `${width}x${height}`).values()];
   return {
     sizes: bySize.map((all) => ({

@@ -6,33 +6,41 @@ import { createHash } from 'node:crypto';
 import { maximumResidentBytes } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
+import type { Listings } from '../common/listings.ts';
 import { shortList } from '../common/refuse-data.ts';
-import type { DataDecisions } from '../common/understanding.ts';
+import {
+  checkStillUsable,
+  collecting,
+  describeUnusable,
+  namesOfUnusable,
+  refuseUnusable,
+} from '../common/unusable-files.ts';
 import { counted } from '../common/wording.ts';
-import type { SampleSet } from '../layouts/sample-set.ts';
+import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
 import { withCaptions } from './caption-field.ts';
-import { keeps } from '../common/former-rules.ts';
-import { type HeaderSummary, readWhole, summarizeHeaders } from './headers.ts';
+import { type HeaderSummary, readHeaders, readWhole, summarizeHeaders } from './headers.ts';
 import { withLabels } from './label-field.ts';
-import { commonSize, type PictureSize, sizeChosen } from './picture-size.ts';
+import { commonSize } from './picture-size.ts';
 import { createDecoder, type DecodePicture, formatWithEnding } from './pictures.ts';
 import { scaleInto } from './resize.ts';
-import { collecting, refuseUnusable } from '../common/unusable-files.ts';
+import type { ImagesSpec } from './spec.ts';
 
-interface PictureOptions {
-  /**
-   * The size to which images are scaled. Without it, one is chosen, or all images must have the
-   * same.
-   */
-  readonly size?: PictureSize | undefined;
-  /**
-   * The longest side of the size that is chosen for images of several sizes, in pixels. Undefined:
-   * no size is chosen.
-   */
-  readonly largest?: number | undefined;
+/** The images of both splits that a spec reads. Plain JSON. */
+export interface ImageSets extends SampleSets {
   readonly trainingHeaders: HeaderSummary;
-  readonly readsCaptions: boolean;
-  readonly understood?: DataDecisions | undefined;
+}
+
+/**
+ * Leaves out the images that a spec names, and reads the headers of the training split. Throws
+ * `data-invalid` if one of its images has been damaged since.
+ */
+export function selectImages(spec: ImagesSpec, all: SampleSets, listings: Listings): ImageSets {
+  const leftOut = namesOfUnusable(spec.unusable);
+  const sets = withoutFiles(all, (_, name) => leftOut.has(name));
+  const problems = new Map<string, string>();
+  const headers = readHeaders(sets.train, problems, listings);
+  checkStillUsable(problems, sets.train, spec.unusable, 'image');
+  return { ...sets, trainingHeaders: summarizeHeaders(headers, spec) };
 }
 
 /**
@@ -46,56 +54,31 @@ const decoding = 'reading 2';
  */
 const adjusted = 'upright, on white\n';
 
-/**
- * Opens a split. `training`, the training split, decides the words of captions, the colours and the
- * chosen size.
- */
+/** Opens a split. The training split decides the words of captions, and the colours. */
 export async function openPictures(
+  spec: ImagesSpec,
   set: SampleSet,
-  training: SampleSet,
-  { size, largest, trainingHeaders: ofTraining, readsCaptions, understood }: PictureOptions,
+  { train, trainingHeaders }: ImageSets,
+  readsCaptions: boolean,
 ): Promise<Dataset> {
   const { directory, files } = set;
   const classes = set.labels?.classes;
-  const asStored = keeps(understood, 'readsPixelsAsStored');
-  const headers = set === training ? ofTraining : summarizeHeaders(set, understood);
-  const eachSize = () =>
-    ofTraining.sizes.flatMap((each) => Array.from({ length: each.count }, () => each));
-  const chosen =
-    size === undefined && largest !== undefined ? sizeChosen(eachSize(), largest) : undefined;
-  const { width, height, isCropped, channels: given } = size ?? chosen ?? commonSize(headers.sizes);
-  const isGrey = ofTraining.areGrey && headers.areGrey;
-  const channels = given ?? (isGrey ? 1 : 3);
-  const image: Field = { name: 'image', shape: [height, width, channels], dtype: 'uint8' };
-  const read = createImageReader(
-    set,
-    image,
-    isCropped,
-    await createDecoder(headers.formats.map(formatWithEnding), asStored),
-  );
-  const notes = [...set.notes, ...onAnimations(headers.animated, files.length)];
-  // Part of the stamp and the SHA-256.
-  const changes: string[] = [];
-  if (
-    isCropped &&
-    headers.sizes.some((header) => header.width !== width || header.height !== height)
-  ) {
-    changes.push('cropped');
-    const advice = chosen === undefined ? '' : ` (--picture-size ${width})`;
-    notes.push(`Images are cropped in the middle and scaled to ${width} x ${height}${advice}.`);
-  }
-  if (channels === 1 && !isGrey) changes.push('in grey');
-  const variant = changes.length === 0 ? [] : [changes.join(', ')];
+  const headers = set === train ? trainingHeaders : testHeadersOf(set, spec);
+  const isGrey = trainingHeaders.areGrey && headers.areGrey;
+  const { image, isCropped, variant, notes } = scalingOf(spec, headers, isGrey);
+  const decode = await createDecoder(headers.formats.map(formatWithEnding), !spec.adjustsPixels);
+  const read = createImageReader(set, image, isCropped, decode);
   const pictures: Dataset = {
     source: `images in ${directory}${classes === undefined ? '' : ` (${classes.length} classes: ${shortList(classes)})`}`,
-    notes,
-    ...(chosen && { pictureSize: String(width) }),
+    decisions: describeUnusable(spec.unusable, 'image'),
+    notes: [...set.notes, ...onAnimations(headers.animated, files.length), ...notes],
+    ...(spec.isSizeChosen === true && { pictureSize: String(spec.size!.width) }),
     count: files.length,
     fields: [image],
     isResident: false,
     nameOf: (id) => set.prefix + files[id]!.name,
     stamp: [
-      asStored ? 'as stored' : decoding,
+      spec.adjustsPixels ? decoding : 'as stored',
       directory,
       image.shape.join(),
       ...variant,
@@ -111,7 +94,37 @@ export async function openPictures(
     close() {},
   };
   const labelled = withLabels(pictures, set);
-  return readsCaptions ? withCaptions(labelled, set, training) : labelled;
+  return readsCaptions ? withCaptions(labelled, set, train) : labelled;
+}
+
+/** Throws `data-invalid`, naming all images that cannot be used. */
+function testHeadersOf(set: SampleSet, spec: ImagesSpec): HeaderSummary {
+  const problems = new Map<string, string>();
+  const headers = readHeaders(set, problems);
+  refuseUnusable(problems, set, 'image');
+  return summarizeHeaders(headers, spec);
+}
+
+interface Scaling {
+  readonly image: Field;
+  readonly isCropped: boolean;
+  /** What is lost of the images, as a part of the stamp and the SHA-256. */
+  readonly variant: readonly string[];
+  readonly notes: readonly string[];
+}
+
+function scalingOf(spec: ImagesSpec, { sizes }: HeaderSummary, isGrey: boolean): Scaling {
+  const { width, height, isCropped, channels = isGrey ? 1 : 3 } = spec.size ?? commonSize(sizes);
+  const changes: string[] = [];
+  const notes: string[] = [];
+  if (isCropped && sizes.some((each) => each.width !== width || each.height !== height)) {
+    changes.push('cropped');
+    const advice = spec.isSizeChosen === true ? ` (--picture-size ${width})` : '';
+    notes.push(`Images are cropped in the middle and scaled to ${width} x ${height}${advice}.`);
+  }
+  if (channels === 1 && !isGrey) changes.push('in grey');
+  const image: Field = { name: 'image', shape: [height, width, channels], dtype: 'uint8' };
+  return { image, isCropped, variant: changes.length === 0 ? [] : [changes.join(', ')], notes };
 }
 
 function onAnimations(animated: number, all: number): string[] {

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { PNG } from 'pngjs';
-import { openDataset } from '../loading/open-dataset.ts';
-import { partOf, sizeChosen, sizeInRecipe } from './picture-size.ts';
+import { loadDataset } from '../plan-data.ts';
 import { writeFiles } from '../testing.ts';
+import { sizeChosen } from './infer-images.ts';
+import { partOf, sizeInRecipe } from './picture-size.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-sizes-'));
 after(() => rm(directory, { recursive: true }));
@@ -85,8 +86,8 @@ test('pictures of several sizes are cropped, and what was chosen can be asked fo
   const path = join(directory, 'photos');
   await writeFiles(path, { 'a.png': flag(96, 32), 'b.png': flag(300, 100) });
   const request = { path, split: 'train' } as const;
-  await assert.rejects(openDataset(request), /Give one size: --picture-size 64 crops/);
-  const dataset = await openDataset({ ...request, largestPicture: 32 });
+  await assert.rejects(loadDataset(request), /Give one size: --picture-size 64 crops/);
+  const dataset = await loadDataset({ ...request, largestPicture: 32 });
   assert.equal(dataset.pictureSize, '32');
   assert.deepEqual(dataset.fields[0]!.shape, [32, 32, 3]);
   assert.match(
@@ -96,9 +97,9 @@ test('pictures of several sizes are cropped, and what was chosen can be asked fo
   const pixels = new Uint8Array(2 * 32 * 32 * 3);
   dataset.read('image', Uint32Array.of(0, 1), pixels);
   assert.deepEqual([...pixels.subarray(0, 3)], [0, 255, 0], 'the middle is green');
-  const again = await openDataset({ ...request, pictureSize: '32' });
+  const again = await loadDataset({ ...request, pictureSize: '32' });
   assert.equal(again.computeSha256(), dataset.computeSha256());
-  const stretched = await openDataset({ ...request, pictureSize: '32x32' });
+  const stretched = await loadDataset({ ...request, pictureSize: '32x32' });
   assert.notEqual(stretched.computeSha256(), dataset.computeSha256());
   stretched.read('image', Uint32Array.of(0, 1), pixels);
   assert.deepEqual([...pixels.subarray(0, 3)], [255, 0, 0], 'all of it is there');
@@ -107,7 +108,7 @@ test('pictures of several sizes are cropped, and what was chosen can be asked fo
 test('a recipe gets pictures in its own shape, in grey if it has one channel', async () => {
   const path = join(directory, 'flags');
   await writeFiles(path, { 'a.png': flag(90, 30) });
-  const dataset = await openDataset({
+  const dataset = await loadDataset({
     path,
     split: 'train',
     recipe: { name: 'grey', ...image([8, 8, 1]) },

@@ -1,7 +1,4 @@
-/**
- * The size to which the images of a folder are scaled: that of `--picture-size`, or of the recipe,
- * or one chosen from the images.
- */
+/** The size to which images are scaled: that of `--picture-size`, of the recipe, or their own. */
 import { dataInputs, type DataSpecs } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 
@@ -17,7 +14,7 @@ export interface PictureSize {
   readonly channels?: 1 | 3 | undefined;
 }
 
-interface Extent {
+export interface Extent {
   readonly width: number;
   readonly height: number;
 }
@@ -69,28 +66,6 @@ export function sizeInRecipe(recipe: DataSpecs): PictureSize | undefined {
   const [height, width, channels = 1] = shape;
   const isPicture = shape.length <= 3 && (channels === 1 || channels === 3);
   return isPicture ? { width: width!, height: height!, isCropped: true, channels } : undefined;
-}
-
-/**
- * Sides of the squares from which a size is chosen, in pixels. Networks halve them several times.
- */
-const sides = [16, 32, 48, 64, 96, 128, 192, 256] as const;
-
-/**
- * Chooses the largest square that half of the images fill, with sides up to `largest`. Undefined if
- * all have one size, and it fits.
- */
-export function sizeChosen(pictures: readonly Extent[], largest: number): PictureSize | undefined {
-  const { width, height } = pictures[0]!;
-  const isCommon = pictures.every((each) => each.width === width && each.height === height);
-  if (isCommon && Math.max(width, height) <= largest && width % 4 === 0 && height % 4 === 0)
-    return undefined;
-  const shorter = pictures
-    .map((each) => Math.min(each.width, each.height))
-    .toSorted((left, right) => left - right);
-  const usual = Math.min(largest, shorter[Math.floor(shorter.length / 2)]!);
-  const side = sides.findLast((each) => each <= usual) ?? sides[0];
-  return { width: side, height: side, isCropped: true };
 }
 
 /** The size that all images have. Throws `data-invalid` if they differ. */

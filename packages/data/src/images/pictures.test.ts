@@ -6,19 +6,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import fc from 'fast-check';
 import { PNG } from 'pngjs';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
+import { refused } from '../testing.ts';
 import { jpeg } from './formats/jpeg.ts';
 import { png as pngFormat } from './formats/png.ts';
 import { createDecoder, pictureHeader } from './pictures.ts';
 import { resizeInto } from './resize.ts';
-import { refused } from '../testing.ts';
+import fc from 'fast-check';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
 const decode = await createDecoder([jpeg, pngFormat]);
 const open = (pictureSize?: string) =>
-  openDataset({ path: directory, split: 'train', pictureSize });
+  loadDataset({ path: directory, split: 'train', pictureSize });
 let directory: string;
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'lockstep-pictures-'));

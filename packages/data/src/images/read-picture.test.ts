@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { realRows } from '@lockstep/shared';
 import { fieldBytes } from '../common/dataset.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { readPicture } from './read-picture.ts';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
@@ -15,7 +15,7 @@ test('a picture is read as training reads it: upright, scaled, in its range', as
   const folder = await mkdtemp(join(tmpdir(), 'lockstep-picture-'));
   t.after(() => rm(folder, { recursive: true }));
   await copyFile(join(fixtures, 'colour.jpg'), join(folder, 'a.jpg'));
-  const dataset = await openDataset({ path: folder, split: 'train', pictureSize: '7x5' });
+  const dataset = await loadDataset({ path: folder, split: 'train', pictureSize: '7x5' });
   const pixels = new Uint8Array(fieldBytes(dataset.fields[0]!));
   dataset.read('image', Uint32Array.of(0), pixels);
   const spec = { shape: [5, 7, 3], range: [-1, 1] } as const;

@@ -4,13 +4,12 @@
  */
 import { extname } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
-import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isAbout, isPicture } from '../common/file-kinds.ts';
-import { keeps } from '../common/former-rules.ts';
+import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
-import type { DataDecisions } from '../common/understanding.ts';
 import { jsonOf, type Row, rowsOf, rowsOfLines, textsOf, wholeText } from './annotation-rows.ts';
 import { createMatcher, type MatchFile } from './file-matcher.ts';
+import type { Columns, Conventions } from './spec.ts';
 
 export interface Annotation {
   /** The name of the table, or a pattern for sidecars: `*.txt`. */
@@ -45,34 +44,17 @@ const mayBeTable = (name: string): boolean =>
   !isAbout(baseOf(name)) &&
   !/submission/i.test(baseOf(name));
 
+/** Reads the files among `others` that describe some of the `samples`. */
 export async function findAnnotations(
   samples: readonly ListedFile[],
   others: readonly ListedFile[],
-  understood?: DataDecisions,
+  conventions: Conventions,
 ): Promise<Annotations> {
-  const found = [] as Annotation[];
+  const found: Annotation[] = [];
   const damaged = new Map<string, LockstepError>();
   const candidates = others.filter(({ name }) => isSidecar(name) || mayBeTable(name));
   if (candidates.length === 0) return { found, damaged };
-  const match = createMatcher(samples, understood);
-  const endings = keeps(understood, 'matchesWholeNames')
-    ? undefined
-    : new Set(samples.map(({ name }) => extname(name).toLowerCase()).filter(Boolean));
-  const sampleOf = new Map(
-    candidates.map((file) => [
-      file,
-      isSidecar(file.name) ? match(withoutEnding(file.name), '') : undefined,
-    ]),
-  );
-  const patternOf = (file: ListedFile): string | undefined => {
-    const sample = sampleOf.get(file);
-    if (sample === undefined) return undefined;
-    const apart = folderOf(file.name)
-      .split('/')
-      .find((folder) => !sample.name.split('/').includes(folder));
-    return `${apart ? `${apart}/` : ''}*${file.name.slice(file.name.lastIndexOf('.')).toLowerCase()}`;
-  };
-  const add = async (name: string, reading: Promise<Annotation | undefined>): Promise<void> => {
+  const add: AddAnnotation = async (name, reading) => {
     try {
       const annotation = await reading;
       if (annotation === undefined) return;
@@ -83,32 +65,72 @@ export async function findAnnotations(
       damaged.set(name, error);
     }
   };
-  for (const [pattern, files] of grouped(candidates, patternOf)) {
+  const match = createMatcher(samples, conventions);
+  const endings = conventions.matchesMediaNames
+    ? new Set(samples.map(({ name }) => extname(name).toLowerCase()).filter(Boolean))
+    : undefined;
+  const sampleOf = new Map(
+    candidates.map((file) => [
+      file,
+      isSidecar(file.name) ? match(withoutEnding(file.name), '') : undefined,
+    ]),
+  );
+  const bySidecars = grouped(candidates, (file) => sidecarPattern(file, sampleOf.get(file)));
+  for (const [pattern, files] of bySidecars) {
     if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf));
     else
       for (const file of files.filter(({ name }) => mayBeTable(name)))
         await add(file.name, readTable(file, match, endings));
   }
+  await addNumberedLists(candidates, found, add);
+  await addParallelLists(candidates, found, match, add);
+  return { found, damaged };
+}
+
+/** Adds an annotation to those found, or notes why it cannot be read. */
+type AddAnnotation = (name: string, reading: Promise<Annotation | undefined>) => Promise<void>;
+
+/** Names the sidecars like this one: `*.txt`, or `labels/*.txt` if they lie apart. */
+function sidecarPattern({ name }: ListedFile, sample: ListedFile | undefined): string | undefined {
+  if (sample === undefined) return undefined;
+  const apart = folderOf(name)
+    .split('/')
+    .find((folder) => !sample.name.split('/').includes(folder));
+  return `${apart ? `${apart}/` : ''}*${name.slice(name.lastIndexOf('.')).toLowerCase()}`;
+}
+
+/** Adds the lists that name samples by their numbers in an index beside them. */
+async function addNumberedLists(
+  candidates: readonly ListedFile[],
+  found: readonly Annotation[],
+  add: AddAnnotation,
+): Promise<void> {
   const index = found.find(isIndex);
-  if (index !== undefined)
-    for (const file of candidates.filter(
-      ({ name }) => name.endsWith('.txt') && folderOf(name) === folderOf(index.name),
-    ))
-      if (!found.some(({ name }) => name === file.name))
-        await add(file.name, readByNumbers(file, index));
+  if (index === undefined) return;
+  for (const file of candidates) {
+    const isBeside = file.name.endsWith('.txt') && folderOf(file.name) === folderOf(index.name);
+    if (isBeside && !found.some(({ name }) => name === file.name))
+      await add(file.name, readByNumbers(file, index));
+  }
+}
+
+/** Adds the lists of captions or labels that have a line for each name of a list beside them. */
+async function addParallelLists(
+  candidates: readonly ListedFile[],
+  found: readonly Annotation[],
+  match: MatchFile,
+  add: AddAnnotation,
+): Promise<void> {
   const lists = found.filter(
     ({ name, columns, rows }) => name.endsWith('.txt') && columns.length === 0 && rows.length > 0,
   );
-  for (const file of lists.length === 0
-    ? []
-    : candidates.filter(({ name }) => /(caption|label)[^/]*\.txt$/i.test(name))) {
+  for (const file of candidates.filter(({ name }) => /(caption|label)[^/]*\.txt$/i.test(name))) {
     const list = lists.find(
       ({ name }) => folderOf(name) === folderOf(file.name) && partIn(name) === partIn(file.name),
     );
     if (list !== undefined && !found.some(({ files }) => files[0] === file))
       await add(file.name, readByLines(file, list.files[0]!, match));
   }
-  return { found, damaged };
 }
 
 /**
@@ -204,7 +226,7 @@ const columnsOf = (rows: readonly Row[]): string[] => [
 
 /**
  * Undefined if no column names files. Of other tables, only the first rows are read. `endings`:
- * those of the samples, or undefined for a run that knows only those of images.
+ * those of the samples, or undefined if only those of images count.
  */
 async function readTable(
   file: ListedFile,
@@ -289,12 +311,6 @@ function keyColumn(
   return most > 0
     ? columns[counts.indexOf(most)]
     : columns.find((column) => isNaming(column) && !/^(id|name)$/.test(lettersOf(column)));
-}
-
-/** Some columns of some annotations: where labels, captions or splits come from. */
-export interface Columns {
-  readonly tables: readonly string[];
-  readonly columns: readonly string[];
 }
 
 /** The different texts that these columns have for each sample. */

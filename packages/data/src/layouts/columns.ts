@@ -1,15 +1,10 @@
 /** Chooses columns of annotations: by an option, or by their names. */
 import { nameFirst } from '@lockstep/shared';
-import { z } from 'zod';
 import { baseOf, grouped, matching } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { shownName } from '../common/wording.ts';
-import { type Annotation, type Columns, lettersOf, oneHotColumn } from './annotations.ts';
-
-export const columnsSchema = z.object({
-  tables: z.array(z.string()).readonly(),
-  columns: z.array(z.string()).readonly(),
-});
+import { type Annotation, lettersOf, oneHotColumn } from './annotations.ts';
+import type { Columns } from './spec.ts';
 
 /**
  * All columns, those of one name together: `caption_0` and `caption_1`, in the tables of all

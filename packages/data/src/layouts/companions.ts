@@ -11,10 +11,9 @@ import {
   type ListedFile,
   withoutEnding,
 } from '../common/file-list.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { keeps } from '../common/former-rules.ts';
 import { readingFrom } from '../common/refuse-data.ts';
 import type { SampleKind } from './sample-kind.ts';
+import type { Conventions } from './spec.ts';
 
 const kinds =
   'masks?|masklabel|condlabel|seg|segmentations?|trimaps?|depth|alpha|matte|thumb(?:nail)?s?|gt|annotations?';
@@ -42,20 +41,20 @@ const mainFolder = /im(?:a?ge?s?)|photos|frames|target/i;
 export function findCompanions(
   files: readonly ListedFile[],
   { hasMasks, preferredFormats }: SampleKind,
-  understood?: DataDecisions,
+  conventions: Conventions,
 ): Map<string, ListedFile[]> {
   const byStem = grouped(files, ({ name }) => withoutEnding(name));
   const masks = new Set(
     hasMasks ? [...inCompanionFolders(files), ...pngsBesideJpegs(byStem, files.length)] : [],
   );
-  const copies = inCopiedFolders(files, understood);
+  const copies = inCopiedFolders(files, conventions);
   const rankOf = ({ name }: ListedFile): number =>
     [...preferredFormats, /$/].findIndex((format) => format.test(name));
   const reasonOf = (file: ListedFile): string | undefined => {
     const stem = withoutEnding(file.name);
     const mains = [
       (hasMasks ? suffixed : further).exec(baseOf(stem))?.[1],
-      hasMasks && !keeps(understood, 'missesMasksAfterDots')
+      hasMasks && conventions.findsMasksAfterDots
         ? baseOf(stem).replace(lastSuffix, '')
         : undefined,
     ];
@@ -125,7 +124,7 @@ function inCompanionFolders(files: readonly ListedFile[]): Set<ListedFile> {
  */
 function inCopiedFolders(
   files: readonly ListedFile[],
-  understood: DataDecisions | undefined,
+  { comparesCopies }: Conventions,
 ): Set<ListedFile> {
   const byName = new Map(files.map((file) => [file.name, file]));
   const copies = new Set<ListedFile>();
@@ -140,7 +139,7 @@ function inCopiedFolders(
       // Uncompressed files of one length have one size, whatever they hold.
       const isEqual = (file: ListedFile): boolean =>
         middleOf(file).equals(middleOf(outerOf(file)!));
-      if (keeps(understood, 'surveysImagesAlone') || [own[0]!, own.at(-1)!].every(isEqual))
+      if (!comparesCopies || [own[0]!, own.at(-1)!].every(isEqual))
         for (const file of own) copies.add(file);
     }
   }

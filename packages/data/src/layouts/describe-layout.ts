@@ -6,13 +6,87 @@ import type { Decision } from '../common/understanding.ts';
 import { counted, fileGroups, shownName, someFiles } from '../common/wording.ts';
 import { textsOf } from './annotation-rows.ts';
 import { type Annotation, type Annotations, areBoxes } from './annotations.ts';
-import { type CaptionSource, describeCaptions } from './captions.ts';
-import { describeLabels, type LabelMap, type LabelSource } from './labels.ts';
+import { describeCaptions } from './captions.ts';
+import { describeLabels } from './labels.ts';
+import type { Layout } from './layout.ts';
+import { onGroups } from './sample-groups.ts';
 import type { SampleKind } from './sample-kind.ts';
 import type { SampleSet } from './sample-set.ts';
-import { describeSplit, partOfList, type SplitChoice, type SplitSource } from './splits.ts';
+import type { CaptionSource, LabelSource, LayoutSpec, SplitSource } from './spec.ts';
+import { partOfList, tellsSplits } from './split-columns.ts';
+import { describeSplit, type Samples } from './splits.ts';
+import type { Survey } from './survey.ts';
 
-export function onCompanions(companions: ReadonlyMap<string, readonly ListedFile[]>): Decision[] {
+/** `readsCaptions`: whether the recipe may read captions. */
+export function describeLayout(
+  survey: Survey,
+  spec: LayoutSpec,
+  layout: Layout,
+  readsCaptions: boolean,
+): Decision[] {
+  const { list, all, companions, annotations } = survey;
+  const { train, test, classes, holdOut, grouping } = layout;
+  const isBare = classes.length < 2 && spec.captions === 'none' && spec.areLabelsGiven !== true;
+  const unused = unusedAnnotations(all, spec, layout, isBare);
+  return [
+    ...onCompanions(companions),
+    onSplits(spec, layout),
+    onLabels(spec, layout),
+    ...(holdOut === undefined ? [] : [onGroups(grouping, train.read)]),
+    ...(all.kind.hasCaptions ? [onCaptions(spec.captions, train.set, readsCaptions)] : []),
+    ...onUnused(unused, annotations.damaged, all.kind, test !== undefined),
+    ...(isBare ? onOtherFormats(list) : []),
+  ];
+}
+
+/** The annotations that give splits, labels, captions or groups. */
+export function usedAnnotations(
+  { annotations }: Samples,
+  { splits, labels, captions }: LayoutSpec,
+  { test, grouping }: Layout,
+): Annotation[] {
+  const sources = [labels, captions, splits.train, test && splits.test];
+  const names = new Set([...sources.flatMap(tablesOf), ...(grouping?.tables ?? [])]);
+  const labelsTestSplit = ({ rows }: Annotation): boolean =>
+    labels === 'folders' && test?.set.labels?.areFolders === false && test.labels.has(rows[0]![0]);
+  return annotations.filter((each) => names.has(each.name) || labelsTestSplit(each));
+}
+
+const tablesOf = (source: LabelSource | SplitSource | undefined): readonly string[] =>
+  typeof source !== 'object' || 'folder' in source || 'folders' in source
+    ? []
+    : 'list' in source
+      ? [source.list]
+      : source.tables;
+
+/**
+ * `isBare`: whether no labels or captions were found. A table that gives the splits may then have
+ * some, under an unusual name.
+ */
+function unusedAnnotations(
+  all: Samples,
+  spec: LayoutSpec,
+  layout: Layout,
+  isBare: boolean,
+): Annotation[] {
+  const used = new Set([
+    ...spec.splits.setAside.flatMap(tablesOf),
+    ...usedAnnotations(all, spec, layout).flatMap(({ name, files }) => [
+      name,
+      ...files.map((file) => file.name),
+    ]),
+  ]);
+  const hasMore = ({ name, columns }: Annotation): boolean =>
+    columns.some((column) => !tellsSplits({ tables: [name], columns: [column] }));
+  // Where no captions are read, a text for each sample is its transcript.
+  const isTranscripts = ({ isSidecars, columns }: Annotation): boolean =>
+    !all.kind.hasCaptions && isSidecars && columns.join() === 'text';
+  return all.annotations.filter(
+    (each) => !isTranscripts(each) && (!used.has(each.name) || (isBare && hasMore(each))),
+  );
+}
+
+function onCompanions(companions: ReadonlyMap<string, readonly ListedFile[]>): Decision[] {
   const reasons = [...companions].map(([reason, files]) => `${someFiles(files)}: ${reason}`);
   if (reasons.length === 0) return [];
   const details = fileGroups([...companions.values()].flat());
@@ -26,49 +100,29 @@ export function onCompanions(companions: ReadonlyMap<string, readonly ListedFile
   ];
 }
 
-interface HeldOut {
-  readonly source: SplitSource;
-  readonly read: readonly ListedFile[];
-}
-
-/**
- * `count`: the samples of the training split. `test`: which of the `candidates` is the test split.
- */
-export function onSplits(
-  { train, heldOut: sources, setAside, remark = '' }: SplitChoice,
-  count: number,
-  candidates: readonly HeldOut[],
-  test: HeldOut | undefined,
-  holdOut: number | undefined,
-): Decision {
+function onSplits({ splits }: LayoutSpec, { train, test, holdOut }: Layout): Decision {
   const heldOut =
     test === undefined
       ? 'none'
-      : `${test.read.length.toLocaleString('en')}${describeSplit(test.source)}`;
+      : `${test.read.length.toLocaleString('en')}${describeSplit(splits.test!)}`;
   const use =
     holdOut === undefined
       ? ` for training, and ${heldOut} for testing`
       : `, of which a share of ${holdOut} is to be held out`;
-  const counts = `Splits: ${counted(count, 'sample')}${describeSplit(train)}${use}.`;
-  const unlabelled = candidates
-    .filter(({ read }) => read.length === 0)
-    .map(({ source }) => `Those${describeSplit(source)} have no labels.`);
-  const summary = [counts, ...unlabelled, remark].join(' ').trim();
-  // Training may be all that remains, so a resume must know all that is taken away.
-  const others = setAside ?? sources.filter((source) => source !== test?.source);
-  const value = { train, test: test?.source, ...(others.length > 0 && { setAside: others }) };
-  return { topic: 'splits', option: '--splits', value, summary };
+  const counts = `Splits: ${counted(train.read.length, 'sample')}${describeSplit(splits.train)}${use}.`;
+  return {
+    topic: 'splits',
+    option: '--splits',
+    summary: `${counts} ${splits.remark ?? ''}`.trim(),
+  };
 }
 
-/** `areAlbums`: whether folders were passed over, since each split has its own. */
-export function onLabels(
-  source: LabelSource,
-  labels: LabelMap,
-  classes: readonly string[],
-  samples: readonly ListedFile[],
-  areAlbums: boolean,
-): Decision {
-  const decision = { topic: 'labels', option: '--labels', value: source };
+function onLabels({ labels: source, areAlbums }: LayoutSpec, { train, classes }: Layout): Decision {
+  const {
+    labels,
+    all: { samples },
+  } = train;
+  const decision = { topic: 'labels', option: '--labels' };
   const why = areAlbums ? ', since each split has folders of its own' : '';
   if (source === 'none') return { ...decision, summary: `Classes: none${why}.` };
   const counts = new Map<string, number>();
@@ -88,12 +142,12 @@ export function onLabels(
   };
 }
 
-export function onCaptions(
+function onCaptions(
   source: CaptionSource,
   { captions = [], files }: SampleSet,
   readsCaptions: boolean,
 ): Decision {
-  const decision = { topic: 'captions', option: '--captions', value: source };
+  const decision = { topic: 'captions', option: '--captions' };
   if (source === 'none') return { ...decision, summary: 'Captions: none.' };
   if (!readsCaptions)
     return {
@@ -112,7 +166,7 @@ export function onCaptions(
   };
 }
 
-export function onUnused(
+function onUnused(
   unused: readonly Annotation[],
   damaged: Annotations['damaged'],
   { hasCaptions }: SampleKind,
@@ -154,7 +208,7 @@ export function onUnused(
 }
 
 /** Warns of files whose names promise labels, in formats that are not read. */
-export function onOtherFormats({ files }: FileList): Decision[] {
+function onOtherFormats({ files }: FileList): Decision[] {
   const unread = files.filter(({ name }) =>
     /(label|anno).*\.(mat|pkl|pickle|h5|xls)$|\.xml$/i.test(name),
   );

@@ -3,11 +3,10 @@
  * converted since the table was written.
  */
 import { posix } from 'node:path';
-import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { isPicture } from '../common/file-kinds.ts';
-import { keeps } from '../common/former-rules.ts';
+import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
-import type { DataDecisions } from '../common/understanding.ts';
+import type { Conventions } from './spec.ts';
 
 /**
  * `table`: the name of the file that has the cell. Undefined unless exactly one sample fits best.
@@ -36,15 +35,14 @@ function idsOf(stem: string): string[] {
 
 export function createMatcher(
   samples: readonly ListedFile[],
-  understood: DataDecisions | undefined,
+  { matchesMediaNames }: Conventions,
 ): MatchFile {
-  const isFormer = keeps(understood, 'matchesWholeNames');
   const endings = new Set(samples.map(({ name }) => endingOf(name).toLowerCase()));
   // A table may name what the samples were converted from, such as sounds.
   const stemOf = (path: string): string =>
     isPicture(path) ||
     endings.has(endingOf(path)) ||
-    (!isFormer && mediaEnding.test(path)) ||
+    (matchesMediaNames && mediaEnding.test(path)) ||
     /\.(npy|ppm|pgm|dcm|wav|mp3|ogg|flac)$/.test(path)
       ? withoutEnding(path)
       : path;
@@ -56,7 +54,7 @@ export function createMatcher(
   const byLastTwo = index(lastTwo);
   const byBase = index(baseOf);
   const byId = new Map<string, ListedFile[]>();
-  for (const file of isFormer ? [] : samples)
+  for (const file of matchesMediaNames ? samples : [])
     for (const id of idsOf(baseOf(stems.get(file)!))) byId.set(id, byId.has(id) ? [] : [file]);
   const folders = [...new Set(samples.map(({ name }) => folderOf(name)))];
   const lastFolders = new Set(folders.map((folder) => baseOf(plain(folder).slice(0, -1))));

@@ -1,4 +1,4 @@
-/** Infers facts about images from the names of their files. */
+/** Reads the words in the name of a file, as a label or a caption. */
 import { baseOf, withoutEnding } from '../common/file-list.ts';
 
 /**
@@ -16,17 +16,4 @@ export function wordsOfName(name: string): string {
   return parts
     .filter((part) => /^[\p{L}\p{M}']+$/u.test(part) && !noCaption.test(part.toLowerCase()))
     .join(' ');
-}
-
-/**
- * Whether the words of file names are captions: nearly all have words, and most have different
- * ones.
- */
-export function areCaptions(texts: readonly string[]): boolean {
-  const described = texts.filter((text) => /\p{L}{3}|[^\p{ASCII}]/u.test(text));
-  return (
-    described.length >= 0.9 * texts.length &&
-    new Set(described).size * 2 > texts.length &&
-    described.length > 1
-  );
 }

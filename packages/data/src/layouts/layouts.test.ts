@@ -8,13 +8,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { PNG } from 'pngjs';
-import type { DataRequest } from '../common/data-request.ts';
 import { createIdStream } from '@lockstep/shared';
-import { fromStored, newestReading } from '../common/former-rules.ts';
+import { newestReading } from '../common/former-rules.ts';
+import { createListings } from '../common/listings.ts';
 import type { Decision } from '../common/understanding.ts';
-import { createDetector } from '../loading/detector.ts';
-import { openDataset } from '../loading/open-dataset.ts';
-import { asStored, testedKinds } from '../loading/testing.ts';
+import { fromStored } from '../legacy/stored-data.ts';
+import { findFiles } from '../loading/find-files.ts';
+import { inferFilesAt } from '../loading/infer-spec.ts';
+import { storedBy, testedKinds } from '../loading/testing.ts';
+import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import {
   npy,
   readText,
@@ -34,8 +36,8 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 const png = PNG.sync.write(new PNG({ width: 1, height: 1 }));
-const open = (request: Partial<DataRequest> = {}) =>
-  openDataset({ path: directory, split: 'train', ...request });
+const open = (request: Partial<PlanRequest> = {}) =>
+  loadDataset({ path: directory, split: 'train', ...request });
 const json = (value: unknown): string => JSON.stringify(value);
 
 /** Writes images, each a byte longer than the last, and other files. */
@@ -54,7 +56,7 @@ interface Case {
   /** Samples that must not be read. */
   readonly others?: readonly string[];
   readonly files?: Readonly<Record<string, string>>;
-  readonly options?: Partial<DataRequest>;
+  readonly options?: Partial<PlanRequest>;
   readonly warns?: RegExp;
   /** What only some kinds have. Music has no classes unless `--labels` asks for them. */
   readonly needs?: 'images' | 'masks' | 'classes';
@@ -564,8 +566,8 @@ for (const [name, layout] of Object.entries(cases)) {
     const dataset = await open(options);
     assert.deepEqual(samplesOf(dataset), train);
     assert.match(warned(dataset.decisions), warns);
-    // A stored run needs none of the options that choose sources.
-    const stored = { exclude: options?.exclude, understood: asStored(dataset.decisions) };
+    // A stored run needs none of the options that choose files or sources.
+    const stored = { stored: await storedBy({ ...options, path: directory, split: 'train' }) };
     assert.equal((await open(stored)).computeSha256(), dataset.computeSha256());
     if (heldOut === undefined)
       await assert.rejects(open({ ...stored, split: 'test' }), refused(/has no test split/));
@@ -588,18 +590,21 @@ for (const [name, layout] of Object.entries(cases)) {
         ...Object.fromEntries(names.map((each, seed) => [renamed(each), kind.file(seed)])),
         ...Object.fromEntries(Object.entries(files).map(([file, text]) => [file, renamed(text)])),
       });
-      const find = async (more: Partial<DataRequest> | undefined) => {
-        const request = { ...kind.request, ...more, split: 'train', path: directory } as const;
-        const found = await createDetector().find(request);
-        assert.ok(found.format === 'media');
-        assert.deepEqual(samplesIn(found.train), expected(train));
-        assert.deepEqual(found.test && samplesIn(found.test), expected(heldOut));
-        return found.decisions;
-      };
-      const decisions = await find(options);
+      const request = { ...kind.request, ...options, split: 'train', path: directory } as const;
+      const listings = createListings();
+      const { files: spec } = await inferFilesAt(request, listings);
+      // The files are found by the spec alone, without the options.
+      const use = { split: 'train', path: directory } as const;
+      const found = await findFiles(
+        { files: JSON.parse(json(spec)), holdOut: options?.holdOut },
+        use,
+        createListings(),
+      );
+      assert.ok(found?.kind === 'samples');
+      assert.deepEqual(samplesIn(found.train), expected(train));
+      assert.deepEqual(found.test && samplesIn(found.test), expected(heldOut));
       // Music has no use for tables of labels, and says so.
-      if (kind.name !== 'music') assert.match(warned(decisions), warns);
-      await find({ exclude: options?.exclude, understood: asStored(decisions) });
+      if (kind.name !== 'music') assert.match(warned(found.decisions), warns);
     });
 }
 
@@ -709,17 +714,16 @@ test('an option that names nothing is refused with what there is', async () => {
 test('a stored run does not guess again when files are put beside its data', async () => {
   await write(['1.png', '2.png']);
   const before = await open();
+  const stored = await storedBy({ path: directory, split: 'train' });
   await write([], { 'metadata.csv': 'file_name,label,text\n1.png,a,a cat\n2.png,b,a dog\n' });
-  const after = await open({
-    understood: { reading: newestReading, decisions: before.decisions! },
-  });
+  const after = await open({ stored });
   assert.equal(after.computeSha256(), before.computeSha256());
   assert.notEqual((await open()).computeSha256(), before.computeSha256());
 });
 
 test('runs of earlier versions read as they began', async () => {
   const [of042, of062] = ['0.4.2', '0.6.2'].map((lockstepVersion) => ({
-    understood: fromStored({ lockstepVersion }),
+    stored: fromStored({ lockstepVersion }),
   }));
   await write(['a/1.png', 'a/1_mask.png'], {
     'a/captions.txt': 'image,caption\n1.png,first\n1.png,last\n',

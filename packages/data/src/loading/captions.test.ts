@@ -6,12 +6,13 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import type { DataRequest } from '../common/data-request.ts';
-import { captionField } from '../images/caption-field.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { createDetector } from './detector.ts';
-import { givenData } from './field-specs.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { createListings } from '../common/listings.ts';
+import { captionField } from '../images/caption-field.ts';
+import { loadDataset } from '../plan-data.ts';
 import { refused, said } from '../testing.ts';
+import { givenData } from './field-specs.ts';
+import { inferFilesAt } from './infer-spec.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -37,7 +38,7 @@ async function write(
 }
 
 const open = (request: Partial<DataRequest> = {}): Promise<Dataset> =>
-  openDataset({ path: directory, split: 'train', ...request });
+  loadDataset({ path: directory, split: 'train', ...request });
 
 /** Of each sample, as words again; undefined without the field. */
 function captionsOf({ fields, count, read }: Dataset): string[] | undefined {
@@ -216,14 +217,17 @@ test('captions in scripts without spaces are read character by character', async
 
 test('images without captions are understood once, whether or not the recipe reads captions', async () => {
   await write({ 'with/1.txt': 'a cat' }, 'with/1.png', 'without/1.png');
-  const detector = createDetector();
+  const listings = createListings();
   for (const folder of ['without', 'with']) {
     const request = { path: join(directory, folder), split: 'train' } as const;
-    const beforeRecipe = await detector.find(request);
-    const forRecipe = await detector.find({
-      ...request,
-      recipe: { name: 'images', data: { image: { shape: [1, 1, 3], range: [0, 1] } } },
-    });
+    const beforeRecipe = await inferFilesAt(request, listings);
+    const forRecipe = await inferFilesAt(
+      {
+        ...request,
+        recipe: { name: 'images', data: { image: { shape: [1, 1, 3], range: [0, 1] } } },
+      },
+      listings,
+    );
     assert.equal(forRecipe === beforeRecipe, folder === 'without');
   }
 });

@@ -7,11 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import type { DataRequest } from '../common/data-request.ts';
-import type { Dataset } from '../common/dataset.ts';
-import { newestReading } from '../common/former-rules.ts';
+import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import { npy, readText, refused, said, valuesOf, warnings, writeFiles } from '../testing.ts';
-import { openDataset } from './open-dataset.ts';
+import { storedBy } from './testing.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -19,9 +17,9 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-async function open(files: Parameters<typeof writeFiles>[1], request: Partial<DataRequest> = {}) {
+async function open(files: Parameters<typeof writeFiles>[1], request: Partial<PlanRequest> = {}) {
   await writeFiles(directory, files);
-  return openDataset({ path: directory, split: 'train', table: { hasTarget: true }, ...request });
+  return loadDataset({ path: directory, split: 'train', table: { hasTarget: true }, ...request });
 }
 const rows = (cellsOf: (row: number) => unknown[], count = 30): string =>
   Array.from({ length: count }, (_, row) => `${cellsOf(row).join()}\n`).join('');
@@ -177,17 +175,16 @@ test('a run that began without PGM files, or before they were read, leaves them 
   const colourPng = await readFile(
     new URL('../../../../test/fixtures/data/formats/ref.png', import.meta.url),
   );
-  const resumed = ({ decisions }: Dataset) => ({
-    understood: { reading: newestReading, decisions: decisions! },
-  });
-  const before = await open({ 'a.png': colourPng, 'b.png': colourPng });
+  const asResumed = async () => ({ stored: await storedBy({ path: directory, split: 'train' }) });
+  await open({ 'a.png': colourPng, 'b.png': colourPng });
+  const before = await asResumed();
   const faces = {
     'c.pgm': `P5 40 24 255 ${'a'.repeat(960)}`,
     'd.pgm': `P2 40 24 255 ${'1 '.repeat(960)}`,
   };
-  assert.equal((await open(faces, resumed(before))).count, 2);
+  assert.equal((await open(faces, before)).count, 2);
   const anew = await open(faces);
-  assert.deepEqual([anew.count, (await open(faces, resumed(anew))).count], [4, 4]);
+  assert.deepEqual([anew.count, (await open(faces, await asResumed())).count], [4, 4]);
 });
 
 test('ESC-50: a table names the sounds that the arrays were made from', async () => {

@@ -8,17 +8,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { dataInputs, type Recipe, standardized } from '@lockstep/shared';
-import { givenData } from './field-specs.ts';
-import { openDataset } from './open-dataset.ts';
-import { npy, refused } from '../testing.ts';
 import { checkFields, checkValues, createSampleReader } from '../common/samples.ts';
+import { loadDataset } from '../plan-data.ts';
+import { npy, refused } from '../testing.ts';
+import { givenData } from './field-specs.ts';
 
 test('numbers have a mean and a deviation, of the samples that are trained on and have a value', async (context) => {
   const folder = await mkdtemp(join(tmpdir(), 'lockstep-given-'));
   context.after(() => rm(folder, { recursive: true }));
   const path = join(folder, 'a.csv');
   await writeFile(path, 'a,kind,same\n1,x,3\n?,y,3\n3,x,3\n5,,3\n');
-  const dataset = await openDataset({ path, split: 'train' });
+  const dataset = await loadDataset({ path, split: 'train' });
   const { data } = givenData(dataset);
   assert.deepEqual(data['a'], {
     shape: [],
@@ -57,7 +57,7 @@ test('numbers have a mean and a deviation, of the samples that are trained on an
   );
 
   await writeFile(join(folder, 'x.npy'), npy('<f4', [2, 2], Float32Array.of(1, 10, 3, 30)));
-  const rows = givenData(await openDataset({ path: join(folder, 'x.npy'), split: 'train' })).data[
+  const rows = givenData(await loadDataset({ path: join(folder, 'x.npy'), split: 'train' })).data[
     'x'
   ];
   assert.deepEqual(rows, { shape: [2], dtype: 'float32', mean: [2, 20], deviation: [1, 10] });
@@ -68,6 +68,6 @@ test('numbers have a mean and a deviation, of the samples that are trained on an
 
   const wide = Array.from({ length: 2000 }, (_, column) => `a${column}`);
   await writeFile(path, `${wide.join()}\n${wide.map(() => '1.5').join()}\n`);
-  const many = await openDataset({ path, split: 'train' });
+  const many = await loadDataset({ path, split: 'train' });
   assert.throws(() => givenData(many), refused(/a\.csv has 2000 fields, which are too many/));
 });

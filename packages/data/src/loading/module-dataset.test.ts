@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
-import { openDataset } from './open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-module-'));
 after(() => rm(directory, { recursive: true, force: true }));
@@ -32,7 +32,7 @@ test('what read gives is checked: type, length, and errors of its own', async ()
     const path = await moduleOf(
       `export default { ${fields}, splits: { train: { length: 5, read: ${read} } } }`,
     );
-    const dataset = await openDataset({ path, split: 'train' });
+    const dataset = await loadDataset({ path, split: 'train' });
     assert.throws(
       () => dataset.read('x', Uint32Array.of(0), new Uint8Array(8)),
       (error) =>
@@ -67,7 +67,7 @@ test('a module that cannot be used is refused with its name and the field', asyn
   for (const [text, says] of cases) {
     const path = await moduleOf(text);
     await assert.rejects(
-      openDataset({ path, split: 'train' }),
+      loadDataset({ path, split: 'train' }),
       (error) =>
         error instanceof LockstepError && error.message.includes(path) && says.test(error.message),
     );
@@ -80,5 +80,5 @@ test('a SHA-256 that the module knows is taken, and nothing is read for it', asy
   const path = await moduleOf(
     `export default { ${fields}, splits: { train: { length: 5, read: ${read}, sha256: '${sha256}' } } }`,
   );
-  assert.equal((await openDataset({ path, split: 'train' })).computeSha256(), sha256);
+  assert.equal((await loadDataset({ path, split: 'train' })).computeSha256(), sha256);
 });

@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
+import { loadDataset, planData } from '../plan-data.ts';
 import { npy, writeFiles } from '../testing.ts';
-import { hasTestSplit, openDataset } from './open-dataset.ts';
+import { hasTestSplit } from './open-dataset.ts';
 
 const png = PNG.sync.write(new PNG({ width: 4, height: 4 }));
 const array = npy('<f4', [3, 2], Float32Array.of(0.1, 0.2, 0.3, 0.4, 0.5, 0.6));
@@ -48,16 +49,22 @@ for (const [name, expected, given, files] of cases)
       split: 'test',
       ...(isTable && { table: { hasTarget: true, target: 'kind' } }),
     } as const;
-    const opened = await openDataset(request).catch(() => undefined);
+    const opened = await loadDataset(request).catch(() => undefined);
     opened?.close();
-    assert.deepEqual([await hasTestSplit(request), opened !== undefined], [expected, expected]);
-    assert.equal(await hasTestSplit({ ...request, holdOut: 0.1 }), true);
+    assert.deepEqual(
+      [await hasTestSplit(await planData(request)), opened !== undefined],
+      [expected, expected],
+    );
+    assert.equal(await hasTestSplit(await planData({ ...request, holdOut: 0.1 })), true);
   });
 
 test('a data module is not run to find out', async (t) => {
   const place = await mkdtemp(join(tmpdir(), 'lockstep-split-'));
   t.after(() => rm(place, { recursive: true }));
   await writeFiles(place, { 'data.mjs': 'globalThis.wasAskedForSplit = true;' });
-  assert.equal(await hasTestSplit({ path: join(place, 'data.mjs'), split: 'test' }), false);
+  assert.equal(
+    await hasTestSplit(await planData({ path: join(place, 'data.mjs'), split: 'test' })),
+    false,
+  );
   assert.equal('wasAskedForSplit' in globalThis, false);
 });

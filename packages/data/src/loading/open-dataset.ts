@@ -1,142 +1,136 @@
-/** Reads a split of the data, as its plan says. */
-import { LockstepError, type Logger } from '@lockstep/shared';
-import { openChats } from '../chats/chat-dataset.ts';
-import { storedClassOrder, withClassOrder, withNamedCategories } from '../common/class-order.ts';
-import type { DataRequest } from '../common/data-request.ts';
-import type { Dataset } from '../common/dataset.ts';
-import { isModule } from '../common/file-kinds.ts';
-import { checkGroupBy, groupByOf } from '../common/groups.ts';
-import { openSampleArrays } from '../images/sample-arrays.ts';
+/** Opens a split of a data set as its spec says. Nothing that this file imports guesses. */
+import { LockstepError } from '@lockstep/shared';
+import { withClassOrder, withNamedCategories } from '../common/class-order.ts';
+import type { ReadOptions } from '../common/data-request.ts';
+import type { Dataset, Split } from '../common/dataset.ts';
+import { checkGroupBy } from '../common/groups.ts';
+import { independentReading } from '../common/private-reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { FoundSets, UnderstoodData } from './detect-files.ts';
-import {
-  createDetector,
-  type DataPlan,
-  isPacked,
-  readsCaptions,
-  withUsablePictures,
-} from './detector.ts';
-import { openArrays } from './readers.ts';
-import { openIdx } from '../arrays/idx-dataset.ts';
-import { openPictures } from '../images/picture-dataset.ts';
-import { sizeGiven } from '../images/picture-size.ts';
-import { independentReading, readsIndependently } from '../common/private-reading.ts';
 import { withGroupsOfField, withHeldOut, withNames } from '../common/selection.ts';
+import { readsCaptions } from '../images/caption-field.ts';
+import { type ImageSets, openPictures } from '../images/picture-dataset.ts';
+import { openSampleArrays } from '../images/sample-arrays.ts';
 import { openMedia } from '../media/media-dataset.ts';
-import { openText } from '../text/text-dataset.ts';
 import type { OpenOptions } from '../text/token-file.ts';
+import { openChats, openTable, openText } from './bridge.ts';
+import type { DataPlan, DataUse, FoundSamples } from './find-files.ts';
+import { filesOfSplit, type FoundSplits, textsOfSplit } from './find-splits.ts';
+import { openArrays } from './readers.ts';
+import type { DatasetSpec } from './spec.ts';
 
 /**
- * Opens a split of a data set. Throws `data-invalid`, or `disk` if text has too many tokens for
+ * Opens the split `plan.split`. Throws `data-invalid`, or `disk` if text has too many tokens for
  * memory, and they cannot be written.
  */
-export async function openDataset(
-  request: DataRequest | DataPlan,
-  opening: OpenOptions = {},
+export async function openDataset(plan: DataPlan, opening: OpenOptions = {}): Promise<Dataset> {
+  const { spec, found } = plan;
+  const dataset = await (found.kind === 'samples'
+    ? openSampleFiles(plan, found, opening)
+    : openSplitFiles(plan, found, opening));
+  const decisions = [
+    ...found.decisions,
+    ...(dataset.decisions ?? []),
+    ...(spec.isIndependent ? [independentReading] : []),
+  ];
+  if (plan.split === 'train') checkGroupBy(spec, { ...dataset, decisions });
+  return { ...dataset, decisions };
+}
+
+/** The split whose files are read: with `--hold-out`, both are parts of the training split. */
+const splitOnDisk = ({ spec, split }: DataPlan): Split =>
+  spec.holdOut === undefined ? split : 'train';
+
+export function readOptionsOf(
+  { fields, holdOut, isPrivate, isIndependent }: DatasetSpec,
+  { path, split, recipe, tokenizer, packing }: DataUse,
+): ReadOptions {
+  return { path, split, recipe, tokenizer, packing, fields, holdOut, isPrivate, isIndependent };
+}
+
+async function openSampleFiles(
+  plan: DataPlan,
+  found: FoundSamples,
+  opening: OpenOptions,
 ): Promise<Dataset> {
-  const { path, fields, holdOut, recipe } = request;
-  const split = holdOut === undefined ? request.split : 'train';
-  const isIndependent = readsIndependently(request);
-  const decided = (dataset: Dataset, before: Dataset['decisions'] = []): Dataset => {
-    const decisions = [
-      ...before,
-      ...(dataset.decisions ?? []),
-      ...(isIndependent ? [independentReading] : []),
-    ];
-    if (request.split === 'train') checkGroupBy(request, { ...dataset, decisions });
-    return { ...dataset, decisions };
-  };
-  const renamed = (stored: Dataset): Dataset =>
-    withClassOrder(
-      fields === undefined ? stored : withNames(stored, fields),
-      request.classOrder ?? storedClassOrder(request.understood),
-    );
-  const selected = (stored: Dataset): Dataset => {
-    const named = withGroupsOfField(
-      renamed(stored),
-      holdOut === undefined ? undefined : groupByOf(request),
-    );
-    const read =
-      request.isPrivate === true && recipe !== undefined
-        ? withNamedCategories(named, recipe)
-        : named;
-    return holdOut === undefined ? read : withHeldOut(read, holdOut, request.split, isIndependent);
-  };
-  if (path === undefined) return decided(selected(await openIdx(split)));
-  const located = { ...request, path, split };
-  const found = await withUsablePictures(await filesOf(located, opening.say), request);
-  if (found.format === 'media')
-    return decided(renamed(await openMedia(found, { ...request, path }, opening)), found.decisions);
-  if (found.format === 'text' && !isPacked(request) && request.isPrivate === true)
+  const { spec } = plan;
+  const { reader } = spec;
+  if (reader.kind === 'media')
+    return renamed(await openMedia(reader, found, readOptionsOf(spec, plan), opening), spec);
+  const set =
+    found[splitOnDisk(plan)] ??
     refuseData(
-      `--epsilon protects single samples, and those of ${path} are windows of one text: a sentence is in many. Fine-tune on chats instead.`,
+      `${plan.path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`,
     );
   const dataset =
-    found.format === 'text'
-      ? await (isPacked(request) ? openChats : openText)(found.texts, request, opening)
-      : selected(
-          await (found.format === 'arrays' ? openArrays(found, located) : openSet(found, located)),
-        );
-  const paths =
-    found.format === 'text'
-      ? found.texts.paths
-      : found.format === 'arrays'
-        ? found.paths
-        : found.train.files.map((file) => file.path);
-  return decided({ ...dataset, paths }, found.decisions);
+    reader.kind === 'images'
+      ? await openPictures(reader, set, found as FoundSamples & ImageSets, readsCaptions(plan))
+      : openSampleArrays(set);
+  const groups = set.groups && { keys: set.groups, classes: set.labels?.numbers };
+  return {
+    ...selected({ ...dataset, groups }, plan),
+    paths: found.train.files.map(({ path }) => path),
+  };
+}
+
+async function openSplitFiles(
+  plan: DataPlan,
+  found: FoundSplits,
+  opening: OpenOptions,
+): Promise<Dataset> {
+  const { reader } = plan.spec;
+  const split = splitOnDisk(plan);
+  const files = filesOfSplit(found, split);
+  const { format, paths } = files;
+  const options = readOptionsOf(plan.spec, plan);
+  if (reader.kind === 'text')
+    return { ...(await openText(reader, textsOfSplit(found, split), options, opening)), paths };
+  if (reader.kind === 'chats')
+    return { ...(await openChats(reader, textsOfSplit(found, split), options, opening)), paths };
+  if (reader.kind === 'table' && format === 'table') {
+    const tables = { train: found.train.paths, test: split === 'test' ? paths : [] };
+    return { ...selected(await openTable(reader, tables, { ...options, split }), plan), paths };
+  }
+  if (reader.kind === 'arrays' && format !== 'table' && format !== 'text')
+    return { ...selected(await openArrays(reader, format, files, split), plan), paths };
+  return refuseData(
+    `${paths[0]} is of another format than the training split, ${found.train.paths[0]}. Save both in one format.`,
+  );
+}
+
+/** Applies `--fields`, and the order of classes of an earlier run. */
+const renamed = (dataset: Dataset, { fields, classOrder }: DatasetSpec): Dataset =>
+  withClassOrder(fields === undefined ? dataset : withNames(dataset, fields), classOrder);
+
+/** Renames fields, and takes the plan's split if a share is held out. */
+function selected(dataset: Dataset, { spec, split, recipe }: DataPlan): Dataset {
+  const { holdOut, groupBy, isPrivate, isIndependent } = spec;
+  const named = withGroupsOfField(
+    renamed(dataset, spec),
+    holdOut === undefined ? undefined : groupBy,
+  );
+  const read = isPrivate && recipe !== undefined ? withNamedCategories(named, recipe) : named;
+  return holdOut === undefined ? read : withHeldOut(read, holdOut, split, isIndependent);
 }
 
 /**
  * Whether the data is known to have a test split that evaluations can read. Decodes no image,
  * tokenizes no text, and asks no data module, whose code may download the split.
  */
-export async function hasTestSplit(request: DataRequest | DataPlan): Promise<boolean> {
-  const { path, holdOut } = request;
-  if (path === undefined || holdOut !== undefined) return true;
-  if (isModule(path)) return false;
+export async function hasTestSplit(plan: DataPlan): Promise<boolean> {
+  const { spec, found } = plan;
+  // Of text and media without a test split, a share is held out.
+  if (spec.holdOut !== undefined || ['text', 'chats', 'media'].includes(spec.reader.kind))
+    return true;
+  if (found.kind === 'samples') return found.test !== undefined;
+  if (spec.files.kind === 'mnist') return true;
+  if (found.train.format === 'module') return false;
   try {
-    const found = await filesOf({ ...request, path, split: 'test' });
-    // Of text and media without a test split, a share is held out.
-    if (found.format !== 'arrays')
-      return found.format === 'text' || found.format === 'media' || found.test !== undefined;
     // Only its content tells whether an .npz file has the split, or a table the column that is
     // predicted.
-    (await openArrays(found, { ...request, split: 'test' })).close();
+    (await openSplitFiles({ ...plan, split: 'test' }, found, {})).close();
     return true;
   } catch (error) {
     if (error instanceof LockstepError) return false;
     throw error;
   }
-}
-
-/**
- * The files of the request's split: from its plan or, for data that is opened once, searched now.
- */
-async function filesOf(
-  request: (DataRequest | DataPlan) & { path: string },
-  say?: Logger,
-): Promise<UnderstoodData> {
-  const found =
-    'found' in request ? request.found![request.split] : await createDetector(say).find(request);
-  if (found.format === 'refused') throw new LockstepError(found.code, found.sentence);
-  return found;
-}
-
-async function openSet(found: FoundSets, request: DataRequest): Promise<Dataset> {
-  const { path, split, pictureSize, recipe, largestPicture: largest, understood } = request;
-  const set =
-    found[split] ??
-    refuseData(
-      `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or name one with --splits test=FOLDER.`,
-    );
-  const groups = set.groups && { keys: set.groups, classes: set.labels?.numbers };
-  if (found.format === 'sample-arrays') return { ...openSampleArrays(set), groups };
-  const pictures = await openPictures(set, found.train, {
-    size: sizeGiven(pictureSize, recipe ?? { real: request.earlierImages }),
-    largest,
-    trainingHeaders: found.trainingHeaders!,
-    readsCaptions: readsCaptions(request),
-    understood,
-  });
-  return { ...pictures, groups };
 }

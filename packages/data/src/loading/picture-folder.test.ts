@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { refused, said } from '../testing.ts';
 
 let directory: string;
@@ -30,7 +30,7 @@ async function write(...names: readonly string[]): Promise<void> {
 }
 
 const open = (request: Partial<DataRequest> = {}): Promise<Dataset> =>
-  openDataset({ path: directory, split: 'train', ...request });
+  loadDataset({ path: directory, split: 'train', ...request });
 const labelsOf = (dataset: Dataset): number[] => {
   const out = new Uint8Array(4 * dataset.count);
   dataset.read(

@@ -9,10 +9,11 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { Dataset, Split } from '../common/dataset.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { openDataset } from './open-dataset.ts';
-import { asStored } from './testing.ts';
+import { newestReading } from '../common/former-rules.ts';
+import type { StoredData } from '../legacy/stored-data.ts';
+import { loadDataset } from '../plan-data.ts';
 import { idx, refused, valuesOf, writeFiles } from '../testing.ts';
+import { storedBy } from './testing.ts';
 
 let directory: string;
 beforeEach(async () => {
@@ -21,7 +22,7 @@ beforeEach(async () => {
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
 const open = (path = '.', split: Split = 'train'): Promise<Dataset> =>
-  openDataset({ path: join(directory, path), split });
+  loadDataset({ path: join(directory, path), split });
 const images = idx([2, 2, 2], Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8));
 
 test('EMNIST: several sets in one directory, of which one file names one', async () => {
@@ -36,11 +37,13 @@ test('EMNIST: several sets in one directory, of which one file names one', async
   const upright = [1, 3, 2, 4, 5, 7, 6, 8];
   for (const each of [dataset, await open('.', 'test')])
     assert.deepEqual(valuesOf(each, 'image'), upright);
-  const resume = (understood: DataDecisions) =>
-    openDataset({ path: directory, split: 'train', understood });
-  assert.deepEqual(valuesOf(await resume(asStored(dataset.decisions)), 'image'), upright);
+  const resume = (stored: StoredData) => loadDataset({ path: directory, split: 'train', stored });
+  assert.deepEqual(
+    valuesOf(await resume(await storedBy({ path: directory, split: 'train' })), 'image'),
+    upright,
+  );
   // A run of 0.9.0 has no decision on it.
-  const former = await resume(asStored());
+  const former = await resume({ reading: newestReading, decisions: [] });
   assert.deepEqual(valuesOf(former, 'image'), [1, 2, 3, 4, 5, 6, 7, 8]);
   assert.notEqual(
     former.computeSha256(() => {}),
@@ -86,8 +89,8 @@ for (const [name, [names, cellsOf, labels]] of Object.entries(tables))
     await writeFiles(directory, { 'train.csv': Buffer.from(text), 'test.csv': Buffer.from(text) });
     const dataset = await open();
     assert.match(dataset.decisions!.map(({ summary }) => summary).join(), /neither pixels nor/);
-    const understood = asStored(dataset.decisions);
-    const resumed = await openDataset({ path: directory, split: 'train', understood });
+    const stored = await storedBy({ path: directory, split: 'train' });
+    const resumed = await loadDataset({ path: directory, split: 'train', stored });
     for (const each of [dataset, resumed, await open('.', 'test')]) {
       assert.deepEqual(valuesOf(each, 'image'), [...pixelsIn(0), ...pixelsIn(1)]);
       assert.deepEqual(each.fields.length > 1 ? valuesOf(each, 'label') : undefined, labels);

@@ -5,21 +5,20 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { zipSync } from 'fflate';
 import { parquetWriteBuffer } from 'hyparquet-writer';
-import type { DataRequest } from '../common/data-request.ts';
-import { encodeWav } from '../media/wav.ts';
 import { pieceOf } from '../media/music/testing.ts';
 import { writeMidi } from '../media/music/write-midi.ts';
 import { png } from '../media/video/testing.ts';
+import { encodeWav } from '../media/wav.ts';
+import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import { refused, said, samplesOf, valuesOf, warnings, writeFiles } from '../testing.ts';
-import { describeData } from './detect-kind.ts';
-import { openDataset } from './open-dataset.ts';
+import { describeData } from './infer-kind.ts';
 import {
-  asStored,
   createFolders,
   type Files,
   filesFor,
   namesIn,
   numbered,
+  storedBy,
   testedKinds,
 } from './testing.ts';
 
@@ -52,8 +51,8 @@ const groupLayouts: Record<string, [(group: number, part: number) => string, Reg
 for (const kind of testedKinds)
   describe(kind.name, () => {
     const { ending } = kind;
-    const open = (path: string, more: Partial<DataRequest> = {}) =>
-      openDataset({ path, split: 'train', ...kind.request, ...more });
+    const open = (path: string, more: Partial<PlanRequest> = {}) =>
+      loadDataset({ path, split: 'train', ...kind.request, ...more });
     const splits = (count: number): Files =>
       filesFor(
         kind,
@@ -68,8 +67,8 @@ for (const kind of testedKinds)
       const heldOut = await open(path, { split: 'test' });
       assert.deepEqual([training.count, heldOut.count], [12, 12]);
       assert.match(warnings(training).join(), /^Left out 2 .*train\/x\.\w+.* test\/y\./);
-      const understood = asStored(training.decisions);
-      const resumed = async () => (await open(path, { understood })).computeSha256();
+      const stored = await storedBy({ path, split: 'train', ...kind.request });
+      const resumed = async () => (await open(path, { stored })).computeSha256();
       assert.equal(await resumed(), training.computeSha256());
       await writeFiles(path, filesFor(kind, ['train/x']));
       assert.equal(await resumed(), training.computeSha256(), 'repaired');
@@ -121,8 +120,8 @@ for (const kind of testedKinds)
         const options = { holdOut: 0.2, labels: 'none' };
         const training = await open(path, options);
         assert.match(said(training), says);
-        const understood = asStored(training.decisions);
-        const heldOut = namesIn(await open(path, { holdOut: 0.2, understood, split: 'test' }));
+        const stored = await storedBy({ path, split: 'train', ...kind.request, ...options });
+        const heldOut = namesIn(await open(path, { stored, split: 'test' }));
         assert.deepEqual([heldOut.length, new Set(heldOut.map(groupOf)).size], [6, 2]);
         assert.deepEqual(namesIn(training).filter((name) => !heldOut.includes(name)).length, 24);
       });
@@ -213,7 +212,7 @@ test('an image that is cut off or has a wrong byte is found before the samples a
     'cut.png': whole.subarray(0, -20),
     'flipped.png': whole.map((byte, at) => (at === 60 ? ~byte : byte)),
   });
-  const dataset = await openDataset({ path, split: 'train' });
+  const dataset = await loadDataset({ path, split: 'train' });
   assert.equal(dataset.count, 38);
   assert.match(dataset.computeSha256(), /^[\da-f]{64}$/);
 });
@@ -227,7 +226,7 @@ test('valid files without samples are named, however many they are', async () =>
       ...filesFor(kind, ['1', '2']),
       ...Object.fromEntries(['a', 'b', 'c'].map((stem) => [`${stem}.${kind.ending}`, empty])),
     });
-    const dataset = await openDataset({ path, split: 'train', ...kind.request });
+    const dataset = await loadDataset({ path, split: 'train', ...kind.request });
     assert.equal(dataset.count, 2);
     assert.match(said(dataset), /Without samples: a\.\w+ \(it has /);
   }
@@ -242,7 +241,7 @@ test('recordings in formats that are not read are refused until they are convert
     ),
     ...originals,
   });
-  const open = () => openDataset({ path, split: 'train', ...sound!.request });
+  const open = () => loadDataset({ path, split: 'train', ...sound!.request });
   await assert.rejects(open(), refused(/'ffmpeg -i FILE NEW\.wav' may convert it/));
   await writeFiles(path, filesFor(sound!, ['rain/1', 'rain/2']));
   assert.deepEqual(warnings(await open()), []);
@@ -255,7 +254,7 @@ test('names of classes with several words, and numbers in a few albums, make no 
     [numbered(5, (at) => breeds.map((breed) => `${breed}/${at}`)), 'none'],
   ] as const) {
     const path = await folder(filesFor(images!, stems));
-    const dataset = await openDataset({ path, split: 'train', holdOut: 0.2, labels });
+    const dataset = await loadDataset({ path, split: 'train', holdOut: 0.2, labels });
     assert.match(said(dataset), /Groups: none/);
   }
 });
@@ -265,7 +264,7 @@ test('a Parquet file of recordings stays a table for a recipe that reads no medi
     'train.parquet': parquet([0, 1, 2].map((seed) => sound!.file(seed))),
   });
   assert.equal((await describeData(path)).usualRecipe, 'sound');
-  const { fields } = await openDataset({ path, split: 'train' });
+  const { fields } = await loadDataset({ path, split: 'train' });
   assert.deepEqual(fields.map(({ name }) => name).toSorted(), ['label', 'size']);
 });
 
@@ -276,13 +275,13 @@ test('few short recordings in each class still give a test split', async () => {
       numbered(6, (at) => [`a/${at}`, `b/${at}`]),
     ),
   );
-  assert.equal((await openDataset({ path, split: 'test', ...sound!.request })).count, 1);
+  assert.equal((await loadDataset({ path, split: 'test', ...sound!.request })).count, 1);
 });
 
 test("in a private run, one more image moves no other to another split, and groups aren't guessed", async () => {
   const stems = numbered(12, (group) => [`p${group}_0`, `p${group}_1`]);
   const open = async (names: readonly string[], groupBy?: string) =>
-    openDataset({
+    loadDataset({
       path: await folder(filesFor(images!, names)),
       split: 'test',
       holdOut: 0.4,
@@ -394,6 +393,6 @@ describe('without a recipe', () => {
 test('thumbnails and extracted frames of a video are no videos, and other frames are', async () => {
   const stills = numbered(3, (at) => [`a.${at}`, `thumbs/b_${at}`, `frames/a/${at}`, `walk/${at}`]);
   const path = await folder({ ...filesFor(video!, ['a', 'b']), ...filesFor(images!, stills) });
-  const dataset = await openDataset({ path, split: 'train', ...video!.request });
+  const dataset = await loadDataset({ path, split: 'train', ...video!.request });
   assert.deepEqual(namesIn(dataset), ['a.gif', 'b.gif', 'walk']);
 });

@@ -3,10 +3,9 @@
  * knows much of the rest.
  */
 
-import { keeps } from '../common/former-rules.ts';
 import { heldOutGroups } from '../common/groups.ts';
-import type { DataDecisions } from '../common/understanding.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
+import type { MediaSpec } from './spec.ts';
 
 /** The share that is held out of media without a test split. */
 export const usualHoldOut = 0.1;
@@ -28,7 +27,7 @@ export function holdOut(
   counts: readonly number[],
   { files, labels, groups }: Pick<SampleSet, 'files' | 'labels' | 'groups'>,
   share: number,
-  understood?: DataDecisions,
+  { holdsOutAcrossClasses }: Pick<MediaSpec, 'holdsOutAcrossClasses'>,
 ): HeldOut {
   // Sources without records have no say, so that deleting a damaged file changes nothing.
   const sources = [...counts.keys()].filter((source) => counts[source]! > 0);
@@ -39,7 +38,7 @@ export function holdOut(
       sizes: sources.map((source) => counts[source]!),
     });
   let isHeldOut = groups ? byKeys((source) => groups[source]!) : atEqualDistances(classes, share);
-  const canSpare = sources.length >= fewestWhole && !keeps(understood, 'splitsGroups');
+  const canSpare = sources.length >= fewestWhole && holdsOutAcrossClasses;
   if (groups === undefined && canSpare && !isHeldOut.includes(true))
     isHeldOut = byKeys((source) => files[source]!.name);
   const whole = new Set(sources.filter((_, index) => isHeldOut[index]));

@@ -1,5 +1,6 @@
 /**
- * The list of the kinds of media. To add one, write its folder beside this file, and name it here.
+ * The list of the kinds of media. To add one, write its folder beside this file, and name it here
+ * and in `infer-media.ts`.
  */
 import type { Medium } from './medium.ts';
 import { music } from './music/music.ts';

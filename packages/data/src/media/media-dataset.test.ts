@@ -8,11 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
-import { describeData } from '../loading/detect-kind.ts';
 import { givenData } from '../loading/field-specs.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { describeData } from '../loading/infer-kind.ts';
+import { loadDataset } from '../plan-data.ts';
 import { refused, said, samplesOf, valuesOf, writeFiles } from '../testing.ts';
 import { holdOut } from './held-out.ts';
+import { formatChoosers } from './infer-media.ts';
 import { media } from './kinds.ts';
 import { type Medium, UnusableSource } from './medium.ts';
 import { mediumOf } from './recipe-medium.ts';
@@ -32,10 +33,6 @@ const beads: Medium<{ kind: 'beads'; length: number }> = {
   fieldOf: ({ length }) => ({ name: 'string', shape: [1, length, 1], dtype: 'uint8' }),
   loadReader: async () => ({
     version: 1,
-    chooseFormat: async (_, { length }) => ({
-      format: { kind: 'beads', length: Number(length) },
-      summary: `Strings of ${length}.`,
-    }),
     async *records({ path }, { length }, remark) {
       decoded += 1;
       const bytes = await readFile(path);
@@ -49,6 +46,12 @@ const beads: Medium<{ kind: 'beads'; length: number }> = {
   }),
 };
 (media as Medium[]).push(beads);
+formatChoosers['beads'] = async () => ({
+  chooseFormat: async (_, { length }) => ({
+    format: { kind: 'beads', length: Number(length) },
+    summary: `Strings of ${length}.`,
+  }),
+});
 
 async function folder(
   files: Record<string, readonly number[] | string | Uint8Array>,
@@ -62,7 +65,7 @@ async function folder(
   return path;
 }
 const open = (path: string, more: Partial<DataRequest> = {}) =>
-  openDataset({ path, split: 'train', medium: { kind: 'beads' }, ...more });
+  loadDataset({ path, split: 'train', medium: { kind: 'beads' }, ...more });
 const many = (count: number, prefix = '', first = 0) =>
   Object.fromEntries(
     Array.from({ length: count }, (_, at) => [
@@ -101,8 +104,12 @@ test('every tenth file of each class is held out whole, and no sample is lost or
 
 test('of few files, the end of each is held out; of very few samples, none', async () => {
   const plain = { files: [], labels: undefined };
-  assert.deepEqual(holdOut([30, 0, 9], plain, 0.1), { counts: [3, 0, 0], areWhole: false });
-  assert.equal(holdOut(Array<number>(100).fill(1), plain, 0.29).counts.filter(Boolean).length, 29);
+  const spec = { holdsOutAcrossClasses: true };
+  assert.deepEqual(holdOut([30, 0, 9], plain, 0.1, spec), { counts: [3, 0, 0], areWhole: false });
+  assert.equal(
+    holdOut(Array<number>(100).fill(1), plain, 0.29, spec).counts.filter(Boolean).length,
+    29,
+  );
   const path = await folder({ 'long.beads': Array.from({ length: 20 }, (_, at) => at) });
   assert.deepEqual(valuesOf(await open(path, { split: 'test' })), [18, 19]);
   const tiny = await folder(many(2));
@@ -134,7 +141,7 @@ test('the format follows the settings, reaches the recipe in its field, and is t
     /Strings of 3 \(--set length\)\.\n.* Some have loose beads: a\.beads\./,
   );
   const recipe = { name: 'own', data: { string: givenData(first).data['string']! } };
-  const again = await openDataset({ path, split: 'train', recipe });
+  const again = await loadDataset({ path, split: 'train', recipe });
   assert.deepEqual(
     [valuesOf(again), again.computeSha256()],
     [[1, 2, 3, 5, 6, 7], first.computeSha256()],

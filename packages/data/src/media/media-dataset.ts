@@ -4,74 +4,63 @@
  */
 import { nameFirst, sha256 } from '@lockstep/shared';
 import { readRows, sha256Of } from '../common/data-file.ts';
-import type { DataRequest } from '../common/data-request.ts';
+import type { ReadOptions } from '../common/data-request.ts';
 import { type Dataset, type Field, fieldBytes, type Split } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
-import { decideOnUnusable, storedUnusable } from '../common/unusable-files.ts';
+import { checkStillUsable, describeUnusable, namesOfUnusable } from '../common/unusable-files.ts';
 import { counted } from '../common/wording.ts';
 import { withLabels } from '../images/label-field.ts';
 import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
-import type { FoundMedia } from './find-media.ts';
-import { holdOut, usualHoldOut } from './held-out.ts';
-import { type Medium, type MediumReader, UnusableSource } from './medium.ts';
-import { mediumNamed, mediumOf } from './recipe-medium.ts';
-import { type Decoding, openRecords, type Records } from './records.ts';
+import { type HeldOut, holdOut, usualHoldOut } from './held-out.ts';
+import type { Medium } from './medium.ts';
+import { mediumNamed } from './recipe-medium.ts';
+import { type Decoding, openRecords, problemsIn, type Records } from './records.ts';
+import type { MediaSpec } from './spec.ts';
 
-/**
- * Opens a split. A recipe has the format in its field; for a recipe function that has yet to be
- * called, one is chosen.
- */
+/** Opens a split. Throws `data-invalid` or `disk`. */
 export async function openMedia(
-  found: FoundMedia,
-  request: DataRequest,
+  spec: MediaSpec,
+  sets: SampleSets,
+  { split, holdOut: given }: ReadOptions,
   opening: Pick<Decoding, 'recompute' | 'say'>,
 ): Promise<Dataset> {
-  const medium = mediumNamed(found.kind);
+  const { format } = spec;
+  const medium = mediumNamed(format.kind);
   const noun = medium.nouns.source;
-  if (request.isPrivate === true)
-    refuseData(
-      `--epsilon protects single samples, and one ${noun} of ${request.path} is cut into many. Train without --epsilon.`,
-    );
-  const reader = await medium.loadReader();
-  const { format, decisions } = await formatOf(medium, reader, found.train, request);
-  const share = request.holdOut ?? (found.test === undefined ? usualHoldOut : undefined);
-  const own = share === undefined ? request.split : 'train';
-  const decoding = { reader, format, noun, ...opening };
-  const { set, records, onUnusable } = await openUsable(found, own, request, decoding);
+  const decoding = { reader: await medium.loadReader(), format, noun, ...opening };
+  const share = given ?? (sets.test === undefined ? usualHoldOut : undefined);
+  const { set, records } = await openUsable(
+    spec,
+    sets,
+    share === undefined ? split : 'train',
+    decoding,
+  );
   try {
-    const chosen = recordsOf(records, set, share, request, noun);
+    checkStillUsable(problemsIn(records, set), set, spec.unusable, noun);
+    const held = share === undefined ? undefined : holdOut(records.counts, set, share, spec);
+    const chosen = recordsOf(records, held, split);
+    checkHasSamples(records, set, chosen.ids.length, share, noun);
     const field: Field = { ...medium.fieldOf(format), medium: format };
     const { labels } = set;
     const samples: Dataset = {
       source: `${noun}s in ${set.directory}${labels === undefined ? '' : ` (${labels.classes.length} classes: ${shortList(labels.classes)})`}`,
       count: chosen.ids.length,
       fields: [field],
-      decisions: [...decisions, ...onUnusable, onCutting(records, set, chosen.summary, noun)],
+      decisions: [
+        ...onFormat(spec, medium),
+        ...describeUnusable(spec.unusable, noun),
+        onCutting(records, set, held, noun),
+      ],
       notes: set.notes,
-      hasTestSplit: share === undefined || chosen.heldOut > 0,
+      hasTestSplit: held === undefined || sum(held.counts) > 0,
       isResident: records.file.isResident,
-      stamp: `${records.file.stamp} ${request.split} ${share}`,
+      stamp: `${records.file.stamp} ${split} ${share}`,
       nameOf: (id) => set.prefix + set.files[chosen.sources[id]!]!.name,
       computeSha256: () =>
         sha256(`${sha256Of([records.file])} ${sha256(new Uint8Array(chosen.ids.buffer))}`),
-      read(name, ids, out, random) {
-        checkedField({ fields: [field], count: chosen.ids.length }, name, ids, out);
-        const bytes = fieldBytes(field);
-        const stored = ids.map((id) => chosen.ids[id]!);
-        if (reader.toField === undefined) return readRows(records.file, 0, bytes, stored, out);
-        const record = new Uint8Array(reader.recordBytes?.(format) ?? bytes);
-        stored.forEach((id, row) => {
-          records.file.read(id * record.length, record);
-          reader.toField!(
-            record,
-            format,
-            out.subarray(row * bytes, (row + 1) * bytes),
-            random?.[row],
-          );
-        });
-      },
+      read: createRecordReader(records, chosen.ids, field, decoding),
       close: () => records.file.close(),
     };
     const numbers = labels && Array.from(chosen.sources, (source) => labels.numbers[source]!);
@@ -86,78 +75,65 @@ export async function openMedia(
   }
 }
 
-/**
- * Decodes the split `own`, and decides about the sources that cannot be used. A new run decodes the
- * other split too, so that one decision covers both.
- */
-async function openUsable(found: SampleSets, own: Split, request: DataRequest, decoding: Decoding) {
-  const splits = request.understood === undefined ? (['train', 'test'] as const) : [own];
-  const problems = new Map<string, string>();
-  const open = async (set: SampleSet): Promise<Records> => {
-    const records = await openRecords(set, decoding);
-    for (const [number, problem] of records.damaged) problems.set(set.files[number]!.path, problem);
-    return records;
+/** `recordIds`: the record of each sample. */
+function createRecordReader(
+  { file }: Records,
+  recordIds: Uint32Array,
+  field: Field,
+  { reader, format }: Decoding,
+): Dataset['read'] {
+  return (name, ids, out, random) => {
+    checkedField({ fields: [field], count: recordIds.length }, name, ids, out);
+    const bytes = fieldBytes(field);
+    const stored = ids.map((id) => recordIds[id]!);
+    if (reader.toField === undefined) return readRows(file, 0, bytes, stored, out);
+    const record = new Uint8Array(reader.recordBytes?.(format) ?? bytes);
+    stored.forEach((id, row) => {
+      file.read(id * record.length, record);
+      reader.toField!(record, format, out.subarray(row * bytes, (row + 1) * bytes), random?.[row]);
+    });
   };
-  const sets = splits.flatMap((split) => found[split] ?? []);
-  let set = found[own]!;
-  for (const other of sets) if (other !== set) (await open(other)).file.close();
-  let records = await open(set);
-  const stored = storedUnusable(request.understood);
-  // A file that has been repaired since stays out. Otherwise the records in the cache still fit.
-  if (set.files.some(({ name }, at) => stored.has(set.prefix + name) && records.counts[at]! > 0)) {
-    records.file.close();
-    set = withoutFiles(found, (_, name) => stored.has(name))[own]!;
-    records = await open(set);
-  }
-  try {
-    return { set, records, onUnusable: decideOnUnusable(problems, sets, decoding.noun, request) };
-  } catch (error) {
-    records.file.close();
-    throw error;
-  }
 }
 
-async function formatOf(
-  medium: Medium,
-  reader: MediumReader,
-  { files, directory }: SampleSet,
-  { recipe, medium: needed }: DataRequest,
-) {
-  const known = (recipe && mediumOf(recipe)?.format) ?? needed?.format;
-  if (known !== undefined) return { format: known, decisions: [] };
-  const settings = Object.entries(medium.settings).map(
-    ([name, usual]) => [name, needed?.settings?.[name] ?? usual] as const,
-  );
-  const { format, summary } = await reader
-    .chooseFormat(files, Object.fromEntries(settings))
-    .catch((error: unknown) => {
-      throw error instanceof UnusableSource
-        ? refuseData(`${directory} cannot be used: ${error.message}.`, error)
-        : error;
-    });
-  const option =
-    settings.length === 0 ? undefined : `--set ${settings.map(([name]) => name).join(', ')}`;
-  return { format, decisions: [{ topic: formatTopic, summary, option }] };
+/** Decodes a split. The sources that the spec leaves out have no records. */
+async function openUsable(
+  { unusable }: MediaSpec,
+  sets: SampleSets,
+  split: Split,
+  decoding: Decoding,
+): Promise<{ readonly set: SampleSet; readonly records: Records }> {
+  const all = sets[split]!;
+  const records = await openRecords(all, decoding);
+  const leftOut = namesOfUnusable(unusable);
+  // A file that has been repaired since stays out. Otherwise the records in the cache still fit.
+  if (
+    all.files.every(({ name }, at) => !leftOut.has(all.prefix + name) || records.counts[at] === 0)
+  )
+    return { set: all, records };
+  records.file.close();
+  const set = withoutFiles(sets, (_, name) => leftOut.has(name))[split]!;
+  return { set, records: await openRecords(set, decoding) };
+}
+
+function onFormat({ formatSummary: summary }: MediaSpec, { settings }: Medium): Decision[] {
+  const names = Object.keys(settings);
+  const option = names.length === 0 ? undefined : `--set ${names.join(', ')}`;
+  return summary === undefined ? [] : [{ topic: formatTopic, summary, option }];
 }
 
 /** The topic of the decision on a format. Only the data set that chooses one has it. */
 export const formatTopic = 'format';
 
-/**
- * The records of the request's split, each with the number of its source. `share`: what is held out
- * of them.
- */
+const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
+
+/** The records of a split, each with the number of its source. */
 function recordsOf(
-  records: Records,
-  set: SampleSet,
-  share: number | undefined,
-  { split, understood }: DataRequest,
-  noun: string,
-) {
-  const { counts } = records;
-  const held = share === undefined ? undefined : holdOut(counts, set, share, understood);
-  const ids = [] as number[];
-  const sources = [] as number[];
+  { counts }: Records,
+  held: HeldOut | undefined,
+  split: Split,
+): Record<'ids' | 'sources', Uint32Array> {
+  const ids: number[] = [];
+  const sources: number[] = [];
   let first = 0;
   counts.forEach((count, source) => {
     const cut = count - (held?.counts[source] ?? 0);
@@ -168,33 +144,45 @@ function recordsOf(
     }
     first += count;
   });
-  if (first === 0)
-    refuseData(
-      [
-        `No ${noun} in ${set.directory} gives a sample.`,
-        ...remarksOf(records, set),
-        'Give --data others.',
-      ].join(' '),
-    );
-  if (ids.length === 0)
-    refuseData(
-      `${set.directory} has ${counted(first, 'sample')}, too few to hold out ${share} of them. Add ${noun}s, or give another --hold-out.`,
-    );
-  const heldOut = held?.counts.reduce((sum, count) => sum + count, 0) ?? 0;
-  const which =
-    held?.areWhole === true
-      ? `those of ${counted(held.counts.filter(Boolean).length, noun)}`
-      : `the end of each ${noun}`;
-  const isTooFew = held !== undefined && heldOut === 0;
-  const rest = isTooFew
-    ? `, too few to hold any out: add ${noun}s to evaluate the model`
-    : `, of which ${counted(heldOut, 'is', 'are')} held out: ${which}`;
-  const summary = `${counted(first, 'sample')}${held === undefined ? '' : rest}`;
-  return { ids: Uint32Array.from(ids), sources: Uint32Array.from(sources), heldOut, summary };
+  return { ids: Uint32Array.from(ids), sources: Uint32Array.from(sources) };
+}
+
+/** Throws `data-invalid` if `count`, the number of a split's samples, is 0. */
+function checkHasSamples(
+  records: Records,
+  set: SampleSet,
+  count: number,
+  share: number | undefined,
+  noun: string,
+): void {
+  if (count > 0) return;
+  const all = sum(records.counts);
+  const none = `No ${noun} in ${set.directory} gives a sample.`;
+  refuseData(
+    all === 0
+      ? [none, ...remarksOf(records, set), 'Give --data others.'].join(' ')
+      : `${set.directory} has ${counted(all, 'sample')}, too few to hold out ${share} of them. Add ${noun}s, or give another --hold-out.`,
+  );
+}
+
+/** Says what is held out, as the end of a sentence about all samples. */
+function describeHeldOut({ counts, areWhole }: HeldOut, noun: string): string {
+  if (sum(counts) === 0) return `too few to hold any out: add ${noun}s to evaluate the model`;
+  const which = areWhole
+    ? `those of ${counted(counts.filter(Boolean).length, noun)}`
+    : `the end of each ${noun}`;
+  return `of which ${counted(sum(counts), 'is', 'are')} held out: ${which}`;
 }
 
 /** Says what the sources became. */
-function onCutting(records: Records, set: SampleSet, samples: string, noun: string): Decision {
+function onCutting(
+  records: Records,
+  set: SampleSet,
+  held: HeldOut | undefined,
+  noun: string,
+): Decision {
+  const all = counted(sum(records.counts), 'sample');
+  const samples = held === undefined ? all : `${all}, ${describeHeldOut(held, noun)}`;
   const read = set.files.length - records.damaged.length;
   const summary = [`Read: ${counted(read, noun)} as ${samples}.`, ...remarksOf(records, set)];
   return {

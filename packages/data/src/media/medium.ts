@@ -5,8 +5,8 @@
 import type { MediumFormat, Settings, TextRequest } from '@lockstep/shared';
 import type { Field } from '../common/dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
-import type { DataDecisions } from '../common/understanding.ts';
 import type { SampleKind } from '../layouts/sample-kind.ts';
+import type { Conventions } from '../layouts/spec.ts';
 
 /**
  * The numbers of one sample: tokens, with those that it began with and its end, or levels from 0 to
@@ -123,16 +123,8 @@ export interface MediumReader<Format extends MediumFormat = MediumFormat> {
   sourcesAmong?(
     files: readonly ListedFile[],
     isAsked: boolean,
-    understood?: DataDecisions,
+    conventions: Conventions,
   ): Promise<readonly Source[]>;
-  /**
-   * Chooses the format from the training split, of which it reads a bounded part, and says it in a
-   * sentence. Throws `usage` for settings.
-   */
-  chooseFormat(
-    sources: readonly Source[],
-    settings: Settings,
-  ): Promise<{ readonly format: Format; readonly summary: string }>;
   /**
    * Decodes a source, in bounded memory, to records of `recordBytes`. The same bits on every
    * system. Throws `UnusableSource`.

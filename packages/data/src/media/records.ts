@@ -8,6 +8,7 @@ import { cacheFolder } from '../common/cache.ts';
 import { type CacheWriter, createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, partOf, residentFile } from '../common/data-file.ts';
 import { refuseData } from '../common/refuse-data.ts';
+import type { Problems } from '../common/unusable-files.ts';
 import { counted } from '../common/wording.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import {
@@ -133,3 +134,7 @@ async function decodeAll(
   }
   return { counts, remarks: Object.fromEntries(remarks), damaged, empty };
 }
+
+/** The problem of each damaged source, by its path. */
+export const problemsIn = ({ damaged }: Records, { files }: SampleSet): Problems =>
+  new Map(damaged.map(([number, problem]) => [files[number]!.path, problem]));

@@ -8,11 +8,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { givenSchema } from '@lockstep/shared';
-import type { DataRequest, TableChoices } from '../common/data-request.ts';
+import type { TableChoices } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { newestReading, toStored } from '../common/former-rules.ts';
+import { newestReading } from '../common/former-rules.ts';
 import { givenData } from '../loading/field-specs.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import { refused, valuesOf, warnings, writeFiles } from '../testing.ts';
 import { schemaOf } from './table-dataset.ts';
 
@@ -40,9 +40,9 @@ async function folderWith(files: Readonly<Record<string, string>>): Promise<stri
 const openAt = (
   path: string,
   table: TableChoices = {},
-  more: Partial<DataRequest> = {},
+  more: Partial<PlanRequest> = {},
 ): Promise<Dataset> =>
-  openDataset({
+  loadDataset({
     path,
     split: 'train',
     table: { hasTarget: true, isPreferred: true, ...table },
@@ -51,7 +51,7 @@ const openAt = (
 const open = async (
   columns: Columns,
   table?: TableChoices,
-  more?: Partial<DataRequest>,
+  more?: Partial<PlanRequest>,
 ): Promise<Dataset> => openAt(await folderWith({ 'a.csv': csv(columns) }), table, more);
 
 const oneOf =
@@ -212,8 +212,8 @@ test('each decision has an option, and a stored run follows what it stored', asy
     fields.map(({ name, names }) => names ?? name);
   assert.deepEqual(fieldsOf(chosen), ['Id', ['501', '10115'], 'day', ['ash', 'elm', 'oak']]);
   assert.deepEqual(valuesOf(chosen, 'day').slice(0, 5), [18_293, 2, 1, 5, 0]);
-  const understood = toStored({ reading: newestReading, decisions: chosen.decisions! });
-  const resumed = await openAt(path, {}, { understood });
+  const stored = { reading: newestReading, decisions: chosen.decisions! };
+  const resumed = await openAt(path, {}, { stored });
   assert.deepEqual(
     [fieldsOf(resumed), resumed.computeSha256()],
     [fieldsOf(chosen), chosen.computeSha256()],

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { npy, refused, said, valuesOf, warnings, writeFiles } from '../testing.ts';
 import { dayPatternOf } from './day-patterns.ts';
 import { exportedSchemaOf } from './exported-schema.ts';
@@ -21,7 +21,7 @@ let files = 0;
 async function open(lines: readonly string[], more: Partial<DataRequest> = {}): Promise<Dataset> {
   const path = join(root, `${(files += 1)}.csv`);
   await writeFile(path, `${lines.join('\n')}\n`);
-  return openDataset({ path, split: 'train', table: { hasTarget: true }, ...more });
+  return loadDataset({ path, split: 'train', table: { hasTarget: true }, ...more });
 }
 
 /** 40 people with 5 rows each. `who` tells them apart, whatever is read of the first column. */
@@ -80,10 +80,10 @@ test('--group-by takes a field of arrays, and is refused where it can do nothing
     'arrays/x.npy': npy('<f4', [40], new Float32Array(40)),
   });
   const request = { path: join(root, 'arrays'), split: 'test', holdOut: 0.25 } as const;
-  const held = valuesOf(await openDataset({ ...request, groupBy: 'subject' }), 'subject');
+  const held = valuesOf(await loadDataset({ ...request, groupBy: 'subject' }), 'subject');
   assert.deepEqual([held.length, new Set(held).size], [10, 2]);
   await assert.rejects(
-    openDataset({ ...request, split: 'train', groupBy: 'z' }),
+    loadDataset({ ...request, split: 'train', groupBy: 'z' }),
     refused(/no such field/),
   );
   await assert.rejects(open(visits('a'), { groupBy: 'a' }), refused(/Add --hold-out/));
@@ -121,7 +121,7 @@ test('a last row of totals is left out, and no other row', async () => {
     'sales/train.csv': sales.join('\n'),
     'sales/test.csv': [...sales, ',245,47.5'].join('\n'),
   });
-  assert.equal((await openDataset({ path: join(root, 'sales'), split: 'test' })).count, 10);
+  assert.equal((await loadDataset({ path: join(root, 'sales'), split: 'test' })).count, 10);
 });
 
 test('a row of units may have gaps and dashes', async () => {

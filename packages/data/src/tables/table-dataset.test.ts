@@ -9,11 +9,11 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { type Recipe, sha256 } from '@lockstep/shared';
-import { fromStored, newestReading } from '../common/former-rules.ts';
-import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { describeData } from '../loading/detect-kind.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { newestReading } from '../common/former-rules.ts';
+import { fromStored } from '../legacy/stored-data.ts';
+import { describeData } from '../loading/infer-kind.ts';
+import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import { refused, valuesOf, writeFiles } from '../testing.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-tables-'));
@@ -23,11 +23,11 @@ let folders = 0;
 async function open(
   content: string | Uint8Array,
   name = 'cars.csv',
-  more: Partial<DataRequest> = {},
+  more: Partial<PlanRequest> = {},
 ): Promise<Dataset> {
   const folder = join(directory, String((folders += 1)));
   await writeFiles(folder, { [name]: content });
-  return openDataset({ path: join(folder, name), split: 'train', ...more });
+  return loadDataset({ path: join(folder, name), split: 'train', ...more });
 }
 
 const cars = 'mpg,weight,origin\n18.5,3504,usa\n24,-1234.25,japan\n30.25,0.5,usa\n';
@@ -204,7 +204,7 @@ test('classes of a test split have the numbers of the training split', async () 
   const folder = join(directory, 'splits');
   await writeFiles(folder, { 'train.csv': 'a,kind\n1,x\n2,z\n', 'test.csv': 'a,kind\n1,z\n2,y\n' });
   for (const path of [folder, join(folder, 'train.csv')]) {
-    const heldOut = await openDataset({ path, split: 'test' });
+    const heldOut = await loadDataset({ path, split: 'test' });
     assert.deepEqual(
       [heldOut.fields[1]!.names, valuesOf(heldOut, 'kind')],
       [
@@ -223,14 +223,14 @@ test('a table has the test split that lies beside it, and one without any says h
     'x.csv': cars,
     'x.tsv.gz': '',
   });
-  const heldOut = await openDataset({ path: join(folder, 'cars_train.csv'), split: 'test' });
+  const heldOut = await loadDataset({ path: join(folder, 'cars_train.csv'), split: 'test' });
   assert.deepEqual([valuesOf(heldOut, 'mpg'), valuesOf(heldOut, 'origin')], [[1], [1]]);
   await assert.rejects(
-    openDataset({ path: join(folder, 'x.csv'), split: 'test' }),
+    loadDataset({ path: join(folder, 'x.csv'), split: 'test' }),
     refused(/x\.csv has no test split\. .*--hold-out 0\.1; or .* x_train\.csv and x_test\.csv\.$/),
   );
   await assert.rejects(
-    openDataset({ path: join(folder, 'x.tsv.gz'), split: 'test' }),
+    loadDataset({ path: join(folder, 'x.tsv.gz'), split: 'test' }),
     refused(/ x_train\.tsv and x_test\.tsv\.$/),
   );
 });
@@ -250,7 +250,7 @@ test('measurements are no pictures, although they may be whole numbers in a squa
   const folder = join(directory, 'houses');
   await writeFiles(folder, { 'houses.csv': cars, 'README.md': 'Houses', 'a.jpg': 'x' });
   assert.equal(
-    (await openDataset({ path: folder, split: 'train', recipe: recipe({ mpg: number }) })).fields
+    (await loadDataset({ path: folder, split: 'train', recipe: recipe({ mpg: number }) })).fields
       .length,
     3,
   );
@@ -302,14 +302,14 @@ test('a column that nobody can read as it is says so when it is read', async () 
 
 test('recipes without a target, and runs of earlier versions, get the categories that they always got', async () => {
   const content = 'month,day,weight\nMay 2020,2020-01-02,5 kg\nJune 2020,NA,7 kg\n';
-  const namesOf = async (more: Partial<DataRequest>): Promise<unknown[]> =>
+  const namesOf = async (more: Partial<PlanRequest>): Promise<unknown[]> =>
     (await open(content, 'a.csv', more)).fields.map(({ names }) => names);
   const months = ['June 2020', 'May 2020'];
   const days = ['2020-01-02', 'NA'];
   assert.deepEqual(await namesOf({}), [months, days, undefined]);
-  const understood = fromStored({ lockstepVersion: '0.6.1' });
-  assert.deepEqual(await namesOf({ understood }), [months, days, ['5 kg', '7 kg']]);
-  assert.equal((await open(content, 'a.csv', { understood })).computeSha256(), sha256(content));
+  const stored = fromStored({ lockstepVersion: '0.6.1' });
+  assert.deepEqual(await namesOf({ stored }), [months, days, ['5 kg', '7 kg']]);
+  assert.equal((await open(content, 'a.csv', { stored })).computeSha256(), sha256(content));
 });
 
 test('a resume follows the stored layout, also where a guess would find another', async () => {
@@ -331,7 +331,7 @@ test('a resume follows the stored layout, also where a guess would find another'
     changes: object,
   ): Promise<Dataset> =>
     open(content, 'cars.csv', {
-      understood: {
+      stored: {
         reading: newestReading,
         decisions: decisions.with(0, {
           ...decisions[0]!,

@@ -10,8 +10,8 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { parquetWriteBuffer } from 'hyparquet-writer';
 import type { Dataset } from '../common/dataset.ts';
-import { describeData } from '../loading/detect-kind.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { describeData } from '../loading/infer-kind.ts';
+import { loadDataset } from '../plan-data.ts';
 import { readText, refused, valuesOf, writeFiles } from '../testing.ts';
 
 const fixture = (name: string): string =>
@@ -36,7 +36,7 @@ const read = (dataset: Dataset): unknown =>
 
 test('the largest sheet of a workbook is read, below its title, or the one that is named', async () => {
   const path = fixture('cars.xlsx');
-  const cars = await openDataset({ path, split: 'train', table: { columns: 'day=ignore' } });
+  const cars = await loadDataset({ path, split: 'train', table: { columns: 'day=ignore' } });
   assert.deepEqual(read(cars), {
     mpg: [18.5, NaN, Math.fround(1.234)],
     new: ['true', 'false', 'true'],
@@ -46,21 +46,21 @@ test('the largest sheet of a workbook is read, below its title, or the one that 
   const [layout, sheet] = cars.decisions!.map(({ summary }) => summary);
   assert.equal(layout, 'The table has 5 columns, their names in row 3, and data from row 4 on.');
   assert.equal(sheet, "The sheet 'Cars' is read, and not 'Notes', 'Shops'.");
-  assert.deepEqual(read(await openDataset({ path, split: 'train', table: { sheet: 'shops' } })), {
+  assert.deepEqual(read(await loadDataset({ path, split: 'train', table: { sheet: 'shops' } })), {
     size: [1],
     town: ['Ulm'],
   });
   await assert.rejects(
-    openDataset({ path, split: 'train', table: { sheet: 'Vans' } }),
+    loadDataset({ path, split: 'train', table: { sheet: 'Vans' } }),
     refused(/no sheet 'Vans', but Notes, Cars, Shops/),
   );
   await assert.rejects(
-    openDataset({ path: fixture('stray.xlsx'), split: 'train' }),
+    loadDataset({ path: fixture('stray.xlsx'), split: 'train' }),
     refused(/the value in XFD1048576, a sheet spans/),
   );
   await writeFiles(directory, { 'locked.xlsx': Uint8Array.of(0xd0, 0xcf, 0x11, 0xe0) });
   await assert.rejects(
-    openDataset({ path: join(directory, 'locked.xlsx'), split: 'train' }),
+    loadDataset({ path: join(directory, 'locked.xlsx'), split: 'train' }),
     refused(/If it has a password/),
   );
 });
@@ -72,7 +72,7 @@ test('shards of Parquet are one table, beside those of the test split', async ()
     'train-00001-of-00002-c07b.parquet': parquet({ kind: [null, 'c'], size: [4, 5] }),
     'test-00000-of-00001-9e2d.parquet': parquet({ size: [6], kind: ['c'] }),
   });
-  const training = await openDataset({ path, split: 'train', table: { hasTarget: true } });
+  const training = await loadDataset({ path, split: 'train', table: { hasTarget: true } });
   assert.deepEqual(read(training), {
     size: [Math.fround(1.234), 2, 3, 5],
     kind: ['a', 'b', 'a', 'c'],
@@ -82,12 +82,12 @@ test('shards of Parquet are one table, beside those of the test split', async ()
     /the target is missing in 1 row, first in row 1 of train-00001-of-00002-c07b\.parquet/,
   );
   assert.deepEqual(
-    valuesOf(await openDataset({ path, split: 'test', table: { hasTarget: true } }), 'kind'),
+    valuesOf(await loadDataset({ path, split: 'test', table: { hasTarget: true } }), 'kind'),
     [2],
   );
   await writeFiles(path, { 'train-00002-of-00002-77aa.parquet': parquet({ other: [1] }) });
   await assert.rejects(
-    openDataset({ path, split: 'train' }),
+    loadDataset({ path, split: 'train' }),
     refused(/77aa\.parquet has other columns than/),
   );
 });

@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { type DataInput, LockstepError } from '@lockstep/shared';
 import { newestReading } from '../common/former-rules.ts';
-import { describeData } from '../loading/detect-kind.ts';
+import { describeData } from '../loading/infer-kind.ts';
 import { sampleSourceFor } from '../loading/new-samples.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { refused, valuesOf, writeFiles } from '../testing.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-tables-in-text-'));
@@ -46,15 +46,15 @@ for (const [name, content, testName] of [
     });
     for (const path of [folder, join(folder, name)]) {
       assert.equal((await describeData(path)).kind, 'numbers');
-      const dataset = await openDataset({ path, split: 'train', table });
+      const dataset = await loadDataset({ path, split: 'train', table });
       assert.deepEqual([dataset.count, dataset.fields.length], [12, 3]);
-      const understood = { reading: newestReading, decisions: dataset.decisions! };
+      const stored = { reading: newestReading, decisions: dataset.decisions! };
       assert.equal(
-        (await openDataset({ path, split: 'train', table, understood })).computeSha256(),
+        (await loadDataset({ path, split: 'train', table, stored })).computeSha256(),
         dataset.computeSha256(),
       );
       if (testName)
-        assert.equal((await openDataset({ path, split: 'test', table, understood })).count, 5);
+        assert.equal((await loadDataset({ path, split: 'test', table, stored })).count, 5);
     }
   });
 
@@ -70,7 +70,7 @@ test('a module with rows of numbers is a module', async () => {
   const split = '{ length: 1, read: () => ({ x: Float32Array.of(rows[0][1]) }) }';
   const code = `const rows = [\n${lines(() => '[1, 2, 3, 4, 5, 6, 7, 8],')}];\nexport default { fields: { x: { shape: [], dtype: 'float32' } }, splits: { train: ${split} } };`;
   const path = join(await folderWith({ 'a.mjs': code }), 'a.mjs');
-  assert.deepEqual(valuesOf(await openDataset({ path, split: 'train' })), [2]);
+  assert.deepEqual(valuesOf(await loadDataset({ path, split: 'train' })), [2]);
 });
 
 test('a point at the end of the classes of a test split means nothing', async () => {
@@ -81,7 +81,7 @@ test('a point at the end of the classes of a test split means nothing', async ()
     'adult.test': `|1x3 Cross validator\n${people('.')}`,
   });
   const labelsOf = async (split: 'train' | 'test') =>
-    valuesOf(await openDataset({ path, split, table }), 'column3');
+    valuesOf(await loadDataset({ path, split, table }), 'column3');
   assert.deepEqual(await labelsOf('test'), await labelsOf('train'));
 });
 
@@ -94,7 +94,7 @@ test('new rows without names have the columns of the training table, with or wit
     'one.test': 'bell,red\n',
     'all.txt': training,
   });
-  const { fields, decisions } = await openDataset({
+  const { fields, decisions } = await loadDataset({
     path: join(folder, 'a.data'),
     split: 'train',
     table: { ...table, target: 'column1' },

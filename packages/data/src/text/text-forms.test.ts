@@ -8,8 +8,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { describeData } from '../loading/detect-kind.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { describeData } from '../loading/infer-kind.ts';
+import { loadDataset } from '../plan-data.ts';
 import {
   npy,
   readText as read,
@@ -125,7 +125,7 @@ test('what lies beside the books does not decide what they are', async () => {
   const path = await place({ 'b/one.txt': 'One', 'b/Two.TXT': 'Two', ...beside });
   assert.equal(await read(path), 'Two\n\0One\n\0');
   assert.match(
-    said(await openDataset({ path, split: 'train', recipe })),
+    said(await loadDataset({ path, split: 'train', recipe })),
     /left out: (?=.*catalog\.csv)(?=.*cover\.jpg)/i,
   );
   const published = await place({
@@ -133,14 +133,14 @@ test('what lies beside the books does not decide what they are', async () => {
     'wiki.train.raw': 'aaa',
     'wiki.test.raw': 'bbb',
   });
-  const heldOut = await openDataset({ path: published, split: 'test', recipe });
+  const heldOut = await loadDataset({ path: published, split: 'test', recipe });
   assert.equal(Buffer.from(valuesOf(heldOut)).toString(), 'bbbbb\n');
   const tokens = await place({
     'README.md': 'About',
     'tokens.npy': npy('<i4', [2, 2], Int32Array.of(1, 2, 3, 4)),
   });
   assert.deepEqual(
-    valuesOf(await openDataset({ path: tokens, split: 'train', recipe })),
+    valuesOf(await loadDataset({ path: tokens, split: 'train', recipe })),
     [1, 2, 3, 4],
   );
 });

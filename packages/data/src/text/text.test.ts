@@ -8,10 +8,10 @@ import { mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import fc from 'fast-check';
 import type { Recipe } from '@lockstep/shared';
+import { createWriter, openCached } from '../common/cached-file.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import { openDataset } from '../loading/open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import {
   readText as read,
   refused,
@@ -21,7 +21,7 @@ import {
   writeFiles,
 } from '../testing.ts';
 import { partsOf } from './token-file.ts';
-import { createWriter, openCached } from '../common/cached-file.ts';
+import fc from 'fast-check';
 
 let directory: string;
 let cache: string | undefined;
@@ -89,8 +89,8 @@ test('samples are windows that share one token, so that each is predicted once; 
         );
         const path = join(await place({ 'book.txt': bytes }), 'book.txt');
         const request = { path, recipe: recipe(length) };
-        const train = await openDataset({ ...request, split: 'train' });
-        const held = await openDataset({ ...request, split: 'test' });
+        const train = await loadDataset({ ...request, split: 'train' });
+        const held = await loadDataset({ ...request, split: 'test' });
         const all = Math.floor(size / (length - 1));
         assert.equal(train.count + held.count, all);
         assert.equal(held.count, Math.max(1, Math.round(all / 10)));
@@ -99,7 +99,7 @@ test('samples are windows that share one token, so that each is predicted once; 
           stored.slice(index * (length - 1), index * (length - 1) + length),
         );
         assert.deepEqual([...valuesOf(train), ...valuesOf(held)], windows.flat());
-        const fifth = await openDataset({ ...request, split: 'test', holdOut: 0.2 });
+        const fifth = await loadDataset({ ...request, split: 'test', holdOut: 0.2 });
         assert.equal(fifth.count, Math.max(1, Math.round(all * 0.2)));
         assert.notEqual(fifth.computeSha256(), held.computeSha256());
       },
@@ -108,7 +108,7 @@ test('samples are windows that share one token, so that each is predicted once; 
   );
   const long = join(await place({ 'long.txt': 'a'.repeat(60_000) }), 'long.txt');
   const countOf = async (holdOut?: number): Promise<number> =>
-    (await openDataset({ path: long, split: 'test', recipe: recipe(2), holdOut })).count;
+    (await loadDataset({ path: long, split: 'test', recipe: recipe(2), holdOut })).count;
   assert.deepEqual(
     [await countOf(), await countOf(0.1)],
     [5000, 6000],
@@ -119,7 +119,7 @@ test('samples are windows that share one token, so that each is predicted once; 
 test('names tell what is held out, and the log says it', async () => {
   const splits = async (path: string, more: Partial<DataRequest> = {}) => {
     const open = async (split: 'train' | 'test'): Promise<[string, readonly string[]]> => {
-      const dataset = await openDataset({ path, split, recipe: recipe(2), ...more });
+      const dataset = await loadDataset({ path, split, recipe: recipe(2), ...more });
       return [Buffer.from(valuesOf(dataset)).toString()[0]!, dataset.notes ?? []];
     };
     const [train, notes] = await open('train');
@@ -178,7 +178,7 @@ test('lines of JSON may call their text otherwise, and recipes too', async () =>
     read(path, { recipe: other }),
     refused(/reads no field 'tokens'.* give --fields notes=tokens/),
   );
-  const dataset = await openDataset({ path, split: 'train', recipe: other, fields: 'notes=story' });
+  const dataset = await loadDataset({ path, split: 'train', recipe: other, fields: 'notes=story' });
   assert.deepEqual(
     dataset.fields.map(({ name, shape }) => [name, shape]),
     [['notes', [3]]],
@@ -263,7 +263,7 @@ test("a tokenizer's tokens are kept, until it or the text changes", async () => 
     'tokenizer.json': tokenizerJson(),
   });
   const open = () =>
-    openDataset({ path, split: 'train', recipe: recipe(10, 300), tokenizer: path, holdOut: 0.001 });
+    loadDataset({ path, split: 'train', recipe: recipe(10, 300), tokenizer: path, holdOut: 0.001 });
   const first = await open();
   const letters = (text: string): number[] => [...Buffer.from(text)];
   const tokens = [257, 32, 111, 257, 114, 10, 259, 257, 10, 259];
@@ -282,7 +282,7 @@ test("a tokenizer's tokens are kept, until it or the text changes", async () => 
     'another file is another tokenizer',
   );
   await assert.rejects(
-    openDataset({ path, split: 'train', tokenizer: directory }),
+    loadDataset({ path, split: 'train', tokenizer: directory }),
     refused(/there is no tokenizer\.json in this folder/),
   );
   const { vocab, merges } = (
@@ -295,7 +295,7 @@ test("a tokenizer's tokens are kept, until it or the text changes", async () => 
   for (const tokenizer of [older, join(older, 'vocab.json')])
     assert.deepEqual(
       valuesOf(
-        await openDataset({
+        await loadDataset({
           path,
           split: 'train',
           recipe: recipe(10, 300),

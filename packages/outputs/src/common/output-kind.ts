@@ -2,7 +2,7 @@
  * The interface of a kind of output, such as images or text. The coordinator knows no more of any
  * kind than this. It has workers generate numbers, and a kind turns those into files and scores.
  */
-import type { ChatFacts, DataDecisions, DataRequest, DatasetInfo } from '@lockstep/data';
+import type { ChatFacts, DataDecisions, PlanRequest, DatasetInfo } from '@lockstep/data';
 import type {
   Log,
   OptionTable,
@@ -50,7 +50,7 @@ export interface RunDescription {
   /** The training split. It has no fields if a trained run's data is gone. */
   readonly dataset: DatasetInfo & { readonly chats?: ChatFacts | undefined };
   /** The request that opens the training split, and with another `split` the test split. */
-  readonly dataRequest: DataRequest;
+  readonly dataRequest: PlanRequest;
   readonly dataDecisions?: DataDecisions;
 }
 

@@ -1,5 +1,5 @@
 /** `coordinator evaluate` for images. */
-import { type Dataset, type Field, fieldOf, openDataset, readAs } from '@lockstep/data';
+import { type Dataset, type Field, fieldOf, loadDataset, readAs } from '@lockstep/data';
 import {
   type BackendChoice,
   type DataInput,
@@ -166,7 +166,7 @@ async function readRealImages(
   const { recipe, dataset, dataRequest: request } = model;
   const input = pictureInput(recipe)!;
   const field = fieldOf(input, dataset)!;
-  const open = (split: 'train' | 'test'): Promise<Dataset> => openDataset({ ...request, split });
+  const open = (split: 'train' | 'test'): Promise<Dataset> => loadDataset({ ...request, split });
   const heldOut = await open('test').catch((error: unknown) =>
     withoutTestSplit(error, model, needsTest, log),
   );

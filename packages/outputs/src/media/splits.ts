@@ -4,7 +4,7 @@ import {
   fieldBytes,
   fieldOf,
   numbersIn,
-  openDataset,
+  loadDataset,
   type RecipeMedium,
   type Sample,
   type Split,
@@ -18,7 +18,7 @@ export async function withSplit<T>(
   split: Split,
   work: (dataset: Dataset) => T,
 ): Promise<T> {
-  const dataset = await openDataset({ ...dataRequest, split });
+  const dataset = await loadDataset({ ...dataRequest, split });
   try {
     return work(dataset);
   } finally {

@@ -3,7 +3,7 @@
  * compares the images of each preview with them.
  */
 import { setImmediate } from 'node:timers/promises';
-import { createSampleReader, type DataRequest, openDataset } from '@lockstep/data';
+import { createSampleReader, type PlanRequest, loadDataset } from '@lockstep/data';
 import {
   createDistanceBlocks,
   joinRows,
@@ -110,9 +110,9 @@ async function findNearest(
   return found;
 }
 
-async function readThumbnails(recipe: Recipe, request: DataRequest): Promise<Float32Array[]> {
+async function readThumbnails(recipe: Recipe, request: PlanRequest): Promise<Float32Array[]> {
   const input = pictureInput(recipe)!;
-  const dataset = await openDataset(request);
+  const dataset = await loadDataset(request);
   try {
     const reader = createSampleReader([input], dataset);
     const memory = new Uint8Array(Math.ceil(input.rowBytes / 4) * 4);

@@ -1,5 +1,5 @@
 /** `coordinator evaluate` for a run that generates the rows of a table. */
-import { type Dataset, fieldOf, openDataset, readColumns } from '@lockstep/data';
+import { type Dataset, fieldOf, loadDataset, readColumns } from '@lockstep/data';
 import { type GeneratedColumn, LockstepError, nameFirst } from '@lockstep/shared';
 import { describeModel } from '../common/describe-model.ts';
 import { refuseOtherFlags } from '../common/flags.ts';
@@ -21,7 +21,7 @@ export async function evaluateTable(
   { model, seed, log }: CommandContext,
   flags: TypedFlags<typeof evaluateFlags>,
 ): Promise<Evaluation> {
-  const { recipe, settings, dataset, dataRequest: request, dataDecisions: understood } = model;
+  const { recipe, settings, dataset, dataRequest: request } = model;
   if (recipe.columns === undefined) refuseCommand(recipe, 'numbers');
   refuseOtherFlags(flags, ['target', ...ignoredFlags], () => 'is not for tables');
   const { count = 10_000 } = flags;
@@ -30,8 +30,7 @@ export async function evaluateTable(
   const fields = generated.map(
     ({ name }) => settings.recipe.given?.columns?.find((each) => each.name === name)?.field ?? name,
   );
-  const open = (split: 'train' | 'test'): Promise<Dataset> =>
-    openDataset({ ...request, understood, split });
+  const open = (split: 'train' | 'test'): Promise<Dataset> => loadDataset({ ...request, split });
   const real = await open('train');
   const training = readTable(real, generated, fields);
   const readTest = async (): Promise<Table> => readTable(await open('test'), generated, fields);

@@ -1,7 +1,7 @@
 /**
  * From messages to bytes and back: frame 0 is `[protocolVersion, message]` in msgpack. One field of
- * READY, RESULT and SLICES, which may be long, is frame 1. The other frames are the carrier's.
- * Nothing that a peer sends passes this file unchecked.
+ * WELCOME, READY, RESULT and SLICES, which may be long, is frame 1. The other frames are the
+ * carrier's. Nothing that a peer sends passes this file unchecked.
  */
 import { Packr, Unpackr } from 'msgpackr';
 import { z } from 'zod';
@@ -24,13 +24,22 @@ export const maximumManifestsBytes = 16 * 1024 * 1024;
  */
 const maximumOutcomesBytes = 8 * 1024 * 1024;
 
+/** Greatest size of the spec of a run's data in a WELCOME. */
+export const maximumDataSpecBytes = 8 * 1024 * 1024;
+
+interface LongField {
+  readonly field: string;
+  readonly maximumBytes: number;
+  /** Whether the field may be absent, and its frame too. Such a message has no other frames. */
+  readonly isOptional?: true;
+}
+
 /**
  * Fields that are sent in a frame of their own, by message type: some options and recipes make them
  * too long for a header.
  */
-const longFields: Readonly<
-  Partial<Record<string, { readonly field: string; readonly maximumBytes: number }>>
-> = {
+const longFields: Readonly<Partial<Record<string, LongField>>> = {
+  welcome: { field: 'dataSpec', maximumBytes: maximumDataSpecBytes, isOptional: true },
   ready: { field: 'manifests', maximumBytes: maximumManifestsBytes },
   result: { field: 'outcomes', maximumBytes: maximumOutcomesBytes },
   slices: { field: 'outcomes', maximumBytes: maximumOutcomesBytes },
@@ -54,6 +63,7 @@ export function encode(message: Draft<Message>, frames: Frames = []): Frames {
     ];
   const { [long.field]: value, ...rest } = message as Readonly<Record<string, unknown>>;
   const header = bounded('header', message.type, [protocolVersion, rest], maximumHeaderBytes);
+  if (long.isOptional && value === undefined) return [header];
   return [header, bounded(long.field, message.type, value, long.maximumBytes), ...frames];
 }
 
@@ -148,7 +158,8 @@ function withLongField(
   const type: unknown = (header as { type?: unknown } | null | undefined)?.type;
   const long =
     typeof type === 'string' && Object.hasOwn(longFields, type) ? longFields[type] : undefined;
-  if (long === undefined) return { message: header, framesRead: 1 };
+  if (long === undefined || (long.isOptional && pieces === undefined))
+    return { message: header, framesRead: 1 };
   const { field, maximumBytes } = long;
   if (pieces === undefined) return `no frame with ${field}`;
   const frame = join(pieces);

@@ -3,8 +3,8 @@
  * `work-messages.ts`, those of a loan in `loan-messages.ts` and `mesh-messages.ts`. Types are
  * inferred from these schemas.
  *
- * A message is a header (the fields here, in msgpack; READY's manifests and RESULT's outcomes have
- * a frame of their own) and the frames that its `payload` describes.
+ * A message is a header (the fields here, in msgpack; READY's manifests, RESULT's outcomes and
+ * WELCOME's `dataSpec` have a frame of their own) and the frames that its `payload` describes.
  */
 import { z } from 'zod';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
@@ -48,6 +48,8 @@ const hello = z.object({
   startedMs: z.number().min(0).exactOptional(),
   /** The worker's shared memory, for the coordinator to open. Absent where there is none. */
   region: region.exactOptional(),
+  /** Whether the worker has a copy of the data, and so wants `dataSpec` in its WELCOME. */
+  readsData: flag,
   /** HOST:PORT where the worker serves its own metrics. */
   metricsAddress: z
     .string()
@@ -175,6 +177,8 @@ const welcome = z.object({
    * LEAVE what it does not understand.
    */
   run: z.record(name, z.unknown()).readonly(),
+  /** How the run reads its data, as JSON, for a worker that `readsData`. */
+  dataSpec: z.string().exactOptional(),
   /**
    * The coordinator's shared memory, for the worker to open. Present if the coordinator could open
    * the worker's: both use shared memory if the worker can open this one too.

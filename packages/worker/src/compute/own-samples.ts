@@ -6,7 +6,6 @@ import { readFile } from 'node:fs/promises';
 import {
   createIdStream,
   dataInputsOf,
-  type RecipeArguments,
   LockstepError,
   type Log,
   type Recipe,
@@ -18,71 +17,94 @@ import {
 } from '@lockstep/shared';
 import {
   cachedSha256,
+  checkPath,
   createSampleReader,
-  type DataRequest,
   type Dataset,
+  datasetSpecSchema,
   fromStored,
-  openDataset,
+  loadDataset,
+  newestReading,
+  type PlanRequest,
   sha256ToCompare,
-  describeData,
-  mediumOf,
 } from '@lockstep/data';
+import type { Run } from '../core/events.ts';
 import type { Compute } from './compute-interface.ts';
 import { ascending } from './shard-gradients.ts';
 import type { GradientJob } from './gradient-job.ts';
 import { supplyingSamples } from './supply-samples.ts';
 
 export interface OwnData {
-  readonly dataset: Pick<Dataset, 'count' | 'fields' | 'read' | 'cutFor'>;
+  readonly dataset: Pick<Dataset, 'count' | 'fields' | 'read'>;
   readonly sha256: string;
 }
 
-/** How a run reads its data, from its config.json (`--run-config`). Throws `config-invalid`. */
-export async function requestOfRun(path: string): Promise<Partial<DataRequest>> {
+/** The worker's `--data`, and what its flags say about it. */
+export type OwnRequest = Omit<PlanRequest, 'split' | 'recipe'> & { readonly path: string };
+
+/**
+ * Checks that `--data` is there, before there is a run that says how it is read. Adds what the
+ * config.json at `runConfig` says. Throws `data-invalid` or `config-invalid`.
+ */
+export async function prepareOwnData(
+  request: OwnRequest,
+  runConfig: string | undefined,
+): Promise<OwnRequest> {
+  await checkPath(request.path);
+  if (runConfig === undefined) return request;
   try {
-    const config = JSON.parse(await readFile(path, 'utf8')) as Partial<DataRequest> & {
-      readonly about: { readonly given?: RecipeArguments; readonly data?: unknown };
+    const config = JSON.parse(await readFile(runConfig, 'utf8')) as Partial<PlanRequest> & {
+      readonly about: Parameters<typeof fromStored>[0];
     };
     const { pictureSize, fields, holdOut, folders, include, exclude, about } = config;
-    const format = mediumOf(about.given ?? {})?.format;
-    return {
-      pictureSize,
-      fields,
-      holdOut,
-      folders,
-      include,
-      exclude,
-      medium: format && { kind: format.kind, format },
-      understood: fromStored(about),
-    };
+    const flags = { pictureSize, fields, holdOut, folders, include, exclude };
+    return { ...request, ...flags, stored: fromStored(about) };
   } catch (cause) {
     if (cause instanceof LockstepError) throw cause;
     throw new LockstepError(
       'config-invalid',
-      `--run-config ${path} cannot be read as the config.json of a run: ${(cause as Error).message}.`,
+      `--run-config ${runConfig} cannot be read as the config.json of a run: ${(cause as Error).message}.`,
       { cause },
     );
   }
 }
 
 /**
- * Opens the worker's own copy of the training data (`--data`) and hashes it. Throws `data-invalid`.
+ * Opens the worker's own copy of the training data by the run's spec, and hashes it. Flags count
+ * only without a spec, or if the files have other names here. Throws `data-invalid`.
  */
-export async function openOwnData(request: Omit<DataRequest, 'split'>, log: Log): Promise<OwnData> {
-  const dataset = await openDataset({ ...request, split: 'train' }, { say: log.info }).catch(
-    async (error: unknown) => {
-      const found =
-        request.understood === undefined
-          ? await describeData(request.path!, request).catch(() => undefined)
-          : undefined;
-      if (found?.kind !== 'media') throw error;
-      const advice = 'Only the run knows how they are cut: give its config.json with --run-config.';
-      throw new LockstepError('usage', `${request.path} holds ${found.why}. ${advice}`, {
-        cause: error,
-      });
-    },
-  );
+export async function openOwnData(
+  own: OwnRequest,
+  { dataSpec, recipe: { given } }: Pick<Run, 'dataSpec' | 'recipe'>,
+  recipe: Recipe,
+  log: Log,
+): Promise<OwnData> {
+  const target = given?.target?.column;
+  const table = {
+    ...own.table,
+    ...(target !== undefined && { target, hasTarget: true, isPreferred: true }),
+    isGenerated: given?.columns?.[0]?.counts !== undefined,
+  };
+  const stored = dataSpec === undefined ? own.stored : readSpec(dataSpec);
+  const request = { ...own, split: 'train', recipe, table, stored } as const;
+  const dataset = await loadDataset(request, { say: log.info });
   return { dataset, sha256: sha256ToCompare(dataset, cachedSha256(dataset, false, log.info)) };
+}
+
+/** Throws `version-mismatch`. */
+function readSpec(json: string): PlanRequest['stored'] {
+  try {
+    return {
+      reading: newestReading,
+      decisions: [],
+      spec: datasetSpecSchema.parse(JSON.parse(json)),
+    };
+  } catch (cause) {
+    throw new LockstepError(
+      'version-mismatch',
+      "The run reads its data in a way that this version does not know. Install the coordinator's version on the worker's machine, or leave --data out.",
+      { cause },
+    );
+  }
 }
 
 /**
@@ -91,11 +113,10 @@ export async function openOwnData(request: Omit<DataRequest, 'split'>, log: Log)
  */
 export function readingSamples(
   compute: Compute,
-  own: Pick<OwnData, 'dataset'>,
+  { dataset }: Pick<OwnData, 'dataset'>,
   recipe: Recipe,
   { seed, batchSize, shardCount }: Pick<RunSettings, 'seed' | 'batchSize' | 'shardCount'>,
 ): Compute {
-  const dataset = own.dataset.cutFor?.(recipe) ?? own.dataset;
   const stream = createIdStream(seed, dataset.count);
   const sizes = shardSizes(batchSize, shardCount);
   const starts = shardStarts(batchSize, shardCount);

@@ -27,9 +27,9 @@ import type {
 } from '@lockstep/shared';
 
 /**
- * Settings of the run that the worker takes part in. `isMesh` and `wildcard`: as in WELCOME.
+ * Settings of the run that the worker takes part in. The other fields are as in WELCOME.
  */
-export type Run = RunSettings & Pick<Welcome, 'isMesh' | 'wildcard'>;
+export type Run = RunSettings & Pick<Welcome, 'isMesh' | 'wildcard' | 'dataSpec'>;
 
 /** Facts about the networks that the worker has built for a run, as READY reports them. */
 export type NetworkFacts = Omit<Body<Ready>, 'carrier' | 'hasMailbox' | 'hasSamples'>;

@@ -4,6 +4,7 @@ import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
+import type { OwnData } from '../compute/own-samples.ts';
 import { createTableReader } from '../compute/sample-table.ts';
 import { ascending } from '../compute/shard-gradients.ts';
 import { supplyingSamples } from '../compute/supply-samples.ts';
@@ -33,7 +34,6 @@ export async function openComputing(given: Options, log: Log): Promise<WorkerBac
     given.processes === 0 ? await processesFor(given.backend, process.env) : given.processes;
   const {
     data: path,
-    recipe: recipeFile,
     pictureSize,
     fields,
     holdOut,
@@ -43,21 +43,18 @@ export async function openComputing(given: Options, log: Log): Promise<WorkerBac
     sheet,
     decimal,
   } = given;
-  // Most workers read no data, and its formats take time to load.
-  const data = path === undefined ? undefined : await import('../compute/own-samples.ts');
-  const ofRun =
-    given.runConfig === undefined ? undefined : await data?.requestOfRun(given.runConfig);
-  const request = {
-    path,
+  const flags = {
     pictureSize,
     fields,
     holdOut,
     folders,
     tokenizer,
     table: { columns, sheet, decimal },
-    ...ofRun,
   };
-  let own = await data?.openOwnData(request, log);
+  // Most workers read no data, and its formats take time to load.
+  const data = path === undefined ? undefined : await import('../compute/own-samples.ts');
+  const request = await data?.prepareOwnData({ ...flags, path: path! }, given.runConfig);
+  let own: OwnData | undefined;
   const { loaded, ...opened } = await (processes === 1
     ? openHere(given)
     : openWithTeam({ ...given, processes }, log));
@@ -69,15 +66,8 @@ export async function openComputing(given: Options, log: Log): Promise<WorkerBac
     device: processes === 1 ? loaded.device : `${processes} x ${loaded.device}`,
     dataSha256: () => own?.sha256,
     async createCompute(run) {
-      const recipe = await findRecipe(run.recipe, recipeFile);
-      const target = run.recipe.given?.target?.column;
-      const isGenerated = run.recipe.given?.columns?.[0]?.counts !== undefined;
-      // Only the run tells which column of a table is predicted, or that its rows are generated.
-      if (target !== undefined || isGenerated) {
-        const predicted = target !== undefined && { target, hasTarget: true, isPreferred: true };
-        const table = { ...request.table, ...predicted, isGenerated };
-        own = await data?.openOwnData({ ...request, table }, log);
-      }
+      const recipe = await findRecipe(run.recipe, given.recipe);
+      own = await data?.openOwnData(request!, run, recipe, log);
       const compute = await opened.createCompute(run, recipe);
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },

@@ -15,12 +15,12 @@ import {
 } from '@lockstep/shared';
 import {
   checkFields,
-  type DataRequest,
+  type PlanRequest,
   type Dataset,
   type Decision,
   formerRulesOf,
   mediumOf,
-  openDataset,
+  loadDataset,
   sentenceOf,
   tokenizerOf,
 } from '@lockstep/data';
@@ -129,7 +129,7 @@ export async function inspect(argv: readonly string[]): Promise<number> {
   const context = { devices: await kindOfThisMachine(), stored: about, source, log: say };
   const { model, located } = await planModel(options, context);
   const { request, tokenizer } = located;
-  const dataset = await openDataset(request, { say });
+  const dataset = await loadDataset(request, { say });
   try {
     printRecipe(model, about);
     print(`\n${dataset.source}`);
@@ -203,10 +203,10 @@ function printDecision(decision: Decision): void {
   if (details.length > mostDetails) print(`    and ${details.length - mostDetails} more`);
 }
 
-async function describeTestSplit(request: DataRequest): Promise<string> {
+async function describeTestSplit(request: PlanRequest): Promise<string> {
   let heldOut: Dataset;
   try {
-    heldOut = await openDataset({ ...request, split: 'test' });
+    heldOut = await loadDataset({ ...request, split: 'test' });
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;
     return error.message;

@@ -51,7 +51,6 @@ export function inherit(
             topic: classOrderTopic,
             summary: `The classes of ${reordered.join(', ')} are numbered as in the earlier run.`,
             isObvious: true,
-            value: classOrder,
           },
         ]
       : []),

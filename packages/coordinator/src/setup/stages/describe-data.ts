@@ -2,11 +2,12 @@
 import {
   classesOfRows,
   type Dataset,
-  type Detector,
+  type Listings,
   formatTopic,
   givenData,
   isCaption,
-  openDataset,
+  loadDataset,
+  planData,
 } from '@lockstep/data';
 import {
   elementCount,
@@ -61,7 +62,7 @@ export async function describeData(
   const request = { flags: { ...flags, target }, needs, settings };
   const own = await (needs.packedRows === undefined
     ? describeSamples(request, pretrained, split, context)
-    : describePackedRows(request, base, split.detector, context));
+    : describePackedRows(request, base, split.listings, context));
   if (earlier === undefined) return own;
   const inherited = inherit(earlier, own.given, taken!);
   return { ...own, ...inherited, decisions: [...own.decisions, ...inherited.decisions] };
@@ -95,7 +96,7 @@ async function describeSamples(
   const { dataset, filledIn } = await split.openFor(request, earlier?.run);
   const flags = { ...request.flags, ...filledIn };
   const heldOut = dataset.fields.some(isCaption)
-    ? await openTestSplit(flags, split.detector)
+    ? await openTestSplit(flags, split.listings)
     : undefined;
   try {
     const { epsilon, delta } = flags;
@@ -124,7 +125,7 @@ async function describeSamples(
 async function describePackedRows(
   { flags, needs, settings }: DescriptionRequest,
   base: GivenBase | undefined,
-  detector: Detector,
+  listings: Listings,
   { source, log }: PlanContext,
 ): Promise<OwnDescription> {
   const example = '--init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data chats.jsonl';
@@ -143,7 +144,7 @@ async function describePackedRows(
   }
   const tokenizer = await findTokenizer(flags, source, log);
   const request = { ...requestOf({ ...flags, tokenizer: tokenizer?.path }, 'train'), packing };
-  const dataset = await openDataset(await detector.plan(request), { say: log });
+  const dataset = await loadDataset(await planData(request, listings), { say: log });
   try {
     const given = { ...givenData(dataset), settings, base };
     return { given, resolvedFlags: pickResolved(flags), decisions: [], tokenizer };
@@ -178,11 +179,11 @@ function withFieldNames(settings: Settings, { fields }: Dataset): Settings {
   );
 }
 
-async function openTestSplit(flags: Flags, detector: Detector): Promise<Dataset | undefined> {
-  return openDataset(await detector.plan(requestOf({ ...flags, pictureSize: '8' }, 'test'))).catch(
-    (error: unknown) => {
-      if (error instanceof LockstepError && error.code === 'data-invalid') return undefined;
-      throw error;
-    },
-  );
+async function openTestSplit(flags: Flags, listings: Listings): Promise<Dataset | undefined> {
+  return loadDataset(
+    await planData(requestOf({ ...flags, pictureSize: '8' }, 'test'), listings),
+  ).catch((error: unknown) => {
+    if (error instanceof LockstepError && error.code === 'data-invalid') return undefined;
+    throw error;
+  });
 }

@@ -1,5 +1,5 @@
-/** Finds the files of both splits for the recipe, and the tokenizer. */
-import type { DataRequest, Detector } from '@lockstep/data';
+/** Gets the spec of the data for the recipe, and finds its files and the tokenizer. */
+import { type Listings, planData, type PlanRequest } from '@lockstep/data';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { firstNamedBase } from '../initial-weights/bases.ts';
 import { locateModel } from '../initial-weights/source.ts';
@@ -9,7 +9,7 @@ import { findTokenizer } from '../resources.ts';
 export async function locateData(
   flags: DataFlags,
   { recipe, file, given, description }: ConfiguredModel,
-  detector: Detector,
+  listings: Listings,
   { source, stored, open, log }: PlanContext,
 ): Promise<LocatedData> {
   // Without either flag, the tokenizer is that of a base that the recipe names.
@@ -20,7 +20,7 @@ export async function locateData(
   const model = ownBase === undefined ? source : await locateModel(ownBase, log);
   const tokenizer = description.tokenizer ?? (await findTokenizer(flags, model, log));
   const resolved = { ...flags, ...description.resolvedFlags, tokenizer: tokenizer?.path };
-  const request: DataRequest = {
+  const request: PlanRequest = {
     ...requestOf(resolved, 'train', recipe, stored?.data),
     table: {
       ...tableChoicesOf(resolved, given?.target !== undefined),
@@ -29,5 +29,7 @@ export async function locateData(
     classOrder: description.classOrder,
   };
   // A command that reads no samples must work when the files are gone.
-  return { request: open === undefined ? await detector.plan(request) : request, tokenizer };
+  if (open !== undefined) return { request, spec: stored?.data?.spec, tokenizer };
+  const plan = await planData(request, listings);
+  return { request: plan, spec: plan.spec, tokenizer };
 }

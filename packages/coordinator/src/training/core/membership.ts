@@ -32,7 +32,7 @@ type Hello = Extract<Event, { type: 'hello' }>;
  * given before is forgotten.
  */
 export function greet(state: State, event: Hello): void {
-  const { type: _, region, ...identity } = event;
+  const { type: _, region, readsData, ...identity } = event;
   const { peer, name } = identity;
   removeWorker(state, peer, 'disconnected', 'it connected again');
   if (state.workers.size >= maximumWorkers)
@@ -79,6 +79,7 @@ export function greet(state: State, event: Hello): void {
     needRequests: 0,
     shardsCommitted: 0,
   });
+  const { dataSpec } = state.plan;
   const wildcard = state.plan.lending?.wildcard;
   const mesh = needsMesh(state.plan, deviceKindOf(identity.backend))
     ? ({ isMesh: true, ...(wildcard && { wildcard }) } as const)
@@ -87,6 +88,7 @@ export function greet(state: State, event: Hello): void {
     type: 'welcome',
     ...fenceOf(state, peer),
     run: state.plan.run,
+    ...(readsData && dataSpec !== undefined && { dataSpec }),
     ...mesh,
   } as const;
   state.effects.push({ do: 'welcome', message, region });
@@ -165,7 +167,7 @@ export function admit(
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
-    const reason = `Its --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give it a copy of the coordinator's, with the same --picture-size, --fields, --hold-out and --folders, or leave --data out. With --run-config, it reads the data as the run does.`;
+    const reason = `Its --data is not the data of the run (SHA-256 ${dataSha256.slice(0, 12)}, the run has ${state.plan.dataSha256?.slice(0, 12)}). Give it a copy of the coordinator's, and for text the run's --tokenizer, or leave --data out.`;
     return refuse(state, peer, 'data-invalid', reason);
   }
   worker.isReady = true;

@@ -38,6 +38,8 @@ export interface Plan extends Pick<
   readonly term: number;
   /** SHA-256 of the training data. Undefined where nothing is trained. */
   readonly dataSha256?: string;
+  /** How that data is read, as JSON, for workers that read it themselves. */
+  readonly dataSpec?: string | undefined;
   readonly run: RunSettings;
   readonly phases: readonly PlannedPhase[];
   readonly networks: readonly string[];

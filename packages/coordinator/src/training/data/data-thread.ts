@@ -10,13 +10,13 @@ import {
   createIdStream,
   createSampleReader,
   darkPictures,
-  type DataRequest,
-  openDataset,
+  type PlanRequest,
+  loadDataset,
   UnfitDataError,
 } from '@lockstep/data';
 
 export interface ThreadData {
-  readonly request: DataRequest;
+  readonly request: PlanRequest;
   readonly recipe: string;
   readonly inputs: readonly (readonly DataInput[])[];
   readonly seed: number;
@@ -57,7 +57,7 @@ export type ThreadAnswer =
 const { request, recipe, inputs, seed, batchSize, memories } = workerData as ThreadData;
 const say = (answer: ThreadAnswer): void => parentPort!.postMessage(answer);
 const flawed = (says: string): void => say({ says, kind: 'flaw' });
-const opening = openDataset(request).then((dataset) => ({
+const opening = loadDataset(request).then((dataset) => ({
   dataset,
   stream: createIdStream(seed, dataset.count),
   readers: inputs.map((ofPhase) => createSampleReader(ofPhase, dataset, flawed)),

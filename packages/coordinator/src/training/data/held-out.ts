@@ -18,7 +18,7 @@ import {
   createIdStream,
   createSampleReader,
   type Dataset,
-  openDataset,
+  loadDataset,
 } from '@lockstep/data';
 import { loadQualityScores } from '@lockstep/outputs';
 import type { EvaluationBatch } from '../core/cursor.ts';
@@ -109,7 +109,7 @@ async function openSource(
   reading: ReadOptions,
   isShuffled = false,
 ): Promise<Source> {
-  const dataset = await openDataset(reading.request);
+  const dataset = await loadDataset(reading.request);
   try {
     for (const note of dataset.notes ?? []) reading.say(note);
     checkFields(reading.recipe, dataset, inputs);

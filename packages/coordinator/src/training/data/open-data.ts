@@ -17,7 +17,7 @@ import {
   checkFields,
   checkValues,
   darkPictures,
-  type DataRequest,
+  type PlanRequest,
   type Dataset,
   type DatasetInfo,
   type Decision,
@@ -25,12 +25,12 @@ import {
   isBlackAndWhite,
   mediumOf,
   sha256ToCompare,
-  openDataset,
+  loadDataset,
   readsPackedRows,
   sentenceOf,
   type Split,
   type TableChoices,
-  type DataDecisions,
+  type StoredData,
   UnfitDataError,
 } from '@lockstep/data';
 import type { Plan } from '../core/plan.ts';
@@ -59,7 +59,7 @@ export interface OpenData extends DatasetInfo {
 }
 
 export interface ReadOptions {
-  readonly request: DataRequest;
+  readonly request: PlanRequest;
   readonly recipe: Recipe;
   readonly seed: number;
   /** The most samples in a batch. */
@@ -86,15 +86,15 @@ export type DataFlags = TableFlags &
   >;
 
 /**
- * Builds the request that opens the data of a run with these options. `understood`: the decisions
- * of a stored run.
+ * Builds the request that opens the data of a run with these options. `stored`: what a run that
+ * has begun keeps about it.
  */
 export function requestOf(
   options: DataFlags,
   split: Split,
   recipe?: Recipe,
-  understood?: DataDecisions,
-): DataRequest {
+  stored?: StoredData,
+): PlanRequest {
   const {
     data: path,
     pictureSize,
@@ -119,7 +119,7 @@ export function requestOf(
     captions,
     groupBy: options.groupBy,
     skipUnusable: options.skipUnusable,
-    understood,
+    stored,
   };
   return {
     path,
@@ -136,7 +136,7 @@ export function requestOf(
 
 /**
  * The options on tables. `hasTarget`: whether the recipe predicts a column, which a stored run has
- * in what it understood.
+ * in its spec.
  */
 export function tableChoicesOf(
   { target, set = [], columns, sheet, decimal }: TableFlags,
@@ -160,7 +160,7 @@ const leastReadAheadBytes = 2 ** 20;
  */
 export async function openData({ batchSizeFor, ...opening }: OpenDataOptions): Promise<OpenData> {
   const { request, recipe, recompute, say } = opening;
-  const dataset = await openDataset(request, { recompute, say });
+  const dataset = await loadDataset(request, { recompute, say });
   try {
     const reading = { ...opening, batchSize: batchSizeFor(dataset.count) };
     for (const decision of dataset.decisions ?? [])
@@ -189,14 +189,14 @@ export async function openData({ batchSizeFor, ...opening }: OpenDataOptions): P
  * Describes the data of a trained run, if it is still there. `sha256`: as the run has recorded it.
  */
 export async function openFields(
-  request: DataRequest | undefined,
+  request: PlanRequest | undefined,
   sha256: string,
 ): Promise<OpenData> {
   // Chats would all be tokenized, and media decoded, for nothing.
   const opening =
     request === undefined || readsPackedRows(request.recipe) || mediumOf(request.recipe ?? {})
       ? undefined
-      : openDataset(request);
+      : loadDataset(request);
   const dataset = await opening?.catch((error: unknown) => {
     if (error instanceof LockstepError && error.code === 'data-invalid') return undefined;
     throw error;

@@ -2,14 +2,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { LockstepError } from '@lockstep/shared';
 import { readingFrom } from '../../common/refuse-data.ts';
-import {
-  EmptySource,
-  type MediumReader,
-  type Remark,
-  type Source,
-  UnusableSource,
-} from '../medium.ts';
-import { chooseFormat } from './choose-format.ts';
+import { EmptySource, type MediumReader, type Remark, UnusableSource } from '../medium.ts';
 import { isOf, type MusicFormat } from './format.ts';
 import type { Piece } from './piece.ts';
 import { readMidi } from './read-midi.ts';
@@ -17,12 +10,9 @@ import { tokensOfPiece } from './tokens.ts';
 import { recordBytes, recordsOf, toField } from './windows.ts';
 
 /** A file is parsed whole, which takes a hundred times its size. A symphony has 1 MB. */
-const mostFileMegabytes = 4;
-/** The format is chosen from at most this many files, at equal distances, and this many bytes. */
-const mostSurveyed = 500;
-const mostSurveyedBytes = 32e6;
+export const mostFileMegabytes = 4;
 
-function pieceAt(path: string, remark: Remark): Piece {
+export function pieceAt(path: string, remark: Remark): Piece {
   if (readingFrom(path, () => statSync(path)).size > mostFileMegabytes * 1e6)
     throw new UnusableSource(`it is larger than ${mostFileMegabytes} MB, the most for a MIDI file`);
   const file = readingFrom(path, () => readFileSync(path));
@@ -36,22 +26,8 @@ function tokensAt(path: string, format: MusicFormat, remark: Remark): number[] {
   throw new EmptySource('it has only drums, which this model has no tokens for');
 }
 
-/** Unusable files are passed over: they are reported when their records are read. */
-function* surveyed(sources: readonly Source[]): Generator<Piece> {
-  const bytes = sources.reduce((sum, { size }) => sum + Math.min(size, mostFileMegabytes * 1e6), 0);
-  const distance = Math.max(1, sources.length / mostSurveyed, bytes / mostSurveyedBytes);
-  for (let index = 0; index < sources.length; index += distance) {
-    try {
-      yield pieceAt(sources[Math.floor(index)]!.path, () => {});
-    } catch (error) {
-      if (!(error instanceof UnusableSource)) throw error;
-    }
-  }
-}
-
 export const musicReader: MediumReader<MusicFormat> = {
   version: 1,
-  chooseFormat: async (sources, settings) => chooseFormat(surveyed(sources), settings),
   async *records({ path }, format, remark) {
     yield* recordsOf(tokensAt(path, format, remark), format);
   },

@@ -1,6 +1,5 @@
 /** The part of the medium that reads files. */
 import type { MediumReader } from '../medium.ts';
-import { chooseFormat } from './choose-format.ts';
 import { decodeSound } from './decoders/decode.ts';
 import type { SoundFormat } from './format.ts';
 import { piecesOf } from './pieces.ts';
@@ -8,7 +7,6 @@ import { spectrogramOf } from './spectrogram.ts';
 
 export const soundReader: MediumReader<SoundFormat> = {
   version: 1,
-  chooseFormat,
   async *records(source, format, remark) {
     for await (const piece of piecesOf(decodeSound(source, remark), format, remark))
       yield spectrogramOf(piece, format);

@@ -10,6 +10,7 @@ import type { Source } from '../medium.ts';
 import { encodeWav } from '../wav.ts';
 import { lengthOf, rangeDecibels, soundFormat } from './format.ts';
 import { createFourier } from './fourier.ts';
+import { chooseFormat } from './infer-format.ts';
 import { soundReader as reader } from './reader.ts';
 import { sound } from './sound.ts';
 import { spectrogramOf, waveformOf } from './spectrogram.ts';
@@ -93,7 +94,7 @@ test('rate and length are those of most recordings, unless they are set', async 
   const recording = (seconds: number, rate: number): Source =>
     source(`${seconds}-${rate}.wav`, encodeWav(tone(440, seconds, rate), rate));
   const chosen = async (sources: readonly Source[], settings = {}) => {
-    const { format: own } = await reader.chooseFormat(sources, { ...sound.settings, ...settings });
+    const { format: own } = await chooseFormat(sources, { ...sound.settings, ...settings });
     return [own.rate, Number((lengthOf(own) / own.rate).toFixed(1))];
   };
   const short = recording(0.2, 8000);

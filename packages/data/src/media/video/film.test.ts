@@ -5,12 +5,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { video as output } from '../../../../outputs/src/video/index.ts';
 import { refused } from '../../testing.ts';
 import { UnusableSource } from '../medium.ts';
 import { outputOf } from './ffmpeg.ts';
-import { video as output } from '../../../../outputs/src/video/index.ts';
-import { video } from './video.ts';
-import { reader } from './reader.ts';
+import { chooseFormat } from './infer-format.ts';
 import {
   ffmpeg,
   format,
@@ -21,6 +20,7 @@ import {
   times,
   withoutFfmpeg as skip,
 } from './testing.ts';
+import { video } from './video.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockstep-film-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -71,7 +71,7 @@ test(
       bytes.writeInt32BE(value * 2 ** 16, bytes.lastIndexOf('tkhd') + 44 + 4 * index),
     );
     writeFileSync(stored, bytes);
-    assert.deepEqual((await reader.chooseFormat([sourceAt(stored)], video.settings)).format, {
+    assert.deepEqual((await chooseFormat([sourceAt(stored)], video.settings)).format, {
       ...format,
       width: 32,
       height: 21,

@@ -4,12 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { listFiles } from '../../common/file-list.ts';
-import { openDataset } from '../../loading/open-dataset.ts';
+import { allConventions } from '../../layouts/spec.ts';
+import { loadDataset } from '../../plan-data.ts';
 import { writeFiles } from '../../testing.ts';
 import type { Source } from '../medium.ts';
-import { video } from './video.ts';
+import { chooseFormat } from './infer-format.ts';
 import { reader } from './reader.ts';
 import { colourAt, fixture, format, png, read, scene, sourceAt, times } from './testing.ts';
+import { video } from './video.ts';
 import { writeGif } from './write-gif.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'lockstep-video-'));
@@ -25,7 +27,7 @@ const sourcesIn = async (
   files: Readonly<Record<string, Uint8Array | string>>,
   isAsked: boolean,
 ): Promise<readonly Source[]> =>
-  reader.sourcesAmong!((await listFiles(await folderOf(files))).files, isAsked);
+  reader.sourcesAmong!((await listFiles(await folderOf(files))).files, isAsked, allConventions);
 const namesOf = (sources: readonly Source[]): string[] => sources.map(({ name }) => name);
 
 const white = [255, 255, 255];
@@ -60,7 +62,7 @@ test('without a recipe, a folder is video if most of its files move', async () =
 });
 
 test('a recipe of images reads first frames, and says so', async () => {
-  const dataset = await openDataset({
+  const dataset = await loadDataset({
     path: await folderOf({ 'a.gif': animation, 'b.gif': animation, 'c.png': frame(0) }),
     split: 'train',
   });
@@ -113,18 +115,18 @@ test('a sheet without gaps needs its cell', async () => {
     { 'strip.png': png(8 * 24, 16, (x, y) => colourAt(Math.floor(x / 24), x % 24, y)) },
     true,
   );
-  await assert.rejects(reader.chooseFormat(sources, video.settings), /--set cell=64x64/);
+  await assert.rejects(chooseFormat(sources, video.settings), /--set cell=64x64/);
   await assert.rejects(
-    reader.chooseFormat(sources, { ...video.settings, cell: '25x16' }),
+    chooseFormat(sources, { ...video.settings, cell: '25x16' }),
     /no whole number of cells of 25 x 16/,
   );
-  const chosen = await reader.chooseFormat(sources, { ...video.settings, cell: '24x16' });
+  const chosen = await chooseFormat(sources, { ...video.settings, cell: '24x16' });
   assert.deepEqual((await read(sources[0]!, chosen.format)).clips, [scene(times(8))]);
 });
 
 test('the format has the proportions, colours and rate of the videos, and wrong settings are refused', async () => {
   const sources = [sourceAt(fixture('kept.webp'))];
-  assert.deepEqual(await reader.chooseFormat(sources, video.settings), {
+  assert.deepEqual(await chooseFormat(sources, video.settings), {
     format,
     summary: 'Clips have 8 frames of 24 x 16 pixels, in colour, 100 ms apart.',
   });
@@ -132,7 +134,7 @@ test('the format has the proportions, colours and rate of the videos, and wrong 
     shape: [60, 30, 1] as const,
     levels: new Uint8Array(1800).fill(level),
   }));
-  const chosen = await reader.chooseFormat(
+  const chosen = await chooseFormat(
     await sourcesIn({ 'a.gif': writeGif(grey, 40) }, false),
     video.settings,
   );
@@ -148,7 +150,7 @@ test('the format has the proportions, colours and rate of the videos, and wrong 
     { cell: '64,64' },
     { follow: 'yes' },
   ])
-    await assert.rejects(reader.chooseFormat(sources, { ...video.settings, ...wrong }), {
+    await assert.rejects(chooseFormat(sources, { ...video.settings, ...wrong }), {
       code: 'usage',
     });
 });
@@ -165,7 +167,7 @@ test('a subject is followed if it travels over a plain ground', async () => {
       100,
     );
     return (
-      await reader.chooseFormat(await sourcesIn({ 'a.gif': gif }, false), {
+      await chooseFormat(await sourcesIn({ 'a.gif': gif }, false), {
         ...video.settings,
         follow,
       })

@@ -1,6 +1,5 @@
 /** Reads videos as clips. */
 import type { MediumReader, Remark, Source } from '../medium.ts';
-import { chooseFormat } from './choose-format.ts';
 import { type Footage, hasColour, scaled, stepOf } from './footage.ts';
 import type { VideoFormat } from './format.ts';
 import { footageOf } from './open-footage.ts';
@@ -10,7 +9,6 @@ import { startFrom } from './start-from.ts';
 export const reader: MediumReader<VideoFormat> = {
   version: 1,
   sourcesAmong,
-  chooseFormat,
   records,
   startFrom,
 };

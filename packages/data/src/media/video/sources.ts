@@ -1,6 +1,7 @@
 /** Finds the videos among the files of a folder. */
 import { dirname } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
+import { isAnyPicture } from '../../common/file-kinds.ts';
 import {
   baseOf,
   bytesOf,
@@ -10,12 +11,10 @@ import {
   type ListedFile,
   withoutEnding,
 } from '../../common/file-list.ts';
-import { isAnyPicture } from '../../common/file-kinds.ts';
-import { keeps } from '../../common/former-rules.ts';
-import type { DataDecisions } from '../../common/understanding.ts';
 import { readStart } from '../../images/headers.ts';
 import { isAnimated } from '../../images/pictures.ts';
 import { areThumbnails, belongingTo } from '../../layouts/belongings.ts';
+import type { Conventions } from '../../layouts/spec.ts';
 import { type Source, UnusableSource } from '../medium.ts';
 import { evenlySpaced } from './evenly-spaced.ts';
 import { isFilm, mayBeAnimated } from './names.ts';
@@ -33,7 +32,7 @@ const mostDecoded = 4;
 export async function sourcesAmong(
   files: readonly ListedFile[],
   isAsked: boolean,
-  understood?: DataDecisions,
+  { knowsMediaLayouts }: Conventions,
 ): Promise<readonly Source[]> {
   const images = files.filter(({ name }) => isAnyPicture(name) || mayBeAnimated(name));
   const candidates = files.filter(({ name }) => mayBeAnimated(name));
@@ -49,7 +48,7 @@ export async function sourcesAmong(
   const stills = images.filter((file) => !animated.has(file));
   if (!isAsked) return withoutLivePhotos(moving, stills);
   // Thumbnails have the names of their videos. Numbered ones would pass for frames.
-  const thumbnails = belongingTo(keeps(understood, 'surveysImagesAlone') ? [] : moving, stills);
+  const thumbnails = belongingTo(knowsMediaLayouts ? moving : [], stills);
   const others = sequencesOf(stills).filter(
     (sequence) => !filesOf([sequence]).every((file) => thumbnails.has(file)),
   );

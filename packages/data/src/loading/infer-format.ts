@@ -1,11 +1,9 @@
-/**
- * Finds texts, tables and arrays, whose files hold many samples each, before much of them is read.
- */
+/** Guesses the format of texts, tables and arrays, and which files make up a split. */
 import { stat } from 'node:fs/promises';
 import { basename, dirname, extname, join } from 'node:path';
 import { cifarAmong, cifarFiles } from '../arrays/cifar-dataset.ts';
+import { isIdx } from '../arrays/idx-dataset.ts';
 import { adviceToRead } from '../common/cache.ts';
-import { refuseData } from '../common/refuse-data.ts';
 import type { DataKind } from '../common/data-kind.ts';
 import type { Split } from '../common/dataset.ts';
 import {
@@ -19,29 +17,23 @@ import {
   isText,
 } from '../common/file-kinds.ts';
 import { type Folder, foldersBelow, foldersIn } from '../common/folder.ts';
-import { isIdx } from '../arrays/idx-dataset.ts';
-import { type FoundArrays, isFoundInFolders, type ReaderName, readerOfFile } from './readers.ts';
-import { isTableOfSplit, splitFolders, tableFor, tablesOf } from './split-files.ts';
-import { partIn, partOfFolder, testFileBeside, testNamesFor } from '../common/split-names.ts';
-import {
-  type Search,
-  textFile,
-  type TextFiles,
-  textsInFolder,
-  visibleFolder,
-} from '../text/text-files.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { partIn, partOfFolder } from '../common/split-names.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
-import { holdsTexts } from '../text/texts-of-files.ts';
 import { isTableInText } from '../tables/tables-in-text.ts';
-
-/** Data that was found, but not opened. `paths`: its files. */
-export type FoundData = FoundArrays | { readonly format: 'text'; readonly texts: TextFiles };
+import { holdsTexts } from '../text/texts-of-files.ts';
+import { type GuessedSplit, type Search, visibleFolder } from './infer-search.ts';
+import { isTableOfSplit, splitFolders, tableFor, tablesOf } from './infer-split-files.ts';
+import { textsInFolder } from './infer-texts.ts';
+import { isNpy } from './list-data.ts';
+import { type ArrayFormat, arrayFormatOf, hasTrainingAlone, isFoundInFolders } from './readers.ts';
+import type { Format } from './spec.ts';
 
 /** A file of CIFAR-10's version for Python. */
 const pythonBatch = 'data_batch_1';
 
 /** Finds the texts in a folder. Undefined if it has none, or if they only describe other data. */
-export async function findTexts(search: Search): Promise<TextFiles | undefined> {
+export async function findTexts(search: Search): Promise<GuessedSplit | undefined> {
   const { wanted } = search;
   const textsFor = (kind: DataKind | undefined) =>
     textsInFolder(search, (folder) => holdsOther(folder, kind, search));
@@ -55,94 +47,58 @@ export async function findTexts(search: Search): Promise<TextFiles | undefined> 
  * Whether a file holds text, by its name or its content: `book.txt`, `text8`, `wiki.train.raw`,
  * `posts.csv`.
  */
-async function holdsText({ path, wanted, table, understood }: Search): Promise<boolean> {
+async function holdsText({ path, wanted, table, rules }: Search): Promise<boolean> {
   if (isText(path))
-    return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, understood));
+    return wanted === 'text' || wanted === 'pictures' || !(await isTableInText(path, rules.tables));
   if (
     wanted === 'pictures' ||
     wanted === 'numbers' ||
-    readerOfFile(path) !== undefined ||
+    arrayFormatOf(path) !== undefined ||
     /\.(?<!json\.)gz$/i.test(path)
   )
     return false;
   if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
   if (!isTextual(await startOfText(path))) return false;
-  // A stored run may have begun on an ARFF file as text.
   return (
     wanted === 'text' ||
-    !((isOtherFormat(path) && understood === undefined) || (await isTableInText(path, understood)))
+    !(
+      (isOtherFormat(path) && rules.refusesOtherFormats) ||
+      (await isTableInText(path, rules.tables))
+    )
   );
 }
 
-const arrays = (
-  reader: ReaderName,
-  paths: readonly string[],
-  more: Partial<FoundArrays> = {},
-): FoundData => ({
-  format: 'arrays',
-  reader,
-  paths,
-  ...more,
-});
 const arraysIn = (
   folder: string,
-  reader: ReaderName,
+  format: ArrayFormat,
   names: readonly string[],
-  more: Partial<FoundArrays> = {},
-): FoundData =>
-  arrays(
-    reader,
-    names.map((name) => join(folder, name)),
-    { folder, ...more },
-  );
+  isOfSplit = false,
+): GuessedSplit => ({
+  format,
+  paths: names.map((name) => join(folder, name)),
+  place: folder,
+  isOfSplit,
+});
 
-/** `other`: the files of the other split. */
-async function table(
-  { wanted, listings }: Search,
-  paths: readonly string[],
-  other: Pick<FoundArrays, 'training' | 'test'>,
-): Promise<FoundData> {
-  const [test] = other.training === undefined ? (other.test ?? []) : paths;
-  const example =
-    test &&
-    (await listings.folder(dirname(test))).files.find((name) => /submission.*\.csv$/i.test(name));
-  return arrays('table', paths, {
-    ...other,
-    wanted,
-    exampleAnswers: example && join(dirname(test), example),
-  });
-}
-
-/** Finds a split of the data if `--data` names a file. */
-export async function findFile(search: Search): Promise<FoundData> {
-  const { path, split, understood } = search;
+/** Guesses the format of the file that `--data` names. Throws `data-invalid` if it is no data. */
+export async function guessFormat(search: Search): Promise<Format> {
+  const { path, rules } = search;
   const isFile = (await stat(path)).isFile();
-  if (isFile && (await holdsText(search))) return { format: 'text', texts: await textFile(search) };
-  const known = readerOfFile(path);
-  if (known !== undefined)
-    return split === 'test' && known.hasOneSplit ? noTestFile(path) : arrays(known.reader, [path]);
-  if (
-    isTable(path) ||
-    isText(path) ||
-    (isFile && !isOtherFormat(path) && (await isTableInText(path, understood)))
-  ) {
-    const test =
-      testNamesFor(path).length > 0
-        ? testFileBeside(path, (await search.listings.folder(dirname(path))).files)
-        : undefined;
-    if (split === 'train') return table(search, [path], { test: test === undefined ? [] : [test] });
-    return table(search, [test ?? noTestFile(path)], { training: [path] });
-  }
+  if (isFile && (await holdsText(search))) return 'text';
+  const format = arrayFormatOf(path);
+  if (format !== undefined) return format;
+  if (isTable(path) || isText(path)) return 'table';
+  if (isFile && !isOtherFormat(path) && (await isTableInText(path, rules.tables))) return 'table';
   return refuseData(`${path}: this file is not a data set. ${adviceOn(path)}.`);
 }
 
 /** Finds a split of the tables or arrays in a folder. */
-export async function findInFolder(search: Search): Promise<FoundData> {
+export async function findInFolder(search: Search): Promise<GuessedSplit> {
   const { path, split, folders = 'auto' } = search;
   const folder = await visibleFolder(search, path);
   const { files } = folder;
   const names = [...files, ...folder.folders];
-  if (names.some(isIdx)) return arraysIn(path, 'idxFolder', names.filter(isIdx));
+  if (names.some(isIdx)) return arraysIn(path, 'idx', names.filter(isIdx));
   const cifar = cifarAmong(files);
   if (cifar !== undefined) {
     const own = cifarFiles(cifar, files, split);
@@ -154,51 +110,36 @@ export async function findInFolder(search: Search): Promise<FoundData> {
     found === undefined ||
     (found.train === undefined && (holdsArrays(folder) || files.some(isTable)))
   )
-    return findPlain(folder, search);
+    return findPlain(folder, search, false);
   const own = found[split] ?? noSplit(path, split);
-  const training =
-    split === 'train' || found.train === undefined ? undefined : join(path, found.train);
-  return findPlain(await visibleFolder(search, join(path, own)), search, { training });
+  return findPlain(await visibleFolder(search, join(path, own)), search, true);
 }
 
-/**
- * Finds data in a folder without folders for splits. `within` is given for the folder of a split:
- * `training` is the training split's.
- */
+/** Finds data in a folder without folders for splits. `isOfSplit`: it is the folder of a split. */
 async function findPlain(
   folder: Folder,
-  search: Search,
-  within?: { training: string | undefined },
-): Promise<FoundData> {
-  const { split } = search;
+  { split }: Search,
+  isOfSplit: boolean,
+): Promise<GuessedSplit> {
   const { path, files } = folder;
-  const npy = files.filter((name) => /\.npy$/i.test(name));
-  if (npy.length > 0) return arraysIn(path, 'npyFolder', npy, { isOfSplit: within !== undefined });
+  const npy = files.filter(isNpy);
+  if (npy.length > 0) return arraysIn(path, 'npyFolder', npy, isOfSplit);
   const archives = files.filter(isFoundInFolders);
   // Beside arrays, a table is data only if it has the name of a split.
   if (archives.length === 0 ? files.some(isTable) : files.some(isTableOfSplit)) {
-    const paths = tableFor(folder, split, within !== undefined) ?? noSplit(path, split);
-    const training =
-      within?.training === undefined ? folder : await visibleFolder(search, within.training);
-    const other =
-      split === 'train'
-        ? { test: tablesOf(folder, 'test', false) }
-        : { training: tableFor(training, 'train', true) };
-    return table(search, paths, other);
+    const paths = tableFor(folder, split, isOfSplit) ?? noSplit(path, split);
+    return { format: 'table', paths, isOfSplit, testsBeside: tablesOf(folder, 'test', false) };
   }
-  const areNpz = archives.every((name) => readerOfFile(name)!.reader === 'npz');
-  if (
-    areNpz &&
+  const areNpzOfSplits =
     archives.length > 1 &&
-    archives.every(partIn) &&
-    archives.some((name) => partIn(name) === 'train')
-  )
-    return arraysIn(path, 'npzFiles', archives);
-  if (archives.length !== 1) return refuseFolder(folder, archives, within !== undefined);
-  const { reader, hasOneSplit } = readerOfFile(archives[0]!)!;
-  return split === 'test' && hasOneSplit && within === undefined
+    archives.every((name) => arrayFormatOf(name) === 'npz' && partIn(name) !== undefined) &&
+    archives.some((name) => partIn(name) === 'train');
+  if (areNpzOfSplits) return arraysIn(path, 'npzFiles', archives);
+  if (archives.length !== 1) return refuseFolder(folder, archives, isOfSplit);
+  const format = arrayFormatOf(archives[0]!)!;
+  return split === 'test' && hasTrainingAlone(format) && !isOfSplit
     ? noSplit(path, split)
-    : arraysIn(path, reader, archives);
+    : arraysIn(path, format, archives);
 }
 
 async function refuseFolder(
@@ -246,7 +187,7 @@ async function findDeeper(folder: Folder): Promise<string | undefined> {
 
 export const isArrays = (name: string): boolean =>
   isIdx(name) ||
-  /\.npy$/i.test(name) ||
+  isNpy(name) ||
   isFoundInFolders(name) ||
   cifarAmong([name]) !== undefined ||
   name === pythonBatch;
@@ -303,11 +244,4 @@ function noSplit(path: string, split: Split): never {
       ? `, beside ${join(path, 'train')}, or hold out a share of the samples: --hold-out 0.1`
       : '';
   refuseData(`${path} has no ${split} split. Put it into ${join(path, split)}${more}.`);
-}
-
-function noTestFile(path: string): never {
-  const ending = extname(path.replace(/\.gz$/i, ''));
-  refuseData(
-    `${path} has no test split. Hold out a share of the samples: --hold-out 0.1; or give --data a folder with a file for each split, as in x_train${ending} and x_test${ending}.`,
-  );
 }

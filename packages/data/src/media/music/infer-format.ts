@@ -4,6 +4,7 @@
  */
 import { LockstepError, type Settings } from '@lockstep/shared';
 import { counted } from '../../common/wording.ts';
+import { type Source, UnusableSource } from '../medium.ts';
 import {
   type Choices,
   formatOf,
@@ -12,6 +13,7 @@ import {
   vocabularyOf,
 } from './format.ts';
 import { changeAt, drums, type Piece } from './piece.ts';
+import { mostFileMegabytes, pieceAt } from './reader.ts';
 import { offGrid, startTolerance, tempoTolerance, velocityTolerance } from './tokens.ts';
 
 /**
@@ -32,7 +34,7 @@ const leastShareNear = 0.5;
 const leastShareKept = 0.98;
 
 /** Reads each piece once, and keeps none. Throws `usage` for settings. */
-export function chooseFormat(
+export function formatForPieces(
   pieces: Iterable<Piece>,
   settings: Settings,
 ): { readonly format: MusicFormat; readonly summary: string } {
@@ -148,4 +150,26 @@ function summaryOf(format: MusicFormat): string {
   ];
   const windows = `windows of ${context} tokens, out of ${vocabularyOf(format)}, in ${counted(transpositions, 'key')}`;
   return `Notes are read ${time}, with ${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}. The model learns from ${windows}.`;
+}
+
+/** The format is chosen from at most this many files, at equal distances, and this many bytes. */
+const mostSurveyed = 500;
+const mostSurveyedBytes = 32e6;
+
+export const chooseFormat = async (
+  sources: readonly Source[],
+  settings: Settings,
+): Promise<ReturnType<typeof formatForPieces>> => formatForPieces(surveyed(sources), settings);
+
+/** Unusable files are passed over: they are reported when their records are read. */
+function* surveyed(sources: readonly Source[]): Generator<Piece> {
+  const bytes = sources.reduce((sum, { size }) => sum + Math.min(size, mostFileMegabytes * 1e6), 0);
+  const distance = Math.max(1, sources.length / mostSurveyed, bytes / mostSurveyedBytes);
+  for (let index = 0; index < sources.length; index += distance) {
+    try {
+      yield pieceAt(sources[Math.floor(index)]!.path, () => {});
+    } catch (error) {
+      if (!(error instanceof UnusableSource)) throw error;
+    }
+  }
 }

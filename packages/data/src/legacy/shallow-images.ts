@@ -2,25 +2,28 @@
  * How earlier versions found images, their classes and their captions, for the runs that they
  * began. Not to be improved.
  */
-import { basename, dirname, extname, join, posix } from 'node:path';
+import { basename, dirname, extname, join, posix, relative } from 'node:path';
 import type { FolderMeaning } from '../common/data-request.ts';
 import { isPicture } from '../common/file-kinds.ts';
-import { listedFile } from '../common/file-list.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
-import { partFor, partOfFolder } from '../common/split-names.ts';
 import { keeps } from '../common/former-rules.ts';
-import type { DataDecisions } from '../common/understanding.ts';
+import { partFor, partOfFolder } from '../common/split-names.ts';
+import type { FormerRun } from '../common/understanding.ts';
+import { wholeText } from '../layouts/annotation-rows.ts';
+import { wordsOfName } from '../layouts/file-names.ts';
+import { areCaptions } from '../layouts/infer-captions.ts';
+import { createClassIndex } from '../layouts/sample-set.ts';
+import type { ListedSplit } from '../loading/spec.ts';
 import { recordsOf } from '../tables/records.ts';
-import { wholeText } from './annotation-rows.ts';
-import { areCaptions, wordsOfName } from './file-names.ts';
-import { createClassIndex, type SampleSet, type SampleSets } from './sample-set.ts';
 
 const holdsPictures = ({ files }: Folder): boolean => files.some(isPicture);
 const withoutEnding = (name: string): string => name.slice(0, name.length - extname(name).length);
 
 interface FormerLayoutOptions {
   readonly readsCaptions: boolean;
-  readonly understood?: DataDecisions | undefined;
+  /** `--data`. */
+  readonly root: string;
+  readonly run: FormerRun;
 }
 
 /**
@@ -32,7 +35,7 @@ export async function formerPictures(
   meaning: FolderMeaning,
   reading: FormerLayoutOptions,
   isOther: (folder: Folder) => boolean,
-): Promise<SampleSets | undefined> {
+): Promise<{ train: ListedSplit; test: ListedSplit | undefined } | undefined> {
   if (meaning === 'none' && (await foldersBelow(root)).some(holdsPictures))
     return {
       train: await setOf(root, await foldersBelow(root), undefined, reading),
@@ -41,7 +44,7 @@ export async function formerPictures(
   const inside = await foldersIn(root);
   // 0.1.0 knew the splits `train` and `test` alone, never took them for classes, and numbered the
   // classes of each on their own.
-  const isFirst = keeps(reading.understood, 'knowsOnlyTrainAndTest');
+  const isFirst = keeps(reading.run, 'knowsOnlyTrainAndTest');
   const mayBeSplit = (name: string): boolean =>
     isFirst ? /^(train|test)$/.test(name) : meaning === 'auto' || meaning === 'splits';
   const parts = root.folders.map((name) => (mayBeSplit(name) ? partOfFolder(name) : undefined));
@@ -56,7 +59,7 @@ export async function formerPictures(
   const read = async (
     folder: Folder,
     trained?: readonly string[],
-  ): Promise<SampleSet | undefined> => {
+  ): Promise<ListedSplit | undefined> => {
     const classes = (await foldersIn(folder))
       .filter(holdsPictures)
       .map((each) => ({ ...each, prefix: `${basename(each.path)}/` }));
@@ -88,8 +91,8 @@ async function setOf(
   { path: directory }: Folder,
   folders: readonly (Folder & { readonly prefix: string })[],
   trained: readonly string[] | undefined,
-  { readsCaptions, understood }: FormerLayoutOptions,
-): Promise<SampleSet> {
+  { root, readsCaptions, run }: FormerLayoutOptions,
+): Promise<ListedSplit> {
   const names = folders.flatMap(({ files, prefix }) => files.map((name) => prefix + name));
   const pictures = names.filter(
     (name) => isPicture(name) && (trained === undefined || name.includes('/')),
@@ -102,15 +105,13 @@ async function setOf(
   ]);
   const numbers = pictures.map((name) => numberOf(dirname(name)));
   const captions = readsCaptions
-    ? await captionsOf(directory, pictures, names, trained !== undefined, understood)
+    ? await captionsOf(directory, pictures, names, trained !== undefined, run)
     : undefined;
   return {
-    directory,
-    prefix: '',
-    files: pictures.map((name) => listedFile(name, join(directory, name))),
-    labels: trained && { classes: trained.length === 0 ? own : trained, numbers, areFolders: true },
-    captions: captions?.map((text) => [text]),
-    notes: [],
+    folder: relative(root, directory),
+    names: pictures,
+    labels: trained && { classes: trained.length === 0 ? own : trained, numbers },
+    captions,
   };
 }
 
@@ -123,7 +124,7 @@ async function captionsOf(
   pictures: readonly string[],
   names: readonly string[],
   hasClasses: boolean,
-  understood: DataDecisions | undefined,
+  run: FormerRun,
 ): Promise<string[] | undefined> {
   const above =
     partOfFolder(basename(directory)) === undefined
@@ -132,7 +133,7 @@ async function captionsOf(
   const rows = new Map<string, string>();
   for (const table of [...names, ...above.map((name) => `../${name}`)])
     if (/^(metadata|captions?)\.(csv|tsv|txt|jsonl)$/i.test(basename(table)))
-      for (const [name, text] of await rowsOf(directory, table, understood)) rows.set(name, text);
+      for (const [name, text] of await rowsOf(directory, table, run)) rows.set(name, text);
   if (rows.size > 0) return matchRows(rows, pictures);
   const beside = new Map(
     names
@@ -154,13 +155,13 @@ async function captionsOf(
 async function rowsOf(
   directory: string,
   table: string,
-  understood: DataDecisions | undefined,
+  run: FormerRun,
 ): Promise<[string, string][]> {
   const rows: [string, string][] = [];
   const folder = dirname(table);
   const own = `../${basename(directory)}/`;
   let [name, caption]: (string | undefined)[] = [];
-  for await (const { value } of recordsOf(join(directory, table), understood)) {
+  for await (const { value } of recordsOf(join(directory, table), run)) {
     const record = Object(value) as Readonly<Record<string, unknown>>;
     const among = (names: RegExp): string | undefined =>
       Object.keys(record).find((each) => names.test(each.toLowerCase().replaceAll(/[^a-z]/g, '')));

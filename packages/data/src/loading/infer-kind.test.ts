@@ -1,13 +1,13 @@
-/** What data is for, told from what lies at its path, as `openDataset` reads it. */
+/** What data is for, told from what lies at its path, as `loadDataset` reads it. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { PNG } from 'pngjs';
-import { describeData } from './detect-kind.ts';
-import { openDataset } from './open-dataset.ts';
+import { loadDataset } from '../plan-data.ts';
 import { idx, npy, refused, writeFiles } from '../testing.ts';
+import { describeData } from './infer-kind.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-described-'));
 after(() => rm(directory, { recursive: true }));
@@ -60,7 +60,7 @@ for (const [name, [files, kind, why]] of Object.entries(cases)) {
     const path = join(directory, name);
     await writeFiles(path, files);
     assert.deepEqual(await describeData(join(path, 'data')), { kind, why });
-    const dataset = await openDataset({ path: join(path, 'data'), split: 'train' });
+    const dataset = await loadDataset({ path: join(path, 'data'), split: 'train' });
     assert.equal(
       dataset.cutFor !== undefined || dataset.fields[0]!.name === 'tokens',
       kind === 'text',

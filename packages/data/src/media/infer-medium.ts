@@ -8,16 +8,16 @@ import {
   grouped,
   type ListedFile,
 } from '../common/file-list.ts';
-import { keeps } from '../common/former-rules.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { DataDecisions } from '../common/understanding.ts';
 import { counted, sized } from '../common/wording.ts';
 import { findAnnotations } from '../layouts/annotations.ts';
 import { areThumbnails, belongingTo } from '../layouts/belongings.ts';
+import { allConventions } from '../layouts/spec.ts';
 import { media } from './kinds.ts';
 import type { Medium, Source } from './medium.ts';
+import { sourcesOf } from './survey-media.ts';
 
-export interface MediumSources {
+interface MediumSources {
   readonly medium: Medium;
   readonly sources: readonly Source[];
 }
@@ -36,28 +36,13 @@ const otherData = [
   { noun: 'NumPy file', recipe: 'points', has: (name: string) => /\.np[yz]$/i.test(name) },
 ] as const;
 
-/** `isAsked`: whether the recipe needs this medium. */
-export async function sourcesOf(
-  medium: Medium,
-  files: readonly ListedFile[],
-  isAsked: boolean,
-  understood?: DataDecisions,
-): Promise<readonly Source[]> {
-  const reader = await medium.loadReader();
-  const isFormer = keeps(understood, 'surveysImagesAlone');
-  return (
-    (await reader.sourcesAmong?.(files, isAsked, understood)) ??
-    files.filter(({ name }) => medium.reads(name) && !(isFormer && medium.needsConversion?.(name)))
-  );
-}
-
 /**
  * The medium that the files are, or undefined if they are other data. Throws `data-invalid` if that
  * is in doubt, with the recipes to choose from.
  */
-export async function guessMedium({ path, files }: FileList): Promise<MediumSources | undefined> {
+export async function guessMedium({ path, files }: FileList): Promise<Medium | undefined> {
   const { found, own, rival, verdict } = (await weigh(files)) ?? {};
-  if (verdict !== 'unsure') return verdict === 'medium' ? found : undefined;
+  if (verdict !== 'unsure') return verdict === 'medium' ? found!.medium : undefined;
   const [one, other] = [own!, rival!].map(
     (each) => `${counted(each.files.length, each.noun)} (${sized(bytesOf(each.files))})`,
   );
@@ -119,7 +104,7 @@ async function mediaAmong(files: readonly ListedFile[]): Promise<MediumSources[]
   const all: MediumSources[] = [];
   for (const medium of media)
     if (files.some(({ name }) => medium.reads(name)))
-      all.push({ medium, sources: await sourcesOf(medium, files, false) });
+      all.push({ medium, sources: await sourcesOf(medium, files, false, allConventions) });
   const scores = all.flatMap(({ medium, sources }) => (medium.isScore === true ? sources : []));
   const bytesIn = ({ medium, sources }: MediumSources): number => {
     const performances = belongingTo(medium.isScore === true ? [] : scores, sources);
@@ -145,7 +130,7 @@ async function withoutAnnotations(
   sources: readonly Source[],
   files: readonly ListedFile[],
 ): Promise<ListedFile[]> {
-  const { found } = await findAnnotations(sources, files);
+  const { found } = await findAnnotations(sources, files, allConventions);
   const naming = new Set(found.flatMap((each) => (each.rows.length > 0 ? each.files : [])));
   return files.filter((file) => !naming.has(file));
 }

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { chooseFormat } from './choose-format.ts';
+import { formatForPieces } from './infer-format.ts';
 import { music } from './music.ts';
 import { drums, type Note } from './piece.ts';
 import { melody, note, pieceOf } from './testing.ts';
 
 const chosen = (notes: readonly Note[], settings = {}) =>
-  chooseFormat([pieceOf(notes, 90)], { ...music.settings, ...settings });
+  formatForPieces([pieceOf(notes, 90)], { ...music.settings, ...settings });
 const at = (startOf: (index: number) => number): Note[] =>
   Array.from({ length: 240 }, (_, index) => note(startOf(index), 0.25, 60));
 
@@ -39,7 +39,7 @@ test('only what varies gets tokens, and the summary says which', () => {
     note(0, 1, 40, { instrument: 33, velocity: 110 }),
     note(0, 1, 36, { instrument: drums }),
   ];
-  const { summary } = chooseFormat(
+  const { summary } = formatForPieces(
     [pieceOf(melody(1, 20), 90), pieceOf(band, 140)],
     music.settings,
   );

@@ -1,13 +1,15 @@
 /** Finds the kind of model that fits the data, for runs without `--recipe`. */
-import type { DataRequest } from '../common/data-request.ts';
 import { type DataKind, textField } from '../common/data-kind.ts';
+import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset, Field } from '../common/dataset.ts';
-import { folderOf } from '../common/file-list.ts';
+import { folderOf, type ListedFile } from '../common/file-list.ts';
+import { createListings, type Listings } from '../common/listings.ts';
 import { counted } from '../common/wording.ts';
-import { openSampleArrays } from '../images/sample-arrays.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
-import { createDetector, type Detector } from './detector.ts';
-import { openArrays } from './readers.ts';
+import { planOf } from './find-files.ts';
+import { findGuessed, inferFilesAt, inferReader, specOfFlags } from './infer-spec.ts';
+import { openDataset } from './open-dataset.ts';
+import type { Candidates } from './spec.ts';
 
 export interface DataDescription {
   readonly kind: DataKind | 'media';
@@ -21,29 +23,37 @@ export interface DataDescription {
 export async function describeData(
   path: string,
   choices?: Omit<DataRequest, 'path' | 'split'>,
-  detector: Detector = createDetector(),
+  listings: Listings = createListings(),
 ): Promise<DataDescription> {
   const request = { ...choices, path, split: 'train', medium: { kind: undefined } } as const;
-  const found = await detector.find(request);
-  if (found.format === 'text')
-    return { kind: 'text', why: counted(found.texts.paths.length, 'text file') };
-  if (found.format === 'media') {
-    const { nouns, usualRecipe } = mediumNamed(found.kind);
-    return { kind: 'media', usualRecipe, why: counted(found.train.files.length, nouns.source) };
-  }
-  if (found.format === 'pictures') {
-    const holding = new Set(found.train.files.map(({ name }) => folderOf(name))).size;
-    return {
-      kind: 'pictures',
-      why:
-        counted(found.train.files.length, 'image') +
-        (holding === 1 ? '' : ` in ${counted(holding, 'folder')}`),
-    };
-  }
-  const dataset =
-    found.format === 'arrays' ? await openArrays(found, request) : openSampleArrays(found.train);
+  const guessed = await inferFilesAt(request, listings);
+  const { files } = guessed;
+  const found = await findGuessed(guessed, request, listings);
+  if (found.kind === 'splits' && found.train.format === 'text')
+    return { kind: 'text', why: counted(found.train.paths.length, 'text file') };
+  if (
+    found.kind === 'samples' &&
+    files.kind === 'samples' &&
+    files.candidates.format !== 'sample-arrays'
+  )
+    return describeSamples(files.candidates, found.train.files);
+  // The fields as the files have them, in all samples.
+  const reader = await inferReader(guessed, found, request, listings);
+  const { isPrivate, isIndependent } = specOfFlags(request);
+  const spec = { files, reader, isPrivate, isIndependent };
+  const dataset = await openDataset(planOf(spec, found, request, listings));
   dataset.close();
   return describeFields(dataset);
+}
+
+function describeSamples(candidates: Candidates, files: readonly ListedFile[]): DataDescription {
+  if (candidates.format === 'media') {
+    const { nouns, usualRecipe } = mediumNamed(candidates.medium);
+    return { kind: 'media', usualRecipe, why: counted(files.length, nouns.source) };
+  }
+  const folders = new Set(files.map(({ name }) => folderOf(name))).size;
+  const where = folders === 1 ? '' : ` in ${counted(folders, 'folder')}`;
+  return { kind: 'pictures', why: counted(files.length, 'image') + where };
 }
 
 function describeFields({ fields, count }: Dataset): DataDescription {

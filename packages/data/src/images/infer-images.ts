@@ -1,0 +1,63 @@
+/** Decides which images cannot be used, and to which size the others are scaled. */
+import type { DataRequest } from '../common/data-request.ts';
+import { inferUnusable } from '../common/infer-unusable.ts';
+import type { Listings } from '../common/listings.ts';
+import { collecting } from '../common/unusable-files.ts';
+import type { SampleSets } from '../layouts/sample-set.ts';
+import { readHeaders, readWhole } from './headers.ts';
+import { type Extent, type PictureSize, sizeGiven } from './picture-size.ts';
+import { createDecoder } from './pictures.ts';
+import type { ImagesSpec } from './spec.ts';
+
+/** Throws `data-invalid` if many images cannot be used. */
+export async function inferImages(
+  { train, test }: SampleSets,
+  request: DataRequest,
+  listings: Listings,
+): Promise<ImagesSpec> {
+  const splits = test === undefined ? [train] : [train, test];
+  const problems = new Map<string, string>();
+  const headers = splits.map((split) => readHeaders(split, problems, listings));
+  // Decoding all images would take as long as an epoch.
+  const doubtful = headers.flat().filter(({ looksIntact }) => request.skipUnusable || !looksIntact);
+  const decode = await createDecoder(doubtful.map(({ format }) => format));
+  for (const { path } of doubtful)
+    collecting(problems, () =>
+      listings.once(['decodes', path], () => void decode(path, readWhole(path))),
+    );
+  const unusable = inferUnusable(problems, splits, 'image', request);
+  const usable = headers[0]!.filter(({ path }) => !problems.has(path));
+  return { kind: 'images', ...inferSize(usable, request), adjustsPixels: true, unusable };
+}
+
+function inferSize(
+  training: readonly Extent[],
+  { pictureSize, recipe, earlierImages, largestPicture }: DataRequest,
+): Pick<ImagesSpec, 'size' | 'isSizeChosen'> {
+  const size = sizeGiven(pictureSize, recipe ?? { real: earlierImages });
+  if (size !== undefined || largestPicture === undefined) return { size };
+  const chosen = sizeChosen(training, largestPicture);
+  return { size: chosen, isSizeChosen: chosen !== undefined };
+}
+
+/**
+ * Sides of the squares from which a size is chosen, in pixels. Networks halve them several times.
+ */
+const sides = [16, 32, 48, 64, 96, 128, 192, 256] as const;
+
+/**
+ * Chooses the largest square that half of the images fill, with sides up to `largest`. Undefined if
+ * all have one size, and it fits.
+ */
+export function sizeChosen(pictures: readonly Extent[], largest: number): PictureSize | undefined {
+  const { width, height } = pictures[0]!;
+  const isCommon = pictures.every((each) => each.width === width && each.height === height);
+  if (isCommon && Math.max(width, height) <= largest && width % 4 === 0 && height % 4 === 0)
+    return undefined;
+  const shorter = pictures
+    .map((each) => Math.min(each.width, each.height))
+    .toSorted((left, right) => left - right);
+  const usual = Math.min(largest, shorter[Math.floor(shorter.length / 2)]!);
+  const side = sides.findLast((each) => each <= usual) ?? sides[0];
+  return { width: side, height: side, isCropped: true };
+}

@@ -1,0 +1,146 @@
+/**
+ * Decides where the splits, classes, captions and groups of sample files are. Each is what a flag
+ * says, or else a guess.
+ */
+import type { DataChoices } from '../common/data-request.ts';
+import { noGroups } from '../common/groups.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { wordsOfName } from './file-names.ts';
+import {
+  areCaptions,
+  captionsNamed,
+  checkNoLostCaptions,
+  guessCaptions,
+} from './infer-captions.ts';
+import { guessGroups } from './infer-groups.ts';
+import {
+  checkNoEmptyClass,
+  guessLabels,
+  guessTestLabels,
+  labelsNamed,
+  shareFewFolders,
+  withoutFolders,
+} from './infer-labels.ts';
+import { guessSplits, type SplitChoice, splitsNamed } from './infer-splits.ts';
+import { classesOf, type LabelMap, labelsOf } from './labels.ts';
+import { checkReadable, readTestSplit, shareHeldOut } from './layout.ts';
+import type { CaptionSource, LayoutSpec } from './spec.ts';
+import { describeSplit, type Samples, splitOf, trainingSplitOf } from './splits.ts';
+import type { Survey } from './survey.ts';
+
+/** `readsCaptions`: whether the recipe may read captions. Throws `data-invalid`. */
+export function inferLayout(
+  survey: Survey,
+  flags: DataChoices,
+  readsCaptions: boolean,
+): LayoutSpec {
+  const { list, all } = survey;
+  checkReadable(list);
+  const splits =
+    flags.splits === undefined
+      ? guessSplits(all, flags.folders ?? 'auto')
+      : splitsNamed(all, flags.splits);
+  const training = trainingSplitOf(all, splits.train, splits.heldOut);
+  if (training.samples.length === 0)
+    refuseData(
+      `${list.path} has no samples to train on${describeSplit(splits.train)}. Check --data and --splits.`,
+    );
+
+  const written = inferWrittenCaptions(survey, training, flags, readsCaptions);
+  const heldOut = splits.heldOut.map((source) => splitOf(all, source));
+  const labelling = inferLabels(training, heldOut, flags, (written ?? 'none') !== 'none');
+  const { labels } = labelling;
+  const trained = labelsOf(training, labels);
+  if (labels === 'folders') checkNoEmptyClass(list.path, list.empty, trained);
+  const classes = classesOf(trained, labels);
+  const captions = written ?? guessCaptionsInNames(training, classes);
+
+  const test = chooseTestSplit(all, splits, { labels, captions }, classes);
+  const samples = training.samples.filter((file) => labels === 'none' || trained.has(file));
+  const groupBy = inferGroups(
+    { ...training, samples },
+    trained,
+    test.splits.test !== undefined,
+    flags,
+  );
+  return { ...test, ...labelling, captions, groupBy };
+}
+
+/** The source of captions that a flag or a file gives. Undefined leaves it to the files' names. */
+function inferWrittenCaptions(
+  { annotations }: Survey,
+  training: Samples,
+  flags: DataChoices,
+  readsCaptions: boolean,
+): CaptionSource | undefined {
+  if (!training.kind.hasCaptions) return 'none';
+  if (flags.captions !== undefined) return captionsNamed(training, flags.captions);
+  if (readsCaptions) checkNoLostCaptions(training, annotations);
+  return guessCaptions(training);
+}
+
+const guessCaptionsInNames = ({ samples }: Samples, classes: readonly string[]): CaptionSource =>
+  classes.length < 2 && areCaptions(samples.map(({ name }) => wordsOfName(name)))
+    ? 'names'
+    : 'none';
+
+function inferLabels(
+  training: Samples,
+  heldOut: readonly Samples[],
+  flags: DataChoices,
+  hasCaptions: boolean,
+): Pick<LayoutSpec, 'labels' | 'areLabelsGiven' | 'areAlbums'> {
+  if (flags.labels !== undefined)
+    return { labels: labelsNamed(training, flags.labels), areLabelsGiven: true };
+  const areAlbums = shareFewFolders(training, heldOut);
+  const split = flags.folders === 'none' || areAlbums ? withoutFolders(training) : training;
+  return { labels: guessLabels(split, hasCaptions), areAlbums };
+}
+
+/** Takes the first candidate that has labels, preferably with captions, and sets the others aside. */
+function chooseTestSplit(
+  all: Samples,
+  { train, heldOut, remark }: SplitChoice,
+  sources: Pick<LayoutSpec, 'labels' | 'captions'>,
+  classes: readonly string[],
+): Pick<LayoutSpec, 'splits' | 'testLabels'> {
+  const candidates = heldOut.map((source) => {
+    const testLabels = guessTestLabels(splitOf(all, source), sources.labels, classes);
+    const split = readTestSplit(all, source, { ...sources, testLabels }, classes);
+    return { source, testLabels, split };
+  });
+  const test =
+    candidates.find(({ split }) => split?.set.captions !== undefined) ??
+    candidates.find(({ split }) => split !== undefined);
+  const remarks = candidates
+    .filter(({ split }) => split === undefined)
+    .map(({ source }) => `Those${describeSplit(source)} have no labels.`)
+    .concat(remark ?? []);
+  const splits = {
+    train,
+    test: test?.source,
+    // The training split may be all that remains, so the spec names all that is taken away.
+    setAside: heldOut.filter((source) => source !== test?.source),
+    remark: remarks.join(' ') || undefined,
+  };
+  return { splits, testLabels: test?.testLabels };
+}
+
+/** Returns a value of `--group-by`. A private run makes no guess, since one sample could tip it. */
+function inferGroups(
+  training: Samples,
+  labels: LabelMap,
+  hasTestSplit: boolean,
+  { groupBy, holdOut, isPrivate }: DataChoices,
+): string {
+  if (shareHeldOut(training, hasTestSplit, holdOut) !== undefined)
+    return (
+      groupBy ??
+      (isPrivate === true ? undefined : guessGroups(training, labels)?.groupBy) ??
+      noGroups
+    );
+  if ((groupBy ?? noGroups) === noGroups) return noGroups;
+  return refuseData(
+    `--group-by ${groupBy} says how a share of the samples is held out, and ${hasTestSplit ? `${training.path} has a test split` : 'none is'}. Add --hold-out 0.1, or drop it.`,
+  );
+}

@@ -1,0 +1,82 @@
+/** What the guesses about the files below `--data` have in common. */
+import { join } from 'node:path';
+import { readsPackedRows } from '../chats/chat-dataset.ts';
+import { type DataKind, kindReadBy } from '../common/data-kind.ts';
+import type { DataRequest } from '../common/data-request.ts';
+import type { ListedFile } from '../common/file-list.ts';
+import type { Folder } from '../common/folder.ts';
+import type { Listings } from '../common/listings.ts';
+import { mediumOf } from '../media/recipe-medium.ts';
+import { currentTableRules, type TableRules } from './bridge.ts';
+import type { SplitFiles } from './find-splits.ts';
+import type { NamedSplits } from './spec.ts';
+
+/** Rules that the guesses follow. A new run has all of them. */
+export interface SearchRules {
+  /** Whether a file called .json may hold lines of JSON. */
+  readonly findsLinesInJson: boolean;
+  /** Whether a word anywhere in the paths of texts may tell their split: `main/train.jsonl`. */
+  readonly findsSplitsBelow: boolean;
+  /** Whether data of a format that is not read, such as ARFF, is refused and not taken for text. */
+  readonly refusesOtherFormats: boolean;
+  readonly tables: TableRules;
+}
+
+export const currentSearchRules: SearchRules = {
+  findsLinesInJson: true,
+  findsSplitsBelow: true,
+  refusesOtherFormats: true,
+  tables: currentTableRules,
+};
+
+export interface Search extends DataRequest {
+  readonly path: string;
+  /** The kind of data that the recipe reads. Undefined while there is none. */
+  readonly wanted: DataKind | undefined;
+  readonly rules: SearchRules;
+  readonly listings: Listings;
+  /** Whether a file in a folder may be read, by its path. */
+  readonly isVisible?: ((path: string) => boolean) | undefined;
+}
+
+/** The guess at the files of a split. */
+export interface GuessedSplit extends SplitFiles {
+  /** Of a table: the test tables beside it. A column that they lack is the target. */
+  readonly testsBeside?: readonly string[];
+  readonly textEntries?: NamedSplits['textEntries'];
+}
+
+export const isPacked = ({ recipe, packing }: DataRequest): boolean =>
+  recipe === undefined ? packing !== undefined : readsPackedRows(recipe);
+
+/** Adds to a request what its recipe wants. Media are searched as images are. */
+export function searchFor(
+  request: DataRequest,
+  path: string,
+  listings: Listings,
+  rules = currentSearchRules,
+): Search {
+  const format = request.recipe && mediumOf(request.recipe)?.format;
+  const medium = format === undefined ? request.medium : { kind: format.kind };
+  const ofFields =
+    medium?.kind === undefined ? kindReadBy(request.recipe, request.fields) : 'pictures';
+  const wanted = isPacked(request) ? 'text' : ofFields;
+  return { ...request, path, split: 'train', medium, wanted, rules, listings };
+}
+
+/** Narrows a search to some files. */
+export function seeing(search: Search, files: readonly ListedFile[]): Search {
+  const paths = new Set(files.map(({ path }) => path));
+  return { ...search, isVisible: (path) => paths.has(path) };
+}
+
+/** A folder, with the files that a search may read. */
+export async function visibleFolder(
+  { listings, isVisible }: Search,
+  path: string,
+): Promise<Folder> {
+  const folder = await listings.folder(path);
+  return isVisible === undefined
+    ? folder
+    : { ...folder, files: folder.files.filter((name) => isVisible(join(path, name))) };
+}

@@ -1,0 +1,165 @@
+/**
+ * Finds the files of text that `--data` means, and those of a split. Files are read in the order of
+ * their paths, by code unit.
+ */
+import { realpath } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import {
+  isAbout,
+  isGzipText,
+  isJson,
+  isJsonLines,
+  isParquet,
+  isPlainText,
+} from '../common/file-kinds.ts';
+import { commonFolder } from '../common/file-list.ts';
+import type { Folder } from '../common/folder.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { type Part, partFor, partIn, partOfFile } from '../common/split-names.ts';
+import { areLinesOfJson, isTextual, startOfText } from '../common/text-reader.ts';
+import { type GuessedSplit, type Search, visibleFolder } from './infer-search.ts';
+
+const maximumFolders = 20_000;
+
+/**
+ * Finds the texts in a folder. Undefined if it holds other data, which `holdsOther` recognises, or
+ * none. Throws `data-invalid`.
+ */
+export async function textsInFolder(
+  search: Search,
+  holdsOther: (folder: Folder) => Promise<boolean>,
+): Promise<GuessedSplit | undefined> {
+  const files = await filesBelow(search, holdsOther);
+  const texts = files && (await textsAmong(search, files));
+  return texts === undefined || texts.length === 0 ? undefined : ofFolder(search, texts);
+}
+
+/**
+ * Chooses the texts among files, all of one format: lines of JSON, or else plain texts, Parquet,
+ * lists of JSON, or files without a usual name.
+ */
+async function textsAmong(
+  { path, wanted, rules }: Search,
+  all: readonly string[],
+): Promise<readonly string[]> {
+  const names = new Set(all);
+  // People keep a gzip file beside what they have unpacked.
+  const files = all.filter((name) => !isGzipText(name) || !names.has(name.slice(0, -'.gz'.length)));
+  const lines = files.filter(isJsonLines);
+  if (lines.length > 0) return lines;
+  const plain = files.filter(isPlainText);
+  const hasPlain = plain.some((name) => !isAbout(basename(name)));
+  if (!hasPlain && files.some(isParquet)) return files.filter(isParquet);
+  if (hasPlain || (wanted !== 'text' && wanted !== undefined)) return plain;
+  const lists: string[] = [];
+  const unnamed: string[] = [];
+  for (const name of files.filter((each) => !isAbout(basename(each)))) {
+    const start = await startOfText(join(path, name));
+    if (!isTextual(start)) continue;
+    if (!isJson(name)) unnamed.push(name);
+    else if (start.trimStart().startsWith('[') || (areLinesOfJson(start) && rules.findsLinesInJson))
+      lists.push(name);
+  }
+  return [lists, unnamed].find(({ length }) => length > 0) ?? plain;
+}
+
+/** A text, the file or folder whose name tells its split, and that split. */
+interface PlacedText {
+  readonly name: string;
+  readonly entry: string;
+  readonly part: Part | undefined;
+}
+
+const splitsOf = (texts: readonly PlacedText[]): (Part | undefined)[] =>
+  (['train', 'test'] as const).map((split) =>
+    partFor(
+      split,
+      texts.map(({ part }) => part),
+    ),
+  );
+
+/** Finds the split of each text. Undefined unless there are both. */
+function withSplits(
+  { folders, rules }: Search,
+  texts: readonly string[],
+): PlacedText[] | undefined {
+  if (folders === 'classes' || folders === 'none') return undefined;
+  // Splits are files or folders in the deepest folder that holds all texts, such as
+  // data/train.jsonl.
+  const common = commonFolder(texts);
+  const byEntries = texts.map((name) => {
+    const entry = name.slice(common.length).split('/')[0]!;
+    return { name, entry: common + entry, part: partOfFile(entry) };
+  });
+  if (!splitsOf(byEntries).includes(undefined)) return byEntries;
+  // Or a word anywhere in their paths, as in main/c4-train.0001.json, if most have one: the title
+  // of a book may too.
+  const byWords = texts.map((name) => ({
+    name,
+    entry: name,
+    part: partIn(name.slice(common.length)),
+  }));
+  const areMost = 2 * byWords.filter(({ part }) => part !== undefined).length > texts.length;
+  return areMost && !splitsOf(byWords).includes(undefined) && rules.findsSplitsBelow
+    ? byWords
+    : undefined;
+}
+
+/** The most entries that a spec keeps for the log, which shows fewer. */
+const mostEntries = 11;
+
+function ofFolder(search: Search, texts: readonly string[]): GuessedSplit {
+  const { path, split } = search;
+  const pathsOf = (names: readonly string[]): string[] => names.map((name) => join(path, name));
+  const placed = withSplits(search, texts);
+  if (placed === undefined)
+    return { format: 'text', paths: pathsOf(texts), place: path, isOfSplit: false };
+  const [training, heldOut] = splitsOf(placed);
+  const entriesOf = (isWanted: (part: Part | undefined) => boolean): string[] =>
+    [...new Set(placed.filter(({ part }) => isWanted(part)).map(({ entry }) => entry))].slice(
+      0,
+      mostEntries,
+    );
+  const own = split === 'train' ? training : heldOut;
+  const [entry, other] = entriesOf((part) => part === own);
+  return {
+    format: 'text',
+    paths: pathsOf(placed.filter(({ part }) => part === own).map(({ name }) => name)),
+    place: other === undefined ? join(path, entry!) : path,
+    isOfSplit: true,
+    textEntries: {
+      test: entriesOf((part) => part === heldOut),
+      unread: entriesOf((part) => part !== training && part !== heldOut),
+    },
+  };
+}
+
+/**
+ * Lists all files below a folder: sorted paths, with '/'. Undefined if there is other data than
+ * text.
+ */
+async function filesBelow(
+  search: Search,
+  holdsOther: (folder: Folder) => Promise<boolean>,
+): Promise<string[] | undefined> {
+  const { path } = search;
+  const found: string[] = [];
+  const waiting = [{ name: '', above: [] as readonly string[] }];
+  for (let searched = 0; waiting.length > 0; searched += 1) {
+    if (searched === maximumFolders)
+      refuseData(
+        `${path} has more than ${maximumFolders} folders. Give --data one that holds the texts alone.`,
+      );
+    const { name, above } = waiting.pop()!;
+    const folder = await visibleFolder(search, join(path, name));
+    if (await holdsOther(folder)) return undefined;
+    // A link may lead to a folder above it.
+    const real = await realpath(folder.path);
+    if (above.includes(real)) continue;
+    found.push(...folder.files.map((file) => name + file));
+    waiting.push(
+      ...folder.folders.map((inside) => ({ name: `${name}${inside}/`, above: [...above, real] })),
+    );
+  }
+  return found.toSorted((left, right) => (left < right ? -1 : 1));
+}

@@ -1,0 +1,109 @@
+/** Lists the files below `--data` that a spec selects, and surveys those that may be samples. */
+import { stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { listArchive, withArchives } from '../archives/open-archives.ts';
+import { archiveEnding, isAnyPicture, isParquet, isPicture } from '../common/file-kinds.ts';
+import { type FileList, listedFile, matching } from '../common/file-list.ts';
+import { checkPath } from '../common/folder.ts';
+import type { Listings } from '../common/listings.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { someFiles } from '../common/wording.ts';
+import { imageKind } from '../layouts/sample-kind.ts';
+import { type Survey, surveyOf } from '../layouts/survey.ts';
+import { mediumNamed } from '../media/recipe-medium.ts';
+import { surveyMedia } from '../media/survey-media.ts';
+import type { SampleFiles, Selection } from './spec.ts';
+
+/** Whether `--data` names a single file of data, and no folder or archive. Throws `data-invalid`. */
+export async function isPlainFile(path: string, unpacksParquet: boolean): Promise<boolean> {
+  const facts = await checkPath(path);
+  const isPacked = archiveEnding.test(path) ? facts.size > 0 : unpacksParquet && isParquet(path);
+  return !facts.isDirectory() && !(facts.isFile() && isPacked);
+}
+
+/** Lists the folder, archive or single file at `path`. Throws `data-invalid` or `disk`. */
+export function listData(
+  path: string,
+  selection: Selection,
+  listings: Listings,
+): Promise<FileList> {
+  const { include, exclude, unpacksParquet, archives } = selection;
+  return listings.once(['data', path, include, exclude, unpacksParquet, archives], async () => {
+    const given = listedFile(basename(path), path);
+    if (await isPlainFile(path, unpacksParquet)) {
+      // Reading a pipe could block forever.
+      const files = (await stat(path)).isFile() ? [given] : [];
+      return { path: dirname(path), files, empty: [], unreadable: new Map() };
+    }
+    const isFolder = (await stat(path)).isDirectory();
+    const outer = await (isFolder ? listings.files(path) : listArchive(given, listings));
+    const files = await withArchives(without(outer, exclude).files, new Set(archives), listings);
+    return only(without({ ...outer, files }, exclude), include, path);
+  });
+}
+
+function without(list: FileList, exclude: string | undefined): FileList {
+  if (exclude === undefined) return list;
+  const isOut = matching(exclude);
+  const unreadable = new Map([...list.unreadable].filter(([name]) => !isOut(name)));
+  return {
+    ...list,
+    files: list.files.filter(({ name }) => !isOut(name)),
+    empty: list.empty.filter((name) => !isOut(name)),
+    unreadable,
+  };
+}
+
+function only(list: FileList, include: string | undefined, path: string): FileList {
+  if (include === undefined) return list;
+  const isIn = matching(include);
+  const files = list.files.filter(({ name }) => isIn(name));
+  if (files.length === 0)
+    refuseData(
+      `--include ${include} names none of the files in ${path}: ${someFiles(list.files)}.`,
+    );
+  return { ...list, files, empty: list.empty.filter(isIn) };
+}
+
+export const isNpy = (name: string): boolean => /\.npy$/i.test(name);
+
+/** Sorts the selected files into samples, their companions and annotations. */
+export function surveyData(
+  path: string,
+  { selection, candidates, conventions }: Omit<SampleFiles, 'kind' | 'layout'>,
+  listings: Listings,
+): Promise<Survey> {
+  return listings.once(['survey', path, selection, candidates, conventions], async () => {
+    const list = await listData(path, selection, listings);
+    if (candidates.format === 'media')
+      return surveyMedia(list, mediumNamed(candidates.medium), candidates.isAsked, conventions);
+    const isSample =
+      candidates.format === 'sample-arrays'
+        ? isNpy
+        : candidates.hasNetpbm
+          ? isAnyPicture
+          : isPicture;
+    const files = list.files.filter(({ name }) => isSample(name));
+    return surveyOf(list, files, imageKind, conventions);
+  });
+}
+
+/**
+ * Returns the path of a file or folder that a spec names, which may be in one of its `archives`.
+ * `root`: the folder that was listed.
+ */
+export async function pathOfName(
+  name: string,
+  root: string,
+  archives: readonly string[],
+  listings: Listings,
+): Promise<string> {
+  let folder = root;
+  let start = 0;
+  for (const archive of archives.filter((each) => `${name}/`.startsWith(`${each}/`))) {
+    const file = listedFile(archive, join(folder, archive.slice(start)));
+    folder = (await listArchive(file, listings)).path;
+    start = archive.length + 1;
+  }
+  return name.length <= start ? folder : join(folder, name.slice(start));
+}

@@ -1,0 +1,132 @@
+/**
+ * The spec of a data set: all that was decided about how it is read, as plain JSON. A run stores it
+ * and sends it to workers. Its names are relative to `--data`, so the data may move.
+ */
+import { z } from 'zod';
+import { arraysSpecSchema } from '../arrays/spec.ts';
+import { imagesSpecSchema } from '../images/spec.ts';
+import { conventionsSchema, layoutSpecSchema } from '../layouts/spec.ts';
+import { mediaSpecSchema } from '../media/spec.ts';
+import { chatsSpecSchema, tableSpecSchema, textSpecSchema } from './bridge.ts';
+import { fileNamesSchema, nameSchema } from './compact-names.ts';
+import { arrayFormats } from './readers.ts';
+
+/** Which of the files below `--data` count. */
+const selectionSchema = z.object({
+  include: z.string().optional(),
+  exclude: z.string().optional(),
+  /** Whether `--data` itself is a Parquet file of samples, and so is unpacked as an archive is. */
+  unpacksParquet: z.boolean(),
+  /** The archives that are read as folders. */
+  archives: z.array(nameSchema).readonly(),
+});
+export type Selection = z.infer<typeof selectionSchema>;
+
+/** Which of the selected files may be samples. */
+const candidatesSchema = z.discriminatedUnion('format', [
+  /** `hasNetpbm`: whether PBM, PGM and PPM files count. */
+  z.object({ format: z.literal('images'), hasNetpbm: z.boolean() }),
+  z.object({ format: z.literal('sample-arrays') }),
+  /** `isAsked`: whether the recipe needs this medium, so that images may be its frames. */
+  z.object({ format: z.literal('media'), medium: z.string(), isAsked: z.boolean() }),
+]);
+export type Candidates = z.infer<typeof candidatesSchema>;
+
+/** Data with a file for each sample. */
+const sampleFilesSchema = z.object({
+  kind: z.literal('samples'),
+  selection: selectionSchema,
+  candidates: candidatesSchema,
+  conventions: conventionsSchema,
+  layout: layoutSpecSchema,
+});
+export type SampleFiles = z.infer<typeof sampleFilesSchema>;
+
+const formatSchema = z.enum(['text', 'table', ...arrayFormats]);
+/** The formats whose files hold many samples each. */
+export type Format = z.infer<typeof formatSchema>;
+
+const splitSchema = z.object({
+  /** A data module is code, which runs only if `--data` itself names it. */
+  format: formatSchema.refine((format): boolean => format !== 'module'),
+  names: fileNamesSchema,
+  /** The folder of the files. Of texts: the folder or file that messages name. */
+  place: nameSchema.optional(),
+  /** Whether the files hold this split alone. */
+  isOfSplit: z.boolean(),
+});
+export type NamedSplit = z.infer<typeof splitSchema>;
+
+/** Texts, tables or arrays in a folder or an archive. */
+const splitFilesSchema = z.object({
+  kind: z.literal('splits'),
+  selection: selectionSchema,
+  train: splitSchema,
+  /** `refusal`: the message that says why there is no test split. */
+  test: z.union([splitSchema, z.object({ refusal: z.string() })]),
+  /** For the log: the first files or folders of texts that are the test split, and that are not read. */
+  textEntries: z.object({ test: z.array(z.string()), unread: z.array(z.string()) }).optional(),
+});
+export type NamedSplits = z.infer<typeof splitFilesSchema>;
+
+/** The text, table or arrays that `--data` names, and the test split beside that file. */
+const oneFileSchema = z.object({
+  kind: z.literal('file'),
+  format: formatSchema,
+  ending: z.string(),
+});
+
+const listedSplitSchema = z.object({
+  folder: nameSchema,
+  names: z.array(nameSchema),
+  labels: z
+    .object({ classes: z.array(z.string()).readonly(), numbers: z.array(z.int()) })
+    .optional(),
+  captions: z.array(z.string()).optional(),
+});
+export type ListedSplit = z.infer<typeof listedSplitSchema>;
+
+/** Images that are named one by one, with their classes and captions. */
+const listedFilesSchema = z.object({
+  kind: z.literal('listed'),
+  train: listedSplitSchema,
+  test: listedSplitSchema.optional(),
+});
+
+const filesSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('mnist') }),
+  oneFileSchema,
+  splitFilesSchema,
+  sampleFilesSchema,
+  listedFilesSchema,
+]);
+export type FilesSpec = z.infer<typeof filesSchema>;
+
+const readerSchema = z.discriminatedUnion('kind', [
+  imagesSpecSchema,
+  z.object({ kind: z.literal('sample-arrays') }),
+  mediaSpecSchema,
+  arraysSpecSchema,
+  tableSpecSchema,
+  textSpecSchema,
+  chatsSpecSchema,
+]);
+export type ReaderSpec = z.infer<typeof readerSchema>;
+
+export const datasetSpecSchema = z.object({
+  /** Which files make up each split. */
+  files: filesSchema,
+  /** How these files become samples. */
+  reader: readerSchema,
+  /** `--fields`, `--hold-out` and `--group-by`. */
+  fields: z.string().optional(),
+  holdOut: z.number().optional(),
+  groupBy: z.string().optional(),
+  /** The names of classes in the order of an earlier run, by field. */
+  classOrder: z.record(z.string(), z.array(z.string()).readonly()).optional(),
+  /** For differential privacy: chats are not packed, and the recipe numbers categories. */
+  isPrivate: z.boolean(),
+  /** Whether each sample is read and split independently of the others. */
+  isIndependent: z.boolean(),
+});
+export type DatasetSpec = z.infer<typeof datasetSpecSchema>;

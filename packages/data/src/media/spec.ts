@@ -1,0 +1,19 @@
+/** The part of a spec for music, sound and video. */
+import { z } from 'zod';
+import type { MediumFormat } from '@lockstep/shared';
+import { unusableSchema } from '../common/unusable-files.ts';
+
+export const mediaSpecSchema = z.object({
+  kind: z.literal('media'),
+  /** How sources become samples. Its `kind` is the medium. */
+  format: z.custom<MediumFormat>((value) => typeof Object(value).kind === 'string'),
+  /** A sentence for the log, if the format was chosen from the files. */
+  formatSummary: z.string().optional(),
+  /**
+   * Whether whole files are held out also if each class has too few for its share. Otherwise the
+   * end of each file is.
+   */
+  holdsOutAcrossClasses: z.boolean(),
+  unusable: unusableSchema,
+});
+export type MediaSpec = z.infer<typeof mediaSpecSchema>;

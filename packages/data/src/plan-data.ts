@@ -1,0 +1,78 @@
+/**
+ * Where a spec comes from: a new run infers it, a stored run has it, and that of a former release
+ * is upgraded. This is the only place that chooses among the three.
+ */
+import type { DataRequest } from './common/data-request.ts';
+import type { Dataset } from './common/dataset.ts';
+import { createListings, type Listings } from './common/listings.ts';
+import type { StoredData } from './legacy/stored-data.ts';
+import { upgradeSpec } from './legacy/upgrade-spec.ts';
+import { withStoredDecisions } from './loading/bridge.ts';
+import { type DataPlan, findFiles, planOf } from './loading/find-files.ts';
+import {
+  findGuessed,
+  inferFilesAt,
+  inferReader,
+  inferSpec,
+  readerKindOf,
+} from './loading/infer-spec.ts';
+import { openDataset } from './loading/open-dataset.ts';
+import type { DatasetSpec } from './loading/spec.ts';
+import type { OpenOptions } from './text/token-file.ts';
+
+export interface PlanRequest extends DataRequest {
+  /** What a run that has begun has stored about its data. */
+  readonly stored?: StoredData | undefined;
+}
+
+/**
+ * Gets the spec of a data set, and finds its files. A request that is a plan already is returned.
+ * Throws `data-invalid` if the training split cannot be read, `config-invalid` or `disk`.
+ */
+export async function planData(
+  { stored, ...request }: PlanRequest | (DataPlan & PlanRequest),
+  listings: Listings = createListings(),
+): Promise<DataRequest & DataPlan> {
+  if ('found' in request) return request;
+  const spec =
+    stored === undefined
+      ? await inferSpec(request, listings)
+      : withStoredDecisions(stored.spec ?? (await upgradeSpec(stored, request, listings)), stored);
+  const found = await findFiles(spec, request, listings);
+  const plan =
+    found === undefined
+      ? await relocate(spec, request, listings)
+      : planOf(spec, found, request, listings);
+  return { ...request, ...plan };
+}
+
+/**
+ * Searches for data whose files have other names than in its spec, such as an archive that has been
+ * unpacked since. Only its SHA-256 tells whether it is the same data.
+ */
+async function relocate(
+  spec: DatasetSpec,
+  given: DataRequest,
+  listings: Listings,
+): Promise<DataPlan> {
+  listings.say?.(
+    `The files in ${given.path} have other names than those of the run, so they are searched.`,
+  );
+  const { fields, holdOut, groupBy, isPrivate } = spec;
+  const request = { ...given, fields, holdOut, groupBy, isPrivate };
+  const guessed = await inferFilesAt(request, listings);
+  const found = await findGuessed(guessed, request, listings);
+  const reader =
+    readerKindOf(guessed.files, request) === spec.reader.kind
+      ? spec.reader
+      : await inferReader(guessed, found, request, listings);
+  return planOf({ ...spec, files: guessed.files, reader }, found, given, listings);
+}
+
+/** Plans a data set, and opens the request's split. */
+export async function loadDataset(
+  request: PlanRequest,
+  opening: OpenOptions = {},
+): Promise<Dataset> {
+  return openDataset(await planData(request, createListings(opening.say)), opening);
+}
