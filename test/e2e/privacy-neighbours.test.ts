@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { createSampleReader, loadDataset, systemPromptOf } from '@lockstep/data';
+import { createSampleReader, knownChatsOf, loadDataset } from '@lockstep/data';
 import { dataInputs, type RecipeArguments } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
@@ -63,7 +63,7 @@ interface Seen {
 /** What a run would publish, and each of its samples as the recipe gets it. */
 async function seen(args: readonly string[]): Promise<Seen> {
   const { plan, recipe } = await prepared(args);
-  const { run, request, dataDecisions: understood, totalSteps } = plan;
+  const { run, request, dataDecisions, totalSteps } = plan;
   const given = JSON.parse(
     JSON.stringify(run.recipe.given, (key, value: unknown) => (noisy.has(key) ? 'noisy' : value)),
   ) as RecipeArguments;
@@ -85,7 +85,7 @@ async function seen(args: readonly string[]): Promise<Seen> {
     privacy: run.privacy,
     batchSize: run.batchSize,
     totalSteps,
-    system: systemPromptOf(understood),
+    system: knownChatsOf(dataDecisions).system,
   };
   return { published, train: await samplesOf('train'), test: await samplesOf('test') };
 }

@@ -180,7 +180,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'a column whose numbers can be read both ways ignores the decimal commas of the others',
-    file: 'packages/data/src/tables/decimal-marks.ts',
+    file: 'packages/data/src/tables/infer-decimal-marks.ts',
     find: "decimal: hasComma ? ',' : '.'",
     replace: "decimal: '.'",
     shownBy: unit('data/src/tables/infer-schema', 'numbers that can be read both ways'),

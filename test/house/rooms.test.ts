@@ -48,7 +48,6 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'images',
     'layouts',
     'tables',
-    'former',
     'arrays',
     'common',
   ],

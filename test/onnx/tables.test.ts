@@ -11,15 +11,14 @@ import {
   type DataRequest,
   exportedSchemaOf,
   featuresOfDate,
-  newestReading,
+  knownTableOf,
   loadDataset,
   originOfInput,
   sampleSourceFor,
-  schemaOf,
 } from '@lockstep/data';
 import type { DataInput, GeneratedColumn } from '@lockstep/shared';
 import { readTableProgram } from '../../packages/coordinator/src/commands/exporting/onnx/programs.ts';
-import { said, valuesOf } from '../../packages/data/src/testing.ts';
+import { loadAsRun, said, valuesOf } from '../../packages/data/src/testing.ts';
 import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
 import { bins, root, temporaryDirectory } from '../e2e/harness.ts';
 import { cacheIn, trainHere } from '../e2e/here.ts';
@@ -47,23 +46,22 @@ const missing = -1;
 
 /** What a model gets of a table in training and from `predict`, and what its export would carry. */
 async function readingsOf(path: string, table: DataRequest['table']) {
-  const dataset = await loadDataset({ path, split: 'train', table: { hasTarget: true, ...table } });
-  const understood = { reading: newestReading, decisions: dataset.decisions! };
+  const dataset = await loadAsRun({ path, split: 'train', table: { hasTarget: true, ...table } });
+  const known = knownTableOf(dataset.stored);
   const fields = dataset.fields.filter(({ isTarget }) => isTarget !== true);
   const inputs = fields.map(
     ({ name, shape, dtype, names }) =>
       ({ name, spec: { shape, dtype, names, missing } }) as DataInput,
   );
   const predicted = fields.map((): number[] => []);
-  for await (const { sample } of (await sampleSourceFor(inputs, { understood }).open(path))
-    .samples) {
+  for await (const { sample } of (await sampleSourceFor(inputs, { known }).open(path)).samples) {
     assert.ok('values' in sample);
     sample.values.forEach((values, input) => predicted[input]!.push(...Array.from(values)));
   }
   const columnOf = (input: DataInput): unknown =>
-    (originOfInput(input, { understood }) as { column: unknown }).column;
+    (originOfInput(input, { known }) as { column: unknown }).column;
   const schema = {
-    ...exportedSchemaOf(understood, {}),
+    ...exportedSchemaOf(known, {}),
     inputs: Object.fromEntries(inputs.map((input) => [input.name, columnOf(input)])),
   };
   const classes = Object.fromEntries(fields.map(({ name, names }) => [name, names]));
@@ -137,7 +135,7 @@ async function readBack(path: string, synthetic: Uint8Array) {
   await writeFile(join(folder, 'test.csv'), synthetic);
   const request = { path: folder, table: { isGenerated: true, isPreferred: true } };
   return {
-    real: await loadDataset({ ...request, split: 'train' }),
+    real: await loadAsRun({ ...request, split: 'train' }),
     back: await loadDataset({ ...request, split: 'test' }),
   };
 }
@@ -147,7 +145,7 @@ test('rows that are written by a schema are read back by it as they were', async
   for (const seed of seeds) {
     const path = await writeTable(folder, seed);
     const table = { isGenerated: true, isPreferred: true };
-    const real = await loadDataset({ path, split: 'train', table });
+    const real = await loadAsRun({ path, split: 'train', table });
     const columns = real.fields.map(
       ({ name, storedName = name, names, isDate, writing }) =>
         ({
@@ -164,7 +162,12 @@ test('rows that are written by a schema are read back by it as they were', async
     );
     const rows = generated[0]!.flatMap((_, row) => generated.map((values) => values[row]!));
     const names = columns.map(({ name }) => name);
-    const csv = encodeCsv(Float32Array.from(rows), names, columns, schemaOf(real));
+    const csv = encodeCsv(
+      Float32Array.from(rows),
+      names,
+      columns,
+      knownTableOf(real.stored).schema,
+    );
     const { back } = await readBack(path, csv);
     for (const {
       name,
@@ -206,11 +209,11 @@ for (const seed of [1, 2]) {
     await coordinator('sample', ...ofRun, '--count', '200', '--to', join(folder, 'samples'));
     const csv = await readFile(join(folder, 'samples/samples.csv'));
     const { real, back } = await readBack(data, csv);
-    const described = ({ fields }: typeof real) =>
+    const described = ({ fields }: typeof back) =>
       fields.map(({ name, names }) => ({ name, names }));
     assert.deepEqual([back.count, described(back)], [200, described(real)]);
     assert.doesNotMatch(said(back), /read as missing/);
-    const { separator } = schemaOf(real)!;
+    const { separator } = knownTableOf(real.stored).schema!;
     assert.ok(csv.toString().startsWith(`id${separator}count`));
     assert.ok(csv.toString().includes(`\n200${separator}`));
   });

@@ -40,7 +40,8 @@ export {
 export type { ModelSample } from './tables/new-rows.ts';
 export { readsPackedRows } from './chats/chat-dataset.ts';
 export { servedChatOf } from './chats/serving.ts';
-export { systemPromptOf } from './chats/rules.ts';
+export type { KnownChats } from './chats/spec.ts';
+export { knownChatsOf } from './legacy/texts.ts';
 export {
   type ChatFormat,
   chatFormatOf,
@@ -59,7 +60,7 @@ export { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 export { type InputOrigin, originOfInput } from './loading/input-origin.ts';
 export { formatDay } from './tables/day-patterns.ts';
 export { exportedSchemaOf } from './tables/exported-schema.ts';
-export { schemaOf } from './tables/table-dataset.ts';
+export { knownTableOf } from './legacy/tables.ts';
 export { dateFeatures, featuresOfDate, serialOf1970 } from './tables/table-dates.ts';
 export { type ColumnSchema, findColumns, type TableSchema } from './tables/table-schema.ts';
 export { formatTopic } from './media/media-dataset.ts';

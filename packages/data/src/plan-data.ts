@@ -6,8 +6,8 @@ import type { DataRequest } from './common/data-request.ts';
 import type { Dataset } from './common/dataset.ts';
 import { createListings, type Listings } from './common/listings.ts';
 import type { StoredData } from './legacy/stored-data.ts';
+import { tableRulesOf } from './legacy/tables.ts';
 import { upgradeSpec } from './legacy/upgrade-spec.ts';
-import { withStoredDecisions } from './loading/bridge.ts';
 import { type DataPlan, findFiles, planOf } from './loading/find-files.ts';
 import {
   findGuessed,
@@ -16,6 +16,7 @@ import {
   inferSpec,
   readerKindOf,
 } from './loading/infer-spec.ts';
+import { withTestFiles } from './loading/infer-test-files.ts';
 import { openDataset } from './loading/open-dataset.ts';
 import type { DatasetSpec } from './loading/spec.ts';
 import type { OpenOptions } from './text/token-file.ts';
@@ -37,13 +38,13 @@ export async function planData(
   const spec =
     stored === undefined
       ? await inferSpec(request, listings)
-      : withStoredDecisions(stored.spec ?? (await upgradeSpec(stored, request, listings)), stored);
+      : (stored.spec ?? (await upgradeSpec(stored, request, listings)));
   const found = await findFiles(spec, request, listings);
   const plan =
     found === undefined
       ? await relocate(spec, request, listings)
       : planOf(spec, found, request, listings);
-  return { ...request, ...plan };
+  return { ...request, ...(await withTestFiles(plan, request, tableRulesOf(stored))) };
 }
 
 /**
@@ -62,8 +63,9 @@ async function relocate(
   const request = { ...given, fields, holdOut, groupBy, isPrivate };
   const guessed = await inferFilesAt(request, listings);
   const found = await findGuessed(guessed, request, listings);
+  const kind = spec.reader.kind === 'pixel-table' ? 'table' : spec.reader.kind;
   const reader =
-    readerKindOf(guessed.files, request) === spec.reader.kind
+    readerKindOf(guessed.files, request) === kind
       ? spec.reader
       : await inferReader(guessed, found, request, listings);
   return planOf({ ...spec, files: guessed.files, reader }, found, given, listings);

@@ -6,7 +6,9 @@ import { LockstepError, portablePath, type Recipe } from '@lockstep/shared';
 import { type Dataset, fieldBytes } from './common/dataset.ts';
 import { numbersIn } from './common/reading.ts';
 import { sentenceOf } from './common/understanding.ts';
-import { loadDataset, type PlanRequest } from './plan-data.ts';
+import { newestReading } from './common/former-rules.ts';
+import { fromStored, type StoredData, toStored } from './legacy/stored-data.ts';
+import { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 
 export function npy(type: string, shape: readonly number[], elements: NodeJS.TypedArray): Buffer {
   const text = `{'descr': '${type}', 'fortran_order': False, 'shape': (${shape.map((size) => `${size},`).join(' ')}), }`;
@@ -76,6 +78,14 @@ export function valuesOf(
   const ids = Uint32Array.from({ length: dataset.count }, (_, id) => id);
   dataset.read(name, ids, out);
   return [...numbersIn(field.dtype, out)];
+}
+
+/** Loads a data set, with what a new run on it stores. */
+export async function loadAsRun(request: PlanRequest): Promise<Dataset & { stored: StoredData }> {
+  const plan = await planData(request);
+  const dataset = await loadDataset(plan);
+  const data = toStored({ reading: newestReading, decisions: [], spec: plan.spec });
+  return { ...dataset, stored: fromStored({ data: JSON.parse(JSON.stringify(data)) }) };
 }
 
 export const textRecipe = (length: number, classes = 256): Recipe =>

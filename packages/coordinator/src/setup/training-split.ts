@@ -10,6 +10,8 @@ import {
 } from '@lockstep/shared';
 import {
   choicesAsIn,
+  type DatasetSpec,
+  knownTableOf,
   type DataRequest,
   type Dataset,
   type Listings,
@@ -59,6 +61,7 @@ export function createTrainingSplit(
   log: Logger,
 ): TrainingSplit {
   let dataset: Dataset | undefined;
+  let spec: DatasetSpec | undefined;
   const open = async (
     options: DataFlags,
     needs: Pick<Needs, 'target' | 'columns'> = { target: true },
@@ -79,7 +82,10 @@ export function createTrainingSplit(
       ...sizes,
       largestPicture,
     };
-    return (dataset ??= await loadDataset(await planData(request, listings), { say: log }));
+    if (dataset !== undefined) return dataset;
+    const plan = await planData(request, listings);
+    spec = plan.spec;
+    return (dataset = await loadDataset(plan, { say: log }));
   };
   const close = (): void => {
     dataset?.close();
@@ -99,7 +105,7 @@ export function createTrainingSplit(
         medium: chooseMedium(needs, settings, earlier),
       };
       const first = await open(sized, needs, sizes);
-      const choices = before === undefined ? {} : tableOptionsAsIn(before, first, sized);
+      const choices = before === undefined ? {} : tableOptionsAsIn(before, first, spec!, sized);
       const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
       if (Object.keys(choices).length === 0) return { dataset: first, filledIn };
       log(describeInherited(before!, choices));
@@ -118,14 +124,16 @@ export function createTrainingSplit(
 function tableOptionsAsIn(
   { about }: EarlierRun,
   table: Dataset,
+  { reader }: DatasetSpec,
   options: DataFlags,
 ): { target?: string; columns?: string } {
+  if (reader.kind !== 'table') return {};
   if (
     tableChoicesOf(options).target !== undefined &&
     table.fields.find(({ isTarget }) => isTarget)?.name !== about.given?.target?.field
   )
     return {};
-  const { target, columns } = choicesAsIn(about.data ?? {}, table);
+  const { target, columns } = choicesAsIn(knownTableOf(about.data), reader);
   // In a private run, how a row is read may not depend on the other rows.
   const keepsTypes =
     columns !== undefined && options.columns === undefined && options.epsilon === undefined;

@@ -1,18 +1,13 @@
 /** Chooses the chats that are held out, independently of the run's seed. */
 import { permutation, streams } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
-import {
-  decisionOnGroups,
-  fewestGuessedGroups,
-  groupByOf,
-  heldOutGroups,
-  noGroups,
-} from '../common/groups.ts';
-import { hashOfContent, heldOutByContent, readsIndependently } from '../common/private-reading.ts';
+import type { ReadOptions } from '../common/data-request.ts';
+import { decisionOnGroups, heldOutGroups, noGroups } from '../common/groups.ts';
+import { hashOfContent, heldOutByContent } from '../common/private-reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import type { Chat } from './read-examples.ts';
 import type { Sequence } from './sequences.ts';
+import type { ChatsSpec } from './spec.ts';
 
 /**
  * The test split, if it has no files of its own: this part of the chats, at most so many, and none
@@ -21,13 +16,14 @@ import type { Sequence } from './sequences.ts';
 const usualTestSplit = { part: 0.1, most: 500, from: 10 };
 
 /** The value of `--group-by` for chats that are the same up to their first learned answer. */
-const byPrompt = 'prompt';
+export const byPrompt = 'prompt';
 
 /** The field of the records that names their group, if one does. */
-export function groupFieldOf(request: DataRequest): string | undefined {
-  const groupBy = groupByOf(request);
+export function groupFieldOf(groupBy: string | undefined): string | undefined {
   return groupBy === byPrompt || groupBy === noGroups ? undefined : groupBy;
 }
+
+export type Grouping = Pick<ChatsSpec, 'groupBy' | 'hasFewPrompts'>;
 
 export interface ChatSplits {
   readonly training: Chat[];
@@ -38,16 +34,19 @@ export interface ChatSplits {
 }
 
 /** Throws `data-invalid` if `--group-by` names no field, or finds too few groups. */
-export function splitChats(chats: readonly Chat[], request: DataRequest): ChatSplits {
-  const isIndependent = readsIndependently(request);
-  const share = request.holdOut ?? usualTestSplit.part;
-  const decision = decideGroups(chats, groupByOf(request), isIndependent);
-  const groupBy = decision.value as string;
+export function splitChats(
+  chats: readonly Chat[],
+  grouping: Grouping,
+  { holdOut, isIndependent }: Pick<ReadOptions, 'holdOut' | 'isIndependent'>,
+): ChatSplits {
+  const { groupBy } = grouping;
+  const share = holdOut ?? usualTestSplit.part;
+  const decision = describeGroups(chats, grouping, isIndependent);
   // In this order, a file that is sorted by its answers does not give rows of equal answers.
   const ordered = isIndependent
     ? chats
     : Array.from(permutation(0, streams.permutation, 0, chats.length), (index) => chats[index]!);
-  const count = countToHoldOut(chats.length, request.holdOut);
+  const count = countToHoldOut(chats.length, holdOut);
   const isHeldOut =
     groupBy !== noGroups
       ? heldOutGroups(keysOf(ordered, groupBy), isIndependent ? share : count / chats.length, {
@@ -74,17 +73,21 @@ function countToHoldOut(chats: number, holdOut: number | undefined): number {
   return chats < from ? 0 : Math.min(most, Math.round(part * chats));
 }
 
-function decideGroups(
+/** Throws `data-invalid` if the chats have no groups, or a single one. */
+function describeGroups(
   chats: readonly Chat[],
-  given: string | undefined,
+  { groupBy, hasFewPrompts }: Grouping,
   isIndependent: boolean,
 ): Decision {
-  const hasPairs = chats[0]!.sequences[0]!.rejected !== undefined;
-  const noun = hasPairs ? 'pairs' : 'chats';
-  const singly = decisionOnGroups(noGroups, 'Each sample is held out by itself.');
-  // A private run may not count prompts, and chats often have a single one: "Write a report."
-  const groupBy = given ?? (isIndependent && !hasPairs ? noGroups : byPrompt);
-  if (groupBy === noGroups) return singly;
+  const noun = chats[0]!.sequences[0]!.rejected === undefined ? 'chats' : 'pairs';
+  if (hasFewPrompts) {
+    const summary = `The ${noun} have too few different prompts to hold some out, so held-out ${noun} share theirs with training.`;
+    return {
+      ...decisionOnGroups(noGroups, summary),
+      isObvious: chats.length < usualTestSplit.from,
+    };
+  }
+  if (groupBy === noGroups) return decisionOnGroups(noGroups, 'Each sample is held out by itself.');
   if (groupBy !== byPrompt && chats.every(({ group }) => group === undefined))
     refuseData(
       `--group-by ${groupBy}: no record has a value in this field, such as ${chats[0]!.place}. Give the name of a field, prompt, or none.`,
@@ -92,14 +95,6 @@ function decideGroups(
   const together = `The ${noun} with the same ${groupBy} are a group, which is held out whole`;
   if (isIndependent) return decisionOnGroups(groupBy, `${together}.`);
   const { size } = new Set(keysOf(chats, groupBy));
-  if (given === undefined && size === chats.length) return singly;
-  if (given === undefined && size < fewestGuessedGroups) {
-    const summary = `The ${noun} have too few different prompts to hold some out, so held-out ${noun} share theirs with training.`;
-    return {
-      ...decisionOnGroups(noGroups, summary),
-      isObvious: chats.length < usualTestSplit.from,
-    };
-  }
   if (size === 1)
     refuseData(
       `--group-by ${groupBy}: all ${noun} are one group, so none can be held out. Give another field, or none.`,
@@ -108,7 +103,7 @@ function decideGroups(
 }
 
 /** Each key follows from its chat alone. Pieces of text, and chats without a group, stand alone. */
-function keysOf(chats: readonly Chat[], groupBy: string): string[] {
+export function keysOf(chats: readonly Chat[], groupBy: string): string[] {
   return chats.map((chat) => {
     const { tokens, counts } = chat.sequences[0]!;
     const key =

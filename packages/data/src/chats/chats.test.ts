@@ -15,6 +15,7 @@ import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { chatFormatOf } from './chat-format.ts';
 import { type Conversation, exampleOf, unreadFields } from './conversation.ts';
 import { cutToFit, fieldsOfRow, pack } from './packing.ts';
+import { newRules } from './rules.ts';
 import { marked, sequencesOf } from './sequences.ts';
 import fc from 'fast-check';
 
@@ -407,5 +408,8 @@ test('fields that are not learned are named', () => {
 test('a chat with the label false is not learned, but by a run of 0.7.0', () => {
   const record = { messages: turns('Q', 'no'), label: false };
   assert.equal(exampleOf(record, 'line 1').remark, 'disliked');
-  assert.equal(exampleOf(record, 'line 1', { learnsDisliked: true }).remark, undefined);
+  assert.equal(
+    exampleOf(record, 'line 1', { rules: { ...newRules, skipsDisliked: false } }).remark,
+    undefined,
+  );
 });

@@ -48,8 +48,6 @@ export interface RecordOptions {
   /** `--fields`, such as `prompt=review,completion=stars`. */
   readonly renames?: string | undefined;
   readonly rules?: ChatRules;
-  /** Whether a whole chat with the label false is learned. */
-  readonly learnsDisliked?: boolean;
   /** Whether the recipe learns from pairs, which `pairOf` reads. */
   readonly hasPairs?: boolean;
 }
@@ -127,10 +125,11 @@ const isAnswered = (turns: unknown): boolean =>
 
 /** Undefined if the record has neither a chat nor a text. */
 function exampleIn(record: Json, place: string, reading: RecordOptions): Example | undefined {
-  const { rules = newRules, learnsDisliked = false } = reading;
+  const { rules = newRules } = reading;
   const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
   const isRated =
-    'completion' in record || (conversationNames.some((name) => name in record) && !learnsDisliked);
+    'completion' in record ||
+    (conversationNames.some((name) => name in record) && rules.skipsDisliked);
   const disliked = record['label'] === false && isRated ? { remark: 'disliked' as const } : {};
   const turns = turnsOf(record, place, rules);
   if (turns === undefined) {

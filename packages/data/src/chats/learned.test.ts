@@ -647,7 +647,9 @@ test('pairs are read in their usual forms, and only what follows their common pr
       { prompt: 'Q', chosen: 'A', rejected: '' },
     ),
   );
-  const { format, chats, remarks, unread } = await readExamples([path], model, { hasPairs: true });
+  const { format, chats, remarks, unread } = await readExamples([{ path }], model, {
+    hasPairs: true,
+  });
   const shown = chats.map(({ sequences: [pair] }) =>
     [pair!, pair!.rejected!].map((each) => marked(format, each).replaceAll(/<\|\w+\|>|\\n/g, '')),
   );

@@ -130,9 +130,12 @@ const ranked = Array.from({ length: 120 }, (_, row) => ({
   user: `U${row % 12}`,
 }));
 const chatsOf = async (records: readonly object[], groupField?: string) =>
-  (await readExamples([await fileOf(records)], tokenizer, { hasPairs: true, groupField })).chats;
-const split = (chats: readonly Chat[], more: Partial<DataRequest> = {}) =>
-  splitChats(chats, { path: '', split: 'train', holdOut: 0.25, ...more });
+  (await readExamples([{ path: await fileOf(records) }], tokenizer, { hasPairs: true, groupField }))
+    .chats;
+const split = (
+  chats: readonly Chat[],
+  { groupBy = 'prompt', isPrivate = false }: Partial<DataRequest> = {},
+) => splitChats(chats, { groupBy }, { holdOut: 0.25, isIndependent: isPrivate });
 
 test('the pairs of a prompt, or of a field, are held out together', async () => {
   const chats = await chatsOf(ranked, 'user');

@@ -1,12 +1,11 @@
 /** Reads files of chats and of plain text, and turns them into tokens. */
 import { stat } from 'node:fs/promises';
 import type { Logger } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { hasRecords } from '../common/file-kinds.ts';
 import { readText } from '../common/text-reader.ts';
 import { recordsOf } from '../tables/records.ts';
-import { keeps } from '../common/former-rules.ts';
+import type { TextFile } from '../text/spec.ts';
 import { readTokenizer } from '../text/stored-tokenizer.ts';
 import { type ChatFormat, chatFormatOf, readTokenizerConfig } from './chat-format.ts';
 import {
@@ -23,7 +22,6 @@ import { exactParquetValue, isObject, jsonText, parseExactly } from './exact-jso
 import { piecesOfFormatted } from './formatted-text.ts';
 import { isLearned, withMarks } from './marks.ts';
 import { type Remark, type RemarkKind, remarkOn, type Remarks } from './remarks.ts';
-import { rulesOf } from './rules.ts';
 import { type Sequence, sequencesOf, sequencesOfPieces } from './sequences.ts';
 
 export interface Chat {
@@ -67,37 +65,25 @@ interface FileReading extends RecordOptions {
 
 /** Throws `data-invalid`. */
 export async function readExamples(
-  paths: readonly string[],
+  files: readonly TextFile[],
   tokenizer: string,
-  {
-    fields,
-    understood,
-    hasPairs = false,
-    groupField,
-  }: Pick<DataRequest, 'fields' | 'understood'> & Pick<FileReading, 'hasPairs' | 'groupField'>,
+  reading: FileReading,
   say?: Logger,
 ): Promise<Examples> {
   const stored = await readTokenizer(tokenizer);
-  const reading = {
-    renames: fields,
-    rules: rulesOf(understood),
-    learnsDisliked: keeps(understood, 'learnsDislikedChats'),
-    hasPairs,
-    groupField,
-  };
   const stamps = await Promise.all(
-    paths.map((path) => stat(path).then(({ size, mtimeMs }) => [path, size, mtimeMs], String)),
+    files.map((file) => stat(file.path).then(({ size, mtimeMs }) => [file, size, mtimeMs], String)),
   );
   const key = JSON.stringify([stamps, stored.sha256, await readTokenizerConfig(stored), reading]);
   if (!latest.has(key)) {
     if (latest.size === 2) latest.delete(latest.keys().next().value!);
-    latest.set(key, tokenized(paths, await chatFormatOf(stored, reading.rules), reading, say));
+    latest.set(key, tokenized(files, await chatFormatOf(stored, reading.rules), reading, say));
   }
   return latest.get(key)!;
 }
 
 async function tokenized(
-  paths: readonly string[],
+  files: readonly TextFile[],
   format: ChatFormat,
   reading: FileReading,
   say?: Logger,
@@ -107,49 +93,36 @@ async function tokenized(
   const remarks: Remarks = new Map();
   const shapes = new Set<string>();
   const unread = new Set<string>();
-  let tokenCount = 0;
+  const count = createTokenCounter(files[0]!.path);
+  const readOne = reading.hasPairs ? readPair : readRecord;
   let recordCount = 0;
   let firstValue: unknown;
-  const count = (tokens: ArrayLike<number>): void => {
-    tokenCount += tokens.length;
-    if (tokenCount > maximumTokens)
-      refuseData(
-        `${paths[0]}: the data has more than ${maximumTokens} tokens, the most for fine-tuning. Give --data a part of it.`,
-      );
-  };
   const addText = async (pieces: AsyncIterable<string> | readonly string[]): Promise<void> => {
     const tokens = await tokensOfText(format, pieces, count);
     if (tokens !== undefined) texts.push(tokens);
   };
-  for (const path of paths) {
+  const addRecord = async (value: unknown, place: string): Promise<void> => {
+    firstValue ??= value;
+    const read = readOne(format, value, place, reading, remarkOn(remarks, place));
+    const isNewShape = shapes.size < mostShapes && shapes.size < shapes.add(shapeOf(value)).size;
+    if (read === undefined) return;
+    if (isNewShape) for (const name of unreadFields(value, reading)) unread.add(name);
+    if (typeof read === 'string') return addText([read]);
+    chats.push({ ...read, group: groupIn(value, reading.groupField) });
+    for (const { tokens } of read.sequences) count(tokens);
+  };
+  for (const file of files) {
+    const { path } = file;
     if (!hasRecords(path) && reading.hasPairs)
       refuseData(
         `${path} is plain text, and the recipe learns from pairs of answers. ${pairAdviceFor()}`,
       );
     if (!hasRecords(path)) await addText(readText(path));
     else
-      for await (const { value, place } of recordsWithGaps(path, format)) {
+      for await (const { value, place } of recordsWithGaps(file, format)) {
         if ((recordCount += 1) % recordsPerReport === 0)
           say?.(`Tokenized ${recordCount} records of ${path}.`);
-        firstValue ??= value;
-        const read = (reading.hasPairs ? readPair : readRecord)(
-          format,
-          value,
-          place,
-          reading,
-          remarkOn(remarks, place),
-        );
-        if (
-          shapes.size < mostShapes &&
-          shapes.size < shapes.add(shapeOf(value)).size &&
-          read !== undefined
-        )
-          for (const name of unreadFields(value, reading)) unread.add(name);
-        if (typeof read === 'string') await addText([read]);
-        else if (read !== undefined) {
-          chats.push({ ...read, group: groupIn(value, reading.groupField) });
-          for (const { tokens } of read.sequences) count(tokens);
-        }
+        await addRecord(value, place);
       }
   }
   const unpaired = remarks.get('no rejected');
@@ -159,6 +132,18 @@ async function tokenized(
     );
   if (reading.groupField !== undefined) unread.delete(reading.groupField);
   return { format, chats, texts, remarks, unread: [...unread] };
+}
+
+/** The counter throws `data-invalid` once it has got too many tokens. `path` is for the message. */
+function createTokenCounter(path: string): (tokens: ArrayLike<number>) => void {
+  let total = 0;
+  return ({ length }) => {
+    total += length;
+    if (total > maximumTokens)
+      refuseData(
+        `${path}: the data has more than ${maximumTokens} tokens, the most for fine-tuning. Give --data a part of it.`,
+      );
+  };
 }
 
 function groupIn(record: unknown, field: string | undefined): string | undefined {
@@ -178,12 +163,15 @@ const shapeOf = (value: unknown): string =>
  * The records of a file. A field that the first has and another lacks is null there, as in a table:
  * an answer may be missing so.
  */
-async function* recordsWithGaps(path: string, { rules }: ChatFormat): ReturnType<typeof recordsOf> {
+async function* recordsWithGaps(
+  file: TextFile,
+  { rules }: ChatFormat,
+): ReturnType<typeof recordsOf> {
   let gaps: Readonly<Record<string, null>> | undefined;
   const exactly = rules.keepsNumbers
     ? { parse: parseExactly, parquetValue: exactParquetValue }
     : undefined;
-  for await (const { value, place } of recordsOf(path, undefined, exactly)) {
+  for await (const { value, place } of recordsOf(file.path, file, exactly)) {
     const isFilled = rules.skipsBlankAnswers && isObject(value);
     if (isFilled) gaps ??= Object.fromEntries(Object.keys(value).map((name) => [name, null]));
     yield { value: isFilled ? { ...gaps, ...value } : value, place };

@@ -3,7 +3,7 @@
  * to how many, where first, and what to do.
  */
 import { nameFirst } from '@lockstep/shared';
-import type { Decision, DataDecisions } from '../common/understanding.ts';
+import type { Decision } from '../common/understanding.ts';
 
 const otherTemplate = 'put a chat_template.jinja that writes it beside the tokenizer';
 
@@ -166,19 +166,13 @@ export function remarkOn(remarks: Remarks, place: string): Remark {
   };
 }
 
-const topicOf = (kind: RemarkKind): string => `chats: ${kind}`;
-
-/** Whether a remark applied to the chats of a run. */
-export const wasRemarked = ({ decisions }: DataDecisions, kind: RemarkKind): boolean =>
-  decisions.some(({ topic }) => topic === topicOf(kind));
-
 export function decisionsOf(remarks: Remarks): Decision[] {
   return [...remarks].map(([kind, { count, first, names }]) => {
     const [isWarning, what, advice]: readonly [boolean, string, string?] = sentences[kind];
     const named = names.size === 0 ? '' : `: ${nameFirst([...names], 8)}`;
     const where = count === 1 ? first : `${count} records, first ${first}`;
     return {
-      topic: topicOf(kind),
+      topic: `chats: ${kind}`,
       summary: `${what}${named} (${where}).${advice === undefined ? '' : ` ${advice}.`}`,
       isWarning,
     };

@@ -3,13 +3,12 @@
  * change no run that has begun.
  */
 import { z } from 'zod';
-import { storedValue, type DataDecisions } from '../common/understanding.ts';
 
 const names = z.array(z.string()).default([]);
 const rule = z.boolean().default(false);
 
 /** A rule that a run has not stored is off. */
-const rulesSchema = z.object({
+export const rulesSchema = z.object({
   /** Fields of an answer that hold its reasoning. */
   reasoningFields: names,
   /** Fields of a record that hold the reasoning for its last answer, in lower case. */
@@ -57,6 +56,8 @@ const rulesSchema = z.object({
   readsPromptOnce: rule,
   /** Whether `--fields` keeps a record's system prompt, history and tools. */
   keepsContext: rule,
+  /** Whether a whole chat with the label false is left out, as such a completion always is. */
+  skipsDisliked: rule,
 });
 
 export type ChatRules = Readonly<z.infer<typeof rulesSchema>>;
@@ -114,25 +115,5 @@ export const newRules: ChatRules = {
   prefersChosen: true,
   readsPromptOnce: true,
   keepsContext: true,
+  skipsDisliked: true,
 };
-
-/** The facts about its chats that a run stores. */
-const storedSchema = z.object({
-  /** The system prompt that all of them have. */
-  system: z.string().optional(),
-  rules: rulesSchema.optional(),
-});
-
-export type StoredChats = z.infer<typeof storedSchema>;
-
-/** `understood`: what a stored run understood of its data; undefined for a new run. */
-export function rulesOf(understood: DataDecisions | undefined): ChatRules {
-  return understood === undefined
-    ? newRules
-    : (storedValue(understood, 'chats', storedSchema)?.rules ?? rulesSchema.parse({}));
-}
-
-/** The system prompt that all chats of a run have, if there is one: the model expects it. */
-export function systemPromptOf(understood: DataDecisions): string | undefined {
-  return storedValue(understood, 'chats', storedSchema)?.system;
-}

@@ -1,10 +1,9 @@
 /** The facts that other programs need to write prompts as training did. */
-import type { DataDecisions } from '../common/understanding.ts';
 import type { ChatFormat, TokenizerConfig } from './chat-format.ts';
 import type { Conversation } from './conversation.ts';
 import { withReasoningPlaced } from './reasoning.ts';
-import { type RemarkKind, wasRemarked } from './remarks.ts';
 import { type ThoughtTags, usualTags } from './rules.ts';
+import type { KnownChats } from './spec.ts';
 import { callsAsTextInJinja, resultsAsTextInJinja, withCallsPlaced } from './tool-calls.ts';
 
 export interface ServedChat {
@@ -21,13 +20,13 @@ export interface ServedChat {
 }
 
 /**
- * Undefined for a model without a chat template. `understood`: what the run understood of its
+ * Undefined for a model without a chat template. `chats`: what the run knows of its
  * chats, if that may be published.
  */
 export function servedChatOf(
   format: ChatFormat,
   { chat_template: given }: TokenizerConfig,
-  understood: DataDecisions | undefined,
+  { hasCallsAsText = false, hasReasoningInTags = false }: KnownChats = {},
 ): ServedChat | undefined {
   const named = (wanted: string): string | undefined =>
     Array.isArray(given) ? given.find(({ name }) => name === wanted)?.template : undefined;
@@ -36,9 +35,6 @@ export function servedChatOf(
   if (!usual) return undefined;
   const own =
     forTools === undefined ? usual : `{% if tools %}${forTools}{% else %}${usual}{% endif %}`;
-  const has = (kind: RemarkKind): boolean =>
-    understood !== undefined && wasRemarked(understood, kind);
-  const hasCallsAsText = has('tool calls as text');
   const place = 'A chat for the export';
   const ignore = (): void => {};
   return {
@@ -54,6 +50,6 @@ export function servedChatOf(
       );
     },
     callsTools: hasCallsAsText || format.templateWords.has('tool_calls'),
-    thoughtTags: format.reasoning?.tags ?? (has('reasoning in tags') ? usualTags : undefined),
+    thoughtTags: format.reasoning?.tags ?? (hasReasoningInTags ? usualTags : undefined),
   };
 }

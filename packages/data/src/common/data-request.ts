@@ -9,7 +9,6 @@ import type {
 } from '@lockstep/shared';
 import type { ClassOrder } from './class-order.ts';
 import type { Split } from './dataset.ts';
-import type { DataDecisions } from './understanding.ts';
 
 /** `none`: neither splits nor classes, but albums, whose images are read together. */
 export type FolderMeaning = 'auto' | 'splits' | 'classes' | 'none';
@@ -67,17 +66,13 @@ export interface DataChoices {
   readonly captions?: string | undefined;
   /** `--hold-out`: the share of the training samples that becomes the test split. */
   readonly holdOut?: number | undefined;
-  /** `--group-by`: what makes samples a group, which is held out whole. See `groupByOf`. */
+  /** `--group-by`: what makes samples a group, which is held out whole. */
   readonly groupBy?: string | undefined;
   /**
    * For differential privacy: how a sample is read may not depend on the others. Chats are not
    * packed, and the recipe numbers categories.
    */
   readonly isPrivate?: boolean | undefined;
-  /**
-   * The decisions of a stored run about its data. Readers follow them instead of guessing again.
-   */
-  readonly understood?: DataDecisions | undefined;
 }
 
 /** The choices about music, sound or video for a recipe function that has yet to be called. */
@@ -106,7 +101,7 @@ export interface DataRequest extends DataChoices {
   readonly earlierImages?: RealSpec | undefined;
   /**
    * The order of classes, for a new run that goes on from an earlier one. A stored run has it in
-   * `understood`.
+   * its spec.
    */
   readonly classOrder?: ClassOrder | undefined;
   /** `--fields`: new names for fields. `image=x,label=y` reads the field x as `image`. */

@@ -5,7 +5,6 @@ import {
   elementCount,
   type MediumFormat,
   type NumberFormat,
-  type Recipe,
   sha256,
 } from '@lockstep/shared';
 import type { Decision } from './understanding.ts';
@@ -136,11 +135,6 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
    * The `hashOfContent` of a sample as its file has it, for the rows of a table in a private run.
    */
   readonly hashOf?: (id: number) => number;
-  /**
-   * Cuts text that was opened without a recipe into samples as long as the recipe reads. Throws
-   * `data-invalid`.
-   */
-  readonly cutFor?: (recipe: Recipe) => Dataset;
   close(): void;
 }
 

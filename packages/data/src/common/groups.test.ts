@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { formerGroupBy } from '../legacy/stored-data.ts';
 import { newestReading } from './former-rules.ts';
-import { decisionOnGroups, groupByOf, heldOutGroups } from './groups.ts';
+import { heldOutGroups } from './groups.ts';
 
 const keysOf = (groups: number, sizeOf: (group: number) => number): string[] =>
   Array.from({ length: groups }, (_, group) =>
@@ -53,10 +54,10 @@ test('in a private run, one more sample moves no other', () => {
     );
 });
 
-test('a stored run keeps its groups, and one of 0.8.0 has none', () => {
-  const decisions = [decisionOnGroups('fold', '')];
-  assert.equal(groupByOf({}), undefined);
-  assert.equal(groupByOf({ groupBy: 'user' }), 'user');
-  assert.equal(groupByOf({ understood: { reading: newestReading, decisions } }), 'fold');
-  assert.equal(groupByOf({ understood: { reading: 6, decisions: [] } }), 'none');
+test('a run of a former release keeps its groups, and one of 0.8.0 has none', () => {
+  const decisions = [{ topic: 'groups', summary: '', value: 'fold' }];
+  const flags = { groupBy: 'user' };
+  assert.equal(formerGroupBy({ reading: newestReading, decisions: [] }, flags), 'user');
+  assert.equal(formerGroupBy({ reading: newestReading, decisions }, flags), 'fold');
+  assert.equal(formerGroupBy({ reading: 6, decisions: [] }, flags), 'none');
 });

@@ -2,13 +2,11 @@
  * Holds out whole groups of samples: the slices of a recording, the pairs of a prompt, the rows of
  * a person. A held-out sample with a relative in training measures memory, not generalization.
  */
-import { z } from 'zod';
 import type { DataChoices } from './data-request.ts';
 import type { Dataset } from './dataset.ts';
-import { keeps } from './former-rules.ts';
 import { hashOfContent } from './private-reading.ts';
 import { refuseData } from './refuse-data.ts';
-import { type Decision, storedValue } from './understanding.ts';
+import type { Decision } from './understanding.ts';
 
 /** The value of `--group-by` that makes each sample a group of its own. */
 export const noGroups = 'none';
@@ -18,21 +16,11 @@ export const fewestGuessedGroups = 10;
 
 export const groupsTopic = 'groups';
 
-/**
- * Returns the grouping as a value of `--group-by`: the one that the run has stored, or else the
- * option. Undefined if the reader is to guess.
- */
-export function groupByOf({ groupBy, understood }: DataChoices): string | undefined {
-  if (keeps(understood, 'splitsGroups')) return noGroups;
-  return storedValue(understood, groupsTopic, z.string()) ?? groupBy;
-}
-
-/** Tells the log what a group is, and stores `groupBy` for `groupByOf`. */
+/** Tells the log what a group is. */
 export const decisionOnGroups = (groupBy: string, summary: string): Decision => ({
   topic: groupsTopic,
   summary,
   option: '--group-by',
-  value: groupBy,
   isObvious: groupBy === noGroups,
 });
 

@@ -3,7 +3,6 @@
  * sample must not change how any other is read, nor the split that it is in.
  */
 import { hash } from 'node:crypto';
-import type { DataRequest } from './data-request.ts';
 import type { Decision } from './understanding.ts';
 
 /**
@@ -15,15 +14,6 @@ export const independentReading: Decision = {
   summary: 'Each sample is read and split independently of the others.',
   isObvious: true,
 };
-
-export function readsIndependently({
-  isPrivate,
-  understood,
-}: Pick<DataRequest, 'isPrivate' | 'understood'>): boolean {
-  return understood === undefined
-    ? isPrivate === true
-    : understood.decisions.some(({ topic }) => topic === independentReading.topic);
-}
 
 /** A hash of a sample's content, as a number from 0 to below 1. */
 export const hashOfContent = (content: string | Uint8Array): number =>

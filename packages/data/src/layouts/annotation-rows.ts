@@ -10,6 +10,7 @@ import type { ListedFile } from '../common/file-list.ts';
 import { readingFrom, refuseData } from '../common/refuse-data.ts';
 import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
+import { inferRecordFormat } from '../tables/infer-format.ts';
 import { recordsOf } from '../tables/records.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -52,7 +53,8 @@ export async function* rowsOf(
         endings,
       );
   }
-  for await (const { value } of recordsOf(file.path)) if (isRow(value)) yield value;
+  const format = await inferRecordFormat(file.path);
+  for await (const { value } of recordsOf(file.path, format)) if (isRow(value)) yield value;
 }
 
 /** Reads a list. `names`: those of its last columns, if it begins with two lines about itself. */

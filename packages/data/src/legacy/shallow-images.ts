@@ -14,7 +14,9 @@ import { wordsOfName } from '../layouts/file-names.ts';
 import { areCaptions } from '../layouts/infer-captions.ts';
 import { createClassIndex } from '../layouts/sample-set.ts';
 import type { ListedSplit } from '../loading/spec.ts';
+import { inferRecordFormat } from '../tables/infer-format.ts';
 import { recordsOf } from '../tables/records.ts';
+import { tableRulesOf } from './tables.ts';
 
 const holdsPictures = ({ files }: Folder): boolean => files.some(isPicture);
 const withoutEnding = (name: string): string => name.slice(0, name.length - extname(name).length);
@@ -161,7 +163,9 @@ async function rowsOf(
   const folder = dirname(table);
   const own = `../${basename(directory)}/`;
   let [name, caption]: (string | undefined)[] = [];
-  for await (const { value } of recordsOf(join(directory, table), run)) {
+  const path = join(directory, table);
+  const format = await inferRecordFormat(path, tableRulesOf(run));
+  for await (const { value } of recordsOf(path, format)) {
     const record = Object(value) as Readonly<Record<string, unknown>>;
     const among = (names: RegExp): string | undefined =>
       Object.keys(record).find((each) => names.test(each.toLowerCase().replaceAll(/[^a-z]/g, '')));

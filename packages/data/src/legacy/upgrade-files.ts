@@ -17,7 +17,7 @@ import {
 } from '../layouts/spec.ts';
 import { splitOf, trainingSplitOf } from '../layouts/splits.ts';
 import type { Survey } from '../layouts/survey.ts';
-import { tableRulesOf } from '../loading/bridge.ts';
+import { tableRulesOf } from './tables.ts';
 import { inferFiles, inferLayoutOf, inferSelection } from '../loading/infer-files.ts';
 import { type Search, searchFor, type SearchRules } from '../loading/infer-search.ts';
 import { type GuessedFiles, inferOneFile, inferSplits } from '../loading/infer-splits.ts';

@@ -10,7 +10,6 @@ import type { Listings } from '../common/listings.ts';
 import { type FormerRun, storedValue } from '../common/understanding.ts';
 import { unusableSchema } from '../common/unusable-files.ts';
 import { sizeGiven } from '../images/picture-size.ts';
-import { upgradeChats, upgradeTable, upgradeText } from '../loading/bridge.ts';
 import type { Found } from '../loading/find-files.ts';
 import { textsOfSplit } from '../loading/find-splits.ts';
 import { searchFor } from '../loading/infer-search.ts';
@@ -20,6 +19,8 @@ import { type DatasetSpec, datasetSpecSchema, type ReaderSpec } from '../loading
 import { inferFormat } from '../media/infer-media.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
 import { wasIndependent } from './stored-data.ts';
+import { upgradeTable } from './tables.ts';
+import { upgradeChats, upgradeText } from './texts.ts';
 import { upgradeFiles } from './upgrade-files.ts';
 
 /** Throws `data-invalid`, `config-invalid` or `disk`. */
@@ -49,7 +50,8 @@ async function upgradeReader(
   const kind = readerKindOf(files, request);
   if (found.kind === 'splits') {
     if (kind === 'text') return upgradeText(run, textsOfSplit(found, 'train'), request);
-    if (kind === 'chats') return upgradeChats(run, textsOfSplit(found, 'train'), request);
+    if (kind === 'chats')
+      return upgradeChats(run, textsOfSplit(found, 'train'), request, listings.say);
     if (kind !== 'table') return upgradeArrays(run);
     const tables = await tableFilesOf(found, testsBeside, listings);
     return upgradeTable(run, tables, searchFor(request, request.path!, listings));

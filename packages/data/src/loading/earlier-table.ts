@@ -3,8 +3,7 @@
  * target.
  */
 import type { TableChoices } from '../common/data-request.ts';
-import type { Dataset } from '../common/dataset.ts';
-import { schemaOf } from '../tables/table-dataset.ts';
+import type { KnownTable } from '../tables/spec.ts';
 import { type ColumnSchema, findColumns, targetOf } from '../tables/table-schema.ts';
 
 const typeOf = ({ role, type }: ColumnSchema): string => (role === 'ignored' ? 'ignore' : type);
@@ -14,11 +13,11 @@ const typeOf = ({ role, type }: ColumnSchema): string => (role === 'ignored' ? '
  * Empty if they have them.
  */
 export function choicesAsIn(
-  earlier: Pick<Dataset, 'decisions'>,
-  table: Dataset,
+  earlier: KnownTable,
+  table: KnownTable,
 ): Pick<TableChoices, 'target' | 'columns'> {
-  const before = schemaOf(earlier);
-  const now = schemaOf(table);
+  const before = earlier.schema;
+  const now = table.schema;
   // Without a target, nothing is left out, and whole numbers are no classes.
   if (
     before === undefined ||

@@ -61,10 +61,7 @@ for (const [name, [files, kind, why]] of Object.entries(cases)) {
     await writeFiles(path, files);
     assert.deepEqual(await describeData(join(path, 'data')), { kind, why });
     const dataset = await loadDataset({ path: join(path, 'data'), split: 'train' });
-    assert.equal(
-      dataset.cutFor !== undefined || dataset.fields[0]!.name === 'tokens',
-      kind === 'text',
-    );
+    assert.equal(dataset.fields[0]!.name === 'tokens', kind === 'text');
     dataset.close();
   });
 }

@@ -7,7 +7,7 @@ import type { ListedFile } from '../common/file-list.ts';
 import type { Folder } from '../common/folder.ts';
 import type { Listings } from '../common/listings.ts';
 import { mediumOf } from '../media/recipe-medium.ts';
-import { currentTableRules, type TableRules } from './bridge.ts';
+import { currentTableRules, type TableRules } from '../tables/infer-rules.ts';
 import type { SplitFiles } from './find-splits.ts';
 import type { NamedSplits } from './spec.ts';
 

@@ -4,13 +4,15 @@
  */
 import { dirname, join } from 'node:path';
 import { inferArrays } from '../arrays/infer-arrays.ts';
+import { inferChats } from '../chats/infer-chats.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { inferImages } from '../images/infer-images.ts';
 import { inferMedia } from '../media/infer-media.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
-import { inferChats, inferTable, inferText } from './bridge.ts';
+import { inferTable } from '../tables/infer-table.ts';
+import { inferText } from '../text/infer-text.ts';
 import { findFiles, type Found } from './find-files.ts';
 import { type FoundSplits, textsOfSplit } from './find-splits.ts';
 import { inferFiles } from './infer-files.ts';
@@ -79,7 +81,7 @@ export async function inferReader(
       await tableFilesOf(found, testsBeside, listings),
       searchFor(request, request.path!, listings),
     );
-  if (kind === 'chats') return inferChats(textsOfSplit(found, 'train'), request);
+  if (kind === 'chats') return inferChats(textsOfSplit(found, 'train'), request, listings.say);
   if (kind !== 'text') return inferArrays(found.train.paths);
   if (request.isPrivate === true)
     refuseData(

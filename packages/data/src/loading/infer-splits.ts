@@ -18,7 +18,7 @@ import { refuseData } from '../common/refuse-data.ts';
 import { partIn, partOfFolder, testNamesFor } from '../common/split-names.ts';
 import { someFiles } from '../common/wording.ts';
 import { checkNoMedia } from '../media/infer-medium.ts';
-import { tablesAmong } from '../tables/tables-in-text.ts';
+import { tablesAmong } from '../tables/infer-tables-in-text.ts';
 import { compactNames } from './compact-names.ts';
 import { filesOfSplit, findBeside } from './find-splits.ts';
 import { findInFolder, findTexts, guessFormat, isArrays } from './infer-format.ts';

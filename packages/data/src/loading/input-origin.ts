@@ -3,12 +3,14 @@
  * data as it is. `new-samples.ts` reads it so.
  */
 import { type DataInput, LockstepError } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
-import { storedValue } from '../common/understanding.ts';
 import { sizeGiven } from '../images/picture-size.ts';
 import { type ExportedColumn, exportedColumn } from '../tables/exported-schema.ts';
-import { type ModelColumn, modelColumns, sampleOfRow } from '../tables/new-rows.ts';
-import { tableSchema } from '../tables/table-schema.ts';
+import {
+  type ModelColumn,
+  modelColumns,
+  sampleOfRow,
+  type TrainingRequest,
+} from '../tables/new-rows.ts';
 
 export type InputOrigin =
   /** `shape`: [height, width, channels], to which images are scaled. */
@@ -26,11 +28,9 @@ export type InputOrigin =
   | { readonly kind: 'number' | 'date'; readonly column: ExportedColumn }
   | { readonly kind: 'array' };
 
-type TrainingRequest = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
-
 export function originOfInput(
   input: DataInput,
-  { understood, fields, pictureSize }: TrainingRequest,
+  { known, fields, pictureSize }: TrainingRequest,
 ): InputOrigin {
   const { spec } = input;
   if ('range' in spec) {
@@ -43,11 +43,7 @@ export function originOfInput(
     };
   }
   try {
-    const column = modelColumns(
-      [input],
-      storedValue(understood, 'columns', tableSchema),
-      fields,
-    )[0]!;
+    const column = modelColumns([input], known.schema, fields)[0]!;
     const { type } = column.schema;
     const exported = exportedColumn(column.schema);
     if (type === 'category')

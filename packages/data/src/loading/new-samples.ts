@@ -11,29 +11,27 @@ import {
   realRows,
   elementCount,
 } from '@lockstep/shared';
-import type { DataRequest } from '../common/data-request.ts';
 import { hasRecords, isAnyPicture, isTable } from '../common/file-kinds.ts';
 import { listFiles } from '../common/file-list.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
-import { storedValue } from '../common/understanding.ts';
 import { sizeGiven } from '../images/picture-size.ts';
 import { readPicture } from '../images/read-picture.ts';
-import { withDateOrdersOf } from '../tables/date-orders.ts';
-import { withMarksOf } from '../tables/decimal-marks.ts';
+import { withDateOrdersOf } from '../tables/infer-date-orders.ts';
+import { withMarksOf } from '../tables/infer-decimal-marks.ts';
+import { sniffTable } from '../tables/infer-format.ts';
+import { inferFurtherColumns } from '../tables/infer-pixels.ts';
 import {
   modelColumns,
   type ModelSample,
   positionsOf,
   sampleOfRow,
+  type TrainingRequest,
   withNames,
 } from '../tables/new-rows.ts';
-import { hasLastLabel, pixelsOfRow } from '../tables/pixel-table.ts';
-import { readTable } from '../tables/read-table.ts';
+import { pixelsOfRow } from '../tables/pixel-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
-import { layoutOfRun } from '../tables/table-dataset.ts';
 import type { Row } from '../tables/table-rows.ts';
-import { tableSchema } from '../tables/table-schema.ts';
 
 export interface NewSample {
   /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
@@ -67,8 +65,6 @@ export interface SampleSource {
   of(value: unknown, place: string): Promise<ModelSample>;
 }
 
-type TrainingRequest = Pick<DataRequest, 'understood' | 'fields' | 'pictureSize'>;
-
 /**
  * Reads samples for a model with these inputs, as its run read the data. Throws `usage` if they are
  * neither columns nor an image.
@@ -93,10 +89,8 @@ async function isTableFile(path: string): Promise<boolean> {
 
 function rowSource(
   inputs: readonly DataInput[],
-  { understood, fields }: TrainingRequest,
+  { known: { schema, layout }, fields }: TrainingRequest,
 ): SampleSource {
-  const schema = storedValue(understood, 'columns', tableSchema);
-  const { separator } = layoutOfRun(understood ?? {}) ?? {};
   const stored = modelColumns(inputs, schema, fields);
   // Programs write numbers with a point. Their dates come one by one, so only the training rows or
   // their marks can tell the order.
@@ -114,17 +108,17 @@ function rowSource(
         refuseData(
           `${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
         );
-      const largest = await readTable([path], sheet);
-      const hasTrainedSheet = largest.sheets?.others.some((name) => name === schema?.sheet);
+      const largest = await sniffTable([path], sheet);
+      const hasTrainedSheet = largest.otherSheets?.some((name) => name === schema?.sheet);
       const given =
-        sheet === undefined && hasTrainedSheet ? await readTable([path], schema!.sheet) : largest;
+        sheet === undefined && hasTrainedSheet ? await sniffTable([path], schema!.sheet) : largest;
       const table = schema === undefined ? given : withNames(given, schema, stored);
       const positions = positionsOf(stored, table.names, path);
       const marked = await withMarksOf(
         table,
         stored.map((column) => column.schema),
         positions,
-        separator,
+        layout?.separator,
       );
       const { columns: schemas, warnings } = await withDateOrdersOf(table, marked, positions);
       const columns = stored.map((column, index) => ({ ...column, schema: schemas[index]! }));
@@ -168,7 +162,7 @@ async function* samplesOf(
       };
 }
 
-function pictureSource(spec: RealSpec, { pictureSize, understood }: TrainingRequest): SampleSource {
+function pictureSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): SampleSource {
   const size = sizeGiven(pictureSize, { real: spec });
   if (size?.channels === undefined)
     throw new LockstepError(
@@ -197,11 +191,12 @@ function pictureSource(spec: RealSpec, { pictureSize, understood }: TrainingRequ
   }
 
   async function openPixels(path: string, sheet: string | undefined): Promise<NewSamples> {
-    const table = await readTable([path], sheet);
+    const table = await sniffTable([path], sheet);
     const pixelsOf = pixelsOfRow(
       table,
       elementCount(spec.shape),
-      hasLastLabel(understood?.decisions),
+      inferFurtherColumns(table),
+      known.isLabelLast === true,
     );
     return {
       ...table,

@@ -1,5 +1,6 @@
 /** Opens a split of a data set as its spec says. Nothing that this file imports guesses. */
 import { LockstepError } from '@lockstep/shared';
+import { openChats } from '../chats/chat-dataset.ts';
 import { withClassOrder, withNamedCategories } from '../common/class-order.ts';
 import type { ReadOptions } from '../common/data-request.ts';
 import type { Dataset, Split } from '../common/dataset.ts';
@@ -11,8 +12,9 @@ import { readsCaptions } from '../images/caption-field.ts';
 import { type ImageSets, openPictures } from '../images/picture-dataset.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { openMedia } from '../media/media-dataset.ts';
+import { openTable } from '../tables/table-dataset.ts';
+import { openText } from '../text/text-dataset.ts';
 import type { OpenOptions } from '../text/token-file.ts';
-import { openChats, openTable, openText } from './bridge.ts';
 import type { DataPlan, DataUse, FoundSamples } from './find-files.ts';
 import { filesOfSplit, type FoundSplits, textsOfSplit } from './find-splits.ts';
 import { openArrays } from './readers.ts';
@@ -86,7 +88,7 @@ async function openSplitFiles(
     return { ...(await openText(reader, textsOfSplit(found, split), options, opening)), paths };
   if (reader.kind === 'chats')
     return { ...(await openChats(reader, textsOfSplit(found, split), options, opening)), paths };
-  if (reader.kind === 'table' && format === 'table') {
+  if ((reader.kind === 'table' || reader.kind === 'pixel-table') && format === 'table') {
     const tables = { train: found.train.paths, test: split === 'test' ? paths : [] };
     return { ...selected(await openTable(reader, tables, { ...options, split }), plan), paths };
   }

@@ -4,10 +4,12 @@
  */
 import { z } from 'zod';
 import { arraysSpecSchema } from '../arrays/spec.ts';
+import { chatsSpecSchema } from '../chats/spec.ts';
 import { imagesSpecSchema } from '../images/spec.ts';
 import { conventionsSchema, layoutSpecSchema } from '../layouts/spec.ts';
 import { mediaSpecSchema } from '../media/spec.ts';
-import { chatsSpecSchema, tableSpecSchema, textSpecSchema } from './bridge.ts';
+import { tableSpecSchema } from '../tables/spec.ts';
+import { textSpecSchema } from '../text/spec.ts';
 import { fileNamesSchema, nameSchema } from './compact-names.ts';
 import { arrayFormats } from './readers.ts';
 

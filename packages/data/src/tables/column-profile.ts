@@ -2,9 +2,10 @@
  * Counts what the cells of a column hold, in bounded memory. `infer-schema.ts` decides from it how
  * the column is read.
  */
-import type { Marks } from './decimal-marks.ts';
+import { type Example, forEachRow, type Table } from './table.ts';
 import { dateOf, type DateOrder } from './table-dates.ts';
 import {
+  type DecimalMark,
   markIn,
   missingNumber,
   missingWord,
@@ -20,10 +21,15 @@ export const maximumClasses = 10_000;
 const maximumNumbers = 1000;
 const mostFirstCells = 100;
 
-export interface Example {
-  readonly line: number;
-  /** The cell as it is written in the table. */
-  readonly cell: string;
+export interface Marks {
+  readonly decimal: DecimalMark;
+  /**
+   * Whether 1.234 with a unit can be read: other numbers, or commas between the columns, tell what
+   * its mark means.
+   */
+  readonly isCertain: boolean;
+  /** Why the column's numbers cannot be read, if it has both marks. */
+  readonly conflict?: string;
 }
 
 /** Counts different values, up to one more than `limit`, which shows that there are too many. */
@@ -165,3 +171,16 @@ export class ColumnProfile {
 
 /** The characters by which words are told apart here: long texts would fill the memory. */
 const longestWord = 1024;
+
+/** Counts the cells of every column. `marks`: how each writes its numbers. */
+export async function profileColumns(
+  table: Table,
+  marks: readonly Marks[],
+): Promise<ColumnProfile[]> {
+  const profiles = table.names.map((name, index) => new ColumnProfile(name, marks[index]!));
+  await forEachRow(table, ({ line, cells }) => {
+    for (let index = 0; index < profiles.length; index += 1)
+      profiles[index]!.add(cells[index]!, line);
+  });
+  return profiles;
+}

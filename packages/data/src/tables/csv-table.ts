@@ -2,69 +2,54 @@
 import { isAscii } from 'node:buffer';
 import { encodingOf } from '@lockstep/shared';
 import { type DataFile, openDataFile, sha256Of } from '../common/data-file.ts';
+import { cacheLatest } from '../common/latest.ts';
 import { createLineEnds } from '../common/text-reader.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { startOfTable } from './records.ts';
-import { quoted, refuseTable, type Table } from './table.ts';
-import { markIn } from './table-numbers.ts';
-import {
-  createRowReader,
-  filled,
-  layoutBy,
-  layoutOf,
-  layoutToStore,
-  type Row,
-  type StoredLayout,
-} from './table-rows.ts';
+import type { TableLayout } from './spec.ts';
+import { quoted, refuseChangedTable, refuseTable, type Table } from './table.ts';
+import { createRowReader, filled, namesIn, type Row } from './table-rows.ts';
 
 /** The number of bytes that are decoded at once. */
 const pieceBytes = 2 ** 18;
-/** The most characters from which the layout of a table is guessed. */
-const layoutCharacters = 2 ** 24;
 
-export async function readCsvTable(
-  path: string,
-  understood?: DataDecisions,
-  stored?: StoredLayout,
-): Promise<Table> {
+const latestText = cacheLatest<DecodedText>();
+
+/** Loads a file into memory. Undefined if it is too large for that. Throws `data-invalid`. */
+export async function loadCsv(path: string): Promise<DecodedText | undefined> {
   const file = await openDataFile(path);
   // A file that is in memory can still be read.
   file.close();
-  if (!file.isResident)
-    refuseTable(
-      path,
-      `it is larger than 256 MiB. Save it as Parquet, in Python: ${await readingInPandas(path)}.to_parquet("table.parquet")`,
-    );
-  const { pieces, ...encoding } = textOf(file);
-  let start = '';
-  for (const piece of pieces()) {
-    start += piece;
-    if (start.length > layoutCharacters) break;
-  }
-  const layout =
-    (stored && layoutBy(stored, path, start)) ??
-    layoutOf(path, start, understood) ??
-    refuseTable(path, 'it has no rows');
-  const width = layout.names.length;
-  function* rows(): Generator<Row> {
-    const reader = createRowReader(path, layout);
-    for (const piece of pieces())
-      for (const row of reader.read(piece)) {
-        // Separators at the end of a row are no columns.
-        const count = Math.max(filled(row.cells), Math.min(row.cells.length, width));
-        if (count !== width)
-          refuseTable(
-            path,
-            `line ${row.line} has ${count} columns, and the first row ${width}: ${quoted(row.cells.join(layout.separator))}`,
-          );
-        yield row;
-      }
+  return file.isResident ? latestText(file.stamp, async () => textOf(file)) : undefined;
+}
+
+export function csvTable(text: DecodedText, layout: TableLayout): Table {
+  const { file, notes, isFromSpreadsheet, lineCount } = text;
+  const { path } = file;
+  const { separator = ',', width, hasNames } = layout;
+  function* rowsFrom(firstLine: number): Generator<Row> {
+    const reader = createRowReader(path, { separator, firstLine });
+    for (const piece of text.pieces()) yield* reader.read(piece);
     reader.end();
   }
+  function* rows(): Generator<Row> {
+    for (const row of rowsFrom(layout.firstLine)) {
+      // Separators at the end of a row are no columns.
+      const count = Math.max(filled(row.cells), Math.min(row.cells.length, width));
+      if (count !== width)
+        refuseTable(
+          path,
+          `line ${row.line} has ${count} columns, and the first row ${width}: ${quoted(row.cells.join(separator))}`,
+        );
+      yield row;
+    }
+  }
   return {
-    ...layout,
-    layout: layoutToStore(layout),
-    ...encoding,
+    format: { layout },
+    names: namesIn(rowsFrom(layout.topLine), layout) ?? refuseChangedTable(path),
+    hasNames,
+    separator,
+    notes,
+    isFromSpreadsheet,
+    maximumRows: lineCount,
     path,
     stamp: file.stamp,
     computeSha256: () => sha256Of([file]),
@@ -73,25 +58,9 @@ export async function readCsvTable(
   };
 }
 
-/** The call with which pandas reads a table as it is read here. */
-async function readingInPandas(path: string): Promise<string> {
-  const { layout, rows = [] } = (await startOfTable(path)) ?? {};
-  const { separator = ',', hasNames = true } = layout ?? {};
-  const hasCommas =
-    separator !== ',' && rows.some(({ cells }) => cells.some((cell) => markIn(cell) === ','));
-  const options = [
-    separator === ','
-      ? ''
-      : `, sep=${JSON.stringify(separator === ' ' ? String.raw`\s+` : separator)}`,
-    hasCommas ? ', decimal=","' : '',
-    hasNames ? '' : ', header=None',
-  ];
-  // Read in pieces, a column of numbers with a few words would get two types, which Parquet
-  // refuses.
-  return `pandas.read_csv(${JSON.stringify(path)}${options.join('')}, low_memory=False)`;
-}
-
 interface DecodedText extends Pick<Table, 'notes' | 'isFromSpreadsheet'> {
+  readonly file: DataFile;
+  readonly lineCount: number;
   /**
    * Decodes the file piece by piece: a large table as one text would take several times its size.
    * Each line ends with \n.
@@ -126,13 +95,18 @@ function textOf(file: DataFile): DecodedText {
     };
   const first = new Uint8Array(Math.min(2, file.size));
   file.read(0, first);
-  const pieces = decodedAs(encodingOf(first), true);
+  const decode = (encoding: string, fatal: boolean) => {
+    const pieces = decodedAs(encoding, fatal);
+    let lineCount = 0;
+    for (const piece of pieces())
+      for (let at = piece.indexOf('\n'); at >= 0; at = piece.indexOf('\n', at + 1)) lineCount += 1;
+    return { file, pieces, lineCount };
+  };
   try {
-    for (const _ of pieces());
     const hasByteOrderMark = ['efbb', 'fffe', 'feff'].includes(Buffer.from(first).toString('hex'));
-    return { pieces, notes: [], isFromSpreadsheet: hasByteOrderMark };
+    return { ...decode(encodingOf(first), true), notes: [], isFromSpreadsheet: hasByteOrderMark };
   } catch {
     const note = `${file.path} is not UTF-8: its words are read as Windows-1252, for Western Europe. If they are wrong, save it as UTF-8.`;
-    return { pieces: decodedAs('windows-1252', false), notes: [note], isFromSpreadsheet: true };
+    return { ...decode('windows-1252', false), notes: [note], isFromSpreadsheet: true };
   }
 }

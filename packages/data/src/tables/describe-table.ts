@@ -2,18 +2,16 @@
  * Says how a table is read: the decisions about its target and its columns, and remarks on cells
  * that people could expect otherwise.
  */
-import { shellWord } from '@lockstep/shared';
-import { shortList } from '../common/refuse-data.ts';
+import { commandFor, shellWord } from '@lockstep/shared';
+import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted } from '../common/wording.ts';
-import type { ColumnProfile } from './column-profile.ts';
-import { hasRaggedZeros, rivalOfTarget } from './infer-schema.ts';
+import type { ColumnTableSpec, PixelTableSpec } from './spec.ts';
 import { quoted, type Table } from './table.ts';
 import type { TableColumn, TableColumns } from './table-columns.ts';
 import { dateFeatures } from './table-dates.ts';
-import { type ColumnSchema, fieldNames, type TableSchema } from './table-schema.ts';
+import { type ColumnSchema, fieldNames, type TableSchema, targetOf } from './table-schema.ts';
 
-export const layoutTopic = 'table layout';
 const separatorNames: Readonly<Record<string, string>> = {
   ',': 'commas',
   ';': 'semicolons',
@@ -22,75 +20,64 @@ const separatorNames: Readonly<Record<string, string>> = {
 };
 
 export function decisionsOnLayout(table: Table): Decision[] {
-  const { layout } = table;
+  const { layout } = table.format;
   if (layout === undefined) return [];
   const { width, separator, hasNames, topLine, firstLine } = layout;
   const between =
     separator === undefined ? '' : ` with ${separatorNames[separator] ?? separator} between them`;
   const names = hasNames ? `their names in ${table.placeOf(topLine)}` : 'no names';
   const summary = `The table has ${counted(width, 'column')}${between}, ${names}, and data from ${table.placeOf(firstLine)} on.`;
-  return [{ topic: layoutTopic, summary, isObvious: true, value: layout }];
+  return [{ topic: 'table layout', summary, isObvious: true }];
 }
 
-export function decisionsOn(
-  table: Table,
-  schema: TableSchema,
-  { columns }: TableColumns,
-  profiles: readonly ColumnProfile[],
+export function decisionsOnPixels(
+  { names }: Table,
+  { furtherColumns, isLabelLast }: Pick<PixelTableSpec, 'furtherColumns' | 'isLabelLast'>,
 ): Decision[] {
+  if (furtherColumns.length > 0) {
+    const shown = furtherColumns.map((column) => `${column + 1} (${quoted(names[column]!)})`);
+    const subject = furtherColumns.length === 1 ? 'column' : 'columns';
+    const summary = `Left out, as neither pixels nor their label: ${subject} ${shortList(shown)}.`;
+    return [{ topic: 'further columns', summary }];
+  }
+  const summary =
+    'The label is the last column, since the first is the same in every row. A first row of names, with one called label, chooses another.';
+  return isLabelLast ? [{ topic: 'pixel label', summary }] : [];
+}
+
+export function decisionsOnColumns(
+  table: Table,
+  { schema, doubts, totals }: ColumnTableSpec,
+  { columns }: TableColumns,
+): Decision[] {
+  const { rivalTarget, leadingZeros, isMostLeftOut } = doubts;
+  const { otherSheets = [] } = table;
   const target = columns.find((column) => column.schema.role === 'target');
-  const rival = rivalOfTarget(schema, profiles);
-  const inputs = (['number', 'category', 'date'] as const).flatMap((type) => {
-    const names = schema.columns
-      .filter((column) => column.role === 'input' && column.type === type)
-      .map(nameWithOrder);
-    return names.length === 0
-      ? []
-      : [
-          `${shortList(names)} (${names.length === 1 ? `a ${type}` : `${names.length} ${plurals[type]}`})`,
-        ];
-  });
   const ignored = schema.columns
     .filter(({ role }) => role === 'ignored')
     .map(({ name, why }) => `${quoted(name)} ${why}`);
-  const withZeros = schema.columns.filter(
-    ({ type, role }, index) =>
-      type === 'number' && role !== 'ignored' && hasRaggedZeros(profiles[index]!),
-  );
   const read = new Map(columns.map((column) => [column.schema, column]));
-  const sizeOf = (isRead: boolean): number =>
-    profiles.reduce(
-      (sum, { characters }, index) =>
-        sum + (read.has(schema.columns[index]!) === isRead ? characters : 0),
-      0,
-    );
-  // Identifiers and names are long beside a few numbers, so only much more is worth a warning.
-  const isMostLeftOut =
-    sizeOf(false) > 4 * sizeOf(true) &&
-    !schema.columns.some(({ reason }) => reason === 'option' || reason === 'key');
   const decisions: (Decision | false | undefined)[] = [
-    table.sheets !== undefined &&
-      table.sheets.others.length > 0 && {
-        topic: 'sheet',
-        summary: `The sheet ${quoted(table.sheets.read)} is read, and not ${shortList(table.sheets.others.map(quoted))}.`,
-        option: '--sheet NAME',
-      },
+    otherSheets.length > 0 && {
+      topic: 'sheet',
+      summary: `The sheet ${quoted(table.format.sheet!)} is read, and not ${shortList(otherSheets.map(quoted))}.`,
+      option: '--sheet NAME',
+    },
     target && aboutTarget(target),
-    rival && {
+    rivalTarget !== undefined && {
       topic: 'other target',
       isWarning: true,
-      summary: `The column ${quoted(rival.name)} holds classes, and may be the target instead. To predict it, give --target ${shellWord(rival.name)}.`,
+      summary: `The column ${quoted(rivalTarget)} holds classes, and may be the target instead. To predict it, give --target ${shellWord(rivalTarget)}.`,
     },
     {
       topic: 'columns',
-      summary: `${target ? 'Inputs' : 'Columns'}: ${inputs.join('; ')}.`,
+      summary: `${target ? 'Inputs' : 'Columns'}: ${inputsByType(schema).join('; ')}.`,
       details: schema.columns.map((column) => aboutColumn(column, read.get(column))),
       option: '--columns NAME=number|category|date|ignore',
-      value: schema,
     },
-    withZeros.length > 0 && {
+    leadingZeros.length > 0 && {
       topic: 'leading zeros',
-      summary: `These columns are read as numbers, without their leading zeros: ${shortList(withZeros.map(({ name }) => quoted(name)))}.`,
+      summary: `These columns are read as numbers, without their leading zeros: ${shortList(leadingZeros.map(quoted))}.`,
       option: '--columns NAME=category',
     },
     ignored.length > 0 && {
@@ -98,8 +85,26 @@ export function decisionsOn(
       isWarning: isMostLeftOut,
       summary: `${isMostLeftOut ? 'Most of the table is left out' : 'Left out'}: ${[...ignored.slice(0, mostRemarks), ...andMore(ignored)].join('; ')}.`,
     },
+    totals && decisionOnTotals(table, totals.line, !totals.isLeftOut),
   ];
   return decisions.filter((decision) => typeof decision === 'object');
+}
+
+function inputsByType({ columns }: TableSchema): string[] {
+  return (['number', 'category', 'date'] as const).flatMap((type) => {
+    const names = columns
+      .filter((column) => column.role === 'input' && column.type === type)
+      .map(nameWithOrder);
+    const count = names.length === 1 ? `a ${type}` : `${names.length} ${plurals[type]}`;
+    return names.length === 0 ? [] : [`${shortList(names)} (${count})`];
+  });
+}
+
+/** Refuses a test split without targets. `problem` stands between its path and the column. */
+export function refuseUnanswered({ path }: Table, schema: TableSchema, problem: string): never {
+  refuseData(
+    `${path} ${problem} ${quoted(targetOf(schema)!.name)}, so the model's answers cannot be checked on it. Evaluate on a share of the training rows instead: --hold-out 0.1. After training, '${commandFor('coordinator')} predict --data ${shellWord(path)}' answers for these rows.`,
+  );
 }
 
 /** `isKept`: whether the row is learned all the same. */
@@ -191,7 +196,7 @@ export function remarksOn(
     remarks.push(
       `The first row of ${path} has no names: its columns are called column1 to column${names.length}.`,
     );
-  if (table.hasUnits)
+  if (table.format.layout?.hasUnits)
     remarks.push(
       `The row below the names of ${path} has words above numbers, such as units, and is left out.`,
     );

@@ -1,7 +1,6 @@
 /** The schema of a run's table as its exports carry it, for programs that read new rows. */
 import type { DataSpecs } from '@lockstep/shared';
-import type { DataDecisions } from '../common/understanding.ts';
-import { layoutOfRun, schemaOf } from './table-dataset.ts';
+import type { KnownTable } from './spec.ts';
 import { type ColumnSchema, fieldNames } from './table-schema.ts';
 
 /** A column without the reason for its role, which may quote a cell. */
@@ -25,12 +24,11 @@ export function exportedColumn(column: ColumnSchema): ExportedColumn {
  * only their name and role: in a private run, a single cell may have decided their type and unit.
  */
 export function exportedSchemaOf(
-  understood: DataDecisions,
+  { schema, layout }: KnownTable,
   { data = {} }: DataSpecs,
 ): ExportedSchema | undefined {
-  const schema = schemaOf(understood);
   if (schema === undefined) return undefined;
-  const { separator, hasNames = true } = layoutOfRun(understood) ?? {};
+  const { separator, hasNames = true } = layout ?? {};
   const fields = fieldNames(schema.columns);
   const columns = schema.columns.map((column, index) =>
     Object.hasOwn(data, fields[index]!)

@@ -10,11 +10,13 @@ import { after, test } from 'node:test';
 import { givenSchema } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { newestReading } from '../common/former-rules.ts';
 import { givenData } from '../loading/field-specs.ts';
-import { loadDataset, type PlanRequest } from '../plan-data.ts';
-import { refused, valuesOf, warnings, writeFiles } from '../testing.ts';
-import { schemaOf } from './table-dataset.ts';
+import type { PlanRequest } from '../plan-data.ts';
+import { loadAsRun, refused, valuesOf, warnings, writeFiles } from '../testing.ts';
+import type { StoredData } from '../legacy/stored-data.ts';
+import { knownTableOf } from '../legacy/tables.ts';
+
+const schemaOf = ({ stored }: { stored: StoredData }) => knownTableOf(stored).schema;
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-schemas-'));
 after(() => rm(directory, { recursive: true }));
@@ -37,22 +39,15 @@ async function folderWith(files: Readonly<Record<string, string>>): Promise<stri
   return folder;
 }
 
-const openAt = (
-  path: string,
-  table: TableChoices = {},
-  more: Partial<PlanRequest> = {},
-): Promise<Dataset> =>
-  loadDataset({
+const openAt = (path: string, table: TableChoices = {}, more: Partial<PlanRequest> = {}) =>
+  loadAsRun({
     path,
     split: 'train',
     table: { hasTarget: true, isPreferred: true, ...table },
     ...more,
   });
-const open = async (
-  columns: Columns,
-  table?: TableChoices,
-  more?: Partial<PlanRequest>,
-): Promise<Dataset> => openAt(await folderWith({ 'a.csv': csv(columns) }), table, more);
+const open = async (columns: Columns, table?: TableChoices, more?: Partial<PlanRequest>) =>
+  openAt(await folderWith({ 'a.csv': csv(columns) }), table, more);
 
 const oneOf =
   (...cells: (string | number)[]) =>
@@ -212,7 +207,7 @@ test('each decision has an option, and a stored run follows what it stored', asy
     fields.map(({ name, names }) => names ?? name);
   assert.deepEqual(fieldsOf(chosen), ['Id', ['501', '10115'], 'day', ['ash', 'elm', 'oak']]);
   assert.deepEqual(valuesOf(chosen, 'day').slice(0, 5), [18_293, 2, 1, 5, 0]);
-  const stored = { reading: newestReading, decisions: chosen.decisions! };
+  const { stored } = chosen;
   const resumed = await openAt(path, {}, { stored });
   assert.deepEqual(
     [fieldsOf(resumed), resumed.computeSha256()],

@@ -9,7 +9,9 @@ import {
   type NumberSpec,
   standardized,
 } from '@lockstep/shared';
+import type { DataRequest } from '../common/data-request.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
+import type { KnownTable } from './spec.ts';
 import { quoted, type Table } from './table.ts';
 import { categoryIn, numberIn } from './table-columns.ts';
 import { dateFeatures, featuresOfDate } from './table-dates.ts';
@@ -22,6 +24,11 @@ import {
   namesBy,
   type TableSchema,
 } from './table-schema.ts';
+
+/** How a run read its data. */
+export interface TrainingRequest extends Pick<DataRequest, 'fields' | 'pictureSize'> {
+  readonly known: KnownTable;
+}
 
 /** A sample as the functions of a recipe get it. */
 export interface ModelSample {

@@ -1,5 +1,4 @@
 /** Tables in Parquet files: one, or the shards of a split. */
-import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { openParquet, type ParquetColumn, type ParquetFile } from './parquet.ts';
@@ -28,14 +27,12 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
     );
 
   return {
-    ...identityOf(paths, await Promise.all(paths.map((path) => stat(path)))),
+    ...(await identityOf(paths)),
+    format: {},
     path: paths[0]!,
     names,
-    rowCount: files.reduce((sum, { rowCount }) => sum + rowCount, 0),
+    maximumRows: files.reduce((sum, { rowCount }) => sum + rowCount, 0),
     hasNames: true,
-    areNumbered: false,
-    hasUnits: false,
-    beginsLikeNames: false,
     isFromSpreadsheet: false,
     labels: columns!.filter(({ classes }) => classes !== undefined).map(({ name }) => name),
     notes:

@@ -45,7 +45,7 @@ test('each type and each compression of pyarrow is read', async () => {
     { messages: [], count: null },
     { messages: null, count: 2 ** 40 },
   ]);
-  assert.equal((await all(recordsOf(types)))[2]!.place, `${types}: row 3`);
+  assert.equal((await all(recordsOf(types, {})))[2]!.place, `${types}: row 3`);
 });
 
 test('a file that is truncated, empty or damaged is refused', async () => {
@@ -59,7 +59,7 @@ test('a file that is truncated, empty or damaged is refused', async () => {
   ]) {
     await writeFile(path, content);
     await assert.rejects(
-      all(recordsOf(path)),
+      all(recordsOf(path, {})),
       refused(/bad\.parquet: this file cannot be read as Parquet .* Fetch it again/),
     );
   }

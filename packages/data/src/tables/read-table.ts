@@ -1,25 +1,19 @@
-/** Chooses the reader of a table by the name of its file. */
-import { isParquet, isWorkbook } from '../common/file-kinds.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { readCsvTable } from './csv-table.ts';
+/** Reads a table whose format is known. */
+import { isParquet } from '../common/file-kinds.ts';
+import { csvTable, loadCsv } from './csv-table.ts';
 import { readParquetTable } from './parquet-table.ts';
-import type { Table } from './table.ts';
-import type { StoredLayout } from './table-rows.ts';
-import { readXlsxTable } from './xlsx-table.ts';
+import type { TableFormat } from './spec.ts';
+import { refuseChangedTable, type Table } from './table.ts';
+import { loadWorkbook, sheetTable } from './xlsx-table.ts';
 
-/**
- * Finds the columns of a table. `paths`: its file, or its shards of Parquet. `sheet` is for
- * workbooks. Without a stored `layout`, one is guessed. Throws `data-invalid`.
- */
-export function readTable(
+/** `paths`: the table's file, or its shards of Parquet. Throws `data-invalid`. */
+export async function readTable(
   paths: readonly string[],
-  sheet?: string,
-  understood?: DataDecisions,
-  layout?: StoredLayout,
+  { sheet, layout }: TableFormat,
 ): Promise<Table> {
   const path = paths[0]!;
   if (isParquet(path)) return readParquetTable(paths);
-  return isWorkbook(path)
-    ? readXlsxTable(path, sheet, layout)
-    : readCsvTable(path, understood, layout);
+  if (layout === undefined) return refuseChangedTable(path);
+  if (sheet !== undefined) return sheetTable(path, await loadWorkbook(path), sheet, layout);
+  return csvTable((await loadCsv(path)) ?? refuseChangedTable(path), layout);
 }

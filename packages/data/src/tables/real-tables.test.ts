@@ -5,12 +5,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
-import type { Dataset } from '../common/dataset.ts';
 import { loadDataset } from '../plan-data.ts';
-import { npy, refused, said, valuesOf, warnings, writeFiles } from '../testing.ts';
+import { loadAsRun, npy, refused, said, valuesOf, warnings, writeFiles } from '../testing.ts';
 import { dayPatternOf } from './day-patterns.ts';
 import { exportedSchemaOf } from './exported-schema.ts';
-import { schemaOf } from './table-dataset.ts';
+import type { StoredData } from '../legacy/stored-data.ts';
+import { knownTableOf } from '../legacy/tables.ts';
+
+const schemaOf = ({ stored }: { stored: StoredData }) => knownTableOf(stored).schema;
 
 const root = await mkdtemp(join(tmpdir(), 'lockstep-real-tables-'));
 after(() => rm(root, { recursive: true }));
@@ -18,10 +20,10 @@ after(() => rm(root, { recursive: true }));
 const rowsOf = (count: number, line: (row: number) => string): string[] =>
   Array.from({ length: count }, (_, row) => line(row));
 let files = 0;
-async function open(lines: readonly string[], more: Partial<DataRequest> = {}): Promise<Dataset> {
+async function open(lines: readonly string[], more: Partial<DataRequest> = {}) {
   const path = join(root, `${(files += 1)}.csv`);
   await writeFile(path, `${lines.join('\n')}\n`);
-  return loadDataset({ path, split: 'train', table: { hasTarget: true }, ...more });
+  return loadAsRun({ path, split: 'train', table: { hasTarget: true }, ...more });
 }
 
 /** 40 people with 5 rows each. `who` tells them apart, whatever is read of the first column. */
@@ -191,10 +193,10 @@ test('an export tells nothing of the cells of a column that its model does not r
     'weight,note,y',
     ...rowsOf(9, (row) => `${row} kg,${row ? '' : '5 secrets'},${row}.5`),
   ];
-  const { decisions = [] } = await open(lines, { isPrivate: true });
+  const { stored } = await open(lines, { isPrivate: true });
   const data = { weight: { shape: [], dtype: 'float32' } } as const;
-  const exported = JSON.stringify(exportedSchemaOf({ reading: 0, decisions }, { data }));
-  assert.match(JSON.stringify(schemaOf({ decisions })), /secrets/);
+  const exported = JSON.stringify(exportedSchemaOf(knownTableOf(stored), { data }));
+  assert.match(JSON.stringify(schemaOf({ stored })), /secrets/);
   assert.match(exported, /"unit":"kg"/);
   assert.doesNotMatch(exported, /secrets/);
 });

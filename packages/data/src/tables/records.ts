@@ -1,23 +1,15 @@
 /**
  * Reads files of records: lines of JSON, a list in JSON, or the rows of a table or a Parquet file.
  */
-import { shellWord, unixAdvice } from '@lockstep/shared';
+import { shellWord } from '@lockstep/shared';
+import { isJson, isJsonLines, isParquet } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { formerMistakes } from '../former/tables.ts';
-import { openParquet, type ParquetValue } from './parquet.ts';
-import {
-  createRowReader,
-  filled,
-  type Header,
-  layoutOf,
-  type Row,
-  sampledRows,
-  type TableLayout,
-} from './table-rows.ts';
-import { readXlsxTable } from './xlsx-table.ts';
 import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
-import { isJson, isJsonLines, isParquet, isWorkbook } from '../common/file-kinds.ts';
+import { openParquet, type ParquetValue } from './parquet.ts';
+import { readTable } from './read-table.ts';
+import type { RecordFormat } from './spec.ts';
+import { refuseChangedTable } from './table.ts';
+import { createRowReader, filled, namesIn } from './table-rows.ts';
 
 interface FileRecord {
   /**
@@ -42,13 +34,13 @@ interface ValueReaders {
 /** Reads the records of a file, whose name decides the format. Throws `data-invalid`. */
 export function recordsOf(
   path: string,
-  understood?: DataDecisions,
+  format: RecordFormat,
   { parse = JSON.parse, parquetValue }: ValueReaders = {},
 ): AsyncGenerator<FileRecord> {
   if (isJsonLines(path)) return valuesOfLines(path, parse);
   if (isParquet(path)) return rowsOfParquet(path, parquetValue);
-  if (isWorkbook(path)) return rowsOfWorkbook(path);
-  return isJson(path) ? valuesOfList(path, parse) : rowsOf(path, understood);
+  if (format.sheet !== undefined) return rowsOfSheet(path, format);
+  return isJson(path) ? valuesOfList(path, parse) : rowsOfText(path, format);
 }
 
 async function* rowsOfParquet(
@@ -58,32 +50,6 @@ async function* rowsOfParquet(
   let row = 0;
   for await (const value of (await openParquet(path, valueOf)).rows())
     yield { value, place: `${path}: row ${(row += 1)}` };
-}
-
-async function* rowsOfWorkbook(path: string): AsyncGenerator<FileRecord> {
-  const table = await readXlsxTable(path, undefined);
-  for await (const rows of table.portions())
-    for (const { line, cells } of rows)
-      yield { value: recordOf(table, cells), place: `${path}: ${table.placeOf(line)}` };
-}
-
-/** The first rows of a table in any format, by the names of their columns. */
-export async function firstRecords(
-  path: string,
-  understood?: DataDecisions,
-): Promise<Readonly<Record<string, unknown>>[]> {
-  if (!isParquet(path) && !isWorkbook(path)) {
-    const start = await startOfTable(path, understood);
-    if (start === undefined) return [];
-    // The first row may be longer than the start of the file. The names are known all the same.
-    return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) =>
-      recordOf(start.layout, cells),
-    );
-  }
-  const records: Record<string, unknown>[] = [];
-  for await (const { value } of recordsOf(path))
-    if (records.push(value as Record<string, unknown>) === sampledRows) break;
-  return records;
 }
 
 async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRecord> {
@@ -155,52 +121,39 @@ function parsed(parse: Parse, json: string, subject: string, advice: string): un
   }
 }
 
-async function* rowsOf(
+async function* rowsOfSheet(path: string, format: RecordFormat): AsyncGenerator<FileRecord> {
+  const table = await readTable([path], format);
+  for await (const rows of table.portions())
+    for (const { line, cells } of rows)
+      yield { value: recordOf(table.names, cells), place: `${path}: ${table.placeOf(line)}` };
+}
+
+/** Unlike a table of columns, the file is not loaded whole, and its rows may lack cells. */
+async function* rowsOfText(
   path: string,
-  understood: DataDecisions | undefined,
+  { layout, cutsRows }: RecordFormat,
 ): AsyncGenerator<FileRecord> {
-  const start = await startOfTable(path, understood);
-  if (start === undefined) return;
-  const { names, separator } = start.layout;
-  const { cutsRows } = formerMistakes(understood);
-  const reader = createRowReader(path, start.layout, cutsRows);
+  if (layout === undefined) return;
+  const start = createRowReader(path, { ...layout, firstLine: 1 }).read(await startOfText(path));
+  const names = namesIn(start, layout) ?? refuseChangedTable(path);
+  const reader = createRowReader(path, layout, cutsRows);
   for await (const piece of readText(path))
     for (const { line, cells } of reader.read(piece)) {
       const place = `${path}: line ${line}`;
       const count = filled(cells);
       if (count > names.length && !cutsRows)
         refuseData(
-          `${place} has ${count} columns, and the first row ${names.length}. If a text in it contains '${separator}', put the text into quotation marks.`,
+          `${place} has ${count} columns, and the first row ${names.length}. If a text in it contains '${layout.separator}', put the text into quotation marks.`,
         );
-      yield { value: recordOf(start.layout, cells), place };
+      yield { value: recordOf(names, cells), place };
     }
   reader.end();
 }
 
 /** The cells of a row by the names of their columns. */
 export function recordOf(
-  { names }: Header,
+  names: readonly string[],
   cells: readonly string[],
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(names.map((name, column) => [name, cells[column] ?? '']));
-}
-
-export interface TableStart {
-  readonly layout: TableLayout;
-  readonly rows: readonly Row[];
-}
-
-/** Finds the columns of a table, and reads its first rows. Undefined if it has none. */
-export async function startOfTable(
-  path: string,
-  understood?: DataDecisions,
-): Promise<TableStart | undefined> {
-  const start = await startOfText(path);
-  const zero = start.indexOf('\0');
-  if (zero >= 0)
-    refuseData(
-      `${path}: this is not a table, whatever its name says: line ${start.slice(0, zero).split('\n').length} has a zero byte. Save it as CSV, or remove such bytes${unixAdvice(`: tr -d '\\000' < ${shellWord(path)} > table.csv`, '.')}`,
-    );
-  const layout = layoutOf(path, start, understood);
-  return layout && { layout, rows: [...createRowReader(path, layout).read(start)] };
 }

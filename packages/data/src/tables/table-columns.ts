@@ -4,8 +4,7 @@
  */
 import type { Field } from '../common/dataset.ts';
 import { hashOfContent } from '../common/private-reading.ts';
-import type { Example } from './column-profile.ts';
-import { forEachRow, type Table } from './table.ts';
+import { type Example, forEachRow, maximumCells, refuseLargeTable, type Table } from './table.ts';
 import { dateFeatures, dateOf, dateOfSerial, featuresOfDate, orderByMark } from './table-dates.ts';
 import {
   missingNumber,
@@ -104,17 +103,14 @@ interface Extras {
   readonly keyed?: readonly number[];
 }
 
-/**
- * Reads columns into memory. `rows`: the most rows that the table has. `maximumCategories`: that of
- * the table's schema.
- */
+/** Reads columns into memory. `maximumCategories`: that of the table's schema. */
 export async function readColumns(
   table: Table,
   wanted: readonly WantedColumn[],
-  rows: number,
   maximumCategories?: number,
   { isHashed = false, keyed = [] }: Extras = {},
 ): Promise<TableColumns> {
+  const rows = Math.min(table.maximumRows, Math.floor(maximumCells / table.names.length));
   const readers = wanted.map((column) =>
     column.schema.type === 'category'
       ? readCategories(column, rows, maximumCategories)
@@ -131,6 +127,7 @@ export async function readColumns(
       withoutTarget = oneMore(withoutTarget, line, cells[target.index]!);
       return;
     }
+    if (count === rows) refuseLargeTable(table.path);
     for (let column = 0; column < readers.length; column += 1)
       readers[column]!.add(count, cells[wanted[column]!.index]!, line);
     if (isHashed)
@@ -144,6 +141,17 @@ export async function readColumns(
   });
   return { columns, count, withoutTarget, hashes, keys };
 }
+
+/** The key of each row's group, by the `cells` of a column. A row without a value stands alone. */
+export const groupKeysOf = (
+  column: ColumnSchema,
+  cells: readonly string[],
+  identify: (row: number) => number = (row) => row,
+): string[] =>
+  cells.map(
+    (cell, row) =>
+      categoryIn({ ...column, isNumeric: true }, cell, false) ?? `alone ${identify(row)}`,
+  );
 
 const isMissing = (schema: ColumnSchema, cell: string): boolean =>
   schema.type === 'category'

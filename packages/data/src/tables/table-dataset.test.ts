@@ -12,9 +12,10 @@ import { type Recipe, sha256 } from '@lockstep/shared';
 import type { Dataset } from '../common/dataset.ts';
 import { newestReading } from '../common/former-rules.ts';
 import { fromStored } from '../legacy/stored-data.ts';
+import { knownTableOf } from '../legacy/tables.ts';
 import { describeData } from '../loading/infer-kind.ts';
-import { loadDataset, type PlanRequest } from '../plan-data.ts';
-import { refused, valuesOf, writeFiles } from '../testing.ts';
+import { loadDataset, planData, type PlanRequest } from '../plan-data.ts';
+import { loadAsRun, refused, valuesOf, writeFiles } from '../testing.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-tables-'));
 after(() => rm(directory, { recursive: true }));
@@ -221,7 +222,7 @@ test('a table has the test split that lies beside it, and one without any says h
     'cars_train.csv': cars,
     'cars_val.csv': 'mpg,weight,origin\n1,2,usa\n',
     'x.csv': cars,
-    'x.tsv.gz': '',
+    'x.tsv.gz': gzipSync(cars),
   });
   const heldOut = await loadDataset({ path: join(folder, 'cars_train.csv'), split: 'test' });
   assert.deepEqual([valuesOf(heldOut, 'mpg'), valuesOf(heldOut, 'origin')], [[1], [1]]);
@@ -312,9 +313,8 @@ test('recipes without a target, and runs of earlier versions, get the categories
   assert.equal((await open(content, 'a.csv', { stored })).computeSha256(), sha256(content));
 });
 
-test('a resume follows the stored layout, also where a guess would find another', async () => {
-  const first = await open(`Cars of 1970\n${german}`);
-  const value = {
+test('a run of 0.9.0 follows its stored layout, also where a guess would find another', async () => {
+  const layout = {
     separator: ';',
     width: 3,
     topLine: 2,
@@ -324,35 +324,53 @@ test('a resume follows the stored layout, also where a guess would find another'
     hasUnits: false,
     beginsLikeNames: false,
   };
-  assert.deepEqual(first.decisions![0]!.value, value);
-  const resumed = (
-    content: string,
-    decisions: NonNullable<Dataset['decisions']>,
-    changes: object,
-  ): Promise<Dataset> =>
-    open(content, 'cars.csv', {
+  const content = `Cars of 1970\n${german}`;
+  await writeFiles(directory, { 'titled.csv': content });
+  const first = await loadAsRun({ path: join(directory, 'titled.csv'), split: 'train' });
+  const known = knownTableOf(first.stored);
+  assert.deepEqual(known.layout, layout);
+  const resumed = (text: string, changes: object): Promise<Dataset> =>
+    open(text, 'cars.csv', {
       stored: {
         reading: newestReading,
-        decisions: decisions.with(0, {
-          ...decisions[0]!,
-          value: { ...(decisions[0]!.value as object), ...changes },
-        }),
+        decisions: [
+          { topic: 'table layout', summary: '', value: { ...layout, ...changes } },
+          { topic: 'columns', summary: '', value: known.schema },
+        ],
       },
     });
-  assert.deepEqual(read(await resumed(`Cars of 1970\n${german}`, first.decisions!, {})), wanted);
-  const withUnits = await resumed(`Cars of 1970\n${german}`, first.decisions!, {
-    hasUnits: true,
-    firstLine: 4,
-  });
+  assert.deepEqual(read(await resumed(content, {})), wanted);
+  const withUnits = await resumed(content, { hasUnits: true, firstLine: 4 });
   assert.deepEqual(valuesOf(withUnits, 'mpg'), [24, 30.25]);
+  // It is another file, as its SHA-256 will show.
+  assert.equal((await resumed(`${german}1;2;usa\n`.replaceAll(';', '\t'), {})).count, 4);
+});
+
+test('a table that no longer fits the spec is refused, and a replaced test split is inferred anew', async () => {
+  const folder = join(directory, 'replaced');
+  await writeFiles(folder, { 'train.csv': cars, 'test.csv': 'mpg,weight,origin\n1.5,2,usa\n' });
+  const request = { path: folder, split: 'test' } as const;
+  const { stored } = await loadAsRun(request);
+  const { spec } = await planData({ ...request, stored });
   assert.equal(
-    (await resumed(`${german}1;2;usa\n`.replaceAll(';', '\t'), first.decisions!, {})).count,
-    4,
-    'another file has its own',
+    spec.reader,
+    stored.spec!.reader,
+    'nothing is inferred while the files are the same',
   );
 
-  const pixels = '0,1,2,3,7\n0,4,5,6,8\n';
-  const { decisions } = await open(pixels);
-  assert.deepEqual(valuesOf(await resumed(pixels, decisions!, {}), 'label'), [7, 8]);
-  assert.deepEqual(valuesOf(await resumed(pixels, decisions!.slice(0, 1), {}), 'label'), [0, 0]);
+  await writeFiles(folder, { 'test.csv': 'origin;weight;mpg\nusa;2;7,25\n' });
+  assert.deepEqual(valuesOf(await loadDataset({ ...request, stored }), 'mpg'), [7.25]);
+
+  await writeFiles(folder, { 'test.csv': '' });
+  await assert.rejects(
+    loadDataset({ ...request, stored }),
+    refused(/test\.csv: .* it has no rows/),
+  );
+  assert.equal((await loadDataset({ ...request, split: 'train', stored })).count, 3);
+
+  await writeFiles(folder, { 'train.csv': cars.replaceAll(',', '\t') });
+  await assert.rejects(
+    loadDataset({ ...request, split: 'train', stored }),
+    refused(/train\.csv is not the table that the run began with/),
+  );
 });

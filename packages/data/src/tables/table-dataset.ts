@@ -2,392 +2,167 @@
  * Tables as data sets. Each column is a field, or each row is a label and the pixels of a square
  * grey image, as in Kaggle's MNIST.
  */
-import { stat } from 'node:fs/promises';
-import { isDeepStrictEqual } from 'node:util';
-import { z } from 'zod';
-import { commandFor, LockstepError, shellWord } from '@lockstep/shared';
-import type { DataKind } from '../common/data-kind.ts';
-import type { DataRequest, TableChoices } from '../common/data-request.ts';
+import type { ReadOptions } from '../common/data-request.ts';
 import { type Dataset, distinguished, fieldBytes } from '../common/dataset.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
-import { keeps } from '../common/former-rules.ts';
-import { groupByOf, noGroups } from '../common/groups.ts';
-import { readsIndependently } from '../common/private-reading.ts';
-import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
-import { storedValue } from '../common/understanding.ts';
-import { formerColumns, formerMistakes, withFormerSha256 } from '../former/tables.ts';
-import { ColumnProfile } from './column-profile.ts';
-import { decimalMarksOf, withMarksOf } from './decimal-marks.ts';
+import { decisionOnGroups, noGroups } from '../common/groups.ts';
+import { cacheLatest } from '../common/latest.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import {
   decisionOnTotals,
-  decisionsOn,
+  decisionsOnColumns,
   decisionsOnLayout,
-  layoutTopic,
+  decisionsOnPixels,
+  refuseUnanswered,
   remarksOn,
 } from './describe-table.ts';
-import { type Evidence, inferSchema } from './infer-schema.ts';
-import {
-  decisionOnFurtherColumns,
-  endsWithLabel,
-  furtherColumnsTopic,
-  guessFurtherColumns,
-  hasLastLabel,
-  isPixelTable,
-  lastLabel,
-  readPixels,
-  withoutColumns,
-} from './pixel-table.ts';
-import { privateRulesFor } from './private-columns.ts';
+import { readPixels, withoutColumns } from './pixel-table.ts';
 import { readTable } from './read-table.ts';
-import { firstRows, forEachRow, identityOf, quoted, refuseTable, type Table } from './table.ts';
-import { readColumns, type TableColumns } from './table-columns.ts';
-import { groupColumnsOf, groupsOf } from './table-groups.ts';
-import { type StoredLayout, storedLayout } from './table-rows.ts';
-import {
-  fieldNames,
-  findColumns,
-  namesBy,
-  type TableSchema,
-  tableSchema,
-  targetOf,
-} from './table-schema.ts';
-import { lineOfTotals, withoutLine } from './totals.ts';
+import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from './spec.ts';
+import { identityOf, quoted, refuseChangedTable, type Table, withoutLine } from './table.ts';
+import { groupKeysOf, readColumns, type TableColumns } from './table-columns.ts';
+import { fieldNames, type TableSchema, tableSchema } from './table-schema.ts';
 
-export interface TableOptions extends Pick<
-  DataRequest,
-  'table' | 'fields' | 'understood' | 'isPrivate' | 'holdOut' | 'groupBy'
-> {
-  readonly wanted?: DataKind | undefined;
-  /** The files of the training split, if the test split is opened. It is read by their schema. */
-  readonly training?: readonly string[] | undefined;
-  /**
-   * The files of the test split, if the training split is opened. A column that they lack is the
-   * target.
-   */
-  readonly test?: readonly string[] | undefined;
-  /** The example of answers that a contest has beside its test split. */
-  readonly exampleAnswers?: string | undefined;
-}
+type TableOptions = Pick<ReadOptions, 'split' | 'holdOut' | 'isIndependent'>;
 
-/** The most cells of a table. Each takes 4 bytes of memory. */
-const maximumCells = 2 ** 28;
+const latestTraining = cacheLatest<Dataset>();
 
-/**
- * The table that was opened last. It is kept as long as it is in use, since a run opens its data
- * several times.
- */
-let latest:
-  | {
-      readonly key: string;
-      readonly wanted: DataKind | undefined;
-      readonly dataset: WeakRef<Dataset>;
-    }
-  | undefined;
-
-/** Opens a table: its file, or its shards of Parquet. Throws `data-invalid`. */
+/** Opens a split of a table. The test split needs `spec.test`. Throws `data-invalid`. */
 export async function openTable(
-  paths: readonly string[],
-  options: TableOptions = {},
-): Promise<Dataset> {
-  if (options.training !== undefined)
-    return openTestTable(
-      paths,
-      await openTable(options.training, { ...options, training: undefined, test: paths }),
-      options,
-    );
-  const stored = storedValue(options.understood, 'columns', tableSchema);
-  const layout = storedValue(options.understood, layoutTopic, storedLayout);
-  const storedFurther =
-    options.understood &&
-    (storedValue(options.understood, furtherColumnsTopic, z.array(z.int())) ?? []);
-  const facts = await Promise.all(
-    paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
-  );
-  const { table: choices = {}, wanted, fields, test } = options;
-  const { target, hasTarget, isGenerated, columns, sheet, decimal } = choices;
-  const key = JSON.stringify([
-    identityOf(paths, facts).stamp,
-    options.understood?.reading,
-    storedFurther,
-    readsIndependently(options),
-    stored,
-    layout,
-    target,
-    hasTarget,
-    isGenerated,
-    options.holdOut !== undefined && [groupByOf(options)],
-    columns,
-    sheet,
-    decimal,
-    fields,
-    test,
-  ]);
-  const last = latest?.key === key ? latest.dataset.deref() : undefined;
-  // A table of pixels may be one of columns for a recipe of numbers, and the other way round.
-  if (
-    last !== undefined &&
-    wanted !== (schemaOf(last) === undefined ? 'numbers' : 'pictures') &&
-    (wanted !== undefined || latest!.wanted === undefined)
-  )
-    return last;
-
-  const table = await readTable(paths, stored?.sheet ?? sheet, options.understood, layout);
-  const { takesAllForPixels, missesLastLabel } = formerMistakes(options.understood);
-  // A run that has stored a layout, and no columns, has read pixels.
-  const isDecided = layout !== undefined && isDeepStrictEqual(layout, table.layout);
-  const isLabelLast = async (): Promise<boolean> =>
-    isDecided
-      ? hasLastLabel(options.understood!.decisions)
-      : !missesLastLabel && endsWithLabel(table);
-  // Whoever asks for numbers, or names a target, has a use for further columns.
-  const further =
-    storedFurther ??
-    (wanted === 'numbers' || target !== undefined ? [] : guessFurtherColumns(table));
-  const narrow = withoutColumns(table, further);
-  const read =
-    stored === undefined &&
-    (isDecided || (await holdsPixels(narrow, wanted, hasTarget, takesAllForPixels)))
-      ? await pixelsOf(table, further, await isLabelLast())
-      : await columnsOf(table, stored, options);
-  const dataset = { ...read, decisions: [...decisionsOnLayout(table), ...(read.decisions ?? [])] };
-  latest = { key, wanted, dataset: new WeakRef(dataset) };
-  return dataset;
-}
-
-/** The schema by which a data set was read; undefined unless it is a table of columns. */
-export const schemaOf = ({ decisions = [] }: Pick<Dataset, 'decisions'>): TableSchema | undefined =>
-  storedValue({ reading: 0, decisions }, 'columns', tableSchema);
-
-/** Where the names and rows of a data set's table are; undefined unless it has a layout. */
-export const layoutOfRun = ({
-  decisions = [],
-}: Pick<Dataset, 'decisions'>): StoredLayout | undefined =>
-  storedValue({ reading: 0, decisions }, layoutTopic, storedLayout);
-
-async function holdsPixels(
-  table: Table,
-  wanted: DataKind | undefined,
-  hasTarget?: boolean,
-  ignoresNames = false,
-): Promise<boolean> {
-  const [first = refuseTable(table.path, 'it has no rows below its names')] = await firstRows(
-    table,
-    1,
-  );
-  return isPixelTable(
-    ignoresNames ? { ...table, hasNames: false } : table,
-    first,
-    wanted,
-    hasTarget,
-  );
-}
-
-async function pixelsOf(
-  table: Table,
-  further: readonly number[],
-  isLabelLast: boolean,
-): Promise<Dataset> {
-  const columns = await readPixels(withoutColumns(table, further), isLabelLast);
-  const dataset = withFormerSha256(datasetOf(table, columns), table, [], undefined);
-  if (further.length > 0)
-    return {
-      ...distinguished(dataset, `without the columns ${further.join()}`),
-      decisions: [decisionOnFurtherColumns(table, further)],
-    };
-  return isLabelLast
-    ? { ...distinguished(dataset, 'with the label last'), decisions: [lastLabel] }
-    : dataset;
-}
-
-async function columnsOf(
-  whole: Table,
-  stored: TableSchema | undefined,
+  spec: TableSpec,
+  files: TableFiles,
   options: TableOptions,
 ): Promise<Dataset> {
-  const { table: choices = {}, fields: renames, test = [], understood, holdOut } = options;
-  const isIndependent = readsIndependently(options);
-  const ofWhole = await profilesOf(whole, choices);
-  const totals = lineOfTotals(ofWhole);
-  // In a private run, other rows may not decide whether a row is read.
-  const dropsTotals = totals !== undefined && !isIndependent && !keeps(understood, 'learnsTotals');
-  const table = dropsTotals ? withoutLine(whole, totals) : whole;
-  const profiles = dropsTotals ? await profilesOf(table, choices) : ofWhole;
-  const contest =
-    stored === undefined && choices.hasTarget && test.length > 0
-      ? await namesBeside(options, table.sheets?.read)
-      : {};
-  // A table with other columns than the run began with is other data, as its SHA-256 will show.
-  const isSame = stored?.columns.length === table.names.length;
-  const rules = isIndependent && !isSame ? await privateRulesFor(table, choices) : undefined;
-  const roundsCodes = keeps(understood, 'roundsCodes');
-  const evidence = { table, profiles, ...contest, renames, roundsCodes };
-  const isGenerated = choices.isGenerated === true && !roundsCodes;
-  const decided = isSame ? stored : inferSchema(evidence, { ...choices, isGenerated }, rules);
-  const schema = { ...decided, columns: formerColumns(decided.columns, profiles, understood) };
+  if (options.split === 'train') return openTraining(spec, files.train, options);
+  const table = await readTable(files.test!, spec.test!);
+  return spec.kind === 'pixel-table'
+    ? pixelDataset(table, { ...spec, ...spec.test })
+    : testDataset(table, spec, await openTraining(spec, files.train, options));
+}
+
+async function openTraining(
+  spec: TableSpec,
+  paths: readonly string[],
+  options: TableOptions,
+): Promise<Dataset> {
+  const { stamp } = await identityOf(paths);
+  const key = [stamp, { ...spec, test: undefined }, options.holdOut, options.isIndependent];
+  return latestTraining(key, async () => {
+    const table = await readTable(paths, spec);
+    const dataset = await (spec.kind === 'pixel-table'
+      ? pixelDataset(table, spec)
+      : columnDataset(table, spec, options));
+    return { ...dataset, decisions: [...decisionsOnLayout(table), ...dataset.decisions!] };
+  });
+}
+
+async function pixelDataset(table: Table, spec: PixelTableSpec): Promise<Dataset> {
+  const { furtherColumns, isLabelLast } = spec;
+  const columns = await readPixels(withoutColumns(table, furtherColumns), isLabelLast);
+  const variants = [
+    ...variantsOfLayout(table),
+    ...(furtherColumns.length > 0 ? [`without the columns ${furtherColumns.join()}`] : []),
+    ...(furtherColumns.length === 0 && isLabelLast ? ['with the label last'] : []),
+  ];
+  const dataset = { ...datasetOf(table, columns), decisions: decisionsOnPixels(table, spec) };
+  return variants.reduce<Dataset>(distinguished, dataset);
+}
+
+async function columnDataset(
+  whole: Table,
+  spec: ColumnTableSpec,
+  { holdOut, isIndependent }: TableOptions,
+): Promise<Dataset> {
+  const { schema, totals, groupColumn } = spec;
+  if (schema.columns.length !== whole.names.length) refuseChangedTable(whole.path);
+  const table = withoutLine(whole, totals?.isLeftOut ? totals.line : undefined);
   const wanted = schema.columns.flatMap((column, index) =>
     column.role === 'ignored' ? [] : [{ schema: column, index }],
   );
-  const grouping = {
-    groupBy: holdOut === undefined ? noGroups : groupByOf(options),
-    isIndependent,
-  };
-  const keyed = groupColumnsOf(evidence, schema, grouping);
-  const read = await readColumns(table, wanted, profiles[0]!.rows, schema.maximumCategories, {
+  const read = await readColumns(table, wanted, schema.maximumCategories, {
     isHashed: isIndependent,
-    keyed,
+    keyed: groupColumn === undefined ? [] : [groupColumn],
   });
-  const grouped = holdOut === undefined ? undefined : groupsOf(schema, keyed, read, grouping);
-  const dataset = {
-    ...fieldsOf(table, schema, read, rules?.margins),
+  const grouped = holdOut === undefined ? undefined : groupsOf(spec, read, isIndependent);
+  return variantsOfColumns(table, spec).reduce<Dataset>(distinguished, {
+    ...fieldsOf(table, schema, read, spec.margins),
     groups: grouped?.groups,
-    decisions: [
-      ...decisionsOn(table, schema, read, profiles),
-      ...(totals === undefined ? [] : [decisionOnTotals(table, totals, !dropsTotals)]),
-      ...(grouped?.decisions ?? []),
-    ],
+    decisions: [...decisionsOnColumns(table, spec, read), ...(grouped?.decisions ?? [])],
     ...(isIndependent && {
-      expectedCount: profiles[0]!.rows,
+      expectedCount: read.count + (read.withoutTarget?.count ?? 0),
       hashOf: (id: number) => read.hashes[id]!,
     }),
-  };
-  // Only a table that is generated has keys, or takes numbers for dates and codes without a target.
-  const isRetyped = schema.columns.some(
-    ({ type, role, reason }, index) =>
-      reason === 'key' ||
-      (!isIndependent && role === 'input' && type !== 'number' && hasOnlyNumbers(profiles[index]!)),
-  );
-  const isPlain =
-    targetOf(schema) === undefined &&
-    !isRetyped &&
-    [choices.columns, choices.decimal, schema.sheet].every((each) => each === undefined);
-  // The same files give other samples by another schema. Its reasons are for people, and how
-  // synthetic rows are written changes no sample.
-  const variant = JSON.stringify(schema, (name, value: unknown) =>
+  });
+}
+
+/** Throws `data-invalid` if all rows are one group. */
+function groupsOf(
+  { schema, groupColumn }: ColumnTableSpec,
+  { keys: [cells], hashes }: TableColumns,
+  isIndependent: boolean,
+): Pick<Dataset, 'groups' | 'decisions'> {
+  if (groupColumn === undefined)
+    return { decisions: [decisionOnGroups(noGroups, 'Each row is held out by itself.')] };
+  const column = schema.columns[groupColumn]!;
+  const keys = groupKeysOf(column, cells!, (row) => (isIndependent ? hashes[row]! : row));
+  const { size } = new Set(keys);
+  if (size === 1 && !isIndependent)
+    refuseData(
+      `--group-by ${column.name}: all rows are one group, so none can be held out. Give another column, or none.`,
+    );
+  const more = isIndependent
+    ? 'Epsilon protects a row, and not a whole group.'
+    : `There are ${size} groups.`;
+  const summary = `The rows with the same ${quoted(column.name)} are a group, which is held out whole. ${more}`;
+  return { groups: { keys }, decisions: [decisionOnGroups(column.name, summary)] };
+}
+
+/** The words that join the SHA-256 of a table's files, since its layout is not the plain one. */
+function variantsOfLayout({ format: { layout } }: Table): string[] {
+  if (layout?.beginsLikeNames) return ['with the first row'];
+  return layout?.areNumbered || layout?.hasUnits ? ['without names and units'] : [];
+}
+
+function variantsOfColumns(
+  table: Table,
+  { schema, alsoHashed, totals }: ColumnTableSpec,
+): string[] {
+  // Reasons are for people, and how synthetic rows are written changes no sample. Parsing puts the
+  // keys into one order, however the schema was stored.
+  const ofSchema = JSON.stringify(tableSchema.parse(schema), (name, value: unknown) =>
     ['why', 'reason', 'separator', 'dayPattern'].includes(name) ? undefined : value,
   );
-  const identified = isPlain
-    ? withFormerSha256(dataset, table, profiles, understood)
-    : distinguished(dataset, variant);
-  return dropsTotals ? distinguished(identified, 'without totals') : identified;
+  return [
+    ...(alsoHashed === 'units' ? ['without units'] : []),
+    ...(alsoHashed === 'schema' ? [ofSchema] : variantsOfLayout(table)),
+    ...(totals?.isLeftOut ? ['without totals'] : []),
+  ];
 }
 
-const hasOnlyNumbers = ({ hasPlainNumbers, otherCount }: ColumnProfile): boolean =>
-  hasPlainNumbers && otherCount === 0;
-
-async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {
-  const marks = await decimalMarksOf(
-    table,
-    decimal && { mark: decimal === 'comma' ? ',' : '.', isForced: true },
-  );
-  const profiles = table.names.map((name, index) => new ColumnProfile(name, marks[index]!));
-  const checkSize = (rows: number): void => {
-    if (rows * profiles.length > maximumCells)
-      refuseTable(
-        table.path,
-        `it has more than ${maximumCells} cells, which would take 1 GiB of memory. Save fewer rows, or its arrays with numpy.save`,
-      );
-  };
-  checkSize(table.rowCount ?? 0);
-  await addRows(table, profiles);
-  checkSize(profiles[0]!.rows);
-  return profiles;
-}
-
-const addRows = (table: Table, profiles: readonly ColumnProfile[]): Promise<void> =>
-  forEachRow(table, ({ line, cells }) => {
-    for (let index = 0; index < profiles.length; index += 1)
-      profiles[index]!.add(cells[index]!, line);
-  });
-
-/**
- * The names of the columns in the test split, and in the example of an answer that a contest has
- * beside it.
- */
-async function namesBeside(
-  { test = [], exampleAnswers }: TableOptions,
-  sheet: string | undefined,
-): Promise<Pick<Evidence, 'testNames' | 'answerNames'>> {
-  return {
-    testNames: await namesIn(test, sheet),
-    answerNames:
-      exampleAnswers === undefined ? undefined : await namesIn([exampleAnswers], undefined),
-  };
-}
-
-/**
- * The names of a table's columns. Undefined if it cannot be read, which matters only if the run is
- * evaluated on it.
- */
-async function namesIn(
-  paths: readonly string[],
-  sheet: string | undefined,
-): Promise<readonly string[] | undefined> {
-  try {
-    return (await readTable(paths, sheet)).names;
-  } catch (error) {
-    if (error instanceof LockstepError) return undefined;
-    throw error;
-  }
-}
-
-async function openTestTable(
-  paths: readonly string[],
+/** Reads the test split. Its categories keep the numbers that they have in `training`. */
+async function testDataset(
+  table: Table,
+  spec: ColumnTableSpec,
   training: Dataset,
-  { table: choices, understood }: TableOptions,
 ): Promise<Dataset> {
-  const table = await readTable(paths, choices?.sheet, understood);
-  const schema = schemaOf(training);
-  const further = guessFurtherColumns(table);
-  const hasPixels = await holdsPixels(
-    withoutColumns(table, further),
-    'pictures',
-    false,
-    formerMistakes(understood).takesAllForPixels,
-  );
-  if (schema === undefined)
-    return hasPixels
-      ? pixelsOf(table, further, hasLastLabel(training.decisions))
-      : refuseData(`${table.path} does not hold pixels, as ${training.source} does.`);
-  const names = fieldNames(schema.columns);
-  const indexes = findColumns(
-    schema.columns.map(({ name }) => name),
-    namesBy(schema, table),
-  );
-  const target = schema.columns.findIndex(({ role }) => role === 'target');
-  const refuseUnanswered = (problem: string): never =>
-    refuseData(
-      `${table.path} ${problem} ${quoted(schema.columns[target]!.name)}, so the model's answers cannot be checked on it. Evaluate on a share of the training rows instead: --hold-out 0.1. After training, '${commandFor('coordinator')} predict --data ${shellWord(table.path)}' answers for these rows.`,
-    );
-  if (indexes[target] === -1) refuseUnanswered('has no column');
-  const columns = await withMarksOf(
-    table,
-    schema.columns,
-    indexes,
-    keeps(understood, 'roundsCodes') ? undefined : layoutOfRun(training)?.separator,
-  );
+  const { columns: found, totalsLine } = spec.test!;
+  const columns = spec.schema.columns.map((column, at) => ({
+    ...column,
+    decimal: found[at]!.decimal,
+  }));
+  const schema = { ...spec.schema, columns };
+  const names = fieldNames(columns);
   const wanted = columns.flatMap((column, at) => {
+    const { index } = found[at]!;
     const categories = training.fields.find(({ name }) => name === names[at])?.names;
-    return column.role === 'ignored' || indexes[at] === -1
-      ? []
-      : [{ schema: column, index: indexes[at]!, categories }];
+    return column.role === 'ignored' || index === -1 ? [] : [{ schema: column, index, categories }];
   });
-  if (wanted.length === 0)
-    refuseData(
-      `${table.path} has none of the columns of ${training.source}, but ${shortList(table.names)}.`,
-    );
-  const profiles = table.names.map((name, index) => {
-    const { decimal = '.' } = columns[indexes.indexOf(index)] ?? {};
-    return new ColumnProfile(name, { decimal, isCertain: true });
-  });
-  await addRows(table, profiles);
-  const totals = keeps(understood, 'learnsTotals') ? undefined : lineOfTotals(profiles);
-  const rows = totals === undefined ? table : withoutLine(table, totals);
-  const read = await readColumns(rows, wanted, profiles[0]!.rows, schema.maximumCategories);
-  if (read.count === 0) refuseUnanswered('has no values in the column');
-  const dataset = fieldsOf(table, { ...schema, columns }, read);
-  return totals === undefined
-    ? dataset
-    : { ...dataset, notes: [...dataset.notes!, decisionOnTotals(table, totals, false).summary] };
+  const read = await readColumns(withoutLine(table, totalsLine), wanted, schema.maximumCategories);
+  if (read.count === 0) refuseUnanswered(table, schema, 'has no values in the column');
+  const dataset = fieldsOf(table, schema, read);
+  if (totalsLine === undefined) return dataset;
+  const { summary } = decisionOnTotals(table, totalsLine, false);
+  return { ...dataset, notes: [...dataset.notes!, summary] };
 }
 
 /**

@@ -3,7 +3,6 @@
  * and new rows are read by it. Exports carry it, and synthetic rows are written by it.
  */
 import { z } from 'zod';
-import type { Header } from './table-rows.ts';
 
 const columnSchema = z.object({
   /** The column's name, as the table has it. */
@@ -124,7 +123,7 @@ export function findColumns(wanted: readonly string[], names: readonly string[])
  */
 export function namesBy(
   { columns }: TableSchema,
-  { names, hasNames }: Pick<Header, 'names' | 'hasNames'>,
+  { names, hasNames }: { readonly names: readonly string[]; readonly hasNames: boolean },
 ): readonly string[] {
   const own =
     names.length < columns.length ? columns.filter(({ role }) => role !== 'target') : columns;

@@ -1,10 +1,17 @@
 /** The interface of a table, whatever its format: named columns, and rows of cells as text. */
+import { stat } from 'node:fs/promises';
 import { openByPosition, sha256Of } from '../common/data-file.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { refuseData } from '../common/refuse-data.ts';
-import type { Header, Row, StoredLayout } from './table-rows.ts';
+import { refuseData, unreadable } from '../common/refuse-data.ts';
+import type { TableFormat } from './spec.ts';
+import type { Row } from './table-rows.ts';
 
-export interface Table extends Header, Pick<Dataset, 'computeSha256'> {
+export interface Table extends Pick<Dataset, 'computeSha256'> {
+  readonly format: TableFormat;
+  /** Names of the columns. Those without a name are called `column1` and so on. */
+  readonly names: readonly string[];
+  /** Whether the table has a row with the names of its columns. */
+  readonly hasNames: boolean;
   /** The table's file, or the first of its shards. */
   readonly path: string;
   /** Paths, sizes and times of the table's files, to notice changes. */
@@ -14,14 +21,12 @@ export interface Table extends Header, Pick<Dataset, 'computeSha256'> {
    * have a decimal point.
    */
   readonly separator?: string;
-  /** Where the names and the rows are. Undefined in Parquet, which says so itself. */
-  readonly layout?: StoredLayout | undefined;
   /** Whether the file comes from a spreadsheet, by its format or its encoding. */
   readonly isFromSpreadsheet: boolean;
-  /** The number of rows, if the format tells it before they are read. */
-  readonly rowCount?: number;
-  /** The sheet that is read, and the workbook's others. */
-  readonly sheets?: { readonly read: string; readonly others: readonly string[] };
+  /** The number of rows, or in a file of text the number of lines, which may be more. */
+  readonly maximumRows: number;
+  /** The other sheets of a workbook, unless they are empty. */
+  readonly otherSheets?: readonly string[];
   /** Names of the columns that the file itself declares as labels. */
   readonly labels?: readonly string[];
   readonly notes: readonly string[];
@@ -31,6 +36,12 @@ export interface Table extends Header, Pick<Dataset, 'computeSha256'> {
   placeOf(line: number): string;
 }
 
+export interface Example {
+  readonly line: number;
+  /** The cell as it is written in the table. */
+  readonly cell: string;
+}
+
 export async function forEachRow(
   table: Pick<Table, 'portions'>,
   visit: (row: Row) => void,
@@ -38,11 +49,39 @@ export async function forEachRow(
   for await (const rows of table.portions()) for (const row of rows) visit(row);
 }
 
-export async function firstRows(table: Pick<Table, 'portions'>, count: number): Promise<Row[]> {
-  const first: Row[] = [];
-  for await (const rows of table.portions())
-    for (const row of rows) if (first.push(row) === count) return first;
-  return first;
+/** Throws `data-invalid` if the table has no row of data. */
+export async function firstRowOf(table: Table): Promise<Row> {
+  for await (const rows of table.portions()) for (const row of rows) return row;
+  return refuseTable(table.path, 'it has no rows below its names');
+}
+
+/** Returns the table with its rows changed by `change`, which leaves a row out by undefined. */
+export function mapRows(table: Table, change: (row: Row) => Row | undefined): Table {
+  function* changed(rows: Iterable<Row>): Generator<Row> {
+    for (const row of rows) {
+      const result = change(row);
+      if (result !== undefined) yield result;
+    }
+  }
+  return {
+    ...table,
+    async *portions() {
+      for await (const rows of table.portions()) yield changed(rows);
+    },
+  };
+}
+
+export const withoutLine = (table: Table, line: number | undefined): Table =>
+  line === undefined ? table : mapRows(table, (row) => (row.line === line ? undefined : row));
+
+/** The most cells of a table. Each takes 4 bytes of memory. */
+export const maximumCells = 2 ** 28;
+
+export function refuseLargeTable(path: string): never {
+  refuseTable(
+    path,
+    `it has more than ${maximumCells} cells, which would take 1 GiB of memory. Save fewer rows, or its arrays with numpy.save`,
+  );
 }
 
 /** Writes a value of a typed format, or of a program, as a cell. Numbers keep all their digits. */
@@ -58,14 +97,13 @@ export function cellOf(value: unknown): string {
   return JSON.stringify(value);
 }
 
-/**
- * The stamp and the SHA-256 of files that are not kept in memory. `facts`: what `stat` says of
- * each.
- */
-export function identityOf(
+/** The stamp and the SHA-256 of files that are not kept in memory. Throws `data-invalid`. */
+export async function identityOf(
   paths: readonly string[],
-  facts: readonly { readonly size: number; readonly mtimeMs: number }[],
-): Pick<Table, 'stamp' | 'computeSha256'> {
+): Promise<Pick<Table, 'stamp' | 'computeSha256'>> {
+  const facts = await Promise.all(
+    paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
+  );
   const stamp = paths
     .map((path, index) => `${path} ${facts[index]!.size} ${facts[index]!.mtimeMs}`)
     .join('\n');
@@ -86,6 +124,14 @@ export function identityOf(
   return { stamp, computeSha256: () => sha256Of(files()) };
 }
 
+/** Whether the test part of a spec was inferred from these files, as they are now. */
+export async function describesTestFiles(
+  { test }: { readonly test?: { readonly sha256: string } | undefined },
+  paths: readonly string[],
+): Promise<boolean> {
+  return test !== undefined && test.sha256 === (await identityOf(paths)).computeSha256();
+}
+
 /** Quotes a cell or a name in a message: on one line, and cut if it is long. */
 export function quoted(text: string): string {
   return `'${(text.length > 60 ? `${text.slice(0, 57)}...` : text).replaceAll(/\p{Cc}/gu, ' ')}'`;
@@ -93,4 +139,10 @@ export function quoted(text: string): string {
 
 export function refuseTable(path: string, problem: string): never {
   refuseData(`${path}: this file cannot be read as a data set: ${problem}.`);
+}
+
+export function refuseChangedTable(path: string): never {
+  refuseData(
+    `${path} is not the table that the run began with: its names or columns differ. Restore the file, or start a new run.`,
+  );
 }

@@ -10,9 +10,10 @@ import { after, test } from 'node:test';
 import { type DataInput, LockstepError } from '@lockstep/shared';
 import { newestReading } from '../common/former-rules.ts';
 import { describeData } from '../loading/infer-kind.ts';
+import { knownTableOf } from '../legacy/tables.ts';
 import { sampleSourceFor } from '../loading/new-samples.ts';
 import { loadDataset } from '../plan-data.ts';
-import { refused, valuesOf, writeFiles } from '../testing.ts';
+import { loadAsRun, refused, valuesOf, writeFiles } from '../testing.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-tables-in-text-'));
 after(() => rm(directory, { recursive: true }));
@@ -94,7 +95,7 @@ test('new rows without names have the columns of the training table, with or wit
     'one.test': 'bell,red\n',
     'all.txt': training,
   });
-  const { fields, decisions } = await loadDataset({
+  const { fields, stored } = await loadAsRun({
     path: join(folder, 'a.data'),
     split: 'train',
     table: { ...table, target: 'column1' },
@@ -106,7 +107,7 @@ test('new rows without names have the columns of the training table, with or wit
         ({ name, spec: { shape: [], dtype: 'int32', names } }) as unknown as DataInput,
     );
   const source = sampleSourceFor(inputs, {
-    understood: { reading: newestReading, decisions: decisions! },
+    known: knownTableOf(stored),
   });
   const read = async (name: string): Promise<string[]> => {
     const rows: string[] = [];

@@ -5,18 +5,18 @@
 import { stat } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { LockstepError } from '@lockstep/shared';
+import { cacheLatest } from '../common/latest.ts';
 import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
-import { cellOf, identityOf, quoted, refuseTable, type Table } from './table.ts';
+import type { TableLayout } from './spec.ts';
 import {
-  filled,
-  headerBy,
-  headerOf,
-  layoutToStore,
-  type Row,
-  sampledRows,
-  type StoredLayout,
-  type TableLayout,
-} from './table-rows.ts';
+  cellOf,
+  identityOf,
+  quoted,
+  refuseChangedTable,
+  refuseTable,
+  type Table,
+} from './table.ts';
+import { filled, namesIn, type Row } from './table-rows.ts';
 
 /**
  * The most bytes that a workbook may unpack to: about three million cells. It is read whole, into
@@ -27,15 +27,14 @@ const maximumBytes = 128 * 2 ** 20;
 /** The most cells between A1 and the last values of a sheet. Empty ones take memory too. */
 const maximumCells = 2 ** 25;
 
-/** Reads the sheet of this name, or else the one with the most cells. */
-export async function readXlsxTable(
-  path: string,
-  sheet: string | undefined,
-  stored?: StoredLayout,
-): Promise<Table> {
+const latestSheets = cacheLatest<Sheet[]>();
+
+/** Loads the sheets of a workbook into memory. Throws `data-invalid`. */
+export async function loadWorkbook(path: string): Promise<Sheet[]> {
   const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
   if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
-  const sheets = await sheetsOf(path).catch((cause: unknown) => {
+  const key = [path, facts.size, facts.mtimeMs];
+  return latestSheets(key, () => sheetsOf(path)).catch((cause: unknown) => {
     if (cause instanceof LockstepError) throw cause;
     const advice = 'If it has a password or an older format, save it again as .xlsx or CSV';
     refuseData(
@@ -43,35 +42,41 @@ export async function readXlsxTable(
       cause,
     );
   });
-  const names = sheets.map(({ name }) => name);
-  const chosen =
-    sheet === undefined
-      ? sheets.toSorted((left, right) => right.cellCount - left.cellCount)[0]
-      : (sheets.find(({ name }) => name.toLowerCase() === sheet.toLowerCase()) ??
-        refuseData(
-          `${path} has no sheet ${quoted(sheet)}, but ${shortList(names)}. Choose one with --sheet.`,
-        ));
-  if (chosen === undefined || chosen.cellCount === 0) refuseTable(path, 'it has no rows');
-  const header =
-    (stored && headerBy(stored, chosen.rows)) ?? guessHeader(chosen.rows.slice(0, sampledRows));
-  const firstLine = header.firstLine;
-  const width = header.names.length;
+}
+
+/** Throws `data-invalid` if the workbook at `path` has no sheet of this name. */
+export function sheetCalled(path: string, sheets: readonly Sheet[], wanted: string): Sheet {
+  return (
+    sheets.find(({ name }) => name.toLowerCase() === wanted.toLowerCase()) ??
+    refuseData(
+      `${path} has no sheet ${quoted(wanted)}, but ${shortList(sheets.map(({ name }) => name))}. Choose one with --sheet.`,
+    )
+  );
+}
+
+export async function sheetTable(
+  path: string,
+  sheets: readonly Sheet[],
+  sheet: string,
+  layout: TableLayout,
+): Promise<Table> {
+  const chosen = sheetCalled(path, sheets, sheet);
+  const { firstLine, width, hasNames } = layout;
   const rows = chosen.rows.filter(
     ({ line, cells }) => line >= firstLine && cells.slice(0, width).some((cell) => cell !== ''),
   );
   const beside = chosen.rows.find(({ cells }) => filled(cells) > width);
   return {
-    ...identityOf([path], [facts]),
-    ...header,
-    layout: layoutToStore(header),
+    ...(await identityOf([path])),
+    format: { sheet: chosen.name, layout },
+    names: namesIn(chosen.rows, layout) ?? refuseChangedTable(path),
+    hasNames,
     path,
     isFromSpreadsheet: true,
-    sheets: {
-      read: chosen.name,
-      others: sheets
-        .filter((each) => each !== chosen && each.cellCount > 0)
-        .map(({ name }) => name),
-    },
+    maximumRows: rows.length,
+    otherSheets: sheets
+      .filter((each) => each !== chosen && each.cellCount > 0)
+      .map(({ name }) => name),
     notes: beside
       ? [
           `Cells beside the table are left out, such as ${quoted(beside.cells[filled(beside.cells) - 1]!)} in row ${beside.line}.`,
@@ -80,26 +85,6 @@ export async function readXlsxTable(
     portions: () => [rows],
     placeOf: (line) => `row ${line}`,
   };
-}
-
-function guessHeader(start: readonly Row[]): Omit<TableLayout, 'separator'> {
-  // Titles above the names, and remarks beside the table, fill fewer rows than the table does.
-  const width = Math.max(
-    ...start.map(({ cells }) => filled(cells)).filter((count, _, all) => isCommon(count, all)),
-  );
-  const rows = start.map(({ line, cells }) => ({ line, cells: cells.slice(0, width) }));
-  return headerOf(rows, width)!;
-}
-
-/**
- * Whether rows that are `count` cells wide belong to the table: one of the first three rows is as
- * wide, or a tenth of all.
- */
-function isCommon(count: number, counts: readonly number[]): boolean {
-  return (
-    counts.slice(0, 3).includes(count) ||
-    counts.filter((each) => each >= count).length * 10 >= counts.length
-  );
 }
 
 interface Sheet {

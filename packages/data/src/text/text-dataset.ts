@@ -3,13 +3,14 @@
  * a window is not predicted.
  */
 import { byteTokenizer, dataInputs } from '@lockstep/shared';
-import type { DataRequest, ReadingRecipe } from '../common/data-request.ts';
+import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
 import { type DataFile, sha256Of } from '../common/data-file.ts';
 import { textField } from '../common/data-kind.ts';
 import { type Dataset, distinguished, type Field, type Split } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData, refuseForRecipe } from '../common/refuse-data.ts';
+import { type TextSpec, withFormats } from './spec.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
 import type { TextFiles } from './text-files.ts';
 import { hasRecords } from '../common/file-kinds.ts';
@@ -27,36 +28,35 @@ const defaultTestSplit = { part: 0.1, most: 5000 };
  */
 const shortestSample = 2;
 
+/** Opens a split of texts, in samples as long as the recipe reads. Throws `data-invalid` or `disk`. */
 export async function openText(
+  spec: TextSpec,
   files: TextFiles,
-  request: DataRequest,
+  options: ReadOptions,
   opening: OpenOptions,
 ): Promise<Dataset> {
-  const { source, paths, isOfSplit, notes } = files;
-  const { split, recipe, holdOut } = request;
-  const { name, from } = fieldIn(files, request.fields);
+  const { source, isOfSplit, notes } = files;
+  const { split, recipe, holdOut } = options;
+  const { name, from } = fieldIn(files, options.fields);
   const stored =
-    request.tokenizer === undefined ? undefined : await readTokenizer(request.tokenizer);
+    options.tokenizer === undefined ? undefined : await readTokenizer(options.tokenizer);
   const tokenizer = stored === undefined ? byteTokenizer : await tokenizerOf(stored);
   const field = { name, dtype: 'int32', vocabulary: tokenizer.vocabulary } as const;
-  const lengthFor = (wanted: ReadingRecipe): number => lengthOf(wanted, { source, field }, stored);
   // Before the text is read, which may take long.
-  const length = recipe === undefined ? shortestSample : lengthFor(recipe);
-  const texts = { paths, field: from, understood: request.understood };
+  const length =
+    recipe === undefined ? shortestSample : lengthOf(recipe, { source, field }, stored);
+  const texts = { files: withFormats(spec, files, options), field: from };
   const tokens = await openTokens(
-    { ...texts, tokenizer, tokenizerSha256: stored?.sha256 },
+    { ...texts, endsTextAtMark: spec.endsTextAtMark, tokenizer, tokenizerSha256: stored?.sha256 },
     opening,
   );
-  const usual = isOfSplit ? undefined : defaultTestSplit;
-  const share = holdOut === undefined ? usual : { part: holdOut, most: Infinity };
+  const byDefault = isOfSplit ? undefined : defaultTestSplit;
+  const share = holdOut === undefined ? byDefault : { part: holdOut, most: Infinity };
   // Part of the data's SHA-256: other tokenizers and other splits make other data.
   const variant = `tokens of ${stored?.sha256 ?? 'UTF-8'}${share === undefined ? '' : `, without ${share.part}, at most ${share.most}`}`;
-  const samplesOf = (size: number): Dataset =>
-    distinguished(cut({ source, tokens, field, share, split }, size), variant);
   return {
-    ...samplesOf(length),
+    ...distinguished(cut({ source, tokens, field, share, split }, length), variant),
     notes: [...notes, ...(await notesOnTexts(texts))],
-    cutFor: (wanted) => samplesOf(lengthFor(wanted)),
   };
 }
 
@@ -64,7 +64,7 @@ export async function openText(
  * Parses `--fields tokens=NAME`: the recipe's name of the tokens, and the name of the text in lines
  * of JSON and in tables.
  */
-function fieldIn(
+export function fieldIn(
   { source, paths }: TextFiles,
   fields = `${textField}=${textField}`,
 ): { readonly name: string; readonly from: string } {

@@ -3,52 +3,51 @@
  * data sets for fine-tuning have them.
  */
 import { nameFirst, shellWord } from '@lockstep/shared';
-import { firstRecords, recordsOf } from '../tables/records.ts';
-import { cellOf } from '../tables/table.ts';
-import { refuseData } from '../common/refuse-data.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { isNumeric, sampledRows } from '../tables/table-rows.ts';
 import { hasRecords, isTextTable } from '../common/file-kinds.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import { readText } from '../common/text-reader.ts';
+import { recordsOf } from '../tables/records.ts';
+import type { TextFile } from './spec.ts';
 
-type TextRecord = Readonly<Record<string, unknown>>;
+export type TextRecord = Readonly<Record<string, unknown>>;
 
 /** The usual name of the text in JSON objects and tables. */
 export const defaultTextField = 'text';
 
 export interface TextSource {
-  readonly paths: readonly string[];
+  readonly files: readonly TextFile[];
   /** Name of the field or column that holds the text, in JSON objects and in tables. */
   readonly field: string;
-  readonly understood?: DataDecisions | undefined;
 }
 
 /** Reads the texts of all files, each in pieces. Throws `data-invalid`. */
 export async function* textsOf(
   source: TextSource,
 ): AsyncGenerator<AsyncIterable<string> | readonly string[]> {
-  for (const path of source.paths) {
-    if (!hasRecords(path)) yield readText(path);
+  for (const file of source.files) {
+    if (!hasRecords(file.path)) yield readText(file.path);
     // Byte 0 marks the end of a text, so texts must not contain it.
     else
-      for await (const text of textsOfRecords(path, source))
+      for await (const text of textsOfRecords(file, source.field))
         yield [text.replace(/\r\n?/g, '\n').replaceAll('\0', '')];
   }
 }
 
 const shownCharacters = 100;
+/** The number of records in which fields that are not learned are looked for. */
+const notedRecords = 100;
 
 /**
  * Says how the first text of a file with several begins, and which fields of its first records are
  * not learned.
  */
 export async function notesOnTexts(source: TextSource): Promise<string[]> {
-  const path = source.paths[0]!;
+  const file = source.files[0]!;
+  const { path, column: field = source.field } = file;
   if (!hasRecords(path)) return [];
-  const field = await fieldOfTexts(path, source);
   const records: TextRecord[] = [];
-  for await (const { value } of recordsOf(path, source.understood))
-    if (records.push(Object(value) as TextRecord) === sampledRows) break;
+  for await (const { value } of recordsOf(path, file))
+    if (records.push(Object(value) as TextRecord) === notedRecords) break;
   const texts = records.map((record) => textOfRecord(record, field));
   const hasValue = (value: unknown): boolean =>
     value !== null && value !== '' && (!Array.isArray(value) || value.length > 0);
@@ -79,90 +78,17 @@ export async function notesOnTexts(source: TextSource): Promise<string[]> {
   ];
 }
 
-async function* textsOfRecords(path: string, source: TextSource): AsyncGenerator<string> {
-  const { field, understood } = source;
-  const name = await fieldOfTexts(path, source);
-  for await (const { value, place } of recordsOf(path, understood)) {
+async function* textsOfRecords(file: TextFile, field: string): AsyncGenerator<string> {
+  const { path, column = field } = file;
+  for await (const { value, place } of recordsOf(path, file)) {
     if (typeof value !== 'object' || value === null || Array.isArray(value))
       refuseData(`${place} is not a JSON object with a text, as in {"${field}": "..."}.`);
     const record = value as TextRecord;
     yield (
-      textOfRecord(record, name) ??
+      textOfRecord(record, column) ??
         refuseData(`${place} has no text '${field}'. ${recordAdvice(path, record, field)}`)
     );
   }
-}
-
-/**
- * Whether a table holds texts rather than numbers: columns called input and output may hold either.
- */
-export async function holdsTexts(path: string): Promise<boolean> {
-  const records = await firstRecords(path);
-  const column = textColumn(records, defaultTextField);
-  if (column === undefined || (column !== defaultTextField && areMeasurements(records)))
-    return false;
-  const hasPictures = Object.values(records[0]!).some(
-    (value) => value instanceof Uint8Array || Object.hasOwn(Object(value) as object, 'bytes'),
-  );
-  return (
-    !hasPictures &&
-    records.filter((record) => /\p{L}/u.test(textOfRecord(record, column) ?? '')).length * 2 >
-      records.length
-  );
-}
-
-/**
- * Whether a table has so many columns of numbers that a long text among them only describes its
- * row. Identifiers do not count.
- */
-function areMeasurements(records: readonly TextRecord[]): boolean {
-  const holdsNumbers = (name: string): boolean =>
-    records.filter((record) => isNumeric(cellOf(record[name]))).length * 2 > records.length;
-  return (
-    Object.keys(records[0]!).filter(
-      (name) => !/(^|[ _])id$|^column1$|^unnamed|index/i.test(name) && holdsNumbers(name),
-    ).length >= 3
-  );
-}
-
-/**
- * The mean length of a column's cells, in characters, above which it holds texts, not names or
- * titles.
- */
-const longCell = 50;
-
-const lengthIn = (records: readonly TextRecord[], name: string): number =>
-  records.reduce((sum, record) => sum + (textOf(record[name])?.length ?? 0), 0);
-
-/**
- * Finds the column of texts: `field`; for 'text', also the columns of a task and its answer, or the
- * only one with long cells.
- */
-function textColumn(records: readonly TextRecord[], field: string): string | undefined {
-  const names = Object.keys(records[0] ?? {});
-  if (textOfRecord(Object.fromEntries(names.map((name) => [name, 'a text'])), field) !== undefined)
-    return field;
-  const long = names.filter((name) => lengthIn(records, name) > longCell * records.length);
-  return field === defaultTextField && long.length === 1 ? long[0] : undefined;
-}
-
-async function fieldOfTexts(path: string, { field, understood }: TextSource): Promise<string> {
-  if (!isTextTable(path)) return field;
-  const records = await firstRecords(path, understood);
-  if (records.length === 0)
-    refuseData(
-      `${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`,
-    );
-  const names = Object.keys(records[0]!);
-  const longest = names
-    .toSorted((one, other) => lengthIn(records, one) - lengthIn(records, other))
-    .at(-1);
-  return (
-    textColumn(records, field) ??
-    refuseData(
-      `${path}: this table has no column '${field}', but ${names.join(', ')}. Say which of them is text, as in --fields ${shellWord(`tokens=${longest}`)}.`,
-    )
-  );
 }
 
 /**
@@ -177,7 +103,7 @@ const conversations = ['messages', 'conversations', 'conversation', 'dialog', 'd
  * Finds the text in a JSON object or a table's row. Undefined if there is no such field; empty if
  * it has no value there.
  */
-function textOfRecord(record: TextRecord, field: string): string | undefined {
+export function textOfRecord(record: TextRecord, field: string): string | undefined {
   const own = valueIn(record, field);
   if (own !== undefined) return own === null ? '' : textOf(own);
   if (field !== defaultTextField) return undefined;
@@ -218,7 +144,7 @@ function valueIn(record: TextRecord, name: string): unknown {
  * Turns the value of a field into text. Each turn of a conversation becomes a line such as 'user:
  * Hello'. Undefined for other values.
  */
-function textOf(value: unknown): string | undefined {
+export function textOf(value: unknown): string | undefined {
   if (typeof value === 'string') return value;
   if (!Array.isArray(value) || value.length === 0) return undefined;
   // Telegram cuts messages at links.

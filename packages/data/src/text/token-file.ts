@@ -10,9 +10,9 @@ import { type DataFile, openByPosition, residentFile } from '../common/data-file
 import { type TextSource, textsOf } from './texts-of-files.ts';
 import { createWriter, openCached } from '../common/cached-file.ts';
 import { unreadable } from '../common/refuse-data.ts';
-import { keeps, newestReading } from '../common/former-rules.ts';
+import type { TextSpec } from './spec.ts';
 
-interface Texts extends TextSource {
+interface Texts extends TextSource, Pick<TextSpec, 'endsTextAtMark'> {
   readonly tokenizer: Tokenizer;
   /** SHA-256 of the tokenizer. Undefined for the tokenizer of bytes. */
   readonly tokenizerSha256: string | undefined;
@@ -62,12 +62,14 @@ export async function openTokens(
   { say, recompute = false }: OpenOptions,
 ): Promise<DataFile> {
   const facts = await Promise.all(
-    texts.paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
+    texts.files.map(({ path }) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
   );
-  const files = facts.map(({ size, mtimeMs }, index) => `${texts.paths[index]} ${size} ${mtimeMs}`);
+  const files = facts.map(
+    ({ size, mtimeMs }, index) => `${JSON.stringify(texts.files[index])} ${size} ${mtimeMs}`,
+  );
   const stamp = [
     conversion,
-    texts.understood?.reading ?? newestReading,
+    texts.endsTextAtMark,
     texts.field,
     texts.tokenizerSha256,
     ...files,
@@ -105,14 +107,14 @@ async function convert(texts: Texts, path: string, stamp: string): Promise<DataF
  * token that ends a text.
  */
 async function* tokensOf(texts: Texts): AsyncGenerator<Uint8Array> {
-  const { tokenizer, understood } = texts;
+  const { tokenizer, endsTextAtMark } = texts;
   const Tokens = arrayFor(tokenizer);
   const bytesOf = (tokens: readonly number[]): Uint8Array =>
     new Uint8Array(Tokens.from(tokens).buffer);
   const encoder = new TextEncoder();
   const end = bytesOf(tokenizer.endOfText === undefined ? [] : [tokenizer.endOfText]);
   // Other tokenizers than GPT-2's would read the mark as letters.
-  const isToken = keeps(understood, 'spellsEndOfText') || tokenizer.encode(mark).length === 1;
+  const isToken = !endsTextAtMark || tokenizer.encode(mark).length === 1;
   let count = 0;
   let isMarked = false;
   for await (const text of textsOf(texts)) {

@@ -2,7 +2,7 @@
  * The interface of a kind of output, such as images or text. The coordinator knows no more of any
  * kind than this. It has workers generate numbers, and a kind turns those into files and scores.
  */
-import type { ChatFacts, DataDecisions, PlanRequest, DatasetInfo } from '@lockstep/data';
+import type { ChatFacts, StoredData, PlanRequest, DatasetInfo } from '@lockstep/data';
 import type {
   Log,
   OptionTable,
@@ -51,7 +51,7 @@ export interface RunDescription {
   readonly dataset: DatasetInfo & { readonly chats?: ChatFacts | undefined };
   /** The request that opens the training split, and with another `split` the test split. */
   readonly dataRequest: PlanRequest;
-  readonly dataDecisions?: DataDecisions;
+  readonly dataDecisions?: StoredData;
 }
 
 /** A run at one of its checkpoints. */
@@ -59,7 +59,7 @@ export interface TrainedModel extends RunDescription {
   readonly runId: string;
   readonly step: number;
   readonly settings: RunSettings;
-  readonly dataDecisions: DataDecisions;
+  readonly dataDecisions: StoredData;
   /** Computes the SHA-256 of each network's weights, and of any state and average. */
   hashWeights(): Promise<{ readonly weightsSha256: Readonly<Record<string, string>> }>;
   generate(request: GenerateRequest): Promise<GenerateResult>;

@@ -1,5 +1,5 @@
 /** Rows of numbers, and synthetic tables. They are written as CSV, and drawn as a plot. */
-import { schemaOf } from '@lockstep/data';
+import { knownTableOf } from '@lockstep/data';
 import { gridPictures, type OptionTable, pictureGenerator, pictureInput } from '@lockstep/shared';
 import { checkSampleFlags } from '../common/flags.ts';
 import type { OutputKind } from '../common/output-kind.ts';
@@ -25,7 +25,7 @@ export const table: OutputKind<OptionTable, typeof evaluateFlags> = {
         bytes: await encodePlot(values, count),
         attachment: {
           ending: 'csv',
-          bytes: encodeRows(values, recipe, schemaOf(dataDecisions ?? {})),
+          bytes: encodeRows(values, recipe, knownTableOf(dataDecisions).schema),
           remark: 'its numbers beside it',
         },
       }),
@@ -39,7 +39,7 @@ export const table: OutputKind<OptionTable, typeof evaluateFlags> = {
       request: { count },
       async *files(values) {
         yield ['all.png', await encodePlot(values, count)];
-        yield ['samples.csv', encodeRows(values, recipe, schemaOf(dataDecisions))];
+        yield ['samples.csv', encodeRows(values, recipe, knownTableOf(dataDecisions).schema)];
       },
     };
   },

@@ -1,5 +1,5 @@
 /** `coordinator sample` for text. Texts are printed, and each is written to a file. */
-import { systemPromptOf } from '@lockstep/data';
+import { knownChatsOf } from '@lockstep/data';
 import {
   defaultsOf,
   type OptionTable,
@@ -67,7 +67,7 @@ async function chooseFormat(model: CommandContext['model'], flags: Flags): Promi
   // One answer in a chat is decoded greedily, unless a flag asks for randomness.
   const isRandom = (flags.temperature ?? flags.seed ?? flags.topP) !== undefined;
   const isGreedy = decode.isChat && (flags.count ?? 1) === 1 && !isRandom;
-  const { system = systemPromptOf(dataDecisions) } = flags;
+  const { system = knownChatsOf(dataDecisions).system } = flags;
   return answerFormat(
     recipe,
     await readChatFormat(path),

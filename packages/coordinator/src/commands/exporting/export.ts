@@ -4,7 +4,7 @@
  */
 import { copyFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
-import { exportedSchemaOf } from '@lockstep/data';
+import { exportedSchemaOf, knownTableOf } from '@lockstep/data';
 import { imageLayout } from '@lockstep/outputs';
 import {
   type BaseSpec,
@@ -162,7 +162,7 @@ async function writeExport(
     ...bases,
     ...classifier,
     ...(await textsOf(directory, run)),
-    table: exportedSchemaOf(run.prepared.plan.dataDecisions, run.prepared.recipe),
+    table: exportedSchemaOf(knownTableOf(run.prepared.plan.dataDecisions), run.prepared.recipe),
   };
   await writeFileAtomically(
     join(directory, 'export.json'),

@@ -8,8 +8,8 @@ import {
   readTokenizerConfig,
   servedChatOf,
   type StoredTokenizer,
-  systemPromptOf,
-  type DataDecisions,
+  type KnownChats,
+  knownChatsOf,
 } from '@lockstep/data';
 import {
   adapterOf,
@@ -153,18 +153,20 @@ async function fineTunedOf(run: TrainedRun, format: string, name: string): Promi
       isQuantized,
     },
     adapter: { manifest: network.manifest, weights: network.average ?? network.weights },
-    systemPrompt: systemPromptOf(prepared.plan.dataDecisions),
+    systemPrompt: knownChatsOf(prepared.plan.dataDecisions).system,
     // What a private run publishes may not tell whether one of its chats had a call or a thought.
     ...(await tokenizerAndChatOf(
       prepared.tokenizer,
-      prepared.plan.run.privacy === undefined ? prepared.plan.dataDecisions : undefined,
+      prepared.plan.run.privacy === undefined
+        ? knownChatsOf(prepared.plan.dataDecisions)
+        : undefined,
     )),
   };
 }
 
 async function tokenizerAndChatOf(
   stored: StoredTokenizer,
-  understood: DataDecisions | undefined,
+  chats: KnownChats | undefined,
 ): Promise<Pick<FineTuned, 'tokenizer' | 'chat'>> {
   const format = await chatFormatOf(stored);
   const config = await readTokenizerConfig(stored);
@@ -185,6 +187,6 @@ async function tokenizerAndChatOf(
       addsBos: format.textStart.length > 0,
       stops: format.stops,
     },
-    chat: servedChatOf(format, config, understood),
+    chat: servedChatOf(format, config, chats),
   };
 }

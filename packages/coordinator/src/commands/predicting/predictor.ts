@@ -13,7 +13,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
+import { knownTableOf, type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
 import { useArithmetic } from '@lockstep/tensorflow';
 import { readTrainedRun, type TrainedRun, type TrainedRunRequest } from '../trained/trained-run.ts';
 import { loadNetworks } from '../trained/load-networks.ts';
@@ -98,7 +98,7 @@ const batchNumbers = 2 ** 17;
 export async function readTask(request: TrainedRunRequest, say: Logger): Promise<Task> {
   const run = await readTrainedRun({ ...request, ignoresData: true }, say);
   const { recipe } = run.prepared;
-  const { dataDecisions: understood, run: settings } = run.prepared.plan;
+  const { dataDecisions, run: settings } = run.prepared.plan;
   const { name, target, inputs: names, output } = predictionOf(recipe);
   const inputs = dataInputs(recipe).filter((input) => names.includes(input.name));
   const numbers = inputs.reduce(
@@ -111,7 +111,7 @@ export async function readTask(request: TrainedRunRequest, say: Logger): Promise
     target,
     inputs,
     output,
-    source: sampleSourceFor(inputs, { ...run.options, understood }),
+    source: sampleSourceFor(inputs, { ...run.options, known: knownTableOf(dataDecisions) }),
     batchSize: Math.min(4096, Math.ceil(batchNumbers / numbers)),
   };
 }

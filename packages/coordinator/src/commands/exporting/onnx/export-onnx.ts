@@ -4,7 +4,7 @@
  */
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { exportedSchemaOf } from '@lockstep/data';
+import { exportedSchemaOf, knownTableOf } from '@lockstep/data';
 import { sizeText } from '@lockstep/models';
 import {
   exists,
@@ -115,7 +115,7 @@ function metadataOf(
   { prepared, checkpoint }: TrainedRun,
   { inputs, outputs = [], origins = [] }: ExportedFunction,
 ): Record<string, string> {
-  const schema = exportedSchemaOf(prepared.plan.dataDecisions, prepared.recipe);
+  const schema = exportedSchemaOf(knownTableOf(prepared.plan.dataDecisions), prepared.recipe);
   const read = Object.values(inputs).flatMap(({ port }, index) => {
     const origin = origins[index];
     return origin !== undefined && 'column' in origin ? [[port.name, origin.column] as const] : [];

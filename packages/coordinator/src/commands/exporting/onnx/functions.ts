@@ -2,7 +2,7 @@
  * Selects the functions of a run that are exported: what its recipe predicts and generates, or else
  * its networks. Each becomes a model of its own.
  */
-import { type InputOrigin, originOfInput } from '@lockstep/data';
+import { type InputOrigin, knownTableOf, originOfInput } from '@lockstep/data';
 import { imageLayout } from '@lockstep/outputs';
 import {
   conditionOf,
@@ -81,10 +81,11 @@ const countOf = (inputs: Tensors): number => Object.values(inputs)[0]!.shape[0];
 
 function predictor({ tf, run, call }: Source): ExportedFunction {
   const { recipe } = run.prepared;
-  const { dataDecisions: understood, run: settings } = run.prepared.plan;
+  const { dataDecisions, run: settings } = run.prepared.plan;
   const { name, target, inputs: read, output } = predictionOf(recipe);
   const fields = dataInputs(recipe).filter((field) => read.includes(field.name));
-  const origins = fields.map((field) => originOfInput(field, { ...run.options, understood }));
+  const training = { ...run.options, known: knownTableOf(dataDecisions) };
+  const origins = fields.map((field) => originOfInput(field, training));
   const column = settings.recipe.given?.target?.column ?? name;
   const isOfImages = origins.length === 1 && origins[0]!.kind === 'image';
   return {

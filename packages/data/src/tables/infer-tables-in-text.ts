@@ -5,20 +5,24 @@
 import { bytesOf, type ListedFile } from '../common/file-list.ts';
 import { hasRecords } from '../common/file-kinds.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
-import type { DataDecisions } from '../common/understanding.ts';
-import { formerMistakes } from '../former/tables.ts';
-import { startOfTable } from './records.ts';
-import { filled, isNumeric } from './table-rows.ts';
+import { startOfTable } from './infer-format.ts';
+import { isNumeric } from './infer-layout.ts';
+import { currentTableRules, type TableRules } from './infer-rules.ts';
+import { filled } from './table-rows.ts';
 
 /** Whether a file is a table of mostly numbers, by its first rows. */
-export async function isTableInText(path: string, understood?: DataDecisions): Promise<boolean> {
+export async function isTableInText(
+  path: string,
+  rules: TableRules = currentTableRules,
+): Promise<boolean> {
   if (hasRecords(path) || /\.(md|gz)$/i.test(path) || !isTextual(await startOfText(path)))
     return false;
   const table = await startOfTable(path);
   if (table === undefined) return false;
-  const { names, hasNames, separator } = table.layout;
+  const { names, layout } = table;
+  const { hasNames, separator } = layout;
   const rows = table.rows.map(({ cells }) => cells);
-  const isRegular = formerMistakes(understood).missesTablesInText
+  const isRegular = !rules.findsTablesInText
     ? /\.txt$/i.test(path) &&
       hasNames &&
       separator === '\t' &&
@@ -43,9 +47,9 @@ const mostFiles = 64;
 /** The files of a folder that are such tables, if they outweigh its texts. */
 export async function tablesAmong(
   files: readonly ListedFile[],
-  understood?: DataDecisions,
+  rules: TableRules = currentTableRules,
 ): Promise<ListedFile[]> {
-  if (files.length > mostFiles || formerMistakes(understood).missesTablesInText) return [];
+  if (files.length > mostFiles || !rules.findsTablesInText) return [];
   const tables: ListedFile[] = [];
   const texts: ListedFile[] = [];
   // Pipes and broken links have no size.

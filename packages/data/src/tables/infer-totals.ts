@@ -1,7 +1,5 @@
 /** Finds the row of totals with which spreadsheets end a table. */
 import type { ColumnProfile } from './column-profile.ts';
-import type { Table } from './table.ts';
-import type { Row } from './table-rows.ts';
 
 /** The fewest numbers besides 0 whose sum in the last row is no coincidence. */
 const fewestSummed = 4;
@@ -22,16 +20,4 @@ export function lineOfTotals(profiles: readonly ColumnProfile[]): number | undef
     (isLabelled || sums.length === numbers.length) &&
     sums.some(({ lastNumber, nonzeroCount }) => lastNumber !== 0 && nonzeroCount > fewestSummed);
   return areTotals ? profiles[0]!.lastLine : undefined;
-}
-
-export function withoutLine(table: Table, line: number): Table {
-  function* others(rows: Iterable<Row>): Generator<Row> {
-    for (const row of rows) if (row.line !== line) yield row;
-  }
-  return {
-    ...table,
-    async *portions() {
-      for await (const rows of table.portions()) yield others(rows);
-    },
-  };
 }

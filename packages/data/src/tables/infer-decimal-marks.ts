@@ -3,22 +3,12 @@
  * table decides.
  */
 import { refuseData } from '../common/refuse-data.ts';
-import { forEachRow, quoted, type Table } from './table.ts';
+import type { Marks } from './column-profile.ts';
+import { type Example, forEachRow, quoted, type Table } from './table.ts';
 import { type DecimalMark, markIn, shortNumberOf, splitUnit } from './table-numbers.ts';
 import type { ColumnSchema } from './table-schema.ts';
 
-export interface Marks {
-  readonly decimal: DecimalMark;
-  /**
-   * Whether 1.234 with a unit can be read: other numbers, or commas between the columns, tell what
-   * its mark means.
-   */
-  readonly isCertain: boolean;
-  /** Why the column's numbers cannot be read, if it has both marks. */
-  readonly conflict?: string;
-}
-
-type Examples = Map<DecimalMark | 'both', { readonly cell: string; readonly line: number }>;
+type Examples = Map<DecimalMark | 'both', Example>;
 
 interface UsualMark {
   readonly mark: DecimalMark;
@@ -31,15 +21,17 @@ interface UsualMark {
   readonly separator?: string | undefined;
 }
 
-/** Throws `data-invalid` if neither the table nor `usual` tells the mark. */
-export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<Marks[]> {
-  const { names, separator } = table;
-  if (separator === undefined || usual?.isForced)
-    return names.map(() => ({ decimal: (separator && usual?.mark) || '.', isCertain: true }));
-  const columns = names.map((): Examples => new Map());
-  /** A mark that each column is known to have. */
-  const known = names.map((): DecimalMark | undefined => undefined);
+interface FoundMarks {
+  /** For each column: the first cell with each mark. */
+  readonly columns: readonly Examples[];
   /** Marks in numbers with units. They decide only where there are no others. */
+  readonly withUnits: ReadonlySet<DecimalMark | 'both' | undefined>;
+}
+
+async function findMarks(table: Table): Promise<FoundMarks> {
+  const columns = table.names.map((): Examples => new Map());
+  /** A mark that each column is known to have. */
+  const known = table.names.map((): DecimalMark | undefined => undefined);
   const withUnits = new Set<DecimalMark | 'both' | undefined>();
   await forEachRow(table, ({ line, cells }) =>
     columns.forEach((first, index) => {
@@ -56,8 +48,16 @@ export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<M
       if (mark === '.' || mark === ',') known[index] = mark;
     }),
   );
-  const shown = ({ line, cell }: { line: number; cell: string }): string =>
-    `${table.placeOf(line)} (${quoted(cell)})`;
+  return { columns, withUnits };
+}
+
+/** Throws `data-invalid` if neither the table nor `usual` tells the mark. */
+export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<Marks[]> {
+  const { names, separator } = table;
+  if (separator === undefined || usual?.isForced)
+    return names.map(() => ({ decimal: (separator && usual?.mark) || '.', isCertain: true }));
+  const { columns, withUnits } = await findMarks(table);
+  const shown = ({ line, cell }: Example): string => `${table.placeOf(line)} (${quoted(cell)})`;
   const [hasPoint, hasComma] = (['.', ','] as const).map((mark) =>
     columns.some((first) => first.has(mark)),
   );

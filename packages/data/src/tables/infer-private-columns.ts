@@ -7,13 +7,10 @@ import { shellWord } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { ColumnProfile } from './column-profile.ts';
-import {
-  type ChosenType,
-  type ColumnRules,
-  isIdentifierName,
-  mostClassesOf,
-  wordsOf,
-} from './infer-schema.ts';
+import { isIdentifierName } from './infer-column-types.ts';
+import { type ChosenType, wordsOf } from './infer-evidence.ts';
+import type { ColumnRules } from './infer-schema.ts';
+import { mostClassesOf } from './infer-target.ts';
 import { forEachRow, quoted, type Table } from './table.ts';
 import { dateOf, orderByMark } from './table-dates.ts';
 import {
@@ -99,19 +96,19 @@ export async function privateRulesFor(
     // By its name alone, a column such as `shop_id` could be a category.
     isKey: ({ name }, index) =>
       /^(id|uuid|guid|index)$/i.test(name) || (index === 0 && table.hasNames && name === 'column1'),
-    holdsClasses({ name }, index) {
-      const { votes, wholeNumbers } = ballots[index]!;
-      const commonest = [...wholeNumbers.values()]
-        .toSorted((left, right) => right - left)
-        .slice(0, mostClassesOf(name));
-      return (
-        commonest.reduce((sum, each) => sum + each, 0) >=
-        classShare * (votes.get('number') ?? Infinity)
-      );
-    },
+    holdsClasses: ({ name }, index) => holdsClasses(name, ballots[index]!),
     // Which categories are the commonest is for the statistics with noise to say.
     maximumCategories: () => 2 ** 31 - 1,
   };
+}
+
+function holdsClasses(name: string, { votes, wholeNumbers }: Ballot): boolean {
+  const commonest = [...wholeNumbers.values()]
+    .toSorted((left, right) => right - left)
+    .slice(0, mostClassesOf(name));
+  return (
+    commonest.reduce((sum, each) => sum + each, 0) >= classShare * (votes.get('number') ?? Infinity)
+  );
 }
 
 async function ballotsOf(table: Table, mark: DecimalMark): Promise<Ballot[]> {

@@ -1,0 +1,123 @@
+/** Loads the chats of a split and fits them into rows. Inferring and opening both begin so. */
+import type { Logger } from '@lockstep/shared';
+import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import type { Decision } from '../common/understanding.ts';
+import { withFormats } from '../text/spec.ts';
+import type { TextFiles } from '../text/text-files.ts';
+import { groupFieldOf } from './chat-splits.ts';
+import { cutToFit, roomOf, type RowSize } from './packing.ts';
+import { type Chat, type Examples, readExamples } from './read-examples.ts';
+import { decisionsOf } from './remarks.ts';
+import type { Sequence } from './sequences.ts';
+import type { ChatsSpec } from './spec.ts';
+
+export interface LoadedChats extends Examples {
+  /** The file or folder, for messages. */
+  readonly source: string;
+}
+
+/** Throws `data-invalid` if there is nothing to learn. */
+export async function loadChats(
+  spec: Pick<ChatsSpec, 'formats' | 'test' | 'rules' | 'hasPairs'> & {
+    groupBy?: string | undefined;
+  },
+  files: TextFiles,
+  options: Omit<ReadOptions, 'isIndependent'>,
+  say?: Logger,
+): Promise<LoadedChats> {
+  const { rules, hasPairs, groupBy } = spec;
+  const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');
+  const examples = await readExamples(
+    withFormats(spec, files, options),
+    options.tokenizer ??
+      refuseData(
+        `The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`,
+      ),
+    { renames: options.fields, rules, hasPairs, groupField: groupFieldOf(groupBy) },
+    say,
+  );
+  if (examples.chats.length === 0 && examples.texts.length === 0) {
+    const reasons = decisionsOf(examples.remarks).filter(({ isWarning }) => isWarning);
+    refuseData(
+      hasPairs && reasons.length > 0
+        ? `${source} has nothing to learn. ${reasons.map(({ summary }) => summary).join(' ')}`
+        : `${source} has nothing to learn: no text, and no chat in which the assistant answers. Give each chat a message with the role assistant.`,
+    );
+  }
+  if (options.isPrivate === true && examples.texts.length > 0)
+    refuseData(
+      `--epsilon protects single chats, and ${source} has plain text, which would be cut into many samples. Give chats alone.`,
+    );
+  return { ...examples, source };
+}
+
+/** The size of the rows that a recipe reads. */
+export function rowsOfRecipe({ data }: ReadingRecipe): ChatsSpec['rows'] {
+  const length = data!['tokens']!.shape[0]!;
+  const predictsAll = data!['indices'] === undefined;
+  return { length, predictions: predictsAll ? length : data!['targets']!.shape[0]!, predictsAll };
+}
+
+export interface FittedChats {
+  readonly chats: readonly Chat[];
+  /** The number of chats and windows of text, with those that are left out. */
+  readonly total: number;
+  readonly warning: readonly Decision[];
+}
+
+/** Fits chats and windows of text into rows. Throws `data-invalid` if none is left. */
+export function fitChats({ chats, texts, source }: LoadedChats, size: RowSize): FittedChats {
+  const all = [...chats, ...windowsOf(texts, size.length, source)];
+  const fitting = fitted(all, size);
+  if (fitting.chats.length === 0)
+    refuseData(
+      `${source} has no answer that begins within ${size.length} tokens. Raise --set context=${longestOf(all)}.`,
+    );
+  return { ...fitting, total: all.length };
+}
+
+export function commonSystemPrompt(chats: readonly Chat[]): string | undefined {
+  const system = chats[0]?.system;
+  return chats.every((chat) => chat.system === system) ? system : undefined;
+}
+
+export const sequencesIn = ({ sequences }: Chat): readonly Sequence[] => sequences;
+
+export const longestOf = (chats: readonly Chat[]): number =>
+  chats.flatMap(sequencesIn).reduce((most, each) => Math.max(most, roomOf(each)), 1);
+
+/**
+ * Cuts texts into windows that share one token, since the first token of a window is not predicted.
+ */
+function windowsOf(texts: readonly Int32Array[], length: number, place: string): Chat[] {
+  const counts = new Uint8Array(length + 1).fill(1, 1);
+  return texts.flatMap((text) =>
+    Array.from({ length: Math.ceil((text.length - 1) / length) }, (_, window) => {
+      const tokens = text.subarray(window * length, (window + 1) * length + 1);
+      return { place, sequences: [{ tokens, counts: counts.subarray(0, tokens.length) }] };
+    }),
+  );
+}
+
+/** Cuts the end off chats that are too long, and leaves out those of which nothing would count. */
+function fitted(
+  all: readonly Chat[],
+  size: RowSize,
+): { readonly chats: Chat[]; readonly warning: Decision[] } {
+  const chats: Chat[] = [];
+  const tooLong: Chat[] = [];
+  for (const chat of all) {
+    const cut = chat.sequences.map((sequence) => cutToFit(sequence, size));
+    const sequences = cut.filter((each) => each !== undefined);
+    if (cut.some((each, index) => each !== chat.sequences[index])) tooLong.push(chat);
+    if (sequences.length > 0) chats.push({ ...chat, sequences });
+  }
+  if (tooLong.length === 0) return { chats, warning: [] };
+  const leftOut = all.length - chats.length;
+  const fate = tooLong[0]!.sequences[0]!.rejected
+    ? 'They are left out, since a pair is not cut'
+    : `${tooLong.length - leftOut} lose their end, and ${leftOut} are left out, since no answer begins in time`;
+  const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.place}. ${fate}. The longest has ${longestOf(tooLong)} tokens.`;
+  return { chats, warning: [{ topic: 'long chats', summary, isWarning: true }] };
+}

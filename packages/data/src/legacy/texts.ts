@@ -1,0 +1,53 @@
+/** Makes the spec of texts or chats from what a former release has stored, and its rules. */
+import type { Logger } from '@lockstep/shared';
+import { z } from 'zod';
+import { inferChats } from '../chats/infer-chats.ts';
+import { type ChatRules, rulesSchema } from '../chats/rules.ts';
+import type { ChatsSpec, KnownChats } from '../chats/spec.ts';
+import type { DataRequest } from '../common/data-request.ts';
+import { keeps } from '../common/former-rules.ts';
+import { type FormerRun, storedValue } from '../common/understanding.ts';
+import { inferText } from '../text/infer-text.ts';
+import type { TextSpec } from '../text/spec.ts';
+import type { TextFiles } from '../text/text-files.ts';
+import { formerGroupBy, type StoredData, wasIndependent } from './stored-data.ts';
+import { tableRulesOf } from './tables.ts';
+
+export async function upgradeText(
+  run: FormerRun,
+  files: TextFiles,
+  request: DataRequest,
+): Promise<TextSpec> {
+  const spec = await inferText(files, request, tableRulesOf(run));
+  return { ...spec, endsTextAtMark: !keeps(run, 'spellsEndOfText') };
+}
+
+const storedChats = z.object({ system: z.string().optional(), rules: rulesSchema.optional() });
+
+/** A rule that the run has not stored is off. */
+export function chatRulesOf(run: FormerRun): ChatRules {
+  const rules = storedValue(run, 'chats', storedChats)?.rules ?? rulesSchema.parse({});
+  return { ...rules, skipsDisliked: !keeps(run, 'learnsDislikedChats') };
+}
+
+/** What a run of any release knows of its chats without their files. Empty for other data. */
+export function knownChatsOf(run: StoredData): KnownChats {
+  if (run.spec !== undefined) return run.spec.reader.kind === 'chats' ? run.spec.reader : {};
+  const has = (wanted: string): boolean => run.decisions.some(({ topic }) => topic === wanted);
+  return {
+    system: storedValue(run, 'chats', storedChats)?.system,
+    hasCallsAsText: has('chats: tool calls as text'),
+    hasReasoningInTags: has('chats: reasoning in tags'),
+  };
+}
+
+export async function upgradeChats(
+  run: FormerRun,
+  files: TextFiles,
+  request: DataRequest,
+  say?: Logger,
+): Promise<ChatsSpec> {
+  const asStored = { ...request, groupBy: formerGroupBy(run, request) };
+  const spec = await inferChats(files, asStored, say, chatRulesOf(run), wasIndependent(run));
+  return { ...spec, ...knownChatsOf(run) };
+}

@@ -1,0 +1,51 @@
+/** Adds to a spec how the test split's own tables are read. */
+import { LockstepError } from '@lockstep/shared';
+import type { DataRequest } from '../common/data-request.ts';
+import { isTextTable } from '../common/file-kinds.ts';
+import type { TableRules } from '../tables/infer-rules.ts';
+import { inferTestTable } from '../tables/infer-test-table.ts';
+import { describesTestFiles, identityOf } from '../tables/table.ts';
+import { inferFormats } from '../text/infer-text.ts';
+import { fieldIn } from '../text/text-dataset.ts';
+import type { DataPlan } from './find-files.ts';
+import { textsOfSplit } from './find-splits.ts';
+import type { ReaderSpec } from './spec.ts';
+
+/**
+ * Guesses only if the spec does not describe these files yet: they are new, or have been replaced.
+ * If they cannot be read, the plan has a refusal in their place, since training does not need them.
+ */
+export async function withTestFiles(
+  plan: DataPlan,
+  request: Pick<DataRequest, 'table'>,
+  rules: TableRules,
+): Promise<DataPlan> {
+  const { spec, found } = plan;
+  if (found.kind === 'samples' || spec.holdOut !== undefined) return plan;
+  try {
+    return { ...plan, spec: { ...spec, reader: await inferTestReader(plan, request, rules) } };
+  } catch (error) {
+    if (!(error instanceof LockstepError)) throw error;
+    return { ...plan, found: { ...found, test: { refusal: error.message } } };
+  }
+}
+
+async function inferTestReader(
+  { spec: { reader, fields }, found }: DataPlan,
+  request: Pick<DataRequest, 'table'>,
+  rules: TableRules,
+): Promise<ReaderSpec> {
+  if (found.kind === 'samples' || 'refusal' in found.test) return reader;
+  const { format, paths, isOfSplit } = found.test;
+  if ((reader.kind === 'table' || reader.kind === 'pixel-table') && format === 'table')
+    return (await describesTestFiles(reader, paths))
+      ? reader
+      : inferTestTable(reader, { train: found.train.paths, test: paths }, request, rules);
+  if (reader.kind !== 'text' && reader.kind !== 'chats') return reader;
+  if (!isOfSplit || !paths.some(isTextTable) || (await describesTestFiles(reader, paths)))
+    return reader;
+  const formats = await (reader.kind === 'chats'
+    ? inferFormats(paths)
+    : inferFormats(paths, fieldIn(textsOfSplit(found, 'test'), fields).from, rules));
+  return { ...reader, test: { sha256: (await identityOf(paths)).computeSha256(), formats } };
+}

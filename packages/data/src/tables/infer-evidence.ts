@@ -1,0 +1,54 @@
+/** What the guesses about a table's columns look at, and how options and people name columns. */
+import { refuseData, shortList } from '../common/refuse-data.ts';
+import type { ColumnProfile } from './column-profile.ts';
+import type { TableRules } from './infer-rules.ts';
+import { quoted, type Table } from './table.ts';
+import { fieldNames, findColumns } from './table-schema.ts';
+
+export interface Evidence {
+  readonly table: Table;
+  readonly profiles: readonly ColumnProfile[];
+  /** The names of the columns in the test split's table, if there is one. */
+  readonly testNames?: readonly string[] | undefined;
+  /** Those in a contest's example of an answer: `sample_submission.csv`. */
+  readonly answerNames?: readonly string[] | undefined;
+  /** `--fields`: options may call columns by these new names. */
+  readonly renames?: string | undefined;
+  readonly rules: TableRules;
+}
+
+export type ChosenType = 'number' | 'category' | 'date' | 'date-dmy' | 'date-mdy' | 'ignore';
+
+/** Finds a column by its name in the table, as a field, or in `--fields`. */
+export function columnCalled(
+  { table, profiles, renames = '' }: Evidence,
+  name: string,
+  purpose: string,
+): number {
+  const own =
+    renames
+      .split(',')
+      .find((pair) => pair.startsWith(`${name}=`))
+      ?.slice(name.length + 1) ?? name;
+  const index = [
+    table.names.indexOf(own),
+    fieldNames(profiles).indexOf(own),
+    ...findColumns([own], table.names),
+  ].find((each) => each >= 0);
+  return (
+    index ??
+    refuseData(
+      `${table.path} has no column ${quoted(name)} ${purpose}. Its columns are ${shortList(table.names)}.`,
+    )
+  );
+}
+
+/**
+ * The words of a name, in lower case and with spaces between them: `PassengerId` is 'passenger id'.
+ */
+export const wordsOf = (name: string): string =>
+  name
+    .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
+    .toLowerCase()
+    .replaceAll(/[^a-z\d#]+/g, ' ')
+    .trim();

@@ -1,0 +1,92 @@
+/** Guesses whether the rows of a table are images, and which of its columns are no pixels. */
+import type { DataKind } from '../common/data-kind.ts';
+import type { TableRules } from './infer-rules.ts';
+import { isLabelName, isSquare, labelColumn, withoutColumns } from './pixel-table.ts';
+import { firstRowOf, type Table } from './table.ts';
+import type { Row } from './table-rows.ts';
+
+/** Whether the table holds images beside its `further` columns. Throws `data-invalid` without rows. */
+export async function holdsPixels(
+  table: Table,
+  further: readonly number[],
+  rules: TableRules,
+  wanted: DataKind | undefined,
+  hasTarget = false,
+): Promise<boolean> {
+  const narrow = withoutColumns(table, further);
+  const hasNames = table.hasNames && rules.checksPixelNames;
+  return isPixelTable({ ...narrow, hasNames }, await firstRowOf(narrow), wanted, hasTarget);
+}
+
+/**
+ * A table with more columns is one of images if each column's name has a digit. In smaller ones,
+ * the names must be those of pixels.
+ */
+const certainPixels = 64;
+
+/**
+ * Whether the rows of a table are images: its columns are numbered (`pixel0`, `1x1`), or have no
+ * names and hold bytes. `hasTarget`: whether a column may be predicted, which is likelier for a few
+ * columns than that they are an image.
+ */
+function isPixelTable(
+  { names, hasNames, format }: Table,
+  { cells }: Row,
+  wanted: DataKind | undefined,
+  hasTarget: boolean,
+): boolean {
+  const label = labelColumn(names);
+  if (label === undefined) return false;
+  const isLarge = names.length > certainPixels;
+  const areBytes = (): boolean =>
+    cells.slice(0, names.length).every((cell) => /^\d+(\.0*)?$/.test(cell) && Number(cell) <= 255);
+  if (!hasNames)
+    return (
+      (isLarge || (wanted !== 'numbers' && !(hasTarget && names.length < certainPixels))) &&
+      areBytes()
+    );
+  // Programs number the columns of any table.
+  if (format.layout?.areNumbered && !((isLarge || wanted === 'pictures') && areBytes()))
+    return false;
+  const pixels = names.filter((_, column) => column !== label);
+  if (isLarge && (wanted === 'pictures' || pixels.every((name) => /\d/.test(name)))) return true;
+  return pixels.every(isPixelName);
+}
+
+const isPixelName = (name: string): boolean => /pixel|^px?[ _-]?\d|^\d+([x._-]\d+)?$/i.test(name);
+
+/** pandas saves its index without a name, and calls that column `Unnamed: 0` when it reads it. */
+const isIndexName = (name: string): boolean =>
+  /^(|unnamed: \d+|column[ _]?\d+|(image|row)?[ _]?id|index)$/i.test(name);
+
+/**
+ * Guesses which columns of a table of pixels are neither pixels nor their label, such as an index.
+ * Returns their positions: none for another table, and if it is unclear which is the label.
+ */
+export function inferFurtherColumns({ names, hasNames, format }: Table): number[] {
+  const others = [...names.keys()].filter((column) => !isPixelName(names[column]!));
+  const pixels = names.length - others.length;
+  if (!hasNames || format.layout?.areNumbered || pixels < certainPixels || !isSquare(pixels))
+    return [];
+  const label = others.find((column) => isLabelName(names[column]!));
+  if (label !== undefined) return others.filter((column) => column !== label);
+  const indexes = others.filter((column) => isIndexName(names[column]!));
+  return others.length - indexes.length <= 1 ? indexes : [];
+}
+
+/**
+ * Whether a table of pixels without names has one value in its first column, and several in its
+ * last.
+ */
+export async function endsWithLabel(table: Table): Promise<boolean> {
+  if ((table.hasNames && !table.format.layout?.areNumbered) || labelColumn(table.names) !== 0)
+    return false;
+  const first = new Set<string>();
+  const last = new Set<string>();
+  for await (const rows of table.portions())
+    for (const { cells } of rows) {
+      if (first.add(cells[0]!).size > 1) return false;
+      last.add(cells[table.names.length - 1]!);
+    }
+  return last.size > 1;
+}

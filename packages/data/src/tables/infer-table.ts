@@ -1,0 +1,194 @@
+/** Infers the spec of a table from its training split: pixels, or columns with their types. */
+import { LockstepError } from '@lockstep/shared';
+import type { DataKind } from '../common/data-kind.ts';
+import type { DataRequest, TableChoices } from '../common/data-request.ts';
+import { isParquet } from '../common/file-kinds.ts';
+import { type ColumnProfile, profileColumns } from './column-profile.ts';
+import { areFewWithUnit, hasRaggedZeros } from './infer-column-types.ts';
+import { decimalMarksOf } from './infer-decimal-marks.ts';
+import type { Evidence } from './infer-evidence.ts';
+import { sniffTable } from './infer-format.ts';
+import { inferGroupColumn } from './infer-groups.ts';
+import { endsWithLabel, holdsPixels, inferFurtherColumns } from './infer-pixels.ts';
+import { privateRulesFor } from './infer-private-columns.ts';
+import { currentTableRules, type TableRules } from './infer-rules.ts';
+import { inferSchema } from './infer-schema.ts';
+import { rivalOfTarget } from './infer-target.ts';
+import { lineOfTotals } from './infer-totals.ts';
+import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from './spec.ts';
+import { maximumCells, refuseLargeTable, type Table, withoutLine } from './table.ts';
+import { type TableSchema, targetOf } from './table-schema.ts';
+
+export interface TableRequest extends Pick<
+  DataRequest,
+  'table' | 'fields' | 'isPrivate' | 'holdOut' | 'groupBy'
+> {
+  readonly wanted?: DataKind | undefined;
+}
+
+/** Of the test split, only the names are looked at: `inferTestTable` adds it. Throws `data-invalid`. */
+export async function inferTable(files: TableFiles, request: TableRequest): Promise<TableSpec> {
+  const table = await sniffTable(files.train, request.table?.sheet);
+  // Whoever asks for numbers, or names a target, has a use for further columns.
+  const usesAll = request.wanted === 'numbers' || request.table?.target !== undefined;
+  const further = usesAll ? [] : inferFurtherColumns(table);
+  return (await inferPixels(table, further, request)) ?? inferColumns(table, files, request);
+}
+
+/** Undefined unless the table holds images beside its `furtherColumns`. */
+export async function inferPixels(
+  table: Table,
+  furtherColumns: number[],
+  { wanted, table: choices }: TableRequest,
+  rules: TableRules = currentTableRules,
+): Promise<PixelTableSpec | undefined> {
+  if (!(await holdsPixels(table, furtherColumns, rules, wanted, choices?.hasTarget)))
+    return undefined;
+  const isLabelLast = rules.findsLastLabel && (await endsWithLabel(table));
+  return { kind: 'pixel-table', ...table.format, furtherColumns, isLabelLast };
+}
+
+/** The columns that were inferred last: a run asks before it has a recipe, and after. */
+let latest: { readonly key: string; readonly spec: ColumnTableSpec } | undefined;
+
+/** Infers how the columns of a table are read. A `known` schema is kept. */
+export async function inferColumns(
+  table: Table,
+  files: TableFiles,
+  request: TableRequest,
+  rules: TableRules = currentTableRules,
+  known?: TableSchema,
+): Promise<ColumnTableSpec> {
+  const { table: { isPreferred: _, ...choices } = {}, fields, isPrivate, holdOut } = request;
+  const options = [choices, fields, isPrivate, holdOut !== undefined && [request.groupBy]];
+  const key = JSON.stringify([table.stamp, table.format, files, options, rules, known]);
+  if (latest?.key !== key)
+    latest = { key, spec: await examineColumns(table, files, request, rules, known) };
+  return latest.spec;
+}
+
+async function examineColumns(
+  whole: Table,
+  files: TableFiles,
+  { table: choices = {}, fields: renames, isPrivate = false, holdOut, groupBy }: TableRequest,
+  rules: TableRules,
+  known: TableSchema | undefined,
+): Promise<ColumnTableSpec> {
+  const ofWhole = await profilesOf(whole, choices);
+  const line = lineOfTotals(ofWhole);
+  // In a private run, other rows may not decide whether a row is read.
+  const isLeftOut = line !== undefined && rules.dropsTotals && !isPrivate;
+  const table = isLeftOut ? withoutLine(whole, line) : whole;
+  const profiles = isLeftOut ? await profilesOf(table, choices) : ofWhole;
+  const contest = known === undefined && choices.hasTarget && (await namesBeside(table, files));
+  const evidence = { table, profiles, ...contest, renames, rules };
+  const votes =
+    isPrivate && known === undefined ? await privateRulesFor(table, choices) : undefined;
+  const isGenerated = choices.isGenerated === true && rules.findsCodes;
+  const typed = known ?? inferSchema(evidence, { ...choices, isGenerated }, votes);
+  const schema = rules.stripsUnits ? typed : withUnitsAsCategories(typed, profiles);
+  return {
+    kind: 'table',
+    ...table.format,
+    schema,
+    totals: line === undefined ? undefined : { line, isLeftOut },
+    groupColumn:
+      holdOut === undefined
+        ? undefined
+        : await inferGroupColumn(evidence, schema, groupBy, isPrivate),
+    margins: votes?.margins,
+    alsoHashed: alsoHashed(evidence, schema, choices, isPrivate),
+    doubts: doubtsAbout(schema, profiles),
+  };
+}
+
+async function profilesOf(table: Table, { decimal }: TableChoices): Promise<ColumnProfile[]> {
+  const checkSize = (rows: number): void => {
+    if (rows * table.names.length > maximumCells) refuseLargeTable(table.path);
+  };
+  // Parquet tells its size before it is read.
+  if (isParquet(table.path)) checkSize(table.maximumRows);
+  const marks = await decimalMarksOf(
+    table,
+    decimal && { mark: decimal === 'comma' ? ',' : '.', isForced: true },
+  );
+  const profiles = await profileColumns(table, marks);
+  checkSize(profiles[0]!.rows);
+  return profiles;
+}
+
+/**
+ * The names of the columns in the test split, and in a contest's example of answers. A file that
+ * cannot be read has none, which matters only if the run is evaluated on it.
+ */
+async function namesBeside(
+  { format }: Table,
+  { test = [], exampleAnswers }: TableFiles,
+): Promise<Pick<Evidence, 'testNames' | 'answerNames'>> {
+  if (test.length === 0) return {};
+  const namesIn = async (paths: readonly string[], sheet?: string) => {
+    try {
+      return (await sniffTable(paths, sheet)).names;
+    } catch (error) {
+      if (error instanceof LockstepError) return undefined;
+      throw error;
+    }
+  };
+  return {
+    testNames: await namesIn(test, format.sheet),
+    answerNames: exampleAnswers === undefined ? undefined : await namesIn([exampleAnswers]),
+  };
+}
+
+function withUnitsAsCategories(schema: TableSchema, profiles: Evidence['profiles']): TableSchema {
+  const columns = schema.columns.map((column, index) =>
+    areFewWithUnit(profiles[index]!)
+      ? { ...column, type: 'category' as const, unit: undefined }
+      : column,
+  );
+  return { ...schema, columns };
+}
+
+/** Finds what the SHA-256 must cover: the schema, unless the files alone lead to it. */
+function alsoHashed(
+  { profiles, rules }: Evidence,
+  schema: TableSchema,
+  choices: TableChoices,
+  isPrivate: boolean,
+): ColumnTableSpec['alsoHashed'] {
+  const hasOnlyNumbers = ({ hasPlainNumbers, otherCount }: ColumnProfile): boolean =>
+    hasPlainNumbers && otherCount === 0;
+  // Only a table that is generated has keys, or takes numbers for dates and codes without a target.
+  const isRetyped = schema.columns.some(
+    ({ type, role, reason }, index) =>
+      reason === 'key' ||
+      (!isPrivate && role === 'input' && type !== 'number' && hasOnlyNumbers(profiles[index]!)),
+  );
+  const chosen = [targetOf(schema), choices.columns, choices.decimal, schema.sheet];
+  if (isRetyped || chosen.some((each) => each !== undefined)) return 'schema';
+  return rules.stripsUnits && profiles.some(areFewWithUnit) ? 'units' : undefined;
+}
+
+function doubtsAbout(
+  schema: TableSchema,
+  profiles: Evidence['profiles'],
+): ColumnTableSpec['doubts'] {
+  const { columns } = schema;
+  const charactersOf = (isRead: boolean): number =>
+    profiles
+      .filter((_, index) => (columns[index]!.role !== 'ignored') === isRead)
+      .reduce((sum, { characters }) => sum + characters, 0);
+  return {
+    rivalTarget: rivalOfTarget(schema, profiles)?.name,
+    leadingZeros: columns
+      .filter(
+        ({ type, role }, index) =>
+          type === 'number' && role !== 'ignored' && hasRaggedZeros(profiles[index]!),
+      )
+      .map(({ name }) => name),
+    // Identifiers and names are long beside a few numbers, so only much more is worth a warning.
+    isMostLeftOut:
+      charactersOf(false) > 4 * charactersOf(true) &&
+      !columns.some(({ reason }) => reason === 'option' || reason === 'key'),
+  };
+}

@@ -1,0 +1,56 @@
+/**
+ * Infers how the test split of a table is read. It follows the training split's schema, but may
+ * have been saved in another way, with its columns in another order.
+ */
+import { refuseData, shortList } from '../common/refuse-data.ts';
+import { profileColumns } from './column-profile.ts';
+import { refuseUnanswered } from './describe-table.ts';
+import { withMarksOf } from './infer-decimal-marks.ts';
+import { sniffTable } from './infer-format.ts';
+import { holdsPixels, inferFurtherColumns } from './infer-pixels.ts';
+import { currentTableRules, type TableRules } from './infer-rules.ts';
+import type { TableRequest } from './infer-table.ts';
+import { lineOfTotals } from './infer-totals.ts';
+import type { TableFiles, TableSpec } from './spec.ts';
+import { firstRowOf, identityOf } from './table.ts';
+import { findColumns, namesBy } from './table-schema.ts';
+
+/** Returns the spec with its `test`, for `files.test`. Throws `data-invalid`. */
+export async function inferTestTable(
+  spec: TableSpec,
+  { train, test: paths = [] }: TableFiles,
+  request: Pick<TableRequest, 'table'>,
+  rules: TableRules = currentTableRules,
+): Promise<TableSpec> {
+  const table = await sniffTable(paths, request.table?.sheet, rules);
+  await firstRowOf(table);
+  const file = { ...table.format, sha256: (await identityOf(paths)).computeSha256() };
+  if (spec.kind === 'pixel-table') {
+    const furtherColumns = inferFurtherColumns(table);
+    if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))
+      refuseData(`${table.path} does not hold pixels, as the table ${train[0]} does.`);
+    return { ...spec, test: { ...file, furtherColumns } };
+  }
+  const { schema, layout } = spec;
+  const indexes = findColumns(
+    schema.columns.map(({ name }) => name),
+    namesBy(schema, table),
+  );
+  if (indexes[schema.columns.findIndex(({ role }) => role === 'target')] === -1)
+    refuseUnanswered(table, schema, 'has no column');
+  const separator = rules.findsCodes ? layout?.separator : undefined;
+  const marked = await withMarksOf(table, schema.columns, indexes, separator);
+  if (marked.every(({ role }, at) => role === 'ignored' || indexes[at] === -1))
+    refuseData(
+      `${table.path} has none of the columns of the table ${train[0]}, but ${shortList(table.names)}.`,
+    );
+  const marks = table.names.map((_, index) => ({
+    decimal: marked[indexes.indexOf(index)]?.decimal ?? ('.' as const),
+    isCertain: true,
+  }));
+  const columns = marked.map(({ decimal }, at) => ({ index: indexes[at]!, decimal }));
+  const totalsLine = rules.dropsTotals
+    ? lineOfTotals(await profileColumns(table, marks))
+    : undefined;
+  return { ...spec, test: { ...file, columns, totalsLine } };
+}

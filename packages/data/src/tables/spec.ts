@@ -1,0 +1,109 @@
+/** How a table is read, as plain JSON. `infer-table.ts` makes it, and `openTable` follows it. */
+import { z } from 'zod';
+import { type TableSchema, tableSchema } from './table-schema.ts';
+
+/** Where the names and the rows of a table are. The names themselves are read from the file. */
+export const tableLayout = z.object({
+  /** The character between cells. A sheet has none. */
+  separator: z.string().optional(),
+  width: z.int().min(1),
+  /** The line of the first row that has all columns: the names, if the table has them. */
+  topLine: z.int().min(1),
+  /** The line of the first row of data, below titles and names. */
+  firstLine: z.int().min(1),
+  hasNames: z.boolean(),
+  /** Whether most of the names are numbers: years, or counted from 0 or 1 on. */
+  areNumbered: z.boolean(),
+  /** Whether units stand below the names: `cm`, `kg`. */
+  hasUnits: z.boolean(),
+  /**
+   * Whether the first row is data although it has different words, as names do: the rows below
+   * repeat them.
+   */
+  beginsLikeNames: z.boolean(),
+});
+
+/** How a file becomes rows of cells. Empty for Parquet, which says so itself. */
+const tableFormat = z.object({
+  /** The sheet of a workbook. */
+  sheet: z.string().optional(),
+  layout: tableLayout.optional(),
+});
+
+/** How a file becomes records. Empty for JSON and Parquet. */
+export const recordFormat = tableFormat.extend({
+  /** Whether a row with a line break in quotes ends where a piece of the file does. */
+  cutsRows: z.literal(true).optional(),
+});
+
+/** The test split may be replaced during a run, so its part of a spec names its files. */
+const testFormat = tableFormat.extend({ sha256: z.string() });
+
+/** The positions of the columns that are neither pixels nor their label. */
+const furtherColumns = z.array(z.int().min(0));
+
+const pixelTableSpec = tableFormat.extend({
+  kind: z.literal('pixel-table'),
+  furtherColumns,
+  /** Whether the label is the last column, unless one is called so. Otherwise it is the first. */
+  isLabelLast: z.boolean(),
+  test: testFormat.extend({ furtherColumns }).optional(),
+});
+
+const columnTableSpec = tableFormat.extend({
+  kind: z.literal('table'),
+  schema: tableSchema,
+  /** The last row, if it holds the sums of the others. */
+  totals: z.object({ line: z.int(), isLeftOut: z.boolean() }).optional(),
+  /** The position of the column whose equal values make a group, which is held out whole. */
+  groupColumn: z.int().min(0).optional(),
+  /**
+   * What the data's SHA-256 covers beside the files, since the same files can give other samples:
+   * the whole schema, or that numbers lose their units.
+   */
+  alsoHashed: z.enum(['schema', 'units']).optional(),
+  /** Doubts about the schema, which the log shows. They change no sample. */
+  doubts: z.object({
+    /** A column that looks more like the target than the chosen one. */
+    rivalTarget: z.string().optional(),
+    /** The columns of numbers that lose leading zeros. */
+    leadingZeros: z.array(z.string()),
+    isMostLeftOut: z.boolean(),
+  }),
+  test: testFormat
+    .extend({
+      /** For each column of the schema: its position in the test split or -1, and its mark there. */
+      columns: z.array(z.object({ index: z.int(), decimal: z.literal(',').optional() })),
+      totalsLine: z.int().optional(),
+    })
+    .optional(),
+});
+
+export const tableSpecSchema = z.discriminatedUnion('kind', [columnTableSpec, pixelTableSpec]);
+
+export type TableLayout = z.infer<typeof tableLayout>;
+export type TableFormat = z.infer<typeof tableFormat>;
+export type RecordFormat = z.infer<typeof recordFormat>;
+export type PixelTableSpec = z.infer<typeof pixelTableSpec>;
+export type ColumnTableSpec = z.infer<typeof columnTableSpec> & {
+  /**
+   * For planning a private run: by how many cells the vote on each column's type was won. These
+   * counts have no noise, so they are not stored.
+   */
+  readonly margins?: readonly (number | undefined)[] | undefined;
+};
+export type TableSpec = ColumnTableSpec | PixelTableSpec;
+
+/** What commands know of a run's table without its files. A `TableSpec` is one. */
+export interface KnownTable extends TableFormat {
+  readonly schema?: TableSchema | undefined;
+  readonly isLabelLast?: boolean | undefined;
+}
+
+/** The files of a table: one for each split, or shards of Parquet. */
+export interface TableFiles {
+  readonly train: readonly string[];
+  readonly test?: readonly string[] | undefined;
+  /** The example of answers that a contest has beside its test split. */
+  readonly exampleAnswers?: string | undefined;
+}

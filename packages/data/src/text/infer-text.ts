@@ -1,0 +1,111 @@
+/** Guesses whether a table holds texts, how its file is laid out, and which column has them. */
+import { isDeepStrictEqual } from 'node:util';
+import { shellWord } from '@lockstep/shared';
+import type { DataRequest } from '../common/data-request.ts';
+import { isTextTable } from '../common/file-kinds.ts';
+import { refuseData } from '../common/refuse-data.ts';
+import { firstRecords, inferRecordFormat } from '../tables/infer-format.ts';
+import { isNumeric } from '../tables/infer-layout.ts';
+import { currentTableRules, type TableRules } from '../tables/infer-rules.ts';
+import { cellOf } from '../tables/table.ts';
+import type { FileFormat, TextSpec } from './spec.ts';
+import { fieldIn } from './text-dataset.ts';
+import type { TextFiles } from './text-files.ts';
+import { defaultTextField, textOf, textOfRecord, type TextRecord } from './texts-of-files.ts';
+
+/** Throws `data-invalid`. */
+export async function inferText(
+  files: TextFiles,
+  { fields }: Pick<DataRequest, 'fields'>,
+  rules?: TableRules,
+): Promise<TextSpec> {
+  const formats = await inferFormats(files.paths, fieldIn(files, fields).from, rules);
+  return { kind: 'text', formats, endsTextAtMark: true };
+}
+
+/** Guesses the format of each table among `paths` and, with a `field`, its column of texts. */
+export async function inferFormats(
+  paths: readonly string[],
+  field?: string,
+  rules: TableRules = currentTableRules,
+): Promise<FileFormat[]> {
+  const ofTable = async (path: string): Promise<FileFormat> => ({
+    column: field === undefined ? undefined : await inferColumn(path, field, rules),
+    ...(await inferRecordFormat(path, rules)),
+  });
+  const formats: FileFormat[] = [];
+  for (const path of paths) formats.push(isTextTable(path) ? await ofTable(path) : {});
+  const last = formats.at(-1);
+  return formats.slice(0, formats.findLastIndex((each) => !isDeepStrictEqual(each, last)) + 2);
+}
+
+async function inferColumn(path: string, field: string, rules: TableRules): Promise<string> {
+  const records = await firstRecords(path, rules);
+  if (records.length === 0)
+    refuseData(
+      `${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`,
+    );
+  const names = Object.keys(records[0]!);
+  const longest = names
+    .toSorted((one, other) => lengthIn(records, one) - lengthIn(records, other))
+    .at(-1);
+  return (
+    textColumn(records, field) ??
+    refuseData(
+      `${path}: this table has no column '${field}', but ${names.join(', ')}. Say which of them is text, as in --fields ${shellWord(`tokens=${longest}`)}.`,
+    )
+  );
+}
+
+/**
+ * Whether a table holds texts rather than numbers: columns called input and output may hold either.
+ */
+export async function holdsTexts(path: string): Promise<boolean> {
+  const records = await firstRecords(path);
+  const column = textColumn(records, defaultTextField);
+  if (column === undefined || (column !== defaultTextField && areMeasurements(records)))
+    return false;
+  const hasPictures = Object.values(records[0]!).some(
+    (value) => value instanceof Uint8Array || Object.hasOwn(Object(value) as object, 'bytes'),
+  );
+  return (
+    !hasPictures &&
+    records.filter((record) => /\p{L}/u.test(textOfRecord(record, column) ?? '')).length * 2 >
+      records.length
+  );
+}
+
+/**
+ * Whether a table has so many columns of numbers that a long text among them only describes its
+ * row. Identifiers do not count.
+ */
+function areMeasurements(records: readonly TextRecord[]): boolean {
+  const holdsNumbers = (name: string): boolean =>
+    records.filter((record) => isNumeric(cellOf(record[name]))).length * 2 > records.length;
+  return (
+    Object.keys(records[0]!).filter(
+      (name) => !/(^|[ _])id$|^column1$|^unnamed|index/i.test(name) && holdsNumbers(name),
+    ).length >= 3
+  );
+}
+
+/**
+ * The mean length of a column's cells, in characters, above which it holds texts, not names or
+ * titles.
+ */
+const longCell = 50;
+
+const lengthIn = (records: readonly TextRecord[], name: string): number =>
+  records.reduce((sum, record) => sum + (textOf(record[name])?.length ?? 0), 0);
+
+/**
+ * Finds the column of texts: `field`; for 'text', also the columns of a task and its answer, or the
+ * only one with long cells.
+ */
+function textColumn(records: readonly TextRecord[], field: string): string | undefined {
+  const names = Object.keys(records[0] ?? {});
+  if (textOfRecord(Object.fromEntries(names.map((name) => [name, 'a text'])), field) !== undefined)
+    return field;
+  const long = names.filter((name) => lengthIn(records, name) > longCell * records.length);
+  return field === defaultTextField && long.length === 1 ? long[0] : undefined;
+}
