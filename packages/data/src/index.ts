@@ -26,7 +26,7 @@ export {
 export { cachedSha256 } from './common/cache.ts';
 export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-tokenizer.ts';
 export { createIdStream } from '@lockstep/shared';
-export { formerRulesOf, newestReading } from './common/former-rules.ts';
+export { formerRulesOf, newestReading } from './legacy/former-rules.ts';
 export { fromStored, type StoredData, toStored, wasIndependent } from './legacy/stored-data.ts';
 export { type Decision, sentenceOf, type DataDecisions } from './common/understanding.ts';
 /** The released name of `DataDecisions`. */

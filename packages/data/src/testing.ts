@@ -6,7 +6,7 @@ import { LockstepError, portablePath, type Recipe } from '@lockstep/shared';
 import { type Dataset, fieldBytes } from './common/dataset.ts';
 import { numbersIn } from './common/reading.ts';
 import { sentenceOf } from './common/understanding.ts';
-import { newestReading } from './common/former-rules.ts';
+import { newestReading } from './legacy/former-rules.ts';
 import { fromStored, type StoredData, toStored } from './legacy/stored-data.ts';
 import { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formerGroupBy } from '../legacy/stored-data.ts';
-import { newestReading } from './former-rules.ts';
+import { newestReading } from '../legacy/former-rules.ts';
 import { heldOutGroups } from './groups.ts';
 
 const keysOf = (groups: number, sizeOf: (group: number) => number): string[] =>

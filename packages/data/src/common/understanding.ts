@@ -1,9 +1,4 @@
-/**
- * The decisions about the data: one value, which the log and `coordinator inspect` show, the run
- * stores, and a resume follows.
- */
-import { LockstepError } from '@lockstep/shared';
-import type { z } from 'zod';
+/** The sentences in which the log and `coordinator inspect` say how the data is read. */
 
 /** One thing that was decided about the data, by a guess or by an option. */
 export interface Decision {
@@ -21,44 +16,19 @@ export interface Decision {
   readonly isWarning?: boolean | undefined;
   /** Whether there was nothing to choose from, so that the log leaves the decision out. */
   readonly isObvious?: boolean | undefined;
-  /** The value that a resume needs to read the data in the same way, as JSON. */
+  /** JSON that is stored with the decision. No reader follows it: they follow the spec. */
   readonly value?: unknown;
 }
 
 export interface DataDecisions {
   /**
-   * The version of the rules for reading data with which the run began. `former-rules.ts`
-   * interprets it. config.json stores it under this name.
+   * The version of the rules for reading data with which the run began. `legacy/former-rules.ts`
+   * interprets it.
    */
   readonly reading: number;
   readonly decisions: readonly Decision[];
 }
 
-/**
- * The value that a stored run has on a topic. Undefined for a new run, and if it has none. Throws
- * `config-invalid`.
- */
-export function storedValue<T>(
-  understood: DataDecisions | undefined,
-  topic: string,
-  schema: z.ZodType<T>,
-): T | undefined {
-  const value = understood?.decisions.find((each) => each.topic === topic)?.value;
-  return value === undefined ? undefined : parsed(schema, value);
-}
-
-/** Checks a part of what a run has stored. Throws `config-invalid`. */
-export function parsed<T>(schema: z.ZodType<T>, value: unknown): T {
-  const result = schema.safeParse(value);
-  if (result.success) return result.data;
-  throw new LockstepError(
-    'config-invalid',
-    "about.data in the run's config.json, which says how its data is read, was changed or written by a later version of Lockstep. Restore the file, or upgrade Lockstep.",
-    { cause: result.error },
-  );
-}
-
 /** A decision as a line of the log. */
 export const sentenceOf = ({ summary, option }: Decision): string =>
   option === undefined ? summary : `${summary.replace(/\.$/, '')} (${option}).`;
-export type FormerRun = DataDecisions;

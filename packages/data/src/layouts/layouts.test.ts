@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { createIdStream } from '@lockstep/shared';
-import { newestReading } from '../common/former-rules.ts';
+import { newestReading } from '../legacy/former-rules.ts';
 import { createListings } from '../common/listings.ts';
 import type { Decision } from '../common/understanding.ts';
 import { fromStored } from '../legacy/stored-data.ts';

@@ -5,13 +5,12 @@
 import { basename } from 'node:path';
 import { isGzipText, isTable, isText } from '../common/file-kinds.ts';
 import type { Folder } from '../common/folder.ts';
-import { keeps } from '../common/former-rules.ts';
-import type { FormerRun } from '../common/understanding.ts';
 import { readsCaptions } from '../images/caption-field.ts';
 import { findInFolder, findTexts, isArrays } from '../loading/infer-format.ts';
 import type { Search } from '../loading/infer-search.ts';
 import { type GuessedFiles, nameSplits } from '../loading/infer-splits.ts';
 import { listData } from '../loading/list-data.ts';
+import { type FormerRun, keeps } from './former-rules.ts';
 import { formerPictures } from './shallow-images.ts';
 
 /**

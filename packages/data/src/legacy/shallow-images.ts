@@ -6,9 +6,7 @@ import { basename, dirname, extname, join, posix, relative } from 'node:path';
 import type { FolderMeaning } from '../common/data-request.ts';
 import { isPicture } from '../common/file-kinds.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
-import { keeps } from '../common/former-rules.ts';
 import { partFor, partOfFolder } from '../common/split-names.ts';
-import type { FormerRun } from '../common/understanding.ts';
 import { wholeText } from '../layouts/annotation-rows.ts';
 import { wordsOfName } from '../layouts/file-names.ts';
 import { areCaptions } from '../layouts/infer-captions.ts';
@@ -16,6 +14,7 @@ import { createClassIndex } from '../layouts/sample-set.ts';
 import type { ListedSplit } from '../loading/spec.ts';
 import { inferRecordFormat } from '../tables/infer-format.ts';
 import { recordsOf } from '../tables/records.ts';
+import { type FormerRun, keeps } from './former-rules.ts';
 import { tableRulesOf } from './tables.ts';
 
 const holdsPictures = ({ files }: Folder): boolean => files.some(isPicture);

@@ -1,11 +1,17 @@
 /** `about.data` in a run's config.json, in today's format and in that of former releases. */
 import { z } from 'zod';
 import type { DataChoices } from '../common/data-request.ts';
-import { keeps, newestReading, readingOfVersion } from '../common/former-rules.ts';
 import { groupsTopic, noGroups } from '../common/groups.ts';
 import { independentReading } from '../common/private-reading.ts';
-import { type FormerRun, parsed, storedValue } from '../common/understanding.ts';
 import { type DatasetSpec, datasetSpecSchema } from '../loading/spec.ts';
+import {
+  type FormerRun,
+  keeps,
+  newestReading,
+  parsed,
+  readingOfVersion,
+  storedValue,
+} from './former-rules.ts';
 
 /** What a run keeps about its data. */
 export interface StoredData extends FormerRun {

@@ -1,14 +1,13 @@
 /** Makes the spec of a table from what a former release has stored, and the rules that it had. */
 import { LockstepError } from '@lockstep/shared';
 import { z } from 'zod';
-import { keeps } from '../common/former-rules.ts';
-import { type FormerRun, storedValue } from '../common/understanding.ts';
 import { sniffTable } from '../tables/infer-format.ts';
 import type { TableRules } from '../tables/infer-rules.ts';
 import { inferColumns, inferPixels, type TableRequest } from '../tables/infer-table.ts';
 import { readTable } from '../tables/read-table.ts';
 import { type KnownTable, type TableFiles, tableLayout, type TableSpec } from '../tables/spec.ts';
 import { tableSchema } from '../tables/table-schema.ts';
+import { type FormerRun, keeps, storedValue } from './former-rules.ts';
 import { formerGroupBy, type StoredData, wasIndependent } from './stored-data.ts';
 
 export function tableRulesOf(run: FormerRun | undefined): TableRules {

@@ -5,11 +5,10 @@ import { inferChats } from '../chats/infer-chats.ts';
 import { type ChatRules, rulesSchema } from '../chats/rules.ts';
 import type { ChatsSpec, KnownChats } from '../chats/spec.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import { keeps } from '../common/former-rules.ts';
-import { type FormerRun, storedValue } from '../common/understanding.ts';
 import { inferText } from '../text/infer-text.ts';
 import type { TextSpec } from '../text/spec.ts';
 import type { TextFiles } from '../text/text-files.ts';
+import { type FormerRun, keeps, storedValue } from './former-rules.ts';
 import { formerGroupBy, type StoredData, wasIndependent } from './stored-data.ts';
 import { tableRulesOf } from './tables.ts';
 

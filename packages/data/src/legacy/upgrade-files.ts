@@ -2,10 +2,8 @@
 import { z } from 'zod';
 import type { DataRequest } from '../common/data-request.ts';
 import { checkPath } from '../common/folder.ts';
-import { keeps } from '../common/former-rules.ts';
 import { noGroups } from '../common/groups.ts';
 import type { Listings } from '../common/listings.ts';
-import { type FormerRun, storedValue } from '../common/understanding.ts';
 import { guessTestLabels } from '../layouts/infer-labels.ts';
 import { classesOf, labelsOf } from '../layouts/labels.ts';
 import {
@@ -17,6 +15,7 @@ import {
 } from '../layouts/spec.ts';
 import { splitOf, trainingSplitOf } from '../layouts/splits.ts';
 import type { Survey } from '../layouts/survey.ts';
+import { type FormerRun, keeps, storedValue } from './former-rules.ts';
 import { tableRulesOf } from './tables.ts';
 import { inferFiles, inferLayoutOf, inferSelection } from '../loading/infer-files.ts';
 import { type Search, searchFor, type SearchRules } from '../loading/infer-search.ts';

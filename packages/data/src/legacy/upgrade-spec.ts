@@ -5,9 +5,7 @@
 import type { ArraysSpec } from '../arrays/spec.ts';
 import { classOrderTopic } from '../common/class-order.ts';
 import type { DataRequest } from '../common/data-request.ts';
-import { keeps } from '../common/former-rules.ts';
 import type { Listings } from '../common/listings.ts';
-import { type FormerRun, storedValue } from '../common/understanding.ts';
 import { unusableSchema } from '../common/unusable-files.ts';
 import { sizeGiven } from '../images/picture-size.ts';
 import type { Found } from '../loading/find-files.ts';
@@ -18,6 +16,7 @@ import type { GuessedFiles } from '../loading/infer-splits.ts';
 import { type DatasetSpec, datasetSpecSchema, type ReaderSpec } from '../loading/spec.ts';
 import { inferFormat } from '../media/infer-media.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
+import { type FormerRun, keeps, storedValue } from './former-rules.ts';
 import { wasIndependent } from './stored-data.ts';
 import { upgradeTable } from './tables.ts';
 import { upgradeChats, upgradeText } from './texts.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { Dataset, Split } from '../common/dataset.ts';
-import { newestReading } from '../common/former-rules.ts';
+import { newestReading } from '../legacy/former-rules.ts';
 import type { StoredData } from '../legacy/stored-data.ts';
 import { loadDataset } from '../plan-data.ts';
 import { idx, refused, valuesOf, writeFiles } from '../testing.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { newestReading } from '../common/former-rules.ts';
+import { newestReading } from '../legacy/former-rules.ts';
 import { fromStored, type StoredData, toStored } from '../legacy/stored-data.ts';
 import { melodyFile } from '../media/music/testing.ts';
 import { tone } from '../media/sound/testing.ts';

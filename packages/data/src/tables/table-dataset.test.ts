@@ -10,7 +10,7 @@ import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { type Recipe, sha256 } from '@lockstep/shared';
 import type { Dataset } from '../common/dataset.ts';
-import { newestReading } from '../common/former-rules.ts';
+import { newestReading } from '../legacy/former-rules.ts';
 import { fromStored } from '../legacy/stored-data.ts';
 import { knownTableOf } from '../legacy/tables.ts';
 import { describeData } from '../loading/infer-kind.ts';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { type DataInput, LockstepError } from '@lockstep/shared';
-import { newestReading } from '../common/former-rules.ts';
+import { newestReading } from '../legacy/former-rules.ts';
 import { describeData } from '../loading/infer-kind.ts';
 import { knownTableOf } from '../legacy/tables.ts';
 import { sampleSourceFor } from '../loading/new-samples.ts';

@@ -1,9 +1,13 @@
 /**
- * Turns what a run of any release has stored into the rules by which its data is read. This is the
- * only file that knows of releases: a reader asks whether a run `keeps` a rule. A better guess needs
- * no rule here if stored runs have the former one as a `Decision`.
+ * What a run of a former release has stored, and the rules by which that release read data. The
+ * upgrade asks whether a run `keeps` a rule. A better guess needs none: later runs store their spec.
  */
-import type { DataDecisions } from './understanding.ts';
+import { LockstepError } from '@lockstep/shared';
+import type { z } from 'zod';
+import type { DataDecisions } from '../common/understanding.ts';
+
+/** Releases up to 0.9.0 stored no spec, but with some decisions the `value` that a resume follows. */
+export type FormerRun = DataDecisions;
 
 /** The last release of each former edition of the rules, by its number. */
 const lastReleases = ['0.1.0', '0.4.2', '0.6.0', '0.6.1', '0.6.2', '0.7.0', '0.8.0'] as const;
@@ -83,15 +87,15 @@ const rules = {
 
 export type FormerRule = keyof typeof rules;
 
-/** Whether a run reads by a former rule. `understood` is undefined for a new run. */
-export function keeps(understood: DataDecisions | undefined, rule: FormerRule): boolean {
-  return understood !== undefined && understood.reading <= lastReleases.indexOf(rules[rule][0]);
+/** Whether a run reads by a former rule. `run` is undefined for a new run. */
+export function keeps(run: FormerRun | undefined, rule: FormerRule): boolean {
+  return run !== undefined && run.reading <= lastReleases.indexOf(rules[rule][0]);
 }
 
 /** Describes the former rules of a run, for people. */
-export function formerRulesOf(understood: DataDecisions | undefined): string[] {
+export function formerRulesOf(run: FormerRun | undefined): string[] {
   return (Object.keys(rules) as FormerRule[])
-    .filter((rule) => keeps(understood, rule))
+    .filter((rule) => keeps(run, rule))
     .map((rule) => rules[rule][1]);
 }
 
@@ -101,4 +105,28 @@ export function readingOfVersion(version: unknown): number {
     (release) => String(version).localeCompare(release, 'en', { numeric: true }) <= 0,
   );
   return Math.min(index < 0 ? Infinity : index, lastReleases.indexOf('0.6.2'));
+}
+
+/**
+ * The value that a former run has stored on a topic, if it has one. Throws
+ * `config-invalid`.
+ */
+export function storedValue<T>(
+  run: FormerRun | undefined,
+  topic: string,
+  schema: z.ZodType<T>,
+): T | undefined {
+  const value = run?.decisions.find((each) => each.topic === topic)?.value;
+  return value === undefined ? undefined : parsed(schema, value);
+}
+
+/** Checks a part of what a run has stored. Throws `config-invalid`. */
+export function parsed<T>(schema: z.ZodType<T>, value: unknown): T {
+  const result = schema.safeParse(value);
+  if (result.success) return result.data;
+  throw new LockstepError(
+    'config-invalid',
+    "about.data in the run's config.json, which says how its data is read, was changed or written by a later version of Lockstep. Restore the file, or upgrade Lockstep.",
+    { cause: result.error },
+  );
 }
