@@ -65,19 +65,47 @@ function mixesSamples(tf: Tf, probe: Probe): boolean {
   return !differsFrom(again) && differsFrom(parts.flat());
 }
 
+/** Whether the batches of a model can be cut into shards. */
+export interface Divisibility {
+  /** Why they cannot; undefined if they can. */
+  readonly obstacle: string | undefined;
+  /** Whether that may be otherwise for another batch size. */
+  readonly dependsOnSize: boolean;
+}
+
+/** What is known of the models that one pool serves. */
+export interface Shardings {
+  divisibility?: Divisibility;
+  readonly bySize: Map<number, Sharding>;
+}
+
 /**
- * Says why a batch cannot be cut into shards, if so. The samples are made up, so that the answer
+ * Finds out whether a batch can be cut into shards. The samples are made up, so that the answer
  * does not depend on the batch that comes first.
  */
-function reasonForOneShard(
+export function probeDivisibility(
   tf: Tf,
   model: LayersModel,
   fields: readonly Field[],
   batchSize: number,
+): Divisibility {
+  let dependsOnSize = false;
+  const needsBatch = (probe: Probe): boolean => {
+    if (runProbe(tf, probe, testSamples, [whole, halves[0]!]) !== undefined) return false;
+    dependsOnSize = true;
+    return runProbe(tf, probe, batchSize) !== undefined;
+  };
+  const obstacle = findObstacle(tf, model, fields, needsBatch, batchSize);
+  return { obstacle, dependsOnSize };
+}
+
+function findObstacle(
+  tf: Tf,
+  model: LayersModel,
+  fields: readonly Field[],
+  needsBatch: (probe: Probe) => boolean,
+  batchSize: number,
 ): string | undefined {
-  const needsBatch = (probe: Probe): boolean =>
-    runProbe(tf, probe, testSamples, [whole, halves[0]!]) === undefined &&
-    runProbe(tf, probe, batchSize) !== undefined;
   // A loss may leave out padding, so the last samples get its usual values.
   for (const padding of [1, 0, -1]) {
     const probe = lossProbe(tf, model, fields, padding);
@@ -125,9 +153,8 @@ function warnOfShards(reason: string, shards: number): void {
 
 /** Decides how batches are cut, and warns of each difference from `model.fit` that remains. */
 export function chooseSharding(
-  tf: Tf,
   model: LayersModel,
-  fields: readonly Field[],
+  { obstacle: reason }: Divisibility,
   batchSize: number,
   wanted: number | undefined,
 ): Sharding {
@@ -146,7 +173,6 @@ export function chooseSharding(
       'Constraints of weights are applied after each update, as in Keras. model.fit ignores them.',
     );
 
-  const reason = reasonForOneShard(tf, model, fields, batchSize);
   const forNormalization = normalizes
     ? Math.max(1, Math.floor(batchSize / normalizedSamples))
     : Infinity;

@@ -1,12 +1,18 @@
 /**
- * Trains one model of a script on batches, with workers of the pool. No result depends on what they
+ * Trains one model of a script on batches, with a pool of workers. No result depends on what they
  * have computed before.
  */
 import type { LayersModel, Tf } from '@lockstep/shared';
 import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
-import { checkRealTargets, chooseSharding, type Sharding } from './differences.ts';
-import { type Caller, type Position, type Results, startDrivenRun } from './driven-run.ts';
+import {
+  checkRealTargets,
+  chooseSharding,
+  probeDivisibility,
+  type Sharding,
+  type Shardings,
+} from './differences.ts';
+import { type Caller, type Position, type Results, ScriptPool } from './script-pool.ts';
 import {
   describeModel,
   type Description,
@@ -24,7 +30,13 @@ import { type Field, type Rows, specsOf } from './rows.ts';
 import { refuse } from './script-tf.ts';
 import { createWeightSync } from './weight-sync.ts';
 import { unwatched } from './weight-watch.ts';
-import { acquireRun, closeRun, makeRoomForRun, type PooledRun, releaseRun } from './worker-pool.ts';
+import {
+  acquirePool,
+  closePool,
+  makeRoomForPool,
+  type KeptPool,
+  releasePool,
+} from './idle-pools.ts';
 
 /** One call of `fit`, `fitDataset` or `trainOnBatch`. */
 export interface Call {
@@ -60,8 +72,8 @@ export class ModelTrainer {
   /** The largest batch that `trainOnBatch` has had. */
   largestBatch = 0;
   private readonly tf: Tf;
-  /** The run of the call under way. */
-  private pooled: PooledRun | undefined;
+  /** The pool of the call under way. */
+  private kept: KeptPool | undefined;
   /** The model as it was last described, and its `modelKey`. */
   private known: { readonly description: Description; readonly key: string } | undefined;
   private orderLength = new OrderLength();
@@ -89,12 +101,12 @@ export class ModelTrainer {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
-    const { run, sync, sharding, position } = await this.prepare(call, batches[0]!);
+    const { pool, sync, sharding, position } = await this.prepare(call, batches[0]!);
     if (isFirst && this.isChecking) {
       const { tf } = this;
       this.checkedCalls += 1;
       await compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
-        run.evaluate([rows], position(), false),
+        pool.evaluate([rows], position(), false),
       );
       unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }
@@ -106,7 +118,7 @@ export class ModelTrainer {
         const order = alike.slice(start, (start += orderLength.steps));
         const startMs = performance.now();
         let trainedMs = startMs;
-        const results = await run.train(order, position(), (each) => {
+        const results = await pool.train(order, position(), (each) => {
           trainedMs = performance.now();
           onStep(each);
         });
@@ -121,29 +133,29 @@ export class ModelTrainer {
   /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
   async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
     const batches = this.conformed(call, given);
-    const { run, sharding, position } = await this.prepare(call, batches[0]!);
+    const { pool, sharding, position } = await this.prepare(call, batches[0]!);
     if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
       warnOnce(
-        `Validation runs in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
+        `Validation pools in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
       );
     const all: [Results, number][] = [];
     for (const order of inOrders(batches, call.batchSize, true)) {
       const samples = order.reduce((sum, { ids }) => sum + ids.length, 0);
-      all.push([await run.evaluate(order, position(), true), samples]);
+      all.push([await pool.evaluate(order, position(), true), samples]);
     }
     return all;
   }
 
   /** Ends the workers of the call under way, which rejects with `reason`. */
   async close(reason?: unknown): Promise<void> {
-    const { pooled } = this;
-    if (pooled !== undefined) await closeRun(pooled, reason);
+    const { kept } = this;
+    if (kept !== undefined) await closePool(kept, reason);
   }
 
-  /** Gives the workers back to the pool, at the end of a call. */
+  /** Keeps the workers for a later call, at the end of this one. */
   release(): void {
-    if (this.pooled?.run.isAlive() === true) releaseRun(this.pooled);
-    this.pooled = undefined;
+    if (this.kept?.pool.isOpen === true) releasePool(this.kept);
+    this.kept = undefined;
   }
 
   private conformed(call: Call, batches: readonly Rows[]): Rows[] {
@@ -151,7 +163,7 @@ export class ModelTrainer {
     return unwatched(() => batches.map((rows) => conform(this.tf, call.model, fields, rows)));
   }
 
-  /** Returns a run that can train the script's model as it is now, on batches like this one. */
+  /** Returns a pool that can train the script's model as it is now, on batches like this one. */
   private async prepare(call: Call, { fields }: Rows) {
     const { tf } = this;
     const { model, batchSize } = call;
@@ -165,9 +177,9 @@ export class ModelTrainer {
       call.first = { description, fields };
       await this.acquire(call);
     }
-    const pooled = this.pooled!;
-    const sharding = this.shardingOf(call, pooled.shardings);
-    const sync = pooled.sync!;
+    const kept = this.kept!;
+    const sharding = this.shardingOf(call, kept.shardings);
+    const sync = kept.sync!;
     // Each order first takes over what the script has changed.
     const position = (): Position => ({
       round: this.steps,
@@ -175,10 +187,10 @@ export class ModelTrainer {
       sharding,
       changed: sync.push(model),
     });
-    return { run: pooled.run, sync, sharding, position };
+    return { pool: kept.pool, sync, sharding, position };
   }
 
-  /** Takes a run from the pool, or starts one. */
+  /** Takes an idle pool, or starts one. */
   private async acquire(call: Call): Promise<void> {
     const { tf } = this;
     const { model, options } = call;
@@ -198,38 +210,40 @@ export class ModelTrainer {
       announce: (sentence: string) => call.announce(sentence),
       log,
     };
-    const pooled = (this.pooled =
-      acquireRun(key, this) ?? (await this.start(call, { key, options: lasting }, caller)));
-    pooled.run.serve(caller);
-    const network = await pooled.run.ready;
-    if (pooled.user !== this || pooled.sync === undefined)
-      pooled.sync = createWeightSync(tf, model, network, pooled.weightNames);
-    pooled.user = this;
+    const kept = (this.kept =
+      acquirePool(key, this) ?? (await this.start(call, { key, options: lasting }, caller)));
+    kept.pool.caller = caller;
+    const network = await kept.pool.network();
+    if (kept.user !== this || kept.sync === undefined)
+      kept.sync = createWeightSync(tf, model, network, kept.weightNames);
+    kept.user = this;
   }
 
   private async start(
     call: Call,
-    { key, options }: Pick<PooledRun, 'key' | 'options'>,
+    { key, options }: Pick<KeptPool, 'key' | 'options'>,
     caller: Caller,
-  ): Promise<PooledRun> {
+  ): Promise<KeptPool> {
     const { model, batchSize, samples } = call;
     const { fields } = call.first!;
     const recipe = recipeText(this.tf, model, { batchSize, data: specsOf(fields) });
-    const shardings = new Map<number, Sharding>();
+    const shardings: Shardings = { bySize: new Map() };
     const first = { round: this.steps, batchSize, sharding: this.shardingOf(call, shardings) };
-    await makeRoomForRun(this);
+    await makeRoomForPool(this);
     call.options.signal?.throwIfAborted();
     const setup = { recipe, fields, samples, options, first, caller };
-    const run = startDrivenRun({ ...setup, metricNames: metricNames(model) });
-    return { key, options, run, weightNames: weightNames(model), shardings, user: this };
+    const pool = new ScriptPool({ ...setup, metricNames: metricNames(model) });
+    return { key, options, pool, weightNames: weightNames(model), shardings, user: this };
   }
 
-  private shardingOf({ model, first, batchSize, options }: Call, known: Map<number, Sharding>) {
-    if (!known.has(batchSize))
-      known.set(
-        batchSize,
-        unwatched(() => chooseSharding(this.tf, model, first!.fields, batchSize, options.shards)),
-      );
-    return known.get(batchSize)!;
+  private shardingOf({ model, first, batchSize, options }: Call, known: Shardings): Sharding {
+    if (!known.bySize.has(batchSize))
+      unwatched(() => {
+        if (known.divisibility?.dependsOnSize !== false)
+          known.divisibility = probeDivisibility(this.tf, model, first!.fields, batchSize);
+        const sharding = chooseSharding(model, known.divisibility, batchSize, options.shards);
+        known.bySize.set(batchSize, sharding);
+      });
+    return known.bySize.get(batchSize)!;
   }
 }

@@ -3,7 +3,7 @@ import { type Weight, weightsInOrder } from '@lockstep/models';
 import { atOnce, elementCount, type LayersModel, oneThread, type Tf } from '@lockstep/shared';
 import type { Network } from '../training/arithmetic/model.ts';
 import { prepareToChange } from '../training/arithmetic/sent-weights.ts';
-import type { Order } from '../training/core/events.ts';
+import type { ModelChange } from '../training/core/events.ts';
 import { assign, learningRateOf, optimizerState, setIterations } from './script-optimizer.ts';
 import { refuse } from './script-tf.ts';
 
@@ -81,7 +81,7 @@ export function createWeightSync(
 
   return {
     /** Copies what the script has changed to the run, and says what that was. */
-    push(model: LayersModel): Order['changed'] {
+    push(model: LayersModel): ModelChange {
       const { optimizer } = network;
       const weights = [...places].filter(([{ val }]) => isChanged(val));
       const paired = pairOptimizer(model);

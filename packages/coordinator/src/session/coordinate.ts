@@ -34,12 +34,13 @@ import {
   sharingNote,
   workersOnCpu,
 } from './local-workers/plan-local-workers.ts';
+import { dataOfScript, heldOutOfScript } from './script-run.ts';
 import { runSession, type SessionOptions } from './session.ts';
 import { unsuitableSchedules, workNote } from './warnings.ts';
 
 export interface Coordination extends Pick<
   SessionOptions,
-  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep' | 'driver' | 'earlyHealth'
+  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep' | 'script' | 'earlyHealth'
 > {
   readonly commandLine: CommandLine;
   readonly origin: Origin;
@@ -59,7 +60,7 @@ export interface SessionResult {
  * began.
  */
 export async function coordinate(asked: Coordination): Promise<SessionResult | undefined> {
-  const { commandLine, origin, log, driver } = asked;
+  const { commandLine, origin, log, script } = asked;
   const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
   if (origin.choice !== undefined) log.info(origin.choice);
   for (const warning of origin.warnings ?? []) log.warn(warning);
@@ -84,7 +85,7 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
     stored: about,
     source,
     secret,
-    open: driver && (async () => driver.data),
+    open: script && (async () => dataOfScript(script)),
     log: say,
   }).then((prepared) => (about === undefined ? withDownload(prepared, source, say) : prepared));
   // It may take minutes to read the data and to download a model.
@@ -95,7 +96,7 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
   }
   try {
     await offer.before({ ...prepared.plan, dataset: prepared.dataset });
-    const heldOut = driver?.heldOut ?? prepared.heldOut;
+    const heldOut = script === undefined ? prepared.heldOut : heldOutOfScript(script);
     return await trainIn(coordination, { ...prepared, heldOut }, expected, { source, secret });
   } finally {
     await prepared.close();
@@ -200,7 +201,7 @@ async function trainOrFinish(
     stop,
     isOneJob,
     onStep,
-    driver,
+    script,
     earlyHealth,
   }: Coordination,
   wanted: PreparedRun,
@@ -213,7 +214,7 @@ async function trainOrFinish(
   const step = checkpoint?.cursor.step ?? 0;
   // A script that drives its run judges it too.
   const watch =
-    driver === undefined
+    script === undefined
       ? await openCollapseWatch(directory.path, step, wanted.plan.qualityImages > 0)
       : undefined;
   const isEnough = step < wanted.plan.totalSteps && best?.endedWith(step) === true;
@@ -260,7 +261,7 @@ async function trainOrFinish(
     stop,
     isOneJob,
     onStep,
-    driver,
+    script,
     earlyHealth,
   });
 }

@@ -35,7 +35,7 @@ export interface TrainingResult extends Summary {
   readonly directory: string;
 }
 
-interface Program extends Pick<Coordination, 'onStep' | 'driver'> {
+interface Program extends Pick<Coordination, 'onStep' | 'script'> {
   /** Gets each entry of the log, whatever the log level. */
   readonly listener?: Log;
 }

@@ -57,7 +57,6 @@ import { previewPath } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { Start, State } from '../training/core/state.ts';
-import type { Driver } from '../training/driver.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
 import type { Runtime } from '../training/runtime.ts';
 import { leavesHost } from '../options/resolve-options.ts';
@@ -70,6 +69,7 @@ import {
   reachableLocally,
 } from './local-workers/plan-local-workers.ts';
 import { type LocalWorkers, startLocalWorkers } from './local-workers/processes.ts';
+import type { ScriptRun } from './script-run.ts';
 import { serve, type RunServices, startOf } from './serve.ts';
 import { timeoutsOf } from './timeouts.ts';
 
@@ -92,14 +92,14 @@ export interface SessionOptions extends Console {
   readonly isOneJob?: Plan['isOneJob'] | undefined;
   readonly guessedDevices: Plan['guessedDevices'];
   readonly onStep?: ((step: TrainingStep) => void) | undefined;
-  readonly driver?: Driver | undefined;
+  readonly script?: ScriptRun | undefined;
   /** Holds the HTTP port until the run is ready to serve it. */
   readonly earlyHealth?: EarlyHealth | undefined;
 }
 
 const workerGraceMs = 800;
 
-const isInBackground = ({ driver }: SessionOptions): boolean => driver?.whenNeeded !== undefined;
+const isInBackground = ({ script }: SessionOptions): boolean => script?.whenNeeded !== undefined;
 const clockOf = (session: SessionOptions): Clock =>
   isInBackground(session) ? backgroundClock : systemClock;
 
@@ -200,12 +200,12 @@ function announceSession(session: SessionOptions, endpoint: string, http: HttpSe
     run,
     log,
   });
-  session.driver?.announce(http.link());
+  session.script?.announce(http.link());
 }
 
 /** Returns what `serve` takes from the session: the run's files, its data, and what flags choose. */
 function servingOptions(session: SessionOptions, plan: Plan) {
-  const { options, prepared, run, best, watch, driver, log } = session;
+  const { options, prepared, run, best, watch, script, log } = session;
   const { recipe, dataset, heldOut } = prepared;
   const clock = clockOf(session);
   return {
@@ -215,7 +215,7 @@ function servingOptions(session: SessionOptions, plan: Plan) {
     heldOut,
     best,
     watch,
-    driver,
+    driver: script?.driver,
     clock,
     log,
     carriers: createCarriers(options.carrier),
@@ -328,10 +328,10 @@ function createSinks(
 }
 
 async function bind(
-  { options, keys, driver, log }: SessionOptions,
+  { options, keys, script, log }: SessionOptions,
   refused: NonNullable<ListenOptions['refused']>,
 ): Promise<ZmqServer> {
-  if (keys === undefined) return listen(options.bind, { refused, whenNeeded: driver?.whenNeeded });
+  if (keys === undefined) return listen(options.bind, { refused, whenNeeded: script?.whenNeeded });
   const transport = await listenWithKeys(options.bind, {
     keys: keys.server,
     encryption: options.encrypt,
@@ -358,7 +358,7 @@ async function planOf(
     devices,
     guessedDevices,
     isOneJob = false,
-    driver,
+    script,
     log,
   }: SessionOptions,
   endpoint: string,
@@ -425,14 +425,14 @@ async function planOf(
     previewer !== undefined && exists(join(directory.path, previewPath(step, previewer.format)));
   const start = await startOf(plan, checkpoint, hasPreview, directory);
   return {
-    ...(driver === undefined ? { plan, start } : drivenBy(driver, plan, start, served)),
+    ...(script === undefined ? { plan, start } : drivenBy(script, plan, start, served)),
     previewer,
   };
 }
 
 /** The plan and the start of a run that a program drives. Its workers end with it. */
 function drivenBy(
-  driver: Driver,
+  script: ScriptRun,
   planned: Plan,
   start: Start,
   served: () => RunServices | undefined,
@@ -442,14 +442,14 @@ function drivenBy(
     isDriven: true,
     isOneJob: true,
     get totalSteps() {
-      return driver.expectedSteps();
+      return script.expectedSteps();
     },
     // Orders change the batch.
     get run() {
       return (served()?.runtime.state.plan ?? planned).run;
     },
   };
-  const cursor = { ...start.cursor, round: driver.firstRound };
+  const cursor = { ...start.cursor, round: script.firstRound };
   return { plan, start: { ...start, cursor } };
 }
 
@@ -474,7 +474,7 @@ async function startWorkers(
     logDirectory,
     say: log.warn,
     gaveUp(failure) {
-      session.driver?.lostWorkers();
+      session.script?.lostWorkers();
       runtime.spawnGaveUp(failure);
     },
     gaveUpOne: (failure) => runtime.emit({ type: 'worker-given-up', ...failure }),

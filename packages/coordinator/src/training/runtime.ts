@@ -45,7 +45,7 @@ import {
 } from './observers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
-import { eventOf, type InboundContext } from './wire/inbound.ts';
+import { eventOf } from './wire/inbound.ts';
 import { type FramedMessage, loanMessage, modelMessages, roundMessage } from './wire/loans.ts';
 import { load, workMessage } from './wire/outbound.ts';
 import { createReturns, type Returns } from './wire/returns.ts';
@@ -58,8 +58,6 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly carriers: Carriers;
   readonly threads?: OwnThreads | undefined;
   readonly recorder: TrainingObserver;
-  readonly onToken?: InboundContext['onToken'];
-  readonly onProgress?: InboundContext['onProgress'];
   readonly giveUpCheckpoint?: () => void;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   readonly trace?: Trace | undefined;
@@ -180,7 +178,7 @@ export class Runtime {
   }
 
   private *read(peer: PeerId, pieces: Pieces, leave: () => void): Chunked<Event | undefined> {
-    const { carriers, onToken, onProgress } = this.options;
+    const { carriers, driver } = this.options;
     const { state, trainer, fetches, returns } = this;
     leave();
     return yield* eventOf(peer, pieces, {
@@ -189,8 +187,8 @@ export class Runtime {
       fetches,
       returns,
       carriers,
-      onToken,
-      onProgress,
+      onToken: driver?.onToken,
+      onProgress: driver?.onProgress,
       shared: (bytes) => this.moved('shm', 'received', bytes),
     });
   }
@@ -352,6 +350,9 @@ export class Runtime {
         this.options.driver!.rest(trainer.model()!, (order) =>
           this.emit({ type: 'order', ...order }),
         );
+        break;
+      case 'deliver':
+        this.options.driver!.generated(effect.generated as Float32Array);
         break;
       case 'give-up-checkpoint':
         giveUpCheckpoint?.();

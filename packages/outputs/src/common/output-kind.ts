@@ -78,7 +78,7 @@ export interface CommandContext {
   openModel(runDirectory: string): Promise<TrainedModel>;
 }
 
-/** A request to a worker. It calls the recipe's `generate`, unless `samples` are given. */
+/** A request to a worker. It calls the recipe's `generate`, unless it has an `input`. */
 export interface GenerateRequest {
   readonly count: number;
   /** The seed of the random inputs. 0, the default, gives the samples of the run's previews. */
@@ -90,12 +90,22 @@ export interface GenerateRequest {
   readonly styling?: Styling | undefined;
   /** The prompt and the sampling settings, for a recipe that generates tokens. */
   readonly writing?: TextGenerationRequest | undefined;
-  /** Images [count, ...shape] for the recipe's `describe`. */
-  readonly samples?: Uint8Array;
-  /** If this is given, `samples` are an image and its mask for the recipe's `edit`. */
-  readonly strength?: number;
+  readonly input?: DescribeInput | EditInput;
   /** Callback for each token of the first text as it arrives, with `writing.streams`. */
   readonly onToken?: (token: number, index: number) => void;
+}
+
+/** Images [count, ...shape] for the recipe's `describe`. */
+interface DescribeInput {
+  readonly call: 'describe';
+  readonly samples: Uint8Array;
+}
+
+/** One sample and its mask for the recipe's `edit`. `strength`: how much changes, from 0 to 1. */
+interface EditInput {
+  readonly call: 'edit';
+  readonly samples: Uint8Array;
+  readonly strength: number;
 }
 
 export interface GenerateResult {

@@ -78,10 +78,9 @@ export async function classifierScores(
     const described = new Float32Array((bytes.length / pixels) * width);
     for (let start = 0; start * pixels < bytes.length; start += maximumPictures) {
       const part = bytes.subarray(start * pixels, (start + maximumPictures) * pixels);
-      described.set(
-        (await classifier.generate({ count: part.length / pixels, samples: part })).values,
-        start * width,
-      );
+      const input = { call: 'describe', samples: part } as const;
+      const { values } = await classifier.generate({ count: part.length / pixels, input });
+      described.set(values, start * width);
     }
     let from = 0;
     return sets.map(({ count }) => {

@@ -13,7 +13,7 @@ import { imageLayout } from './layout.ts';
 const markedFrom = 32;
 
 interface EditingPlan {
-  readonly request: Pick<GenerateRequest, 'samples' | 'strength'>;
+  readonly request: Pick<GenerateRequest, 'input'>;
   /** The part of the directory's name that records these flags. */
   readonly suffix: string;
 }
@@ -53,7 +53,9 @@ export async function planEditing(
     );
   const names = [from, ...(mask === undefined ? [] : [mask])].map(slugifyStem);
   return {
-    request: { samples: Uint8Array.from([...image, ...marks], Math.round), strength },
+    request: {
+      input: { call: 'edit', samples: Uint8Array.from([...image, ...marks], Math.round), strength },
+    },
     suffix: `from-${names.join('-mask-')}-strength-${strength}`,
   };
 }

@@ -168,12 +168,6 @@ function levelsRequest(
     strength = 1,
   } = flags;
   if (start === undefined) return { request: { count, pictureClass } };
-  return {
-    request: {
-      count,
-      pictureClass,
-      strength,
-      samples: Uint8Array.from([...Array.from(start.sample), ...start.mask!], Math.round),
-    },
-  };
+  const samples = Uint8Array.from([...Array.from(start.sample), ...start.mask!], Math.round);
+  return { request: { count, pictureClass, input: { call: 'edit', samples, strength } } };
 }

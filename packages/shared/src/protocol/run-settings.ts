@@ -103,6 +103,11 @@ const runSettings = z
      * Never stored.
      */
     generatesOnly: z.literal(true).exactOptional(),
+    /**
+     * The workers compute no fingerprint for this batch size: all are processes of one program on
+     * one host, and have had equal ones for another. Never stored.
+     */
+    skipsFingerprint: z.literal(true).exactOptional(),
     seed: z.int().min(0),
     batchSize: whole.max(2 ** 20),
     shardCount: whole.max(maximumShards),

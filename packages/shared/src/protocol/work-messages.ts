@@ -72,8 +72,7 @@ const writing = z
 /**
  * WORK, from the coordinator: compute. The payload holds the weights of `sends`, then those of
  * `states` and `averages`, then the samples of `shards` in shard order (`sampleBlocks`), filled up
- * to whole float32, if the phase or evaluation reads data. A `generate` with samples and no
- * `strength` asks for what the recipe's `describe` says of them, instead of pictures.
+ * to whole float32, if the phase or evaluation reads data.
  */
 export const work = z.object({
   type: z.literal('work'),
@@ -111,9 +110,11 @@ export const work = z.object({
   styling: styling.exactOptional(),
   writing: writing.exactOptional(),
   /**
-   * For `generate` with the recipe's `edit`: how much changes. The samples are the bytes of one
-   * image, then a 0 or 1 for each pixel.
+   * The function of the recipe that a `generate` calls with the samples, if it has any: `describe`
+   * with images, or `edit` with the bytes of one image and then a 0 or 1 for each pixel.
    */
+  call: z.enum(['describe', 'edit']).exactOptional(),
+  /** How much `edit` changes. */
   strength: z.number().min(0).max(1).exactOptional(),
   /** The version of each network's weights to compute with. */
   versions: z.record(name, count),

@@ -5,22 +5,25 @@ import {
   manifestsBytes,
   maximumManifestsBytes,
   maximumSentence,
+  type RunSettings,
 } from '@lockstep/shared';
 import type { NetworkFacts } from '../core/events.ts';
 import type { Compute } from './compute-interface.ts';
 
+const noFingerprint = '0'.repeat(64);
+
 export async function describeNetworks(
   compute: Compute,
   recipe: string,
-  generatesOnly = false,
+  { generatesOnly, skipsFingerprint }: Pick<RunSettings, 'generatesOnly' | 'skipsFingerprint'> = {},
   warn: (sentence: string) => void = () => {},
 ): Promise<NetworkFacts> {
   checkSize(compute.manifests, recipe);
-  if (generatesOnly) return { manifests: compute.manifests, fingerprint: '0'.repeat(64) };
+  if (generatesOnly) return { manifests: compute.manifests, fingerprint: noFingerprint };
   let remark: string | undefined;
-  const fingerprint = await compute.fingerprint(
-    (sentence) => (remark = sentence.slice(0, maximumSentence)),
-  );
+  const fingerprint = skipsFingerprint
+    ? noFingerprint
+    : await compute.fingerprint((sentence) => (remark = sentence.slice(0, maximumSentence)));
   const device = {
     ...(compute.isNormInBlocks === true && ({ isNormInBlocks: true } as const)),
     ...(await compute.checkReplica?.(warn)),

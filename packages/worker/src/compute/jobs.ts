@@ -118,7 +118,7 @@ export function createJobs(given: JobsOptions) {
         current = { run, compute, weights, frozenFrom: new Map(), replica };
         const sha256 = dataSha256?.();
         const built = {
-          ...(await describeNetworks(compute, run.recipe.name, run.generatesOnly, log.warn)),
+          ...(await describeNetworks(compute, run.recipe.name, run, log.warn)),
           ...(sha256 && { dataSha256: sha256 }),
         };
         if (run.isMesh) mesh ??= await openMesh(run);
@@ -322,11 +322,11 @@ async function computed(
       flats: shards.flatMap(({ features }) => (features === undefined ? [] : [features])),
     };
   }
-  const { pictures: count, ...request } = job;
-  if (job.strength !== undefined)
+  const { pictures: count, call, ...request } = job;
+  if (call === 'edit')
     return { flats: [await compute.generate({ ...request, count, samples, averages })] };
   const onProgress = tools.run.generatesOnly ? progressTeller(tools, order) : undefined;
-  if (samples.length > 0)
+  if (call === 'describe')
     return { flats: [await compute.describe({ samples, count, averages, onProgress })] };
   const onToken = (token: number, index: number): void =>
     tools.tell({ type: 'token', ...splitFence(order).fence, index, token });

@@ -26,8 +26,7 @@ import {
 import { describeRun } from '../../reporting/describe-run.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
-import { generateWith } from './generate.ts';
-import { scoreQualityWith } from './score-quality.ts';
+import { createInference, type Inference } from './inference.ts';
 import {
   readTrainedRun,
   type TrainedRun,
@@ -112,20 +111,9 @@ export async function withTrained(
     destination: { write: (line) => output.write(line), isTTY: output.isTTY },
   });
   const signalled = stopSignals(log);
-  const stop = signalled.then(({ reason }) => reason);
-  let generating: Promise<unknown> = Promise.resolve();
-  const openModel = async (request: TrainedRunRequest): Promise<TrainedModel> => {
-    const run = await readTrainedRun(request, (sentence) => log.info(sentence));
-    const settings = { backend, log, logLevel, stop };
-    const { qualityImages = 0 } = run.options;
-    return {
-      ...asModel(run, (each) => (generating = generateWith(run, each, settings))),
-      scoreQuality:
-        qualityImages === 0
-          ? undefined
-          : () => (generating = scoreQualityWith(run, qualityImages, settings)),
-    };
-  };
+  const inference = createInference({ backend, log, logLevel });
+  const openModel = async (request: TrainedRunRequest): Promise<TrainedModel> =>
+    asModel(await readTrainedRun(request, log.info), inference);
   const model = await openModel(options);
   const kind = findOutputKind(model.recipe);
   if (kind?.printsSamples !== true) output = process.stdout;
@@ -141,17 +129,14 @@ export async function withTrained(
     return resolve(to ?? join(model.path, folder, name));
   };
   const working = work({ kind, context, directoryIn });
-  if (await Promise.race([working.then(() => true), stop.then(() => false)])) return 0;
-  // Generation ends with an error, after its worker has ended and its files are removed.
-  await generating.catch(() => {});
-  const { code } = await signalled;
-  return code === undefined ? 0 : errorTable[code].exitCode;
+  const stop = await Promise.race([working.then(() => undefined), signalled]).finally(
+    inference.close,
+  );
+  return stop?.code === undefined ? 0 : errorTable[stop.code].exitCode;
 }
 
-function asModel(
-  { path, prepared, checkpoint }: TrainedRun,
-  generate: TrainedModel['generate'],
-): TrainedModel {
+function asModel(run: TrainedRun, inference: Inference): TrainedModel {
+  const { path, options, prepared, checkpoint } = run;
   return {
     ...describeRun(prepared, path),
     runId: checkpoint.runId,
@@ -159,6 +144,8 @@ function asModel(
     settings: prepared.plan.run,
     dataDecisions: prepared.plan.dataDecisions,
     hashWeights: () => hashesOf(trainedNetworks(checkpoint)),
-    generate,
+    generate: (request) => inference.generate(run, request),
+    scoreQuality:
+      (options.qualityImages ?? 0) === 0 ? undefined : () => inference.scoreQuality(run),
   };
 }

@@ -2,19 +2,18 @@
  * The numbers of a run: carries out the effects of the core that touch tensors, on the model and on
  * the round under way.
  */
+import type { GenerateRequest } from '@lockstep/outputs';
 import {
   answerLength,
   type Clock,
   createArena,
   createFlatPool,
-  elementCount,
   type FlatPool,
   type Manifests,
   type ModelSegment,
   oneThread,
   type Chunked,
   type Recipe,
-  sampleInput,
   type Threads,
 } from '@lockstep/shared';
 import type { Cursor, EvaluationBatch } from '../core/cursor.ts';
@@ -23,6 +22,7 @@ import type { Plan } from '../core/plan.ts';
 import type { Batches } from '../data/batches.ts';
 import type { HeldOut } from '../data/held-out.ts';
 import { createEvaluation, type EvaluationLine } from './evaluation.ts';
+import { generatedLength, inputSamplesOf } from './generation.ts';
 import { segmentsOfModel, takeBack } from './lent-model.ts';
 import type { Model } from './model.ts';
 import {
@@ -37,23 +37,12 @@ export interface TrainerOptions {
   readonly plan: Plan;
   readonly recipe: Recipe;
   readonly batches: Batches;
-  readonly heldOut?: Omit<HeldOut, 'close'> | undefined;
-  readonly described?: InputImages | undefined;
+  readonly heldOut?: Omit<HeldOut, 'counts' | 'close'> | undefined;
   readonly restored: Model | undefined;
   readonly createModel: (manifests: Manifests) => Chunked<Model>;
   /** The threads that share the work on long arrays. Default: the caller's alone. */
   readonly threads?: Threads | undefined;
   readonly clock: Clock;
-}
-
-/**
- * Pictures that a `generate` task is given: for a classifier to describe in `width` numbers each,
- * or one to start from.
- */
-export interface InputImages {
-  /** The bytes of the pictures, filled up to whole float32. */
-  readonly samples: Uint8Array;
-  readonly width: number | undefined;
 }
 
 /**
@@ -68,7 +57,7 @@ export type Trainer = ReturnType<typeof createTrainer>;
 const noSamples = new Uint8Array(0);
 
 export function createTrainer(options: TrainerOptions) {
-  const { plan, recipe, batches, heldOut, described, threads = oneThread, clock } = options;
+  const { plan, recipe, batches, heldOut, threads = oneThread, clock } = options;
   let model = options.restored;
   const evaluation = heldOut && createEvaluation(recipe, heldOut, plan);
   /** The training round under way. Undefined for other tasks than `gradient`, and in a loan. */
@@ -76,8 +65,10 @@ export function createTrainer(options: TrainerOptions) {
   let pool: FlatPool | undefined;
   const segments: { lend?: ModelSegment[]; return?: ModelSegment[] } = {};
   /** The buffer in which the samples of each WORK are gathered in turn. */
-  const sampleMemory =
-    described?.samples ?? new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
+  const sampleMemory = new Uint8Array(Math.max(batches.bytes, heldOut?.bytes ?? 0));
+  const preview: GenerateRequest = { count: plan.gridSamples, writing: plan.writing };
+  /** What the task under way generates, if it is a `generate`. */
+  let request = preview;
   const commit = createCommit(clock);
 
   return {
@@ -88,6 +79,7 @@ export function createTrainer(options: TrainerOptions) {
     },
     begin(effect: Do<'begin'>): void {
       round = undefined;
+      request = (effect.request as GenerateRequest | undefined) ?? preview;
       if (effect.evaluation !== undefined) evaluation!.begin(effect.evaluation);
       if (effect.task !== 'gradient' || effect.isLent) return;
       pool ??= createSumPool(plan, model!);
@@ -106,13 +98,14 @@ export function createTrainer(options: TrainerOptions) {
       );
     },
     sampleMemory,
+    request: (): GenerateRequest => request,
     batchSize: () => round?.batchSize,
     poisson: () => round?.poisson,
     /** The samples that a WORK carries. */
     samplesOf({ task, shards, hasData }: Do<'assign'>): Uint8Array {
       if (task === 'return' || hasData) return noSamples;
       if (task === 'evaluate') return evaluation!.samples(shards, sampleMemory);
-      return round?.samples(shards) ?? described?.samples ?? noSamples;
+      return round?.samples(shards) ?? inputSamplesOf(request);
     },
     /**
      * The samples of these shards of a round that is handed out in a loan, once `batches.until` has
@@ -140,12 +133,7 @@ export function createTrainer(options: TrainerOptions) {
       if (task === 'gradient') return Array<number>(nodes).fill(round!.length);
       if (task === 'evaluate') return evaluation?.answerLengths(outcomes) ?? [];
       if (task === 'return') return [];
-      return [
-        plan.gridSamples *
-          (described?.width ??
-            plan.writing?.length ??
-            elementCount(sampleInput(recipe)!.spec.shape)),
-      ];
+      return [generatedLength(recipe, request)];
     },
     /**
      * Allocates memory for an array of a worker's answer. `accept` takes it over; otherwise

@@ -11,15 +11,15 @@ import type { ShardState, State, Worker } from './state.ts';
 import { versionsOfTask } from './versions.ts';
 
 /**
- * Begins the next task: the next batch of an evaluation, else the grid of pictures that is due,
+ * Begins the next task: the next batch of an evaluation, else samples that are due or ordered,
  * else the round of training.
  */
 export function beginTask(state: State): void {
-  const { evaluation, gridDue, cursor, plan } = state;
+  const { evaluation, gridDue, orderedGeneration: request, cursor, plan } = state;
   const { shardCount } = plan.run;
   if (evaluation !== undefined)
     createTask(state, 'evaluate', evaluationShards(evaluation.count, shardCount));
-  else if (gridDue) createTask(state, 'generate', 1);
+  else if (gridDue || request !== undefined) createTask(state, 'generate', 1);
   else {
     createTask(state, 'gradient', shardCount);
     // A worker that computes a gradient frees its replica.
@@ -31,6 +31,7 @@ export function beginTask(state: State): void {
     task: state.task!.kind,
     cursor,
     ...(evaluation === undefined ? {} : { evaluation }),
+    ...(request === undefined ? {} : { request }),
   });
 }
 

@@ -95,9 +95,12 @@ export function firstEvaluation(
   return batchAt(plan, done, 0);
 }
 
-/** The first batch of the first evaluation. */
-export function firstBatchOf(plan: EvaluationPlan): EvaluationBatch | undefined {
-  return batchAt(plan, 0, 0);
+/** The first batch of the evaluation with this index. */
+export function firstBatchOf(
+  plan: EvaluationPlan,
+  evaluation: number,
+): EvaluationBatch | undefined {
+  return batchAt(plan, evaluation, 0);
 }
 
 export function nextEvaluation(

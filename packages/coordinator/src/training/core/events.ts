@@ -60,20 +60,29 @@ export interface Verdict {
   readonly refusal?: Failure;
 }
 
-/** A program's next request to the run that it drives: steps, or an evaluation. */
-export interface Order {
+/** What a program can ask of the run that it drives. */
+export type OrderedWork =
+  | { readonly task: 'gradient'; readonly steps: number }
+  /** `evaluation`: its index in the plan. */
+  | { readonly task: 'evaluate'; readonly evaluation: number; readonly samples: number }
+  | { readonly task: 'generate'; readonly request: Payload };
+
+/** How a driven run differs from what it was after the order before. */
+export interface OrderChanges {
   /** The number of the first round, which keys its noise. Default: the run's next. */
   readonly round?: number;
   /** The batch size and its shards from now on. Default: as they are. */
-  readonly batch?: Pick<RunSettings, 'batchSize' | 'shardCount'>;
-  readonly steps: number;
-  readonly evaluatedSamples: number;
+  readonly batch?: Pick<RunSettings, 'batchSize' | 'shardCount' | 'skipsFingerprint'>;
   /**
    * The part of the model that the program has changed while the run rested. `weights`: perhaps the
-   * optimizer too.
+   * optimizer too. Default: nothing.
    */
-  readonly changed: 'nothing' | 'optimizer' | 'weights';
+  readonly changed?: ModelChange;
 }
+
+export type ModelChange = 'nothing' | 'optimizer' | 'weights';
+
+export type Order = OrderedWork & OrderChanges;
 
 export type Event =
   | Hello
@@ -262,6 +271,8 @@ export type Effect =
       readonly task: TaskKind;
       readonly cursor: Cursor;
       readonly evaluation?: EvaluationBatch | undefined;
+      /** What an order asks a `generate` task for. Absent: the run's preview. */
+      readonly request?: Payload;
       readonly isLent?: true;
     }
   /**
@@ -306,6 +317,8 @@ export type Effect =
     }
   /** Hand the model to the program that drives the run, until its next `order`. */
   | { readonly do: 'rest' }
+  /** Hand what a worker has generated for an order to the program that gave it. */
+  | { readonly do: 'deliver'; readonly generated: Payload }
   | { readonly do: 'save-grid'; readonly step: number; readonly generated: Payload }
   /**
    * Write a checkpoint of the model. `versions`: commits of each network. `isLast`: nothing will be

@@ -33,7 +33,8 @@ export function wantedMembers(state: State): Worker[] {
  */
 export function mayLend(state: State): boolean {
   const { plan, cursor, nowMs, effects, starUntil } = state;
-  if (plan.lending === undefined || state.evaluation !== undefined || state.gridDue) return false;
+  if (plan.lending === undefined || state.evaluation !== undefined) return false;
+  if (state.gridDue || state.orderedGeneration !== undefined) return false;
   // Steps are computed again from where a loan began, and the best step's checkpoint must have the
   // weights of that step.
   if (!isStepBoundary(cursor) || state.bestDue) return false;

@@ -1,4 +1,4 @@
-/** A run that a program drives (`../driver.ts`): it carries out an order, and then rests. */
+/** A run that a program drives (`../worker-pool.ts`): it carries out an order, and then rests. */
 import { firstBatchOf } from './cursor.ts';
 import type { Order } from './events.ts';
 import { dismiss } from './membership.ts';
@@ -6,14 +6,20 @@ import { countUpdate } from './rounds.ts';
 import type { State } from './state.ts';
 
 export function takeOrder(state: State, order: Order): void {
-  const { steps, evaluatedSamples, changed } = order;
+  const { changed = 'nothing' } = order;
   moveTo(state, order);
   state.isResting = false;
-  state.restStep = state.cursor.step + steps;
-  if (evaluatedSamples > 0) {
-    const evaluations = [{ ...state.plan.evaluate!.evaluations[0]!, samples: evaluatedSamples }];
+  if (order.task === 'gradient') state.restStep = state.cursor.step + order.steps;
+  if (order.task === 'generate') state.orderedGeneration = order.request;
+  if (order.task === 'evaluate') {
+    // The ordered one is the plan's last, so that no other follows it.
+    const planned = state.plan.evaluate!.evaluations;
+    const evaluations = [
+      ...planned.slice(0, order.evaluation),
+      { ...planned[order.evaluation]!, samples: order.samples },
+    ];
     state.plan = { ...state.plan, evaluate: { everySteps: 0, evaluations } };
-    state.evaluation = firstBatchOf(state.plan);
+    state.evaluation = firstBatchOf(state.plan, order.evaluation);
   }
   if (changed === 'nothing') return;
   countUpdate(state);
@@ -49,7 +55,9 @@ function moveTo(state: State, { round = state.cursor.round, batch }: Order): voi
 
 /** Lets a driven run rest if its order is carried out. Returns whether it rests. */
 export function restIfDone(state: State): boolean {
-  if (state.cursor.step !== state.restStep || state.evaluation !== undefined) return false;
+  const { cursor, restStep, evaluation, orderedGeneration } = state;
+  if (cursor.step !== restStep || evaluation !== undefined || orderedGeneration !== undefined)
+    return false;
   if (!state.isResting) state.effects.push({ do: 'rest' });
   state.isResting = true;
   return true;

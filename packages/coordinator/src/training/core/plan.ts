@@ -28,12 +28,7 @@ export interface Lending {
   readonly isOpen?: boolean;
 }
 
-export interface Plan extends Pick<
-  Draft<Work>,
-  'pictureSet' | 'pictureClass' | 'styling' | 'writing'
-> {
-  /** How much a `generate` task changes the image that it is given, if it has one. */
-  readonly strength?: number | undefined;
+export interface Plan {
   readonly runId: string;
   readonly term: number;
   /** SHA-256 of the training data. Undefined where nothing is trained. */
@@ -64,7 +59,8 @@ export interface Plan extends Pick<
    * Number of pictures in a grid, or of texts in their place; 0 for a recipe that makes neither.
    */
   readonly gridSamples: number;
-  readonly interpolates?: boolean;
+  /** How the texts of a preview are written, for a recipe that generates tokens. */
+  readonly writing?: Draft<Work>['writing'];
   /**
    * The evaluations, in the recipe's order, with the sizes of their splits, and after how many
    * steps they are done (0: only at the end).

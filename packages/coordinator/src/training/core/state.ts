@@ -230,6 +230,8 @@ export class State {
   /** The step at which a driven run has carried out its order; undefined in other runs. */
   restStep: number | undefined;
   isResting = false;
+  /** What the order under way asks a worker to generate, if anything. */
+  orderedGeneration: Payload;
 
   cursor: Cursor;
   /** How often each network's weights have been updated. */

@@ -196,7 +196,7 @@ function proceed(state: State): void {
 
 /**
  * Ends a task whose shards are all done: updates the weights, adds up an evaluation's batch, or
- * saves a grid of pictures.
+ * passes generated samples on.
  */
 function completeTask(state: State): void {
   const { cursor, evaluation: batch, task } = state;
@@ -214,8 +214,13 @@ function completeTask(state: State): void {
     case 'return':
       return;
     case 'generate':
-      state.effects.push({ do: 'save-grid', step: cursor.step, generated: task!.generated });
+      state.effects.push(
+        state.orderedGeneration === undefined
+          ? { do: 'save-grid', step: cursor.step, generated: task!.generated }
+          : { do: 'deliver', generated: task!.generated },
+      );
       state.task = undefined;
+      state.orderedGeneration = undefined;
       state.gridDue = false;
       completeBoundary(state);
       proceed(state);

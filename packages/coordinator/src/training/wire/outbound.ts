@@ -2,6 +2,7 @@
  * WORK and START messages: the core's decision that a worker computes shards, and the tensors that
  * it needs for them.
  */
+import type { GenerateRequest } from '@lockstep/outputs';
 import {
   copyInParts,
   type Draft,
@@ -31,6 +32,8 @@ interface Load extends Pick<
   'states' | 'averages' | 'sampleBytes' | 'batchSize' | 'poisson'
 > {
   readonly flats: readonly KeyedFlat[];
+  /** What a `generate` task asks for. */
+  readonly request: GenerateRequest;
 }
 
 /** Collects the tensors that a WORK carries. */
@@ -79,6 +82,7 @@ export function* load(
     sampleBytes: samples.length,
     batchSize: trainer.batchSize(),
     poisson: trainer.poisson(),
+    request: trainer.request(),
   };
 }
 
@@ -162,22 +166,13 @@ export function aheadFor(
 export function workMessage(
   effect: Do<'assign'>,
   plan: Plan,
-  load: Omit<Load, 'flats'> & Pick<Work, 'payload'>,
+  { request, ...load }: Omit<Load, 'flats'> & Pick<Work, 'payload'>,
   timed: boolean,
 ) {
   const { to: peer, cursor, evaluation, hasData, workId, task, shards, versions, sends } = effect;
   const { runId, term } = plan;
   const common = { runId, term, peer, round: cursor.round, workId, versions, sends, ...load };
   if (effect.isHandedOut) return { type: 'start', ...common, timed: timed || undefined } as const;
-  const { gridSamples, pictureSet, pictureClass, interpolates, styling, writing } = plan;
-  const request = {
-    pictures: gridSamples,
-    pictureSet,
-    pictureClass,
-    interpolates: interpolates || undefined,
-    styling,
-    writing,
-  };
   return {
     type: 'work',
     ...common,
@@ -185,9 +180,23 @@ export function workMessage(
     shards,
     phase: evaluation?.evaluation ?? cursor.phase,
     rows: evaluation && { start: evaluation.start, count: evaluation.count },
-    ...(task === 'generate' ? { ...request, strength: plan.strength } : { pictures: 0 }),
+    ...(task === 'generate' ? requestFields(request) : { pictures: 0 }),
     samplePosition: positionFor(plan, cursor, hasData),
     ahead: aheadFor(plan, effect.ahead, hasData),
     timed: timed || undefined,
   } as const;
+}
+
+function requestFields(request: GenerateRequest) {
+  const { count, sampleSeed, pictureClass, interpolates, styling, writing, input } = request;
+  return {
+    pictures: count,
+    pictureSet: sampleSeed,
+    pictureClass,
+    interpolates,
+    styling,
+    writing,
+    call: input?.call,
+    strength: input?.call === 'edit' ? input.strength : undefined,
+  };
 }

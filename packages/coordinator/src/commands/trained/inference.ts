@@ -1,0 +1,71 @@
+/**
+ * Computes with trained models on a local worker, which serves one call after the other. Only one
+ * model has a worker at a time, since two would share a GPU's memory.
+ */
+import type { GenerateRequest, GenerateResult } from '@lockstep/outputs';
+import { qualityIndex, type QualityScores, systemClock } from '@lockstep/shared';
+import { openHeldOut } from '../../training/data/held-out.ts';
+import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
+import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';
+import { createProgressLog } from './progress-log.ts';
+import type { TrainedRun } from './trained-run.ts';
+
+export interface Inference {
+  generate(run: TrainedRun, request: GenerateRequest): Promise<GenerateResult>;
+  /** Computes the evaluation `quality` of a checkpoint, as its run does. */
+  scoreQuality(run: TrainedRun): Promise<QualityScores>;
+  /** Ends the worker. Calls that are under way, and later ones, reject. */
+  close(): Promise<void>;
+}
+
+export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Inference {
+  const closed = new AbortController();
+  let open: { readonly run: TrainedRun; readonly pool: WorkerPool } | undefined;
+  let backend = '';
+
+  async function poolFor(run: TrainedRun): Promise<WorkerPool> {
+    if (open?.run === run) return open.pool;
+    await open?.pool.close();
+    closed.signal.throwIfAborted();
+    open = { run, pool: openLocalPool(run, { ...options, onJoin: (name) => (backend = name) }) };
+    return open.pool;
+  }
+
+  return {
+    async generate(run, request) {
+      // Text that is printed as it comes shows its own progress.
+      const onProgress = request.onToken
+        ? undefined
+        : createProgressLog(request.count, options.log, systemClock);
+      const values = await (await poolFor(run)).infer({ ...request, onProgress });
+      return { values, backend };
+    },
+    async scoreQuality(run) {
+      const { recipe, plan } = run.prepared;
+      const { seed, batchSize } = plan.run;
+      const samples = run.options.qualityImages!;
+      // What there is to say of the data was said when the run was read.
+      const reading = { request: plan.request, recipe, seed, batchSize, recompute: false };
+      const alone = await openHeldOut([], { ...reading, say: () => {} }, samples);
+      // The evaluations before it are not opened.
+      const source: EvaluationRequest['source'] = {
+        ...alone,
+        until: (batch) => alone.until({ ...batch, evaluation: 0 }),
+        at: (batch) => alone.at({ ...batch, evaluation: 0 }),
+      };
+      try {
+        const evaluation = qualityIndex(recipe);
+        await source.until({ evaluation, start: 0, count: Math.min(batchSize, samples) });
+        const pool = await poolFor(run);
+        const line = await pool.evaluate({ evaluation, samples, source, isReported: false });
+        return line.metrics as QualityScores;
+      } finally {
+        await alone.close();
+      }
+    },
+    async close() {
+      closed.abort();
+      await open?.pool.close();
+    },
+  };
+}

@@ -1,0 +1,20 @@
+/** The tensors of a `generate` task: what a worker is given, and how long its answer is. */
+import type { GenerateRequest } from '@lockstep/outputs';
+import { elementCount, type Recipe, sampleInput } from '@lockstep/shared';
+
+/** The bytes of a request's input, padded to whole float32 values, which messages carry. */
+export function inputSamplesOf({ input }: GenerateRequest): Uint8Array {
+  const padded = new Uint8Array(Math.ceil((input?.samples.length ?? 0) / 4) * 4);
+  padded.set(input?.samples ?? []);
+  return padded;
+}
+
+/** The number of values with which a worker answers a request. */
+export function generatedLength(
+  recipe: Recipe,
+  { count, input, writing }: GenerateRequest,
+): number {
+  if (input?.call === 'describe')
+    return count * (recipe.describe!.features + recipe.describe!.classes);
+  return count * (writing?.length ?? elementCount(sampleInput(recipe)!.spec.shape));
+}
