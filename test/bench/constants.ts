@@ -10,6 +10,7 @@
 import { writeFile } from 'node:fs/promises';
 import {
   atOnce,
+  type Chunked,
   connect,
   createArena,
   createFlatPool,
@@ -21,10 +22,10 @@ import {
   listen,
   notRounded,
   type OwnThreads,
-  type Chunked,
   ready,
   squaredNormInParts,
   sumInParts,
+  type UserMessage,
 } from '@lockstep/shared';
 import type { Table } from './report.ts';
 
@@ -112,8 +113,8 @@ export async function writeConstants(path: string, constants: Constants): Promis
 }
 
 /** Ends the measurement with an error: with fewer threads than it says, a figure would be wrong. */
-function fail(sentence: string): never {
-  throw new Error(sentence);
+function fail(message: UserMessage): never {
+  throw new Error(message.print());
 }
 
 const pause = (goOn: () => void): void => void setImmediate(goOn);

@@ -166,3 +166,27 @@ test('a layer that a callback changes is refused, and a signal ends training', a
   await assert.rejects(training, { message: 'enough' });
   assert.equal(model.optimizer.iterations, 2);
 });
+
+test('errors name options as a script writes them, also those of a worker', async () => {
+  const errors: [NonNullable<FitArgs['lockstep']>, RegExp][] = [
+    [{ workers: 0 }, /^lockstep\.workers takes a whole number /],
+    [
+      { workers: 1, minWorkers: 2 },
+      /^lockstep: { minWorkers: 2 } is more than lockstep: { workers: 1 }: lower it, or raise lockstep\.workers\.$/,
+    ],
+    [
+      { execution: 'xla' },
+      /^lockstep: { execution: 'xla' } contradicts lockstep: { backend: 'wasm' }/,
+    ],
+    [{ metricsHost: '192.0.2.1' }, /Give one that it has with lockstep\.metricsHost /],
+  ];
+  for (const [options, message] of errors)
+    await assert.rejects(
+      fit(withLayers(), x, y, { ...quiet, lockstep: { ...lockstep, backend: 'wasm', ...options } }),
+      { message },
+    );
+  const normalized = withLayers(tf.layers.batchNormalization());
+  await assert.rejects(fit(normalized, x, y, { ...quiet, batchSize: 1, lockstep }), {
+    message: /with a lower lockstep\.shards or a higher batchSize\.$/,
+  });
+});

@@ -49,6 +49,9 @@ test(
 test("a refusal that a recipe can come to names what it uses; other errors stay TensorFlow's", () => {
   const said =
     'Invalid TF_Status: 12\nMessage: Determinism is not yet supported in GPU implementation of Bincount.';
-  assert.match(explainRefusal(said)!, /the layer categoryEncoding.*--backend tensorflow\.$/);
+  assert.match(
+    explainRefusal(said)!.print(),
+    /the layer categoryEncoding.*--backend tensorflow\.$/,
+  );
   assert.equal(explainRefusal('Out of memory.'), undefined);
 });

@@ -69,6 +69,19 @@ export {
 } from './numbers/wire-format.ts';
 export { largestBatch, type Privacy, privacySchema } from './protocol/privacy.ts';
 export { type Coordinates, type Distribution, normalsOf } from './numbers/kernels/noise.ts';
+export {
+  flagOf,
+  fromReason,
+  type MessagePart,
+  msg,
+  option,
+  type OptionSyntax,
+  type OptionValues,
+  printed,
+  type Reason,
+  toReason,
+  UserMessage,
+} from './program/user-message.ts';
 export { memoryError } from './program/memory.ts';
 export { errorTable, isErrorCode, LockstepError } from './program/errors.ts';
 export {
@@ -152,7 +165,6 @@ export {
   defaultsOf,
   durationMs,
   filePath,
-  flagOf,
   listOf,
   matching,
   real,

@@ -1,4 +1,5 @@
 /** The messages of `fit` to the script's user, in the terms of the script. */
+import type { OptionSyntax } from '@lockstep/shared';
 
 const told = new Set<string>();
 
@@ -8,17 +9,18 @@ export function warnOnce(sentence: string): void {
   told.add(sentence);
 }
 
-/** Rewords a sentence of a run, which speaks of a recipe and of flags that the script has not. */
-export function inScriptTerms(sentence: string): string {
-  const camelCase = (flag: string): string =>
-    flag.replace(/-(.)/g, (_, next: string) => next.toUpperCase());
-  return sentence
-    .replace(/Recipe 'fit'(,? (network|phase|evaluation) '\w+')*/g, 'The model')
-    .replace(/The recipe's (phase|evaluation) '\w+'/g, 'The model')
-    .replace(/ (in|at) \S*recipe\.cjs(:\d+)*| \(\S*recipe\.cjs[^)]*\)/g, '')
-    .replace(/[:;] declare (them|randomness) in the recipe's inputs/g, '')
-    .replace(/(--[a-z-]+ \d+) (?=--)/g, '$1 with ')
-    .replace(/--batch-size/g, 'batchSize')
-    .replace(/--([a-z][a-z-]*)/g, (_, flag: string) => `lockstep.${camelCase(flag)}`)
-    .replace('docs/reference/recipes.md', 'docs/guides/fit.md');
-}
+const nameInScript = (name: string): string => (name === 'batchSize' ? name : `lockstep.${name}`);
+
+/** How a script writes options: `batchSize` as an argument of `fit`, the others in `lockstep`. */
+export const scriptSyntax: OptionSyntax = {
+  name: nameInScript,
+  values({ batchSize, ...others }) {
+    const listed = Object.entries(others).map(
+      ([name, value]) => `${name}: ${typeof value === 'string' ? `'${value}'` : value}`,
+    );
+    return [
+      ...(batchSize === undefined ? [] : [`batchSize: ${batchSize}`]),
+      ...(listed.length === 0 ? [] : [`lockstep: { ${listed.join(', ')} }`]),
+    ].join(' with ');
+  },
+};

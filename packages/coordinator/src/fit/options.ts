@@ -1,5 +1,7 @@
-import { LockstepError } from '@lockstep/shared';
+import { checkGiven, LockstepError } from '@lockstep/shared';
+import { optionTable } from '../options/option-table.ts';
 import type { TrainOptions } from '../session/run-in-program.ts';
+import { scriptSyntax } from './notices.ts';
 
 /** The options of `train` that suit `fit`. The script itself decides what the others would. */
 const names = [
@@ -47,4 +49,6 @@ export function checkOptions(options: FitOptions): void {
       'usage',
       `lockstep.${other} is not an option here. The options are ${names.join(', ')}.`,
     );
+  const { log: _log, signal: _signal, ...values } = options;
+  checkGiven(optionTable, values, scriptSyntax.name);
 }

@@ -1,7 +1,7 @@
 /** A `WorkerPool` for a script's model: it takes rows of tensors, and is a whole run to watch. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Log, LockstepError } from '@lockstep/shared';
+import { LockstepError, type Log, printed } from '@lockstep/shared';
 import { runInProgram } from '../session/run-in-program.ts';
 import type { ScriptRun } from '../session/script-run.ts';
 import type { Network } from '../training/arithmetic/model.ts';
@@ -10,7 +10,7 @@ import type { Batch } from '../training/data/batches.ts';
 import type { Driver } from '../training/driver.ts';
 import { type EvaluationRequest, WorkerPool } from '../training/worker-pool.ts';
 import type { Sharding } from './differences.ts';
-import { inScriptTerms, warnOnce } from './notices.ts';
+import { scriptSyntax, warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
 import { type Field, gather, type Rows, sampleBytesOf, sliceRows } from './rows.ts';
 import { createRunFolder } from './run-folder.ts';
@@ -59,7 +59,7 @@ function inScriptError(error: unknown): unknown {
   const sentence =
     error.code === 'diverged'
       ? 'The loss or its gradient is not finite. Lower the learning rate, or look for NaN in the data.'
-      : inScriptTerms(error.message);
+      : error.structured.print(scriptSyntax);
   return new LockstepError(error.code, sentence, { cause: error });
 }
 
@@ -225,13 +225,13 @@ async function host(
   const recipe = join(folder.path, 'recipe.cjs');
   let hasFailed = false;
   // A warning waits a moment: if the run fails, its error says the same once.
-  const warn = (sentence: string): void => {
-    const tell = (): void => void (hasFailed || warnOnce(inScriptTerms(sentence)));
+  const warn: Log['warn'] = (sentence) => {
+    const tell = (): void => void (hasFailed || warnOnce(printed(sentence, scriptSyntax)));
     setTimeout(tell, warningDelayMs);
   };
   // Without local workers, the log says how to start some.
-  const info = (sentence: string): void => {
-    if (options.spawn === false) caller().announce(sentence);
+  const info: Log['info'] = (sentence) => {
+    if (options.spawn === false) caller().announce(printed(sentence, scriptSyntax));
   };
   const listener: Log = { debug: () => {}, info, warn, error: warn };
   try {

@@ -13,9 +13,12 @@ import {
   flagOf,
   isLoopback,
   LockstepError,
+  type UserMessage,
+  msg,
+  namesQuality,
+  option,
   type OptionTable,
   shellWord,
-  namesQuality,
 } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
 import type { CommandLine } from './command-line.ts';
@@ -84,7 +87,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   checkPrivacy(options);
   refuseIf(
     typed.backend !== undefined && !options.spawn,
-    '--backend applies to workers that the coordinator starts: add --spawn, or give --backend to each worker instead.',
+    msg`${option('backend')} applies to workers that the coordinator starts: add ${option('spawn')}, or give --backend to each worker instead.`,
   );
   return Object.freeze(options);
 }
@@ -110,7 +113,7 @@ export function optionsWithoutEffect(
     .map((name) => `${flagOf(name)} has no effect without --spawn: give it to each worker.`);
 }
 
-function refuseIf(isWrong: boolean, sentence: string): void {
+function refuseIf(isWrong: boolean, sentence: UserMessage | string): void {
   if (isWrong) throw new LockstepError('usage', sentence);
 }
 
@@ -216,11 +219,11 @@ export const usualWorkers = 1;
 export function checkWorkers({ minWorkers, audit }: Options, workers: number): void {
   refuseIf(
     minWorkers > workers,
-    `--min-workers ${minWorkers} is more than --workers ${workers}: lower it, or raise --workers.`,
+    msg`${option({ minWorkers })} is more than ${option({ workers })}: lower it, or raise ${option('workers')}.`,
   );
   refuseIf(
     audit > 0 && workers < 2,
-    '--audit needs a second worker to compare with: raise --workers, or drop --audit.',
+    msg`${option('audit')} needs a second worker to compare with: raise ${option('workers')}, or drop ${option('audit')}.`,
   );
 }
 
@@ -255,41 +258,41 @@ function checkTogether(options: Options): void {
   );
   refuseIf(
     audit > 0 && options.allowMixedNumerics,
-    '--audit contradicts --allow-mixed-numerics. Drop one of them.',
+    msg`${option('audit')} contradicts ${option('allowMixedNumerics')}. Drop one of them.`,
   );
   const traits = spawn && backend !== 'auto' ? backendTable[backend] : undefined;
   refuseIf(
     execution === 'xla' && traits?.hasXla === false,
-    `--execution xla contradicts --backend ${backend}, which has no XLA: use --backend ${backendsWhere(({ hasXla }) => hasXla)}, or drop --execution.`,
+    msg`${option({ execution: 'xla' })} contradicts ${option({ backend })}, which has no XLA: use ${option('backend')} ${backendsWhere(({ hasXla }) => hasXla)}, or drop ${option('execution')}.`,
   );
   refuseIf(
     precision === 'bf16' && execution === 'eager',
-    '--precision bf16 contradicts --execution eager. Drop one of them.',
+    msg`${option({ precision: 'bf16' })} contradicts ${option({ execution: 'eager' })}. Drop one of them.`,
   );
   // It may be a default that the file of --config has stored, and no flag.
   refuseIf(
     precision === 'half' && (execution === 'eager' || options.epsilon !== undefined),
-    `The precision half contradicts ${execution === 'eager' ? '--execution eager' : '--epsilon'}. Give --precision tf32.`,
+    msg`The precision half contradicts ${option(execution === 'eager' ? { execution } : 'epsilon')}. Give ${option({ precision: 'tf32' })}.`,
   );
   refuseIf(
     precision === 'bf16' && traits?.hasBfloat16 === false,
-    `--precision bf16 contradicts --backend ${backend}, which has no bfloat16: use --backend ${backendsWhere(({ hasBfloat16 }) => hasBfloat16)}, or drop --precision.`,
+    msg`${option({ precision: 'bf16' })} contradicts ${option({ backend })}, which has no bfloat16: use ${option('backend')} ${backendsWhere(({ hasBfloat16 }) => hasBfloat16)}, or drop ${option('precision')}.`,
   );
   refuseIf(
     topology === 'mesh' && spawn && /^tcp:\/\/(\*|0\.0\.0\.0|\[::\]):/.test(bind),
-    `--topology mesh with --spawn needs an address that workers on other hosts can reach, not --bind ${bind}. Use --bind tcp://ADDRESS:PORT.`,
+    msg`${option({ topology: 'mesh' })} with ${option('spawn')} needs an address that workers on other hosts can reach, not ${option({ bind })}. Use ${option('bind')} tcp://ADDRESS:PORT.`,
   );
   refuseIf(
     encrypt === 'control' && (keys === undefined || !bind.startsWith('tcp:')),
-    '--encrypt control requires --keys, and a tcp:// address in --bind. Add them, or drop it.',
+    msg`${option({ encrypt: 'control' })} requires ${option('keys')}, and a tcp:// address in ${option('bind')}. Add them, or drop it.`,
   );
   refuseIf(
     keys !== undefined && insecure,
-    '--insecure contradicts --keys, with which only workers that have a key can join. Drop one of them.',
+    msg`${option('insecure')} contradicts ${option('keys')}, with which only workers that have a key can join. Drop one of them.`,
   );
   refuseIf(
     leavesHost(bind) && keys === undefined && !insecure,
-    `--bind ${bind} can be reached from other hosts. Any of them could join the run, read its weights and change them. Make keys with '${commandFor('coordinator')} keys' and add --keys keys; or, if every such host is trusted, add --insecure.`,
+    msg`${option({ bind })} can be reached from other hosts. Any of them could join the run, read its weights and change them. Make keys with '${commandFor('coordinator')} keys' and add ${option({ keys: 'keys' })}; or, if every such host is trusted, add ${option('insecure')}.`,
   );
 }
 

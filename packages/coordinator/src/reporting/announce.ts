@@ -3,7 +3,7 @@
  * no line.
  */
 import { usualRecipes } from '@lockstep/models';
-import type { Log } from '@lockstep/shared';
+import { type Log, msg, option } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { leavesHost } from '../options/resolve-options.ts';
@@ -62,17 +62,17 @@ export function announce({
   log.info(`Live page at ${link}`);
   if (isOpenToRead)
     log.warn(
-      `${url} can be reached from other hosts, and any of them can read how the run goes (--metrics-token).`,
+      msg`${url} can be reached from other hosts, and any of them can read how the run goes (${option('metricsToken')}).`,
     );
   // Debian and Ubuntu give a machine's own name the address 127.0.1.1.
   if (leavesHost(bind) && !leavesHost(endpoint))
     log.warn(
-      `--bind ${bind} is ${endpoint} on this machine (see /etc/hosts), which other hosts cannot reach. To let them join, use --bind ${bind.replace(/\/\/.*:/, '//0.0.0.0:')}, or this machine's address in their network.`,
+      msg`${option({ bind })} is ${endpoint} on this machine (see /etc/hosts), which other hosts cannot reach. To let them join, use ${option({ bind: bind.replace(/\/\/.*:/, '//0.0.0.0:') })}, or this machine's address in their network.`,
     );
   if (hasKeys) log.info('Only workers with a key can join (--key), and messages are encrypted.');
   else if (leavesHost(endpoint))
     log.warn(
-      `${endpoint} can be reached from other hosts, and any of them can join the run (--insecure): use it in a trusted network only.`,
+      msg`${endpoint} can be reached from other hosts, and any of them can join the run (${option('insecure')}): use it in a trusted network only.`,
     );
 }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { printed } from '@lockstep/shared';
 import type { Fact } from './fact.ts';
 import { createGpuAdvice } from './gpu-advice.ts';
 
@@ -7,7 +8,7 @@ function adviceFor(backend: string, workerCount: number, compute: number) {
   const lines: string[] = [];
   const sink = createGpuAdvice(
     { batchSize: 1024, shardCount: 4 },
-    { info: (line) => void lines.push(line) },
+    { info: (line) => void lines.push(printed(line)) },
   );
   const workers = new Map(
     Array.from({ length: workerCount }, (_, index) => [String(index), { isReady: true, backend }]),

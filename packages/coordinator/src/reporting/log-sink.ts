@@ -1,5 +1,5 @@
 /** Logs entries of events.jsonl, and evaluations. */
-import { carrierWords, type Log } from '@lockstep/shared';
+import { carrierWords, type Log, UserMessage, msg, type Reason } from '@lockstep/shared';
 import type { RecordEntry } from '../training/core/reports.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 import { sentenceOf } from './live/event-text.ts';
@@ -16,14 +16,24 @@ const levels: Partial<Record<RecordEntry['event'], keyof Log>> = {
   'rate-lowered': 'info',
 };
 
+/** The sentence of an entry, with the options in its reason as data. */
+function messageOf(entry: RecordEntry, parts: Reason['parts']): UserMessage | string {
+  const sentence = sentenceOf(entry);
+  if (parts === undefined) return sentence;
+  const reason = new UserMessage(parts);
+  const [before = '', after] = sentence.split(reason.print());
+  // A long reason was cut.
+  return after === undefined ? sentence : msg`${before}${reason}${after}`;
+}
+
 /** `isDriven`: the program that drives the run judges its evaluations itself. */
 export function createLogSink(log: Log, isDriven = false): RunSink {
   return sinkOf({
-    record({ entry }) {
+    record({ entry, parts }) {
       // The progress sink logs each wait once.
       if (entry.event === 'waiting') return;
       if (entry.event !== 'worker-joined')
-        return log[levels[entry.event] ?? 'warn'](sentenceOf(entry));
+        return log[levels[entry.event] ?? 'warn'](messageOf(entry, parts));
       const { worker, backend, device, host, carrier } = entry;
       log.info(
         `Worker ${worker} joined: ${backend} on ${device}, host ${host}, tensors ${carrierWords[carrier]}.`,

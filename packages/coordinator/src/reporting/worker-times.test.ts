@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Registry } from 'prom-client';
+import { printed, type UserMessage } from '@lockstep/shared';
 import type { Metrics } from './metrics/metrics.ts';
 import type { Fact } from './fact.ts';
 import { createWorkerTimes } from './worker-times.ts';
@@ -59,7 +60,7 @@ test('the log tells of a worker that stays late, not of one that is so for secon
     workerAnswered: () => {},
     workerTook: () => {},
   } as unknown as Metrics;
-  const write = (line: string): void => void lines.push(line);
+  const write = (line: UserMessage | string): void => void lines.push(printed(line));
   let ms = 0;
   const times = createWorkerTimes(
     metrics,

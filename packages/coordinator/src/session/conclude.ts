@@ -2,8 +2,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { findOutputKind, throughputUnit } from '@lockstep/outputs';
 import {
   commandFor,
+  fromReason,
   LockstepError,
   type Log,
+  msg,
   persistently,
   shellWord,
   version,
@@ -84,9 +86,10 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
     if (ending.bug !== undefined) throw ending.bug;
     // Resumed with the same seed and recipe, it would fail at the same step again.
     const isRepeated = ending.code === 'diverged' || ending.code === 'recipe-invalid';
+    const message = fromReason({ ...ending, reason });
     throw new LockstepError(
       ending.code ?? 'compute-failed',
-      isRepeated ? reason : `${reason}${resumeHint}`,
+      isRepeated ? message : msg`${message}${resumeHint}`,
     );
   }
   if (checkpointError !== undefined) throw resumable(checkpointError);

@@ -29,11 +29,11 @@ test('batch normalization over shards of one or two samples is warned of, and no
   const [sentence, ...more] = unsuitableShards(manifests, { batchSize: 11, shardCount: 4 });
   assert.deepEqual(more, []);
   assert.match(
-    sentence!,
+    sentence!.print(),
     /^Batch normalization \(normal\) .* shards of 2 samples are too small .*lower --shards 4, or raise --batch-size 11/,
   );
   assert.match(
-    unsuitableShards(manifests, { batchSize: 4, shardCount: 4 })[0]!,
+    unsuitableShards(manifests, { batchSize: 4, shardCount: 4 })[0]!.print(),
     /shards of one sample/,
   );
   assert.deepEqual(unsuitableShards(manifests, { batchSize: 12, shardCount: 4 }), []);
@@ -108,7 +108,7 @@ test('a row of a pretrained language model is enough for a GPU, and each GPU nee
   } as const;
   assert.equal(workNote({ ...sharing, workers: 4 }, false), undefined);
   assert.match(
-    workNote({ ...sharing, workers: 8 }, false)!,
+    workNote({ ...sharing, workers: 8 }, false)!.print(),
     /--batch-size 8 --shards 8 would use all/,
   );
 });

@@ -1,6 +1,10 @@
 /** Warnings about options and recipes that work, but hardly as intended. Pure. */
 import {
   type Manifests,
+  type UserMessage,
+  msg,
+  option,
+  type OptionValues,
   type RunSettings,
   shardSizes,
   stepsUntilZero,
@@ -59,7 +63,7 @@ const fewestSamples = 3;
 export function unsuitableShards(
   manifests: Manifests,
   { batchSize, shardCount }: Pick<RunSettings, 'batchSize' | 'shardCount'>,
-): string[] {
+): UserMessage[] {
   const samples = Math.min(...shardSizes(batchSize, shardCount));
   const networks = Object.entries(manifests)
     .filter(([, { state }]) =>
@@ -71,7 +75,7 @@ export function unsuitableShards(
   if (samples >= fewestSamples || networks.length === 0) return [];
   const size = samples === 1 ? 'one sample' : `${samples} samples`;
   return [
-    `Batch normalization (${networks.join(', ')}) uses the statistics of a shard, and shards of ${size} are too small for it: lower --shards ${shardCount}, or raise --batch-size ${batchSize}.`,
+    msg`Batch normalization (${networks.join(', ')}) uses the statistics of a shard, and shards of ${size} are too small for it: lower ${option({ shards: shardCount })}, or raise ${option({ batchSize })}.`,
   ];
 }
 
@@ -97,7 +101,7 @@ const fewestGpuSamples = usualShardSamples / 2;
  * Warns if workers would have no shards, or GPUs too small ones. `isResumed`: the run keeps its
  * batch and its shards.
  */
-export function workNote(sharing: ShardSettings, isResumed: boolean): string | undefined {
+export function workNote(sharing: ShardSettings, isResumed: boolean): UserMessage | undefined {
   const { workers, batchSize, shardCount, gpus } = sharing;
   const idle = workers - shardCount;
   const samples = Math.floor(batchSize / shardCount);
@@ -108,9 +112,9 @@ export function workNote(sharing: ShardSettings, isResumed: boolean): string | u
       ? `${idle} of ${workers} workers will have nothing to do, since a batch of ${batchSize} has ${shardCount} shards.`
       : `Shards of ${samples} samples are too small to keep a GPU busy.`;
   if (!isResumed)
-    return `${problem} ${remedy(sharing)} would use all of them, for a new run with other weights.`;
+    return msg`${problem} ${option(remedy(sharing))} would use all of them, for a new run with other weights.`;
   return idle > 0
-    ? `${problem} A resumed run keeps its shards: --workers ${shardCount} is enough.`
+    ? msg`${problem} A resumed run keeps its shards: ${option({ workers: shardCount })} is enough.`
     : undefined;
 }
 
@@ -122,14 +126,13 @@ function remedy({
   backend,
   gpus,
   bases,
-}: ShardSettings): string {
-  if (bases !== undefined && batchSize < workers)
-    return `--batch-size ${workers} --shards ${workers}`;
+}: ShardSettings): OptionValues {
+  if (bases !== undefined && batchSize < workers) return { batchSize: workers, shards: workers };
   const isOnCpu = spawn && gpus.length === 0 && backend !== 'webgpu';
   if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples))
-    return `--shards ${workers}`;
+    return { shards: workers };
   const larger = workers * usualShardSamples;
   const usual = usualShardCount(larger);
   const isEnough = shards === undefined && usual >= workers && larger / usual >= fewestGpuSamples;
-  return `--batch-size ${larger}${isEnough ? '' : ` --shards ${workers}`}`;
+  return { batchSize: larger, ...(!isEnough && { shards: workers }) };
 }

@@ -27,7 +27,7 @@ const note = (
       gpus: Array.from({ length: gpus }, () => gpu),
     },
     resumed,
-  );
+  )?.print();
 
 test('nothing is said where every worker has enough to do', () => {
   assert.equal(note(8, 1024, { gpus: 8 }), undefined);

@@ -100,6 +100,7 @@ export function compiledModelRecipe(
 
   return {
     name: 'fit',
+    isFromScript: true,
     batchSize,
     epochs: 1,
     data,

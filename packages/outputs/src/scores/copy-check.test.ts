@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { joinRows, pictureInput, realRows, splitRows } from '@lockstep/shared';
+import { joinRows, pictureInput, printed, realRows, splitRows } from '@lockstep/shared';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../../data/src/testing.ts';
 import { countCopies, createCopyCheck } from './copy-check.ts';
@@ -37,7 +37,7 @@ test('warns once, at the first grid with enough copies', async (t) => {
     dataset: { count: 3 },
     dataRequest: { path, split: 'train', recipe },
   } as never;
-  const check = createCopyCheck(run, 4, { warn: (line) => void warnings.push(line) });
+  const check = createCopyCheck(run, 4, { warn: (line) => void warnings.push(printed(line)) });
   const grids = [
     [200, 200, 200, 200],
     [200, 21, 200, 200],

@@ -7,12 +7,12 @@ import {
   type Check,
   checkGiven,
   defaultsOf,
-  flagOf,
   type GivenOptions,
   type OptionTable,
   truthOf,
   type ValuesOf,
 } from './option-table.ts';
+import { flagOf } from './user-message.ts';
 import { unreadOptions } from './unread-options.ts';
 import { version } from './version.ts';
 

@@ -3,6 +3,8 @@
  * another meaning: docs/reference/exit-codes.md lists them.
  */
 
+import { UserMessage, printed } from './user-message.ts';
+
 export interface ErrorEntry {
   readonly exitCode: number;
   readonly meaning: string;
@@ -127,11 +129,21 @@ export function isErrorCode(code: string): code is ErrorCode {
  */
 export class LockstepError extends Error {
   readonly code: ErrorCode;
+  readonly #sentence: UserMessage | string;
 
-  constructor(code: ErrorCode, sentence: string, options?: ErrorOptions) {
-    super(sentence, options);
+  constructor(code: ErrorCode, sentence: UserMessage | string, options?: ErrorOptions) {
+    super(printed(sentence), options);
+    this.#sentence = sentence;
     this.name = 'LockstepError';
     this.code = code;
+  }
+
+  /** The message with the options that it names as data. */
+  get structured(): UserMessage {
+    const sentence = this.#sentence;
+    // Code may add to the message of an error that it has caught.
+    const isCurrent = sentence instanceof UserMessage && sentence.print() === this.message;
+    return isCurrent ? sentence : new UserMessage([this.message]);
   }
 
   get exitCode(): number {

@@ -1,7 +1,8 @@
 /** Describes an option table to yargs, which lays out the text of --help. */
 import { createParser } from './create-parser.ts';
 import { withManualPages } from './manual.ts';
-import { flagOf, type OptionSpec, type OptionTable } from './option-table.ts';
+import type { OptionSpec, OptionTable } from './option-table.ts';
+import { flagOf } from './user-message.ts';
 
 export interface ProgramUsage {
   readonly name: string;

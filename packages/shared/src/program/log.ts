@@ -2,6 +2,8 @@
  * Log lines for people: `13:05:01 INFO message {"field":1}`, one bounded line per entry, written
  * before the call returns.
  */
+import { type UserMessage, printed } from './user-message.ts';
+
 export const logLevels = ['debug', 'info', 'warn', 'error'] as const;
 export type LogLevel = (typeof logLevels)[number];
 
@@ -11,7 +13,9 @@ export type LogFields = Readonly<Record<string, unknown>>;
  * Functions that write a line to the log. They need no `this`, and never throw or wait for a
  * reader.
  */
-export type Log = Readonly<Record<LogLevel, (sentence: string, fields?: LogFields) => void>>;
+export type Log = Readonly<
+  Record<LogLevel, (sentence: UserMessage | string, fields?: LogFields) => void>
+>;
 
 export interface LogDestination {
   /** Writes a whole line, with its line end. */
@@ -41,7 +45,7 @@ export function createLog({ level: lowest, name, destination = process.stdout }:
   const isColoured = destination.isTTY === true && !process.env['NO_COLOR'];
   return logFrom((level) => (sentence, fields) => {
     if (logLevels.indexOf(level) < logLevels.indexOf(lowest)) return;
-    const line = layOut(level, name, sentence, fields);
+    const line = layOut(level, name, printed(sentence), fields);
     const colour = isColoured ? colours[level] : '';
     destination.write(colour === '' ? `${line}\n` : `${colour}${line}${plain}\n`);
   });

@@ -1,6 +1,7 @@
 /**
  * Tables of options, from which come flags, help, defaults and types; and checks for their values.
  */
+import { flagOf } from './user-message.ts';
 import { LockstepError } from './errors.ts';
 import { homeFolder } from './user-folders.ts';
 
@@ -46,17 +47,14 @@ export type ValuesOf<Table extends OptionTable> = {
 /** Unchecked values of the options that were given. */
 export type GivenOptions<Table extends OptionTable> = { readonly [Name in keyof Table]?: unknown };
 
-/** Converts the name of an option to its flag: `batchSize` to `--batch-size`. */
-export function flagOf(name: string): string {
-  return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
-}
-
+/** Checks the values that were given. `nameOf`: how errors name an option. Throws `usage`. */
 export function checkGiven<Table extends OptionTable>(
   table: Table,
   given: GivenOptions<Table>,
+  nameOf = flagOf,
 ): Partial<ValuesOf<Table>> {
   const present = Object.entries(given).filter(([, value]) => value !== undefined);
-  const checked = present.map(([name, value]) => [name, table[name]!.check(flagOf(name), value)]);
+  const checked = present.map(([name, value]) => [name, table[name]!.check(nameOf(name), value)]);
   return Object.fromEntries(checked) as Partial<ValuesOf<Table>>;
 }
 

@@ -1,7 +1,12 @@
 import { errorCodes, type LockstepError } from './errors.ts';
+import { messageParts, toReason } from './user-message.ts';
 import { z } from 'zod';
 
-const failure = z.object({ code: z.enum(errorCodes), reason: z.string().max(4000) });
+const failure = z.object({
+  code: z.enum(errorCodes),
+  reason: z.string().max(4000),
+  parts: messageParts.optional(),
+});
 export type Failure = Readonly<z.infer<typeof failure>>;
 
 /**
@@ -10,7 +15,11 @@ export type Failure = Readonly<z.infer<typeof failure>>;
  */
 export async function tellParent(error: LockstepError): Promise<void> {
   if (!process.connected) return;
-  const message: Failure = { code: error.code, reason: error.message.slice(0, 4000) };
+  const message: Failure = {
+    ...toReason(error.structured),
+    code: error.code,
+    reason: error.message.slice(0, 4000),
+  };
   await new Promise<void>((resolve) => process.send!(message, () => resolve()));
 }
 

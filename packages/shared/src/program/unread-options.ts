@@ -3,7 +3,8 @@
  * override a default by repeating its flag, and the environment is shared with other programs.
  * Pure.
  */
-import { flagOf, type OptionTable } from './option-table.ts';
+import type { OptionTable } from './option-table.ts';
+import { flagOf } from './user-message.ts';
 
 /** Settings of npm itself that have the name of an option. */
 const settingsOfNpm = new Set(['audit', 'force', 'include', 'json', 'key']);

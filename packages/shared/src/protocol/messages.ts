@@ -7,6 +7,7 @@
  * WELCOME's `dataSpec` have a frame of their own) and the frames that its `payload` describes.
  */
 import { z } from 'zod';
+import { messageParts } from '../program/user-message.ts';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
 import { carrierNames, sharedSlot } from './carrier/payload.ts';
 import { loan, model, recall, received, report, round, stopped } from './loan-messages.ts';
@@ -146,6 +147,8 @@ const leave = z.object({
   ...fence,
   code: name,
   reason: sentence,
+  /** The reason with its options as data, if it names any. */
+  parts: messageParts.exactOptional(),
   hasLoan: flag,
 });
 

@@ -385,6 +385,8 @@ export interface Recipe<
    * otherwise. It changes no bit.
    */
   readonly topology?: 'star';
+  /** Set by `fit`, whose user has written a model and no recipe: messages then speak of that. */
+  readonly isFromScript?: true;
   /**
    * Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run
    * without `--batch-size`. `shards`: 4. `mostShards`: with much data, batch and shards double up

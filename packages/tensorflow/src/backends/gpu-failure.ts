@@ -1,5 +1,5 @@
 /** Errors of TensorFlow that come from a GPU, and say nothing against the recipe. */
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, msg, option } from '@lockstep/shared';
 import type { Backend } from './backend.ts';
 
 /** The second is what element-wise kernels say, which only GPUs have. */
@@ -10,8 +10,7 @@ const brokenGpu = /CUDA_ERROR_\w+/;
 const internalError = /TF_Status: 13\b|\bINTERNAL: /;
 
 const checkGpu = "Check it with 'nvidia-smi -q', and start this worker again.";
-const fullMemory =
-  "The GPU's memory is full. Start a new run with more --shards, which a GPU computes one after the other, or end other processes on it (nvidia-smi lists them).";
+const fullMemory = msg`The GPU's memory is full. Start a new run with more ${option('shards')}, which a GPU computes one after the other, or end other processes on it (nvidia-smi lists them).`;
 
 /** Returns an error for people if a GPU has failed or is full; undefined for other errors. */
 export function gpuFailure(

@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { LockstepError, system, type Tf } from '@lockstep/shared';
+import { LockstepError, type UserMessage, msg, option, system, type Tf } from '@lockstep/shared';
 import { requireTfjsNode } from '../binding/require-tfjs-node.ts';
 import {
   findInstallation,
@@ -105,13 +105,13 @@ export async function loadNativePackage(
   }
 }
 
-function sentenceOn(backend: NativeKind, packageName: string, error: unknown): string {
-  const others = 'choose --backend wasm, or --backend webgpu for the GPU';
+function sentenceOn(backend: NativeKind, packageName: string, error: unknown): UserMessage {
+  const others = msg`choose ${option({ backend: 'wasm' })}, or ${option({ backend: 'webgpu' })} for the GPU`;
   if (backend === 'cuda' && !system.isLinux)
-    return `Backend cuda needs Linux. On ${system.name}, ${others}.`;
+    return msg`Backend cuda needs Linux. On ${system.name}, ${others}.`;
   if (!system.hasNativeBackends)
-    return `Backend ${backend}: TensorFlow has no library for ${system.name} on ${process.arch}; ${others}.`;
-  return `Backend ${backend}: ${packageName} ${whyNotLoaded(packageName, error)}. Run '${nativeCommand(backend)}', or choose --backend wasm.`;
+    return msg`Backend ${backend}: TensorFlow has no library for ${system.name} on ${process.arch}; ${others}.`;
+  return msg`Backend ${backend}: ${packageName} ${whyNotLoaded(packageName, error)}. Run '${nativeCommand(backend)}', or choose ${option({ backend: 'wasm' })}.`;
 }
 
 /** Why a package did not load, in a few words that follow its name in a sentence. */

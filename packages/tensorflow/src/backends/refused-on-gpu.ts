@@ -2,6 +2,7 @@
  * Operations that TensorFlow refuses on a GPU, where their bits would not repeat
  * (`TF_DETERMINISTIC_OPS`).
  */
+import { type UserMessage, msg, option } from '@lockstep/shared';
 
 /**
  * The feature of a recipe that uses the refused operation, if any, by TensorFlow's message. A test
@@ -50,8 +51,8 @@ export const refusals: Readonly<Record<string, string | undefined>> = {
  * Says what in the recipe TensorFlow's message refuses on a GPU, and what to do. Undefined for
  * other messages.
  */
-export function explainRefusal(message: string): string | undefined {
+export function explainRefusal(message: string): UserMessage | undefined {
   const use = Object.entries(refusals).find(([sentence]) => message.includes(sentence))?.[1];
   if (use === undefined) return undefined;
-  return `On a GPU, TensorFlow cannot compute ${use} with bits that repeat. Use other operations, or --backend tensorflow.`;
+  return msg`On a GPU, TensorFlow cannot compute ${use} with bits that repeat. Use other operations, or ${option({ backend: 'tensorflow' })}.`;
 }

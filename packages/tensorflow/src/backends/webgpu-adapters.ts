@@ -3,7 +3,7 @@
  * that no adapter has, it answers with an error that lists all names (npm webgpu's README documents
  * this). It opens the first adapter whose name contains the wanted text.
  */
-import { LockstepError, manualPage, system } from '@lockstep/shared';
+import { LockstepError, manualPage, type UserMessage, msg, option, system } from '@lockstep/shared';
 
 /** A GPU as WebGPU shows it. Only the parts of WebGPU's own interfaces that Lockstep uses. */
 export interface GpuAdapter {
@@ -72,7 +72,7 @@ export async function openAdapter(
   if (software !== undefined && allowSoftware) return software;
   throw new LockstepError(
     'gpu-unavailable',
-    `Backend webgpu: adapter ${describe(names, candidates)} computes on the CPU. Install the GPU's own driver, or use --backend wasm, which is faster there.`,
+    msg`Backend webgpu: adapter ${describe(names, candidates)} computes on the CPU. Install the GPU's own driver, or use ${option({ backend: 'wasm' })}, which is faster there.`,
   );
 }
 
@@ -142,6 +142,6 @@ function describe(names: readonly string[], indices: readonly number[]): string 
   return indices.map((index) => `${index} (${names[index]!})`).join(', ');
 }
 
-function noAdapter(): string {
-  return `Backend webgpu: Dawn found no GPU. Install ${system.webgpuNeeds}, or choose --backend wasm.`;
+function noAdapter(): UserMessage {
+  return msg`Backend webgpu: Dawn found no GPU. Install ${system.webgpuNeeds}, or choose ${option({ backend: 'wasm' })}.`;
 }

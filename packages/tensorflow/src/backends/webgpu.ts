@@ -3,7 +3,7 @@
  * and @tensorflow/tfjs-backend-webgpu.
  */
 import { createRequire } from 'node:module';
-import { LockstepError, system, type Tf } from '@lockstep/shared';
+import { LockstepError, msg, option, system, type Tf } from '@lockstep/shared';
 import { installCommand } from './install-command.ts';
 import type { Backend, PhaseFunction } from './backend.ts';
 import { whyNotLoaded } from './native-library.ts';
@@ -98,10 +98,10 @@ async function loadPackage<T>(packageName: string, load: () => Promise<T>): Prom
     // On macOS and Windows, a binary that is there and does not load lacks a part of the system.
     const lacksLibrary =
       !system.isLinux && (cause as NodeJS.ErrnoException).code === 'ERR_DLOPEN_FAILED';
-    const cure = `${lacksLibrary ? `Install ${system.webgpuNeeds}` : `Run '${installCommand(packageName)}'`}, or choose --backend wasm.`;
+    const cure = msg`${lacksLibrary ? `Install ${system.webgpuNeeds}` : `Run '${installCommand(packageName)}'`}, or choose ${option({ backend: 'wasm' })}.`;
     throw new LockstepError(
       'backend-unavailable',
-      `Backend webgpu: ${packageName} ${whyNotLoaded(packageName, cause)}. ${cure}`,
+      msg`Backend webgpu: ${packageName} ${whyNotLoaded(packageName, cause)}. ${cure}`,
       {
         cause,
       },
@@ -166,8 +166,7 @@ function reportFaults(backend: TfjsBackend, fault: Fault): void {
     try {
       return readSync(dataId);
     } catch (cause) {
-      const sentence =
-        "The recipe reads a tensor's value before it returns (dataSync, arraySync, or an operation that does), which WebGPU cannot do. Use tensor operations instead, or another --backend.";
+      const sentence = msg`A loss or a layer reads a tensor's value before it returns (dataSync, arraySync, or an operation that does), which WebGPU cannot do. Use tensor operations instead, or another ${option('backend')}.`;
       throw new LockstepError('recipe-invalid', sentence, { cause });
     }
   };

@@ -4,6 +4,8 @@ import {
   flushTiny,
   gpuArithmetic,
   LockstepError,
+  msg,
+  option,
   roundFlat,
   type ShortFormat,
   smallestAddend,
@@ -68,6 +70,6 @@ export function checkedSums(
   if (wrong < 0) return found;
   throw new LockstepError(
     'numerics-mismatch',
-    `This GPU adds gradients otherwise than the coordinator (${found[wrong]} instead of ${left[wrong]}). Start the run with --arithmetic ${gpuArithmetic - 1}, in which the host adds them, and please report it.`,
+    msg`This GPU adds gradients otherwise than the coordinator (${found[wrong]!} instead of ${left[wrong]!}). Start the run with ${option({ arithmetic: gpuArithmetic - 1 })}, in which the host adds them, and please report it.`,
   );
 }

@@ -71,7 +71,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   );
   const networks = { ...trained, ...bases };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
-  const held = createHeldWeights(networks, backend);
+  const held = createHeldWeights(networks, backend, recipe.isFromScript);
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
   const device = accelerator && createDevice(backend.tf, accelerator, recipe, arithmetic);
   // One chat keeps a language model busy, and the gradient of its adapter is smaller than its

@@ -10,7 +10,7 @@
  * differ.
  */
 import { createHash } from 'node:crypto';
-import { formatsOf, type Recipe, type Tf, type WireFormat } from '@lockstep/shared';
+import { formatsOf, msg, type Recipe, type Tf, type WireFormat } from '@lockstep/shared';
 import {
   conditionRows,
   createArenaFor,
@@ -27,9 +27,9 @@ import {
   streams,
   textGenerator,
 } from '@lockstep/shared';
-import { whereIn } from '@lockstep/models';
-import { type Backend, explainRefusal, gpuFailure } from '@lockstep/tensorflow';
+import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { drawsInInference } from '../networks/seeded-random.ts';
+import { sourceLineOf, subjectOf } from '../networks/subjects.ts';
 import type { ComputeContext } from './compute-context.ts';
 import { checkedSums } from './check-sums.ts';
 import type { Device } from './device.ts';
@@ -109,6 +109,8 @@ async function fingerprintOf(
       }
       if (
         isThorough &&
+        // `fit` finds this out itself, with real targets too.
+        !recipe.isFromScript &&
         ((sizes.length > 1 && isPerShard !== true) || isPrivate) &&
         !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))
       ) {
@@ -177,7 +179,7 @@ async function tryFunctions(
   shardSize: number,
   samplesOf: typeof fixedSamples,
 ): Promise<void> {
-  const { recipe, evaluator, backend } = context;
+  const { recipe, evaluator } = context;
   const tried = all.map(({ what, inputs, meansOf: call }) => ({
     what,
     inputs,
@@ -198,7 +200,7 @@ async function tryFunctions(
       (count) => () => call(count, fixedRows(recipe, inputs, count, samplesOf)),
     );
     // A function may need as many rows as it gets in the run.
-    await few!().catch(() => refusing(backend, `Recipe '${recipe.name}', ${what}`, many!));
+    await few!().catch(() => refusing(context, what, many!));
   }
 }
 
@@ -206,7 +208,11 @@ async function tryFunctions(
  * Runs functions of the recipe, and turns any error but a GPU's into `recipe-invalid`: nothing else
  * can fail here.
  */
-async function refusing<T>(backend: Backend, where: string, run: () => Promise<T>): Promise<T> {
+async function refusing<T>(
+  { recipe, backend }: ComputeContext,
+  what: string,
+  run: () => Promise<T>,
+): Promise<T> {
   try {
     return await run();
   } catch (error) {
@@ -215,7 +221,7 @@ async function refusing<T>(backend: Backend, where: string, run: () => Promise<T
     const message = error instanceof Error ? error.message : String(error);
     throw new LockstepError(
       'recipe-invalid',
-      `${where} failed${whereIn(error)}: ${explainRefusal(message) ?? message}`,
+      msg`${subjectOf(recipe, what)} failed${sourceLineOf(recipe, error)}: ${explainRefusal(message) ?? message}`,
       { cause: error },
     );
   }
@@ -244,19 +250,20 @@ function mixingOf({ name }: Recipe, what: string): string {
 }
 
 async function twice(
-  { recipe, backend }: ComputeContext,
+  context: ComputeContext,
   what: string,
   evaluate: () => Promise<string>,
 ): Promise<string> {
-  const where = `Recipe '${recipe.name}', ${what}`;
-  const [first, second] = await refusing(backend, where, async () => [
+  const [first, second] = await refusing(context, what, async () => [
     await evaluate(),
     await evaluate(),
   ]);
   if (first === second) return first;
+  const { recipe } = context;
+  const advice = recipe.isFromScript ? '' : ": declare them in the recipe's inputs";
   throw new LockstepError(
     'numerics-mismatch',
-    `${where} gave two different results for the same inputs: either it draws random numbers itself (tf.random*, Math.random: declare them in the recipe's inputs), or this device does not compute deterministically.`,
+    `${subjectOf(recipe, what)} gave two different results for the same inputs: either it draws random numbers itself (tf.random*, Math.random${advice}), or this device does not compute deterministically.`,
   );
 }
 

@@ -10,7 +10,7 @@ export type Averages = Readonly<Record<string, Float32Array>>;
 
 export type HeldWeights = ReturnType<typeof createHeldWeights>;
 
-export function createHeldWeights(networks: Networks, backend: Backend) {
+export function createHeldWeights(networks: Networks, backend: Backend, isFromScript = false) {
   const held = new Map<string, { readonly version: number; readonly changing: Weights }>();
   /**
    * Weights with `trainable: false`, the last of a state. They outlive versions, so a device gets
@@ -63,7 +63,7 @@ export function createHeldWeights(networks: Networks, backend: Backend) {
       averages: Averages = {},
       run: (weights: WeightsByNetwork) => Promise<T>,
     ): Promise<T> =>
-      failingAs(backend, what, async () => {
+      failingAs(backend, isFromScript, what, async () => {
         const weights = Object.fromEntries(
           Object.keys(networks).map((network) => [
             network,
@@ -102,7 +102,12 @@ const wrongArgument = 'Invalid TF_Status: 3';
  * Tells errors of the recipe's code, which would come again with the same samples, from those of
  * the backend, such as a lost device.
  */
-async function failingAs<T>(backend: Backend, what: string, run: () => Promise<T>): Promise<T> {
+async function failingAs<T>(
+  backend: Backend,
+  isFromScript: boolean,
+  what: string,
+  run: () => Promise<T>,
+): Promise<T> {
   try {
     return await run();
   } catch (error) {
@@ -116,7 +121,9 @@ async function failingAs<T>(backend: Backend, what: string, run: () => Promise<T
       });
     throw new LockstepError(
       'recipe-invalid',
-      `The recipe's ${what} failed in ${where}: ${message}`,
+      isFromScript
+        ? `The model failed: ${message}`
+        : `The recipe's ${what} failed in ${where}: ${message}`,
       { cause: error },
     );
   }

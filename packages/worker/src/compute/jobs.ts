@@ -12,6 +12,7 @@ import {
   stackOf,
   type StopCause,
   type Stopped,
+  toReason,
 } from '@lockstep/shared';
 import type { Answer, Event, Order, RoundOrder, Run } from '../core/events.ts';
 import type { Mesh } from '../mesh/mesh.ts';
@@ -206,7 +207,7 @@ function createOwnedWeights(compute: Compute) {
 
 function failure(error: unknown): Extract<Event, { type: 'failed' }> {
   if (error instanceof LockstepError)
-    return { type: 'failed', code: error.code, reason: error.message };
+    return { type: 'failed', code: error.code, ...toReason(error.structured) };
   const detail = error instanceof Error ? error.message : String(error);
   return {
     type: 'failed',

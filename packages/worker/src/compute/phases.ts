@@ -1,7 +1,7 @@
 /**
  * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
  */
-import { free, LockstepError, type Phase, updatedNetworks } from '@lockstep/shared';
+import { free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
 import type { Backend, PhaseInputs } from '@lockstep/tensorflow';
 import type { Pass } from '../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
@@ -163,6 +163,6 @@ function naming<T>(where: string, run: () => T): T {
       error.message.startsWith(where)
     )
       throw error;
-    throw new LockstepError(error.code, `${where}: ${error.message}`, { cause: error });
+    throw new LockstepError(error.code, msg`${where}: ${error.structured}`, { cause: error });
   }
 }

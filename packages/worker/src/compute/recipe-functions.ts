@@ -12,6 +12,7 @@ import {
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import type { Network, Weights } from '../networks/networks.ts';
 import type { Pass } from '../networks/pass.ts';
+import { subjectOf } from '../networks/subjects.ts';
 import { nameOf } from './generation/recipe-logits.ts';
 import { withWeight } from './tensors.ts';
 
@@ -35,7 +36,7 @@ export function whereIs(
   kind: 'phase' | 'evaluation',
   { name }: { readonly name: string },
 ): string {
-  return `Recipe '${recipe.name}', ${kind} '${name}'`;
+  return subjectOf(recipe, `${kind} '${name}'`);
 }
 
 export function applyAll(

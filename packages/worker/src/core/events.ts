@@ -9,7 +9,9 @@ import type {
   Leave,
   Loan,
   Need,
+  ProgressMessage,
   Ready,
+  Reason,
   Result,
   Rounded,
   RoundMessage,
@@ -18,7 +20,6 @@ import type {
   StartMessage,
   StopCause,
   Stopped,
-  ProgressMessage,
   TokenMessage,
   ToWorker,
   Welcome,
@@ -110,6 +111,7 @@ export type Event =
       readonly type: 'failed';
       readonly code: ErrorCode;
       readonly reason: string;
+      readonly parts?: Reason['parts'];
       readonly run?: Run;
     }
   | { readonly type: 'stop'; readonly reason: string; readonly code?: ErrorCode };

@@ -4,6 +4,7 @@ import {
   type Fence,
   maximumSentence,
   readRunSettings,
+  type Reason,
   splitFence,
   version,
 } from '@lockstep/shared';
@@ -136,7 +137,12 @@ function beReady(state: State, { built }: NonNullable<State['prepared']>): Effec
 }
 
 /** Ends the worker, and tells the coordinator if there is one. */
-export function leave(state: State, reason: string, code?: ErrorCode): Effect[] {
+export function leave(
+  state: State,
+  reason: string,
+  code?: ErrorCode,
+  parts?: Reason['parts'],
+): Effect[] {
   const hasJoined = state.stage === 'member' || state.stage === 'preparing';
   const effects = exit(state, reason, code);
   if (!hasJoined) return effects;
@@ -145,6 +151,7 @@ export function leave(state: State, reason: string, code?: ErrorCode): Effect[] 
     ...state.fence!,
     code: code ?? 'stopped',
     reason: reason.slice(0, maximumSentence),
+    ...(parts && { parts }),
   } as const;
   return [{ do: 'send', message }, ...effects];
 }

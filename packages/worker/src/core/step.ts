@@ -60,7 +60,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
       );
     case 'failed':
       return event.run === undefined || isPreparing(state, event.run)
-        ? leave(state, event.reason, event.code)
+        ? leave(state, event.reason, event.code, event.parts)
         : [];
     case 'stop':
       return stop(state, event, nowMs);
@@ -179,7 +179,7 @@ function drain(
       if (event.task !== 'return') return deadlineMs <= nowMs ? leave(state, reason, code) : [];
       return takeWork(state, event);
     case 'failed':
-      return leave(state, event.reason, event.code);
+      return leave(state, event.reason, event.code, event.parts);
     case 'down':
     case 'bye':
     case 'refuse':

@@ -3,7 +3,14 @@
  * frozen layer uses the moving averages, as in Keras. TF.js's layer would write these into its
  * variables, and reads gamma and beta even where it has none.
  */
-import { type LayersModel, LockstepError, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  type LayersModel,
+  LockstepError,
+  msg,
+  option,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { inputOf, type Layer } from './layer.ts';
 import type { Pass } from './pass.ts';
 
@@ -66,7 +73,7 @@ function checkValues({ name, axis }: BatchNormalization, { shape, rank, size }: 
   if (size > shape[(axis + rank) % rank]!) return;
   throw new LockstepError(
     'recipe-invalid',
-    `Layer '${name}' normalizes by the mean and variance of a shard, and gets one value of each feature, so that nothing can be learnt: give shards more samples with a lower --shards or a higher --batch-size.`,
+    msg`Layer '${name}' normalizes by the mean and variance of a shard, and gets one value of each feature, so that nothing can be learnt: give shards more samples with a lower ${option('shards')} or a higher ${option('batchSize')}.`,
   );
 }
 

@@ -57,7 +57,7 @@ export function checkNetwork(model: LayersModel, where: string, given: ReadonlyS
 function checkLayer(layer: Layer, refuseLayer: Refuse): void {
   if (layer.getClassName().startsWith('Random'))
     refuseLayer(
-      "draws random numbers of its own: remove it, or declare noise in the recipe's inputs and feed it to the network",
+      'draws random numbers of its own: remove it, or feed the network noise as an input, which a recipe declares in its inputs',
     );
   if (layer.stateful) refuseLayer('keeps state between batches: build it without stateful: true');
   // The layers of a nested model are checked themselves. Moving averages of batch normalization are

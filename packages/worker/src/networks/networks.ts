@@ -16,7 +16,7 @@ import type {
   Tf,
 } from '@lockstep/shared';
 import { elementCount, LockstepError, newestArithmetic } from '@lockstep/shared';
-import { whereIn } from '@lockstep/models';
+import { sourceLineOf, subjectOf } from './subjects.ts';
 import {
   isBatchNormalization,
   type LayerVariable,
@@ -105,7 +105,7 @@ async function buildNetwork(
   arithmetic: number,
   isPrivate: boolean,
 ): Promise<Network> {
-  const where = `Recipe '${recipe.name}', network '${name}'`;
+  const where = subjectOf(recipe, `network '${name}'`);
   const [model, given] = await buildModel(tf, recipe, name, where);
   const variables = model.trainableWeights as unknown as LayerVariable[];
   const regularizers = variables.map((variable) => settingsOf(variable)?.regularizer);
@@ -253,7 +253,7 @@ async function callBuilder(
       : '';
     throw new LockstepError(
       'recipe-invalid',
-      `${where} cannot be built${whereIn(error)}: ${reason}${advice}`,
+      `${where} cannot be built${sourceLineOf(recipe, error)}: ${reason}${advice}`,
       { cause: error },
     );
   }

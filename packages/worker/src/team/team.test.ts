@@ -12,9 +12,11 @@ import {
   initialFlat,
   LockstepError,
   type Log,
+  printed,
   streams,
   systemClock,
   type Tf,
+  type UserMessage,
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import fc from 'fast-check';
@@ -63,7 +65,7 @@ function play(
   change: (answer: NonNullable<Answer>, index: number) => Answer = (answer) => answer,
 ) {
   const said: string[] = [];
-  const say = (sentence: string): void => void said.push(sentence);
+  const say = (sentence: UserMessage | string): void => void said.push(printed(sentence));
   const log: Log = { debug: say, info: say, warn: say, error: say };
   let started = 0;
   const start = (): TeamProcess => {

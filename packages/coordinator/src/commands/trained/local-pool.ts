@@ -7,6 +7,7 @@ import {
   createCarriers,
   evaluationName,
   findLauncher,
+  fromReason,
   listen,
   LockstepError,
   type Log,
@@ -99,9 +100,10 @@ async function host(
     const stop = (): void => runtime.stop({ reason: 'The command needs it no longer.' });
     if (signal.aborted) stop();
     signal.addEventListener('abort', stop);
-    const { outcome, reason, code, bug } = await runtime.ended;
-    if (bug !== undefined) throw bug;
-    if (outcome === 'failed') throw new LockstepError(code ?? 'compute-failed', reason);
+    const ending = await runtime.ended;
+    if (ending.bug !== undefined) throw ending.bug;
+    if (ending.outcome === 'failed')
+      throw new LockstepError(ending.code ?? 'compute-failed', fromReason(ending));
   } finally {
     await localWorkers?.stop(workerGraceMs);
     await removeDirectory(logDirectory);

@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { printed } from '@lockstep/shared';
 import { createProgressLog } from './progress-log.ts';
 
 test('progress is logged every five seconds, with the time that is left', () => {
   const lines: string[] = [];
   let nowMs = 0;
-  const take = createProgressLog(500, { info: (line) => lines.push(line) }, { nowMs: () => nowMs });
+  const take = createProgressLog(
+    500,
+    { info: (line) => lines.push(printed(line)) },
+    { nowMs: () => nowMs },
+  );
   for (let percent = 10; percent <= 100; percent += 10) {
     nowMs += 2000;
     take(percent);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { type Clock, type Log, systemClock } from '@lockstep/shared';
+import { type Clock, type Log, printed, systemClock } from '@lockstep/shared';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { createTraceFile } from './trace-file.ts';
 
@@ -13,7 +13,7 @@ test('a trace stops at its bound, and says so once, in the log and in the file',
     debug: assert.fail,
     info: assert.fail,
     error: assert.fail,
-    warn: (sentence) => told.push(sentence),
+    warn: (sentence) => told.push(printed(sentence)),
   };
   const file = createTraceFile(path, { clock: systemClock, log, maximumEvents: 20 });
   for (let ms = 0; ms < 100; ms += 1)

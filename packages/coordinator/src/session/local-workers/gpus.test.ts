@@ -3,7 +3,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { type Log, LockstepError } from '@lockstep/shared';
+import { LockstepError, type Log, printed, type UserMessage } from '@lockstep/shared';
 import { gpusForWorkers, gpusOfOneModel } from './gpus.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'lockstep-gpus-'));
@@ -22,7 +22,8 @@ async function gpusOf(
   await writeFile(join(folder, 'nvidia-smi'), `#!/bin/sh\n${script}\n`);
   await chmod(join(folder, 'nvidia-smi'), 0o755);
   const said: string[] = [];
-  const say = (level: string) => (sentence: string) => void said.push(`${level}: ${sentence}`);
+  const say = (level: string) => (sentence: UserMessage | string) =>
+    void said.push(`${level}: ${printed(sentence)}`);
   const log: Log = { debug: () => {}, info: say('info'), warn: say('warn'), error: say('error') };
   const gpus = await gpusForWorkers({ backend, workers }, { PATH: folder }, log, async () => fault);
   return { count: gpus.length, said };

@@ -1,4 +1,13 @@
-import { DriverError, type Gpu, type Log, runsOn, visibleGpus } from '@lockstep/shared';
+import {
+  DriverError,
+  type Gpu,
+  type Log,
+  type UserMessage,
+  msg,
+  option,
+  runsOn,
+  visibleGpus,
+} from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { whyNot } from './backend-check.ts';
 
@@ -21,7 +30,7 @@ export async function gpusForWorkers(
     (reason) => reason !== undefined,
   );
   if (reasons.length === 0) return gpus;
-  log.warn(`Workers run on the CPU: ${reasons.join(' ')}`);
+  log.warn(reasons.reduce((all, reason) => msg`${all} ${reason}`, 'Workers run on the CPU:'));
   return [];
 }
 
@@ -46,13 +55,13 @@ async function gpusIfListed(environment: NodeJS.ProcessEnv, log: Log): Promise<r
     return await visibleGpus(environment);
   } catch (error) {
     if (!(error instanceof DriverError)) throw error;
-    log[levels[error.fault]](`Workers run on the CPU: ${error.message}`);
+    log[levels[error.fault]](msg`Workers run on the CPU: ${error.structured}`);
     return [];
   }
 }
 
-function tooFew(gpus: number, workers: number | undefined): string | undefined {
+function tooFew(gpus: number, workers: number | undefined): UserMessage | undefined {
   if (workers === undefined || gpus >= workers) return undefined;
   const [there, them] = gpus === 1 ? ['is 1 GPU', 'it'] : [`are ${gpus} GPUs`, 'them'];
-  return `there ${there} for ${workers} workers (--workers ${gpus} would use ${them}).`;
+  return msg`there ${there} for ${workers} workers (${option({ workers: gpus })} would use ${them}).`;
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { NativeKind } from '@lockstep/tensorflow';
+import { printed } from '@lockstep/shared';
 import { createNativeOffer } from './offer-native.ts';
 
 const work = (totalSteps: number, shape: number[], dtype = 'uint8') => ({
@@ -37,7 +38,7 @@ async function happenings(
     isNew,
     {
       log: {
-        info: (line) => note(/lockstep-native[^']*/.exec(line)![0]),
+        info: (line) => note(/lockstep-native[^']*/.exec(printed(line))![0]),
         warn: () => note('warn'),
       },
       confirm,

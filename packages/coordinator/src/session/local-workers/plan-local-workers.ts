@@ -13,7 +13,10 @@ import {
   LockstepError,
   type Log,
   manualPage,
+  type UserMessage,
+  msg,
   noGpuEnvironment,
+  option,
   standardInput,
   usableCores,
 } from '@lockstep/shared';
@@ -121,9 +124,9 @@ function sharesGpu(backend: BackendChoice): boolean {
 export function sharingNote(
   { spawn, backend }: Pick<Options, 'spawn' | 'backend'>,
   { workers }: Devices,
-): string | undefined {
+): UserMessage | undefined {
   if (!spawn || !sharesGpu(backend) || workers === 1) return undefined;
-  return `All ${workers} local workers share one GPU, which is no faster than --workers 1. For several GPUs, start workers by hand: ${manualPage('start/install.md')}.`;
+  return msg`All ${workers} local workers share one GPU, which is no faster than ${option({ workers: 1 })}. For several GPUs, start workers by hand: ${manualPage('start/install.md')}.`;
 }
 
 export function planLocalWorkers(
@@ -134,7 +137,7 @@ export function planLocalWorkers(
   if (gpus.length > 0 && workers > gpus.length) {
     throw new LockstepError(
       'gpu-unavailable',
-      `--workers ${workers} asks for more local workers than there are visible GPUs: ${describeGpus(gpus)}. Use --workers ${gpus.length}, or --backend wasm for CPU processes.`,
+      msg`${option({ workers })} asks for more local workers than there are visible GPUs: ${describeGpus(gpus)}. Use ${option({ workers: gpus.length })}, or ${option({ backend: 'wasm' })} for CPU processes.`,
     );
   }
   const flags = {

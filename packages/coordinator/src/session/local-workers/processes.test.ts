@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { hostname } from 'node:os';
 import { describe, test } from 'node:test';
-import type { Failure } from '@lockstep/shared';
+import { type Failure, printed } from '@lockstep/shared';
 import { startLocalWorkers } from './processes.ts';
 import type { End } from './worker-process.ts';
 
@@ -34,7 +34,7 @@ function supervised(count = 1) {
     clock,
   };
   const workers = startLocalWorkers(
-    { ...options, say: (sentence) => said.push(sentence) },
+    { ...options, say: (sentence) => said.push(printed(sentence)) },
     (_worker, _launcher, _log, _say, ended) => {
       const pid = 100 + lives.length;
       const life = { pid, end: ended };

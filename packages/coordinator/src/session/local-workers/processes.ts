@@ -9,7 +9,13 @@ import {
   type ErrorEntry,
   errorTable,
   type Failure,
+  fromReason,
+  type Log,
+  type UserMessage,
+  msg,
+  option,
   type Timer,
+  toReason,
 } from '@lockstep/shared';
 import type { LocalWorker } from './plan-local-workers.ts';
 import { type End, startWorkerProcess, type WorkerProcess } from './worker-process.ts';
@@ -22,7 +28,7 @@ export interface SpawnOptions {
    */
   readonly launcher: readonly string[];
   readonly logDirectory: string;
-  readonly say: (sentence: string) => void;
+  readonly say: Log['warn'];
   /**
    * Called when every worker has ended and none will be started again. `failure` is how the last
    * one ended.
@@ -80,14 +86,18 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
       const wasStopped = end.code === 0 || end.code === errorTable.stopped.exitCode;
       const usual = wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`;
       const reason =
-        end.failure?.reason ?? (end.lackedMemory === true ? memoryAdvice(left + 1) : usual);
+        (end.failure && fromReason(end.failure)) ??
+        (end.lackedMemory === true ? memoryAdvice(left + 1) : usual);
       const failure = end.failure ?? {
         code: 'workers-missing',
-        reason: `Worker ${name} ${wasStopped ? 'has ended' : 'cannot run'} (${end.how}). ${reason}`,
+        ...toReason(
+          msg`Worker ${name} ${wasStopped ? 'has ended' : 'cannot run'} (${end.how}). ${reason}`,
+        ),
       };
       if (left === 0) return options.gaveUp(failure);
       // Whoever stops all processes at once, as Slurm does, needs no warning of each.
-      if (!wasStopped) say(`Worker ${name} ended (${end.how}) and is not started again. ${reason}`);
+      if (!wasStopped)
+        say(msg`Worker ${name} ended (${end.how}) and is not started again. ${reason}`);
       options.gaveUpOne?.(failure);
     });
   });
@@ -118,9 +128,11 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
   };
 }
 
-function memoryAdvice(workers: number): string {
+function memoryAdvice(workers: number): UserMessage {
   const more = 'Raise the memory limit of the container or job, or end other programs';
-  return workers > 1 ? `${more}; or lower --workers, which gives the same weights.` : `${more}.`;
+  return workers > 1
+    ? msg`${more}; or lower ${option('workers')}, which gives the same weights.`
+    : msg`${more}.`;
 }
 
 /** Keeps one local worker running, in one process after the other. */
@@ -168,8 +180,10 @@ function supervise(
     if (end.code === 0 || isFinal(end.code) || fruitless > allowed) return giveUp(end);
     ends = [...ends.filter((endMs) => endMs > clock.nowMs() - rememberedMs), clock.nowMs()];
     const backoffMs = Math.min(maximumBackoffMs, firstBackoffMs * 2 ** (ends.length - 1));
-    const advice = end.lackedMemory === true ? ` ${memoryAdvice(workers.length)}` : '';
-    say(`Worker ${name} ended (${end.how}); starting it again in ${backoffMs / 1000} s.${advice}`);
+    const advice = end.lackedMemory === true ? msg` ${memoryAdvice(workers.length)}` : '';
+    say(
+      msg`Worker ${name} ended (${end.how}); starting it again in ${backoffMs / 1000} s.${advice}`,
+    );
     timer = clock.after(backoffMs, start);
   }
   start();

@@ -6,14 +6,22 @@
 import { realpath } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { LockstepError, objectIn, sha256, system, systemErrorCode } from '@lockstep/shared';
+import {
+  LockstepError,
+  msg,
+  objectIn,
+  option,
+  sha256,
+  system,
+  systemErrorCode,
+} from '@lockstep/shared';
 import { type KernelLock, tryKernelLock } from './kernel-lock.ts';
 
 const kinds = {
-  'run-directory': { name: 'run directory', other: 'another --run-dir' },
+  'run-directory': { name: 'run directory', other: msg`another ${option('runDir')}` },
   endpoint: {
     name: 'endpoint',
-    other: 'free ports with --bind tcp://127.0.0.1:0 --metrics-port 0',
+    other: msg`free ports with ${option({ bind: 'tcp://127.0.0.1:0', metricsPort: 0 })}`,
   },
 } as const;
 
@@ -38,7 +46,7 @@ export async function acquireLock(kind: keyof typeof kinds, key: string): Promis
   const holder = typeof pid === 'number' ? `process ${pid}` : 'another process';
   throw new LockstepError(
     'address-in-use',
-    `The ${what} is in use by ${holder}: stop it, or choose ${other}.`,
+    msg`The ${what} is in use by ${holder}: stop it, or choose ${other}.`,
   );
 }
 

@@ -4,7 +4,7 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import type { Log } from '@lockstep/shared';
+import { type Log, printed } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { withOwnCopies } from '../../setup/initial-weights/bases.ts';
@@ -120,7 +120,7 @@ test('a store that fails does not fail a checkpoint, and gets the next one', asy
   const warnings: string[] = [];
   const mirror = createMirror(directory, failing, {
     ...silent,
-    warn: (sentence) => void warnings.push(sentence),
+    warn: (sentence) => void warnings.push(printed(sentence)),
   });
   const written = { path: '', bytes: 0 };
   const store = mirror.follow({ write: async () => written } as unknown as CheckpointStore);

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { printed, type UserMessage } from '@lockstep/shared';
 import { createBest } from './best.ts';
 
 const line = (step: number, metrics: Record<string, number>, evaluation = 'test') => ({
@@ -12,7 +13,7 @@ const line = (step: number, metrics: Record<string, number>, evaluation = 'test'
 
 function judged(metric: string, values: readonly number[], patience?: number, name = 'accuracy') {
   const said: string[] = [];
-  const say = (sentence: string): void => void said.push(sentence);
+  const say = (sentence: UserMessage | string): void => void said.push(printed(sentence));
   const options = {
     metric,
     patience,

@@ -4,7 +4,7 @@ import type { Do, Event } from './events.ts';
 import { dismiss } from './membership.ts';
 import type { State } from './state.ts';
 
-interface End extends Pick<Do<'finish'>, 'outcome' | 'reason'> {
+interface End extends Pick<Do<'finish'>, 'outcome' | 'reason' | 'parts'> {
   readonly code?: ErrorCode | undefined;
   /** Whether the run was stopped in order to be resumed. */
   readonly isPause?: true | undefined;
@@ -27,7 +27,7 @@ export function checkpoint(state: State, isLast = true): void {
  * coordinator.
  */
 export function finish(state: State, end: End): void {
-  const { outcome, reason, code } = end;
+  const { outcome, reason, parts, code } = end;
   state.stage = 'ended';
   state.isPaused = state.plan.isOneJob !== true && isToGoOn(end);
   state.task = undefined;
@@ -36,7 +36,13 @@ export function finish(state: State, end: End): void {
     ? `The coordinator ends, and the run is to go on: ${reason}`
     : `The run is over: ${reason}`;
   for (const peer of state.workers.keys()) dismiss(state, peer, farewell, !state.isPaused);
-  state.effects.push({ do: 'finish', outcome, reason, ...(code === undefined ? {} : { code }) });
+  state.effects.push({
+    do: 'finish',
+    outcome,
+    reason,
+    ...(parts && { parts }),
+    ...(code && { code }),
+  });
 }
 
 type Hello = Pick<Extract<Event, { type: 'hello' }>, 'name' | 'backend'>;

@@ -151,9 +151,9 @@ export type Event =
   /**
    * No local worker will be started again; `code` and `reason` are those of the last one's error.
    */
-  | { readonly type: 'spawn-gave-up'; readonly code: ErrorCode; readonly reason: string }
+  | ({ readonly type: 'spawn-gave-up' } & Failure)
   /** One local worker will not be started again, while others still run. */
-  | { readonly type: 'worker-given-up'; readonly code: ErrorCode; readonly reason: string }
+  | ({ readonly type: 'worker-given-up' } & Failure)
   /** Answers `rest`, after any time. */
   | ({ readonly type: 'order' } & Order)
   | { readonly type: 'tick' };
@@ -345,6 +345,7 @@ export type Effect =
       readonly do: 'finish';
       readonly outcome: 'completed' | 'stopped' | 'failed';
       readonly reason: string;
+      readonly parts?: Failure['parts'];
       /** The code of the error that ended the run, if one did. Absent for a bug of Lockstep. */
       readonly code?: ErrorCode;
       /** The kind of device for which the run is to be planned again (`Plan.guessedDevices`). */

@@ -2,7 +2,7 @@
  * A run that waits for workers: at its start for the first `workersWanted`, later while it has
  * fewer than `minWorkers`.
  */
-import type { Failure } from '@lockstep/shared';
+import { type Failure, fromReason, msg, option, toReason } from '@lockstep/shared';
 import { describe, missingWorkers } from './describe.ts';
 import { checkpoint, finish } from './end.ts';
 import { expectedWorkers, readyWorkers, type State } from './state.ts';
@@ -19,8 +19,8 @@ export function startIfComplete(state: State, ready: number): void {
   const expected = expectedWorkers(state);
   const last = state.givenUp.at(-1);
   if (last !== undefined && Math.max(expected, state.workers.size) < plan.minWorkers) {
-    const reason = `The run needs ${plan.minWorkers} workers (--min-workers, or two for --audit), and too few are left. ${last.reason}`;
-    failForWorkers(state, { code: last.code, reason });
+    const reason = msg`The run needs ${plan.minWorkers} workers (${option('minWorkers')}, or two for ${option('audit')}), and too few are left. ${fromReason(last)}`;
+    failForWorkers(state, { code: last.code, ...toReason(reason) });
   } else if (stage === 'gathering' && ready >= Math.max(expected, plan.minWorkers))
     startTraining(state, describeStart(state, ready));
   else if (stage === 'gathering') regather(state, ready);
@@ -61,16 +61,15 @@ function regather(state: State, ready: number): void {
  */
 export function endWaiting(state: State): void {
   const { plan } = state;
-  const reason = `Waited for ${missingWorkers(state)} for ${Math.round(plan.joinTimeoutMs / 1000)} s (--join-timeout).`;
+  const reason = msg`Waited for ${missingWorkers(state)} for ${Math.round(plan.joinTimeoutMs / 1000)} s (${option('joinTimeout')}).`;
   if (readyWorkers(state).length >= plan.minWorkers)
-    return startTraining(state, `${reason} Continuing with the workers that are ready.`);
-  failForWorkers(state, { code: 'workers-missing', reason });
+    return startTraining(state, `${reason.print()} Continuing with the workers that are ready.`);
+  failForWorkers(state, { code: 'workers-missing', ...toReason(reason) });
 }
 
 export function failForWorkers(state: State, otherwise: Failure): void {
-  const { code, reason } = state.failure ?? otherwise;
   checkpoint(state);
-  finish(state, { outcome: 'failed', reason, code });
+  finish(state, { outcome: 'failed', ...(state.failure ?? otherwise) });
 }
 
 function startTraining(state: State, reason: string): void {

@@ -4,7 +4,11 @@ import {
   type Fence,
   isErrorCode,
   maximumSentence,
+  type UserMessage,
+  msg,
+  option,
   type PeerId,
+  toReason,
 } from '@lockstep/shared';
 import { unassign } from './audit.ts';
 import type { Event } from './events.ts';
@@ -236,7 +240,7 @@ export function dismiss(state: State, peer: PeerId, why: string, ended = false):
 export function takeLeave(
   state: State,
   worker: Worker,
-  { code, reason, hasLoan }: Extract<Event, { type: 'leave' }>,
+  { code, reason, parts, hasLoan }: Extract<Event, { type: 'leave' }>,
 ): void {
   const { name, peer } = worker;
   if (hasLoan && state.loan?.members.includes(worker))
@@ -244,10 +248,11 @@ export function takeLeave(
   if (hasLoan) dismiss(state, peer, '');
   if (!isErrorCode(code) || code === 'stopped')
     return removeWorker(state, peer, 'left', `it left: ${reason}`);
-  state.failure = { code, reason };
+  state.failure = { code, reason, ...(parts && { parts }) };
   state.effects.push({
     do: 'record',
     entry: { event: 'worker-failed', worker: name, code, reason },
+    ...(parts && { parts }),
   });
   removeWorker(state, peer, 'left', 'it failed');
 }
@@ -266,13 +271,19 @@ export function removeLateWorkers(state: State): void {
       state,
       peer,
       'timeout',
-      `it did not answer within ${seconds} s (--worker-timeout)`,
+      msg`it did not answer within ${seconds} s (${option('workerTimeout')})`,
     );
   }
 }
 
 /** Forgets a worker. Its shards wait again, unless another worker computes them too. */
-export function removeWorker(state: State, peer: PeerId, cause: LeaveReason, reason: string): void {
+export function removeWorker(
+  state: State,
+  peer: PeerId,
+  cause: LeaveReason,
+  why: UserMessage | string,
+): void {
+  const { reason, ...parts } = toReason(why);
   const { effects, cursor, workers, task } = state;
   const worker = workers.get(peer);
   if (worker === undefined) return;
@@ -283,6 +294,7 @@ export function removeWorker(state: State, peer: PeerId, cause: LeaveReason, rea
     effects.push({
       do: 'record',
       entry: { event: 'worker-left', worker: name, cause, reason, round, shardsCommitted },
+      ...parts,
     });
   const shards = shardsOwed(worker);
   if (shards.length === 0 || isOwed(state, shards)) return;

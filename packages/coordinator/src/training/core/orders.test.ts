@@ -78,6 +78,7 @@ test('generated samples go to the program that ordered them, also after their wo
   step(state, { type: 'down', peer: 'a' }, 0);
   assert.ok(kinds(join(state, 'b')).includes('assign'));
   assert.deepEqual(kinds(step(state, result(state, 'b', [0], {}, 'generate'), 0)), [
+    'measure',
     'deliver',
     'rest',
   ]);

@@ -2,11 +2,12 @@
  * Effects of the core that only report, and change nothing in the run: for the log, metrics and the
  * run's files.
  */
-import type { CarrierName, ErrorCode, Result } from '@lockstep/shared';
+import type { CarrierName, ErrorCode, Reason, Result } from '@lockstep/shared';
 import type { Cursor } from './cursor.ts';
 
 export type Report =
-  | { readonly do: 'record'; readonly entry: RecordEntry }
+  /** `parts`: those of the entry's reason, if it names options. */
+  | { readonly do: 'record'; readonly entry: RecordEntry; readonly parts?: Reason['parts'] }
   | {
       readonly do: 'measure';
       readonly worker: string;

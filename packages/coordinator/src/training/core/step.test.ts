@@ -109,7 +109,14 @@ test('a run ends at once if fewer workers are left than it needs', () => {
     join(state, 'a');
     if (hasBegun) join(state, 'b');
     const effects = step(state, givenUp, 0);
-    assert.deepEqual((hasBegun ? step(state, { type: 'down', peer: 'b' }, 0) : effects).at(-1), {
+    const last = (hasBegun ? step(state, { type: 'down', peer: 'b' }, 0) : effects).at(-1)!;
+    assert.ok(last.do === 'finish');
+    const { parts, ...ending } = last;
+    assert.deepEqual(
+      parts!.filter((part) => typeof part !== 'string'),
+      [{ option: 'minWorkers' }, { option: 'audit' }],
+    );
+    assert.deepEqual(ending, {
       do: 'finish',
       outcome: 'failed',
       reason:

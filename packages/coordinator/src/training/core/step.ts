@@ -5,6 +5,7 @@
  * `rounds.ts`, and the run in `end.ts`. Where `lending.ts` chooses replicas, rounds run in
  * `loan.ts` until `loan-end.ts`.
  */
+import type { Failure } from '@lockstep/shared';
 import { assign, beginTask } from './assign.ts';
 import { senderOf, takeResult, takeSegment } from './answers.ts';
 import { undecidedAudit } from './audit.ts';
@@ -93,16 +94,20 @@ function handle(state: State, event: Event): void {
       state.stopping ??= { ...event, deadlineMs: state.nowMs + state.plan.stopTimeoutMs };
       return;
     case 'spawn-gave-up':
-      state.spawnGaveUp = { code: event.code, reason: event.reason };
+      state.spawnGaveUp = failureIn(event);
       return;
     case 'worker-given-up':
-      state.givenUp.push({ code: event.code, reason: event.reason });
+      state.givenUp.push(failureIn(event));
       return;
     case 'order':
       return takeOrder(state, event);
     case 'tick':
       return expire(state);
   }
+}
+
+function failureIn({ code, reason, parts }: Failure): Failure {
+  return { code, reason, ...(parts && { parts }) };
 }
 
 function hear(

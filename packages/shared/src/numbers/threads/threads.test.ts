@@ -39,7 +39,10 @@ test('sums and copies that are cut anywhere, each part done by this thread or by
 });
 
 test('other threads take part in what is long, and in nothing once they are closed', async () => {
-  const threads = createThreads({ count: () => 3, warn: assert.fail });
+  const threads = createThreads({
+    count: () => 3,
+    warn: (message) => assert.fail(message.print()),
+  });
   const flat = new Float32Array(2 ** 22 + 5).map((_, index) => index);
   const copy = async (): Promise<number> => {
     const target = new Float32Array(flat.length);

@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import { type AddressInfo, isIP } from 'node:net';
 import { hostname } from 'node:os';
+import { type UserMessage, msg, option } from '../user-message.ts';
 import { LockstepError } from '../errors.ts';
 
 /**
@@ -48,24 +49,21 @@ export function hostAndPort(host: string, port: number): string {
 }
 
 function explain(error: NodeJS.ErrnoException, host: string, port: number): LockstepError {
-  const unresolved = `the name ${host} cannot be resolved. Give an address or a name that this machine knows with --metrics-host.`;
-  const reasons: Readonly<Record<string, string>> = {
-    EADDRINUSE:
-      'another process uses that port. Stop it, or choose another one with --metrics-port PORT (0 takes any free one).',
-    EACCES:
-      'this user may not use that port. Choose one of at least 1024 with --metrics-port PORT (0 takes any free one).',
-    EADDRNOTAVAIL:
-      'no network interface of this machine has that address. Give one that it has with --metrics-host (127.0.0.1 is always there).',
+  const unresolved = msg`the name ${host} cannot be resolved. Give an address or a name that this machine knows with ${option('metricsHost')}.`;
+  const reasons: Readonly<Record<string, UserMessage>> = {
+    EADDRINUSE: msg`another process uses that port. Stop it, or choose another one with ${option('metricsPort')} PORT (0 takes any free one).`,
+    EACCES: msg`this user may not use that port. Choose one of at least 1024 with ${option('metricsPort')} PORT (0 takes any free one).`,
+    EADDRNOTAVAIL: msg`no network interface of this machine has that address. Give one that it has with ${option('metricsHost')} (127.0.0.1 is always there).`,
     ENOTFOUND: unresolved,
     EAI_AGAIN: unresolved,
   };
   const reason =
     reasons[error.code ?? ''] ??
-    `${error.message}. Choose another address with --metrics-host and --metrics-port.`;
+    msg`${error.message}. Choose another address with ${option('metricsHost')} and ${option('metricsPort')}.`;
   const code = error.code === 'EADDRINUSE' ? 'address-in-use' : 'address-invalid';
   return new LockstepError(
     code,
-    `metrics cannot be served on ${hostAndPort(host, port)}: ${reason}`,
+    msg`metrics cannot be served on ${hostAndPort(host, port)}: ${reason}`,
     { cause: error },
   );
 }

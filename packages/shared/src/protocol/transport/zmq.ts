@@ -11,6 +11,7 @@ import { rm } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Dealer, Router, version } from 'zeromq';
+import { msg, option } from '../../program/user-message.ts';
 import { LockstepError } from '../../program/errors.ts';
 import {
   type ClientKeys,
@@ -367,12 +368,12 @@ function bindError(endpoint: string, error: unknown): LockstepError {
   if (code === 'EADDRINUSE') {
     return new LockstepError(
       'address-in-use',
-      `'${endpoint}' is in use by another process. Stop it, or choose another address with --bind.`,
+      msg`'${endpoint}' is in use by another process. Stop it, or choose another address with ${option('bind')}.`,
     );
   }
   return new LockstepError(
     'address-invalid',
-    `Cannot bind '${endpoint}': ${reasonOf(error)}. Give --bind tcp://ADDRESS:PORT or ipc://PATH.`,
+    msg`Cannot bind '${endpoint}': ${reasonOf(error)}. Give ${option('bind')} tcp://ADDRESS:PORT or ipc://PATH.`,
   );
 }
 

@@ -3,7 +3,15 @@
  * their bits. For a small model, the host spends longer on making a call than the GPU on computing
  * it.
  */
-import { inputRows, LockstepError, streams, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  inputRows,
+  LockstepError,
+  msg,
+  option,
+  streams,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import type { Combine, CombinedCalls, LateInputs } from '../backend.ts';
 import { isFrozen } from '../frozen.ts';
 import type { Functions } from './functions.ts';
@@ -48,7 +56,7 @@ export function createCombine(tf: Tf, functions: Functions, { download }: Transf
       whole.close();
       throw new LockstepError(
         'numerics-mismatch',
-        'This GPU computes other gradients for its shards together than one by one. Train with --topology star, and please report it.',
+        msg`This GPU computes other gradients for its shards together than one by one. Train with ${option({ topology: 'star' })}, and please report it.`,
       );
     }
     if (lateInputs === undefined) return whole;

@@ -2,7 +2,7 @@
  * Runs graphs as functions of TensorFlow's eager context (binding/graphs.ts): their inputs and
  * outputs stay on the device.
  */
-import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
+import { LockstepError, msg, option, type Tensor, type Tf } from '@lockstep/shared';
 import { bindingOf } from '../../binding/binding.ts';
 import { inferTypes, type TensorType } from '../../binding/graphs.ts';
 import { type PreparedOp, prepareOp } from '../../binding/operations.ts';
@@ -83,7 +83,7 @@ export function openFunctions(tf: Tf): Functions | undefined {
       const reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
       throw new LockstepError(
         'recipe-invalid',
-        `TensorFlow cannot compile this phase (${reason}); run with --execution eager.`,
+        msg`TensorFlow cannot compile this phase (${reason}); run with ${option({ execution: 'eager' })}.`,
         { cause },
       );
     }

@@ -3,7 +3,7 @@
  * one is in TensorFlow's in-memory file system (`ram://`), so nothing is left on the disk, however
  * the process ends.
  */
-import { LockstepError, sha256, type Tensor } from '@lockstep/shared';
+import { LockstepError, msg, option, sha256, type Tensor } from '@lockstep/shared';
 import type { Session } from '../recording/compile.ts';
 import { encodeSavedModel, type GraphNode, graphTag } from './graph-def.ts';
 import type { NodeBackend } from './tfjs-node.ts';
@@ -79,7 +79,7 @@ export function loadGraph(
     const reason = (cause instanceof Error ? cause.message : String(cause))
       .replace(/^Failed to load SavedModel: /, '')
       .split('\n')[0]!;
-    const sentence = `TensorFlow cannot compile this phase (${reason.slice(0, 200)}); run with --execution eager.`;
+    const sentence = msg`TensorFlow cannot compile this phase (${reason.slice(0, 200)}); run with ${option({ execution: 'eager' })}.`;
     throw new LockstepError('recipe-invalid', sentence, { cause });
   }
   const listed = (names: readonly string[]): string => names.map((name) => `${name}:0`).join(',');

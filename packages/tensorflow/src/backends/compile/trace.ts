@@ -1,5 +1,5 @@
 /** Phases on tfjs-node: the TensorFlow ops of one eager run as a graph. */
-import { LockstepError, type Tensor } from '@lockstep/shared';
+import { LockstepError, msg, option, type Tensor } from '@lockstep/shared';
 import {
   type TensorDescription,
   record,
@@ -162,6 +162,6 @@ function typeOf(dtype: string): { readonly type: number } {
   if (Object.hasOwn(dataTypes, dtype)) return { type: dataTypes[dtype as DataType] };
   throw new LockstepError(
     'recipe-invalid',
-    `A phase that computes with ${dtype} tensors cannot be compiled; use float32, int32 or bool, or run with --execution eager.`,
+    msg`A phase that computes with ${dtype} tensors cannot be compiled; use float32, int32 or bool, or run with ${option({ execution: 'eager' })}.`,
   );
 }

@@ -5,7 +5,9 @@ import {
   commandFor,
   isOlder,
   LockstepError,
+  msg,
   newestArithmetic,
+  option,
   type Tf,
   xlaArithmetic,
 } from '@lockstep/shared';
@@ -99,7 +101,7 @@ export function requireXla(tf: Tf): void {
     : 'was built without XLA';
   throw new LockstepError(
     'backend-unavailable',
-    `The run uses --execution xla, and the TensorFlow of this worker ${problem}: run ${commandFor('lockstep-native')} on its machine, or start a run without --execution xla.`,
+    msg`The run uses ${option({ execution: 'xla' })}, and the TensorFlow of this worker ${problem}: run ${commandFor('lockstep-native')} on its machine, or start a run without ${option({ execution: 'xla' })}.`,
   );
 }
 

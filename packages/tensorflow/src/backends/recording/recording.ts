@@ -3,7 +3,7 @@
  * of wasm kernels (`../kernel-calls.ts`).
  */
 import { isDeepStrictEqual } from 'node:util';
-import { LockstepError, type Tensor } from '@lockstep/shared';
+import { LockstepError, msg, option, type Tensor } from '@lockstep/shared';
 
 /**
  * The operations of one run, to be run again. The data of each tensor has a number (slot): inputs
@@ -152,14 +152,14 @@ export function requireEqual<Call>(first: Recording<Call>, second: Recording<Cal
   if (isDeepStrictEqual(first.steps, second.steps)) return;
   throw new LockstepError(
     'numerics-mismatch',
-    "A loss uses a number that changes from call to call without being an input: it draws random numbers itself (tf.random*, Math.random) or keeps state; declare randomness in the recipe's inputs.",
+    'A loss uses a number that changes from call to call without being an input: it draws random numbers itself (tf.random*, Math.random) or keeps state. A recipe declares randomness in its inputs.',
   );
 }
 
 function changingOperations(first = 'nothing', second = 'nothing'): LockstepError {
   return new LockstepError(
     'recipe-invalid',
-    `A loss does not run the same operations every time (${first} in one call and ${second} in the next), so it cannot be compiled; make its control flow independent of data and of earlier calls, or run with --execution eager.`,
+    msg`A loss does not run the same operations every time (${first} in one call and ${second} in the next), so it cannot be compiled; make its control flow independent of data and of earlier calls, or run with ${option({ execution: 'eager' })}.`,
   );
 }
 
@@ -167,7 +167,7 @@ export class ReadWhileRecorded extends LockstepError {
   constructor() {
     super(
       'recipe-invalid',
-      "A loss reads a tensor's value (dataSync, arraySync, data, or an operation that does, such as denseBincount) before it returns, so what it computes could depend on its data and it cannot be compiled; use tensor operations instead, or run with --execution eager.",
+      msg`A loss reads a tensor's value (dataSync, arraySync, data, or an operation that does, such as denseBincount) before it returns, so what it computes could depend on its data and it cannot be compiled; use tensor operations instead, or run with ${option({ execution: 'eager' })}.`,
     );
   }
 }

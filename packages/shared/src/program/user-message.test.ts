@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { LockstepError } from './errors.ts';
+import { fromReason, msg, option, type OptionSyntax, toReason } from './user-message.ts';
+
+const asJson = {
+  name: (name) => `"${name}"`,
+  values: (options) => JSON.stringify(options),
+} satisfies OptionSyntax;
+const advice = msg`Lower ${option('minWorkers')}, or use ${option({ batchSize: 8, backend: 'wasm' })}.`;
+
+test('options are printed in the syntax of the reader, and text that looks like a flag stays', () => {
+  const message = msg`${'my--file --x'} has ${2} faults. ${advice}`;
+  assert.equal(
+    message.print(),
+    'my--file --x has 2 faults. Lower --min-workers, or use --batch-size 8 --backend wasm.',
+  );
+  assert.equal(
+    message.print(asJson),
+    'my--file --x has 2 faults. Lower "minWorkers", or use {"batchSize":8,"backend":"wasm"}.',
+  );
+});
+
+test('the options of an error reach another process, and an addition to its message is not lost', () => {
+  const error = new LockstepError('usage', advice);
+  const sent = JSON.parse(JSON.stringify(toReason(error.structured)));
+  assert.equal(sent.reason, error.message);
+  assert.equal(fromReason(sent).print(asJson), advice.print(asJson));
+  error.message += ' And more.';
+  assert.equal(error.structured.print(asJson), error.message);
+});
