@@ -99,6 +99,22 @@ async function startRelay(
   return { endpoint: `tcp://127.0.0.1:${(relay.address() as AddressInfo).port}`, links };
 }
 
+/**
+ * Resolves once the server has sent a heartbeat on a new connection. A broken connection shows none,
+ * but it has the same interval and is older, so its next heartbeat was due before.
+ */
+async function untilHeartbeat(t: TestContext, serverEndpoint: string): Promise<void> {
+  const { endpoint, links } = await startRelay(t, serverEndpoint);
+  const witness = new Dealer({ linger: 0 });
+  t.after(() => witness.close());
+  witness.connect(endpoint);
+  await until('a connection', async () => links.length > 0);
+  let received = '';
+  links[0]!.far.on('data', (data) => (received += data.toString('latin1')));
+  // The command of ZMTP 3.1, after the length of its name.
+  await until('a heartbeat', async () => received.includes('\x04PING'));
+}
+
 test('what an earlier connection still brings, and how it ends, does no harm to a client that is back, or to the server', async (t) => {
   const { transport, next } = await server(t, 'tcp://127.0.0.1:0');
   const { endpoint, links } = await startRelay(t, transport.endpoint);
@@ -119,7 +135,7 @@ test('what an earlier connection still brings, and how it ends, does no harm to 
   links[0]!.far.resetAndDestroy();
   // ZeroMQ's next heartbeat on that connection used to end the process:
   // `Assertion failed: !_io_error`.
-  await pause(2000);
+  await untilHeartbeat(t, transport.endpoint);
   worker.transport.send([bytes('three')]);
   assert.deepEqual(texts(await next()), ['three']);
 });
@@ -137,7 +153,7 @@ test('a peer that sends more than is read, and whose connection then breaks, doe
   links[0]!.far.resetAndDestroy();
   // With a bound on what waits to be read, ZeroMQ's next heartbeat on that connection ended the
   // process: `Assertion failed: !_io_error`.
-  await pause(2000);
+  await untilHeartbeat(t, transport.endpoint);
   let heard = 0;
   await new Promise<void>((resolve) =>
     transport.serve({ message: () => void (heard += 1), down: () => resolve() }),
@@ -160,8 +176,8 @@ test('a server that closes while a client still sends, over a link that is slow 
   await until('more from the client', async () => proxy.passedBytes('up') > heard + 1000);
   proxy.cut();
   await closing;
+  await server(t, transport.endpoint);
   // With ZeroMQ's own way to linger, its next heartbeat on that connection ended the process:
   // `Assertion failed: !_io_error`.
-  await pause(2000);
-  await server(t, transport.endpoint);
+  await untilHeartbeat(t, transport.endpoint);
 });
