@@ -1,11 +1,11 @@
 /**
- * The commands of the tutorial, taken from its page. They get a small batch, another length and
- * ports of their own.
+ * The commands of the tutorial, taken from its page. They get ports of their own, and where
+ * workers are killed, a small batch and another length.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { test, type TestContext } from 'node:test';
 import {
   bins,
   endless,
@@ -29,14 +29,42 @@ const ports = '--bind tcp://127.0.0.1:0 --metrics-port 0';
 const weightsOf = (program: Program): string | undefined =>
   /Weights \(SHA-256\): .*/.exec(program.output())?.[0];
 
+/** Reads the page and its commands, and returns functions that run them in a new directory. */
+async function openTutorial(t: TestContext) {
+  const page = await readFile(join(root, 'docs/start/tutorial.md'), 'utf8');
+  const commands = [...page.matchAll(/^ {4}((?:node|coordinator|worker)\b.*)$/gm)].map(
+    (match) => match[1]!,
+  );
+  const directory = await temporaryDirectory(t);
+  const start = (line: string): Program => {
+    const [name, ...args] = line
+      .split(' ')
+      .map((word) => (word.startsWith('examples/') ? join(root, word) : word));
+    return launch(t, [process.execPath, ...programs[name!]!, ...args], {}, directory);
+  };
+  const run = async (line: string): Promise<Program> => {
+    const program = start(line);
+    assert.equal((await within(program, 'its end', program.exited)).code, 0, program.output());
+    return program;
+  };
+  return { page, commands, directory, start, run };
+}
+
+test('on wasm, the first run of the tutorial ends with the evaluation and the hash of its page', async (t) => {
+  const { page, commands, run } = await openTutorial(t);
+  const [data = '', , calm = ''] = commands;
+  await run(data);
+  const output = (await run(`${calm} --backend wasm ${ports}`)).output();
+  const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
+  assert.equal(shown.length, 2);
+  for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);
+});
+
 test(
   'the tutorial ends with the same weights twice, and its model is used',
   { skip: needsSignals },
   async (t) => {
-    const page = await readFile(join(root, 'docs/start/tutorial.md'), 'utf8');
-    const commands = [...page.matchAll(/^ {4}((?:node|coordinator|worker)\b.*)$/gm)].map(
-      (match) => match[1]!,
-    );
+    const { commands, directory, start, run } = await openTutorial(t);
     const [
       data = '',
       inspect = '',
@@ -49,18 +77,6 @@ test(
       ...others
     ] = commands;
     assert.deepEqual(others, []);
-    const directory = await temporaryDirectory(t);
-    const start = (line: string): Program => {
-      const [name, ...args] = line
-        .split(' ')
-        .map((word) => (word.startsWith('examples/') ? join(root, word) : word));
-      return launch(t, [process.execPath, ...programs[name!]!, ...args], {}, directory);
-    };
-    const run = async (line: string): Promise<Program> => {
-      const program = start(line);
-      assert.equal((await within(program, 'its end', program.exited)).code, 0, program.output());
-      return program;
-    };
     const lasting = (line: string, steps: string): string =>
       `${line.replace(/--steps \d+/, steps)} --batch-size 16 ${ports}`;
 

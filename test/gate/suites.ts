@@ -282,7 +282,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'installation',
-    seconds: 95,
+    seconds: 135,
     tests: e2e('one-package packages public-examples tutorial'),
     covers: [
       'package.json',
