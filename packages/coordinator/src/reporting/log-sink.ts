@@ -26,7 +26,10 @@ function messageOf(entry: RecordEntry, parts: Reason['parts']): UserMessage | st
   return after === undefined ? sentence : msg`${before}${reason}${after}`;
 }
 
-/** `isDriven`: the program that drives the run judges its evaluations itself. */
+/**
+ * Creates the sink that logs the events of a run. `isDriven`: the program that drives the run
+ * judges its evaluations itself.
+ */
 export function createLogSink(log: Log, isDriven = false): RunSink {
   return sinkOf({
     record({ entry, parts }) {

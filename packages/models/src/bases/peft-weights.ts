@@ -6,8 +6,8 @@ import { readSafetensors } from '../formats/safetensors.ts';
 import { readRows } from './untrained-tokens.ts';
 
 /**
- * `basePaths`: the files of the base. PEFT stores the trained rows of tokens whole, and Lockstep
- * their difference from the base's.
+ * Reads the weights of a PEFT adapter under Lockstep's names. `basePaths`: the files of the base.
+ * PEFT stores the trained rows of tokens whole, and Lockstep their difference from the base's.
  */
 export async function readPeftWeights(
   { weightsPath, tokens }: PeftAdapter,

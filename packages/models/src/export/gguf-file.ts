@@ -34,7 +34,7 @@ const typeNumbers: Readonly<Record<Dtype, { readonly tensor: number; readonly fi
   bfloat16: { tensor: 30, file: 32 },
 };
 
-/** `dtype`: the type of most tensors. */
+/** Lays out a GGUF file with this metadata and these tensors. `dtype`: the type of most tensors. */
 export function ggufFile(
   metadata: GgufMetadata,
   tensors: readonly OutputTensor[],

@@ -48,8 +48,9 @@ const preTokenizers = new Map([
 ]);
 
 /**
- * `vocabSize`: the rows of the model's embeddings, which may be more than there are tokens.
- * `isForChats`: whether prompts begin with a special token. `refuse` gets what llama.cpp cannot do.
+ * Translates a tokenizer.json into the metadata of a GGUF file. `vocabSize`: the rows of the
+ * model's embeddings, which may be more than there are tokens. `isForChats`: whether prompts begin
+ * with a special token. `refuse` gets what llama.cpp cannot do.
  */
 export function ggufTokenizer(
   json: TokenizerJson,

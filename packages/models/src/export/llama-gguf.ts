@@ -144,7 +144,10 @@ function ropeScalingOf(config: LlamaConfig, refuse: Refuse): GgufMetadata {
   };
 }
 
-/** `merged`: the values of a weight; those of a linear layer must come in one piece. */
+/**
+ * Lists the tensors of a Llama model as a GGUF file holds them. `merged`: the values of a weight;
+ * those of a linear layer must come in one piece.
+ */
 export function llamaTensors(
   config: LlamaConfig,
   dtype: Dtype,

@@ -265,8 +265,8 @@ export interface Content {
 }
 
 /**
- * `seen`: the headers of all answers. `own`: those of the file itself, if the last answer is no
- * redirect.
+ * Reads a file's commit, hash and size from the headers of the hub's answers. `seen`: the headers
+ * of all answers. `own`: those of the file itself, if the last answer is no redirect.
  */
 function metadataIn(seen: readonly Headers[], own: Headers | undefined): Metadata {
   const commit = commitIn(seen);

@@ -57,7 +57,10 @@ export const configFile = 'config.json';
  */
 const opened = new Map<string, Repository>();
 
-/** `firstFile`: a file that the caller needs, about which the hub is asked to learn the commit. */
+/**
+ * Opens a model's repository at one commit, once in a process. `firstFile`: a file that the caller
+ * needs, about which the hub is asked to learn the commit.
+ */
 export async function openRepository(
   source: string,
   firstFile: string,

@@ -30,7 +30,10 @@ const formerHashes: Readonly<Record<string, string>> = {
     '83b86df7e566b06c7d9485f8910a5c61fcb9123ae117b95eed29741066209335', // classifier
 };
 
-/** `given`: the settings that a recipe function got. */
+/**
+ * Returns the hash by which runs know a built-in recipe. `given`: the settings that a recipe
+ * function got.
+ */
 export function builtInHash(recipe: Recipe, given: Settings = {}): string {
   const { name, data, real, inputs, phases, optimizers, spectralNormalization } = recipe;
   const settings = {

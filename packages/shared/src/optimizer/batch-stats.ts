@@ -17,7 +17,10 @@ export interface BatchStats extends Omit<ShardStats, 'weight'> {
   readonly factor: number;
 }
 
-/** `outcomes`: of every shard, in shard order. `sizes`: their samples. */
+/**
+ * Averages the losses and metrics of shards over the batch. `outcomes`: of every shard, in shard
+ * order. `sizes`: their samples.
+ */
 export function batchStats(outcomes: readonly ShardStats[], sizes: readonly number[]): BatchStats {
   const weights = sizes.map((size, shard) => outcomes[shard]!.weight ?? size);
   const meanOf = (stat: (outcome: ShardStats) => number): number =>

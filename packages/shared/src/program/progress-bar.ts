@@ -15,7 +15,10 @@ const lineEveryMs = 5000;
 const barColumns = 24;
 const eraseLine = '\r\u001b[K';
 
-/** `isWanted`: false gives lines on a terminal too. */
+/**
+ * Creates the progress display of a download: a bar on a terminal, and otherwise lines. `isWanted`:
+ * false gives lines on a terminal too.
+ */
 export function createProgressBar(
   file: string,
   say: Logger,

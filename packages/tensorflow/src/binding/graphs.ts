@@ -12,7 +12,7 @@ import type { Runtime } from './runtime.ts';
 import { type Description, handleOf, type Tensors } from './tensors.ts';
 
 export interface Sessions {
-  /** `config`: an encoded ConfigProto for the session. */
+  /** Loads a SavedModel, and returns its id. `config`: an encoded ConfigProto for the session. */
   readonly loadSavedModel: (directory: string, tags: string, config?: Uint8Array) => number;
   readonly runSavedModel: (
     id: number,

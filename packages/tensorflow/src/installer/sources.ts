@@ -110,8 +110,8 @@ async function trusted(
 }
 
 /**
- * `places`: their user names and passwords go with requests to the same origin. `fetch` drops them
- * at a redirect to another.
+ * Creates the function that sends GET requests to package indexes. `places`: their user names and
+ * passwords go with requests to the same origin. `fetch` drops them at a redirect to another.
  */
 function createGet(
   places: readonly URL[],

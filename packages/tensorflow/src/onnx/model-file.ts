@@ -161,8 +161,8 @@ function portMessage({ name, type, shape, description }: Port): object {
 }
 
 /**
- * `type`: ONNX's number for the kind of the value. `Number` refuses what is only known when the
- * model runs (`sizes.ts`).
+ * Encodes the value of an attribute as ONNX's message. `type`: ONNX's number for the kind of the
+ * value. `Number` refuses what is only known when the model runs (`sizes.ts`).
  */
 function attributeMessage(value: Attribute): object {
   if (typeof value === 'string') return { type: 3, s: value };

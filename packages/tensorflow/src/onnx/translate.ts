@@ -65,7 +65,10 @@ function define({ graph, known }: Scope, { id, dtype, shape }: TracedTensor, val
   known.set(id, { ...graph.cast(value, dtype as ElementType), shape });
 }
 
-/** `steps`: the constant is a table, with a row for each of so many steps of a loop. */
+/**
+ * Adds a constant to the ONNX graph. `steps`: the constant is a table, with a row for each of so
+ * many steps of a loop.
+ */
 function defineConstant(scope: Scope, constant: Constant, steps?: number): void {
   const { graph } = scope;
   const type = constant.dtype as ElementType;

@@ -114,7 +114,10 @@ export async function keepOnDevice(
   }
 }
 
-/** `values`: of each shard, its loss and then the metrics of these names. */
+/**
+ * Splits downloaded numbers into the outcome of each shard. `values`: of each shard, its loss and
+ * then the metrics of these names.
+ */
 function outcomesOf(
   shards: readonly number[],
   names: readonly string[],

@@ -14,7 +14,10 @@ import {
 
 export type Boxes = ReturnType<typeof createBoxes>;
 
-/** `mayShare`: false where members are no processes of their own. */
+/**
+ * Creates the buffers that slices are sent from, in shared memory if possible. `mayShare`: false
+ * where members are no processes of their own.
+ */
 export function createBoxes(mayShare: boolean) {
   const region = mayShare ? createRegion() : undefined;
   const boxes = new Map<string, Float32Array>();

@@ -17,7 +17,10 @@ const connectTimeoutMs = 10_000;
 
 export type Mesh = ReturnType<typeof createMesh>;
 
-/** `mayShare`: false where members are no processes of their own. */
+/**
+ * Creates a worker's end of the connections among the members of loans. `mayShare`: false where
+ * members are no processes of their own.
+ */
 export function createMesh(listener: MeshListener, clock: Clock, mayShare = true) {
   const links = createLinks(listener.connect, clock);
   const inbox = createInbox(listener.server);

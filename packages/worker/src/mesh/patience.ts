@@ -11,7 +11,10 @@ const factor = 4;
 const leastMs = 4000;
 const roundsRemembered = 16;
 
-/** `timeoutMs`: the longest wait beyond the member's own computing, and that of the first round. */
+/**
+ * Creates the timeout of a round's exchange, which follows the durations of recent rounds.
+ * `timeoutMs`: the longest wait beyond the member's own computing, and that of the first round.
+ */
 export function createPatience(timeoutMs: number) {
   const recentMs: number[] = [];
   return {

@@ -20,7 +20,8 @@ export interface FrozenWeight {
 const alignedRows = 64;
 
 /**
- * `largestWhole`: a packed matrix with more numbers is multiplied in slices of a quarter of that.
+ * Creates the operations that a recipe calls on a frozen base. `largestWhole`: a packed matrix with
+ * more numbers is multiplied in slices of a quarter of that.
  */
 export function baseOperations(
   tf: Tf,

@@ -158,7 +158,10 @@ function createTeamCompute(team: PreparedTeam): Compute {
   };
 }
 
-/** `weights`: those that the team passes on to its processes. */
+/**
+ * Returns the methods of `Compute` that concern the replicas of a team. `weights`: those that the
+ * team passes on to its processes.
+ */
 function replicasOf(
   { run: { shardCount }, prepared, members, threads, clock }: PreparedTeam,
   weights: Map<string, Weights>,

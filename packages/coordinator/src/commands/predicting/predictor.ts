@@ -212,7 +212,10 @@ export async function loadAnswering(
   };
 }
 
-/** `numbers`: the probability of each class, or the one number that the network gives. */
+/**
+ * Turns a network's output for one sample into a prediction. `numbers`: the probability of each
+ * class, or the one number that the network gives.
+ */
 export function answerOf(
   { classes, names, standardize, mean, deviation }: NumberSpec,
   numbers: Float32Array,

@@ -24,8 +24,8 @@ export type Heading = Pick<
 const whole = (count: number): number => Math.max(1, Math.round(count));
 
 /**
- * `hasCounts`: whether the recipe takes the whole distribution of each column. Others get bounds,
- * means and deviations.
+ * Describes the columns of a table to a recipe. `hasCounts`: whether the recipe takes the whole
+ * distribution of each column. Others get bounds, means and deviations.
  */
 export function describeColumns(
   distributions: Iterable<readonly [Heading, Distribution]>,

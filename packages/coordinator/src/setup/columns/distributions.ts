@@ -97,7 +97,10 @@ export interface NoisyDistributions {
 /** The weights by which columns share the budget. A target's classes must all be found. */
 const weights = { number: 1, category: 1, classes: 3 } as const;
 
-/** `rows`: the public number of rows. */
+/**
+ * Estimates the distribution of each column with differential privacy. `rows`: the public number of
+ * rows.
+ */
 export function noisyDistributions(
   table: Table,
   rows: number,

@@ -32,8 +32,8 @@ const shares = { values: 0.25, powers: 0.25, check: 0.2, rounds: [0.25, 0.35, 1]
 const fewestBins = 6;
 
 /**
- * `rows`: the public number of rows. `wanted`: about the most bins. Undefined if noise hides all
- * numbers.
+ * Estimates the histogram of a column with differential privacy. `rows`: the public number of rows.
+ * `wanted`: about the most bins. Undefined if noise hides all numbers.
  */
 export function noisyHistogram(
   column: Float32Array,
@@ -89,8 +89,8 @@ export function noisyHistogram(
 const standsOut = ({ count, variance }: Estimate): boolean => count > 3 * Math.sqrt(variance);
 
 /**
- * `single`: the missing value, and then single values. `bins`: the other numbers, in whole steps of
- * their last decimal.
+ * Builds a histogram from noisy counts. `single`: the missing value, and then single values.
+ * `bins`: the other numbers, in whole steps of their last decimal.
  */
 function histogramOf(
   single: readonly Estimate[],

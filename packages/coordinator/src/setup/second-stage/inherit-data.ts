@@ -104,8 +104,8 @@ export function inheritData(earlier: RecipeArguments, now: RecipeArguments): Inh
 }
 
 /**
- * `isLearned`: whether the classes are what the model predicts or generates. If all of those are
- * new, the task is another.
+ * Merges the classes of an earlier run with those of the new data. `isLearned`: whether the classes
+ * are what the model predicts or generates. If all of those are new, the task is another.
  */
 function mergeClasses(
   field: string,

@@ -13,7 +13,10 @@ export interface InheritedArguments {
   readonly decisions: readonly Decision[];
 }
 
-/** `settings`, `differing`: as `inheritSettings` has found them. */
+/**
+ * Gives a recipe's arguments the terms of the earlier stage, and notes what was inherited.
+ * `settings`, `differing`: as `inheritSettings` has found them.
+ */
 export function inherit(
   earlier: EarlierStage,
   own: RecipeArguments,

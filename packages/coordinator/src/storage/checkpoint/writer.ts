@@ -14,7 +14,10 @@ interface WriterOptions {
     taking: CheckpointWriteOptions,
   ) => Promise<WrittenCheckpoint>;
   readonly written: (result: WrittenCheckpoint, seconds: number) => void;
-  /** `isLast`: of the run, so that `retry` writes it once more. */
+  /**
+   * Called when a checkpoint could not be written. `isLast`: whether it is the last of the run, so
+   * that `retry` writes it once more.
+   */
   readonly failed: (error: unknown, isLast: boolean) => void;
   /**
    * Called when the model's memory has been read, at the latest after `written` or `failed`:

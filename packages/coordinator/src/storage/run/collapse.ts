@@ -35,7 +35,10 @@ export type CollapseWatch = ReturnType<typeof createCollapseWatch>;
 
 const rounded = (value: number): number => Number(value.toPrecision(3));
 
-/** `hasQuality`: whether the run has Lockstep's evaluation of that name, and not a recipe's. */
+/**
+ * Creates the watch that finds signs of a collapse in losses and scores. `hasQuality`: whether the
+ * run has Lockstep's evaluation of that name, and not a recipe's.
+ */
 export function createCollapseWatch(hasQuality: boolean) {
   const present = new Map<CollapseSign, Collapse>();
   let first: Collapse | undefined;

@@ -18,7 +18,10 @@ export function noteInTime({ reliability }: Worker): void {
   if (reliability.streak >= answersToBeTrusted) reliability.quarantines = 0;
 }
 
-/** `sinceMs`: when the worker began what it was late with. `how`: what came of it, for people. */
+/**
+ * Counts a late answer, and quarantines a worker that is late again and again. `sinceMs`: when the
+ * worker began what it was late with. `how`: what came of it, for people.
+ */
 export function noteLate(
   { nowMs, cursor, effects }: State,
   { name, reliability }: Worker,

@@ -103,7 +103,10 @@ function joined(sources: readonly Omit<Source, 'close'>[]): Omit<HeldOut, 'bytes
   };
 }
 
-/** `isShuffled`: whether samples come in the random order that the seed gives to a first epoch. */
+/**
+ * Opens a split whose samples an evaluation reads. `isShuffled`: whether samples come in the random
+ * order that the seed gives to a first epoch.
+ */
 async function openSource(
   inputs: readonly DataInput[],
   reading: ReadOptions,

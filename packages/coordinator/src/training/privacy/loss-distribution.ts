@@ -21,8 +21,8 @@ interface Distribution {
 }
 
 /**
- * `range`: the largest loss on the grid. Well above the epsilon that is expected, or the result is
- * too high.
+ * Composes the privacy loss distributions of Gaussian mechanisms. `range`: the largest loss on the
+ * grid. Well above the epsilon that is expected, or the result is too high.
  */
 export function composeLosses(mechanisms: readonly Gaussian[], range: number): Composition {
   const step = (2 * range) / points;

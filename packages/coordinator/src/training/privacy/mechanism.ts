@@ -27,7 +27,10 @@ export type PoissonSampler = (samplePosition: number) => PoissonBatch;
 /** Samples for which random numbers are drawn at a time. */
 const portion = 65_536;
 
-/** `count`: the true number of samples, if the run plans with an expected one. */
+/**
+ * Creates the sampler that draws the batches and the noise of a private run. `count`: the true
+ * number of samples, if the run plans with an expected one.
+ */
 export function createPoissonSampler(
   key: Uint8Array,
   batchSize: number,

@@ -36,7 +36,10 @@ export class Budget {
     this.#noiseAt = noiseAt;
   }
 
-  /** `thresholds`: the most histograms whose threshold is used. */
+  /**
+   * Creates the privacy budget for the statistics of a table. `thresholds`: the most histograms
+   * whose threshold is used.
+   */
   static of(
     { key, epsilon, delta, statisticsNoise }: StatisticsPrivacy,
     thresholds: number,

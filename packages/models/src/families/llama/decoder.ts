@@ -81,7 +81,10 @@ export interface Decoder {
   ): { readonly logits: Tensor; readonly cache: Tensor[] };
 }
 
-/** `weights`: the trained weights, by the names that `adapterWeights` lists. */
+/**
+ * Creates the decoder of a Llama model from its frozen and its trained weights. `weights`: the
+ * trained weights, by the names that `adapterWeights` lists.
+ */
 export function createDecoder(
   tf: Tf,
   options: DecoderOptions,

@@ -15,7 +15,10 @@ export interface Feature {
   readonly values: readonly number[];
 }
 
-/** `names`: those of the column's categories. */
+/**
+ * Returns the features by which the model describes a column. `names`: those of the column's
+ * categories.
+ */
 export function featuresOf(
   { counts = [], ranges, hasMissing }: GivenColumn,
   most: number,

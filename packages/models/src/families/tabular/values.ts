@@ -11,7 +11,10 @@ type Ranges = NonNullable<GivenColumn['ranges']>;
 /** Looks up a number for the cell of each row. The missing value gets NaN. */
 type Lookup = (values: readonly number[]) => Tensor;
 
-/** `cell`: [n]. `dice`: `dicePerValue` tensors of [n]. NaN stands for the missing value. */
+/**
+ * Draws a value of a column within each row's cell. `cell`: [n]. `dice`: `dicePerValue` tensors of
+ * [n]. NaN stands for the missing value.
+ */
 export function valueIn(
   tf: Tf,
   column: GivenColumn,

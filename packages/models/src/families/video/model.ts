@@ -71,8 +71,9 @@ export function modelOf(tf: Tf, networks: Networks, sizes: Sizes) {
         : tf.concat([codesOf(centred), tf.div(offsets, unit)], 2);
     },
     /**
-     * `time`: [n, 1], from 0 (noise) to 1 (states). `given`: [n, frames, 1], 1 for the frames whose
-     * `mixture` is their state.
+     * Predicts the velocity from noise towards the states of the frames. `time`: [n, 1], from 0
+     * (noise) to 1 (states). `given`: [n, frames, 1], 1 for the frames whose `mixture` is their
+     * state.
      */
     velocity(mixture: Tensor, time: Tensor, given: Tensor, oneHot: Tensor): Tensor {
       const angles = tf.mul(time, tf.mul(tf.range(1, waveCount + 1), Math.PI / 2));

@@ -14,7 +14,8 @@ export interface QuantizedRow {
 }
 
 /**
- * `values`: whole groups of float32, or the bits of bfloat16. 4 bits have offsets, and 8 have none.
+ * Quantizes a row of a matrix into `row`. `values`: whole groups of float32, or the bits of
+ * bfloat16. 4 bits have offsets, and 8 have none.
  */
 export function quantizeRow(
   bits: 4 | 8,

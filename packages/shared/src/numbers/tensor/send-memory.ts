@@ -6,8 +6,8 @@
 import { createFlatPool } from './flat-pool.ts';
 
 /**
- * `maximumFlats`: most arrays whose memory is kept for the next messages. The garbage collector
- * frees any others.
+ * Creates reusable memory for the arrays of outgoing messages. `maximumFlats`: most arrays whose
+ * memory is kept for the next messages. The garbage collector frees any others.
  */
 export function createSendMemory(maximumFlats = 16) {
   const pool = createFlatPool(maximumFlats);

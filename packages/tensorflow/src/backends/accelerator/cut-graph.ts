@@ -19,6 +19,7 @@ const nodeOf = (source: string): string => source.replace(/^\^|:\d+$/g, '');
 const isOrdering = (source: string): boolean => source.startsWith('^');
 
 /**
+ * Cuts a graph into the part that needs late inputs, and the part that can run before them.
  * `isLate`: by the index of an input. `typesOf`: finds the types of a graph's outputs. What follows
  * from constants alone is in each part that needs it, so that TensorFlow can fold it there.
  */

@@ -22,7 +22,10 @@ export interface TracedCalls {
   readonly results: CallResults;
 }
 
-/** `late`: some of the `inputs`. If it has them all, there is only one stage. */
+/**
+ * Compiles traced calls in stages, so that the first can run before the late inputs are there.
+ * `late`: some of the `inputs`. If it has them all, there is only one stage.
+ */
 export function openStages(
   tf: Tf,
   functions: Functions,

@@ -37,7 +37,10 @@ export function createSums(functions: Functions): Pick<Accelerator, 'sum'> {
   };
 }
 
-/** `inputs`: the leaves, from left to right. */
+/**
+ * Adds the operations of a summation tree to a graph, and returns its root. `inputs`: the leaves,
+ * from left to right.
+ */
 function adding(
   builder: GraphBuilder,
   terms: Terms,

@@ -83,8 +83,8 @@ export function microBatchSize(batchSize: number, shardCount: number): number {
 }
 
 /**
- * `size`: the samples in a micro-batch; with 1, each is computed by itself. `batchSize`: what
- * `evaluator` divides gradients by.
+ * Creates the per-sample gradient clipping of a private run. `size`: the samples in a micro-batch;
+ * with 1, each is computed by itself. `batchSize`: what `evaluator` divides gradients by.
  */
 export function createClipping(
   tools: Tools,

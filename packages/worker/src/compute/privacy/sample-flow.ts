@@ -49,8 +49,9 @@ export interface SampleFlow extends Watcher {
 }
 
 /**
- * `samples`: the inputs with `count` samples on their first axis. `others`: weights and the step,
- * which no sample has an effect on.
+ * Tracks through each kernel whether the samples of a batch stay apart. `samples`: the inputs with
+ * `count` samples on their first axis. `others`: weights and the step, which no sample has an
+ * effect on.
  */
 export function followSamples(
   count: number,

@@ -108,8 +108,9 @@ function compute(
 }
 
 /**
- * `classes`: for each input or output that has named classes, their names in order. `table`: the
- * schema of the run's table, and as `inputs` the column that each input of the model is read from.
+ * Returns the metadata of an exported model. `classes`: for each input or output that has named
+ * classes, their names in order. `table`: the schema of the run's table, and as `inputs` the column
+ * that each input of the model is read from.
  */
 function metadataOf(
   { prepared, checkpoint }: TrainedRun,
