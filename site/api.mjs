@@ -42,11 +42,7 @@ export async function apiReference() {
     await typedoc.generateOutputs(await typedoc.convert());
     const text = readFileSync(join(folder, 'out/README.md'), 'utf8');
     // TypeDoc has no name for TensorFlow.js's module, nor for a parameter that is taken apart.
-    // Headings go below the page's own.
-    return text
-      .replaceAll('__module', 'Tf')
-      .replaceAll('__namedParameters', '_')
-      .replace(/^#{2,5} /gm, '#$&');
+    return text.replaceAll('__module', 'Tf').replaceAll('__namedParameters', '_');
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -56,7 +56,8 @@ function markdownOf(name, help) {
   const [usage, ...blocks] = options.split('\n\n');
   const parts = blocks.map((block) => {
     const [, title, lines] = /^(\S.*):\n( {2}[^]*)$/.exec(block) ?? [];
-    if (lines === undefined) return prose(block);
+    // Where lines break depends on the length of this machine's paths.
+    if (lines === undefined) return prose(block.replaceAll('\n', ' '));
     return title === 'Help' ? '' : tableOf(name, title, rowsOf(lines));
   });
   return [
