@@ -119,7 +119,7 @@ for (const part of parts) {
 }
 removeOthers(join(root, 'packages/shared/docs'), parts);
 
-const require = createRequire(join(root, 'packages/worker/package.json'));
+const require = createRequire(join(root, 'packages/coordinator/package.json'));
 const settings = { bundle: true, minify: true, target: 'es2023', logLevel: 'warning' };
 const folders = (name, folder) => [
   join(root, 'packages', name, 'src', folder),
@@ -141,7 +141,7 @@ copyFileSync(
 
 // What `coordinator export` puts beside a model. Of the other packages it uses what is
 // pure; the rest, and their packages, fall away.
-const [drawing, drawingOut] = folders('worker', 'drawing-page');
+const [drawing, drawingOut] = folders('coordinator', 'commands/exporting/page');
 const entryPoints = [
   ...['page.ts', 'page.css'].map((name) => ({ in: join(drawing, name), out: 'page' })),
   // What a recipe file imports as `lockstep`, there as in Node.

@@ -218,13 +218,10 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: '--top-k leaves out its last token',
-    file: 'packages/worker/src/compute/generation/choose-token.ts',
+    file: 'packages/models/src/inference/choose-token.ts',
     find: 'logits[token]! >= least',
     replace: 'logits[token]! > least',
-    shownBy: unit(
-      'worker/src/compute/generation/choose-token',
-      'top-p chooses among the fewest tokens',
-    ),
+    shownBy: unit('models/src/inference/choose-token', 'top-p chooses among the fewest tokens'),
   },
   {
     name: 'a better evaluation does not renew the patience',

@@ -313,8 +313,8 @@ export const suites: readonly Suite[] = [
     seconds: 95,
     tests: ['test/browser/'],
     covers: [
-      ...sources('coordinator', 'reporting/live reporting/page'),
-      ...sources('worker', 'drawing-page'),
+      ...sources('coordinator', 'commands/exporting/page reporting/live reporting/page'),
+      ...sources('models', 'inference'),
       ...sources('outputs', 'media music sound video'),
       ...sources('shared', 'pages'),
     ],

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe } from '@lockstep/models';
+import { builtInRecipe, createGrowingTexts, logitsOf, writeTexts } from '@lockstep/models';
 import { type Apply, givenMnist, type Tensor, textGenerator } from '@lockstep/shared';
 import { isOf, marks, vocabularyOf } from '../../packages/data/src/media/music/format.ts';
 import { drums, isPitched } from '../../packages/data/src/media/music/piece.ts';
@@ -15,9 +15,6 @@ import {
   situationOf,
   situationSizes,
 } from '../../packages/models/src/families/music/situation.ts';
-import { createGrowingTexts } from '../../packages/worker/src/compute/generation/growing-texts.ts';
-import { logitsOf } from '../../packages/worker/src/compute/generation/recipe-logits.ts';
-import { writeTexts } from '../../packages/worker/src/compute/generation/write-texts.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { inferencePass } from '../../packages/worker/src/networks/pass.ts';
 import { busyWeights, wasm } from './setup.ts';

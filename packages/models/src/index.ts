@@ -87,9 +87,28 @@ export { type CompiledModel, lossAndMetrics, type ScriptModel } from './recipes/
 export {
   allLayers,
   isOwnClass,
-  type Layer,
   layerSettings,
   type Weight,
   weightsInOrder,
 } from './recipes/layer-settings.ts';
 export { maximumRecipeBytes } from './recipes/recipe-modules.ts';
+export { chooseToken } from './inference/choose-token.ts';
+export {
+  composeAttention,
+  composeConvolution,
+  composeDense,
+  composeEmbedding,
+  composeGelu,
+  composeLayerNormalization,
+} from './inference/composed-layers.ts';
+export { createGrowingTexts } from './inference/growing-texts.ts';
+export { watchPositions } from './inference/kv-cache.ts';
+export { inputOf, type Layer } from './inference/layer.ts';
+export {
+  checkedTensor,
+  describeTensor,
+  logitsOf,
+  readAndDispose,
+  vocabularyOf,
+} from './inference/recipe-logits.ts';
+export { type NextLogits, writeTexts } from './inference/write-texts.ts';

@@ -1,5 +1,5 @@
 /**
- * GELU in its tanh form, x sigmoid(2u), and its gradient (the worker's `networks/layers.ts`). The
+ * GELU in its tanh form, x sigmoid(2u), and its gradient (`inference/composed-layers.ts`). The
  * rules of kernels.ts hold here too, but `count` is any.
  */
 import { exponential } from './exponential';

@@ -16,11 +16,11 @@ import {
 import {
   allLayers,
   isOwnClass,
-  type Layer,
   layerSettings,
   type Weight,
   weightsInOrder,
 } from './layer-settings.ts';
+import type { Layer } from '../inference/layer.ts';
 
 type CompileArgs = Parameters<LayersModel['compile']>[0];
 type MetricFunction = (target: Tensor, output: Tensor) => Tensor;

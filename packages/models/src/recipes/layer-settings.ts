@@ -3,8 +3,8 @@
  * worker builds. `fit` compares the two, since a layer's `getConfig` may leave settings out.
  */
 import type { LayersModel, Tensor } from '@lockstep/shared';
+import type { Layer } from '../inference/layer.ts';
 
-export type Layer = LayersModel['layers'][number];
 /** A weight of a layer, with the variable that TF.js keeps private. */
 export type Weight = Omit<LayersModel['weights'][number], 'val'> & {
   readonly val: Tensor & { trainable: boolean; assign(value: Tensor): void };

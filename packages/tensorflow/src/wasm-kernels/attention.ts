@@ -1,6 +1,6 @@
 /**
- * Causal attention and its gradient (`shared/assembly/attention.ts`) for `networks/layers.ts` in
- * the worker. TF.js lacks them.
+ * Causal attention and its gradient (`shared/assembly/attention.ts`) for `composed-layers.ts` in
+ * the models. TF.js lacks them.
  */
 import type { Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';

@@ -5,7 +5,7 @@ import { countingKernels, onNumbers } from './arithmetic-on-bools.ts';
 import { type Inputs, replaceKernel } from './kernel-host.ts';
 
 export function repairElementwise(tf: Tf): void {
-  // TF.js has no such kernels; the worker's `networks/layers.ts` calls them.
+  // TF.js has no such kernels; `inference/composed-layers.ts` of the models calls them.
   replaceKernel(tf, 'Gelu', (host, { x }: Inputs<'x'>) => {
     const result = host.allocate(x.shape);
     host.kernels.gelu(host.address(result), host.address(x), elementCount(x.shape));

@@ -27,6 +27,7 @@ import {
   streams,
   textGenerator,
 } from '@lockstep/shared';
+import { vocabularyOf } from '@lockstep/models';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { drawsInInference } from '../networks/seeded-random.ts';
 import { sourceLineOf, subjectOf } from '../networks/subjects.ts';
@@ -39,7 +40,6 @@ import type { Stats, Rows } from './tensors.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
 import { drawingInputs, fixedRows, fixedSamples, seed, unitSamples } from './fixed-rows.ts';
 import type { DrawNoise } from './phase-pass.ts';
-import { vocabularyOf } from './generation/recipe-logits.ts';
 import { areMeansOfShards, type MeansOf } from './shard-means.ts';
 
 /**

@@ -10,10 +10,10 @@ import {
   stepName,
 } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
+import { describeTensor } from '@lockstep/models';
 import type { Network, Weights } from '../networks/networks.ts';
 import type { Pass } from '../networks/pass.ts';
 import { subjectOf } from '../networks/subjects.ts';
-import { nameOf } from './generation/recipe-logits.ts';
 import { withWeight } from './tensors.ts';
 
 export type Networks = Readonly<Record<string, Network>>;
@@ -185,6 +185,6 @@ export function runGenerate(
   const what = pictureInput(recipe) === undefined ? 'numbers' : 'images';
   throw new LockstepError(
     'recipe-invalid',
-    `Recipe '${recipe.name}': ${source === undefined ? 'generate' : 'edit'} must return float32 ${what} of shape [${wanted.join(', ')}], not ${nameOf(tf, found)}.`,
+    `Recipe '${recipe.name}': ${source === undefined ? 'generate' : 'edit'} must return float32 ${what} of shape [${wanted.join(', ')}], not ${describeTensor(tf, found)}.`,
   );
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { causalAttention, type Tensor } from '@lockstep/shared';
+import { composeAttention } from '@lockstep/models';
 import {
   type Computation,
   evaluate,
@@ -9,7 +10,6 @@ import {
   referenceTf,
 } from '../../../tensorflow/src/backends/testing/evaluate.ts';
 import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
-import { composeAttention } from './layers.ts';
 
 const tf = await referenceTf();
 

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
+import { composeGelu } from '@lockstep/models';
 import {
   evaluate,
   outcomeDifference,
   referenceTf,
 } from '../../../tensorflow/src/backends/testing/evaluate.ts';
 import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
-import { composeGelu } from './layers.ts';
 
 const tf = await referenceTf();
 const plain = tf.layers.activation({ activation: 'gelu_new' });

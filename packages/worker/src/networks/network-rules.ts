@@ -5,9 +5,9 @@
  * draws other random numbers than those of `seeded-random.ts`.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
+import type { Layer } from '@lockstep/models';
 import { isBatchNormalization } from './batch-normalization.ts';
 import { isAutomaticName } from './topology.ts';
-import type { Layer } from './layer.ts';
 
 type Refuse = (problem: string) => never;
 

@@ -16,13 +16,6 @@ import type {
   Tf,
 } from '@lockstep/shared';
 import { elementCount, LockstepError, newestArithmetic } from '@lockstep/shared';
-import { sourceLineOf, subjectOf } from './subjects.ts';
-import {
-  isBatchNormalization,
-  type LayerVariable,
-  type MovingStatistic,
-  reportMoments,
-} from './batch-normalization.ts';
 import {
   composeAttention,
   composeConvolution,
@@ -30,15 +23,22 @@ import {
   composeEmbedding,
   composeGelu,
   composeLayerNormalization,
-} from './layers.ts';
+  type Layer,
+  watchPositions,
+} from '@lockstep/models';
+import {
+  isBatchNormalization,
+  type LayerVariable,
+  type MovingStatistic,
+  reportMoments,
+} from './batch-normalization.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
-import type { Layer } from './layer.ts';
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
 import { mayCallRandom, withNoiseOf, withSeededRandom } from './seeded-random.ts';
 import { divided, kernelsOf, vectorOf } from './spectral-normalization.ts';
-import { watchPositions } from './kv-cache.ts';
+import { sourceLineOf, subjectOf } from './subjects.ts';
 import { exportedFields, topologyOf } from './topology.ts';
 import { forgetSettings, notingSettings, settingsOf } from './weight-settings.ts';
 
@@ -186,7 +186,7 @@ async function buildModel(tf: Tf, recipe: Recipe, name: string, where: string) {
   return [model, given] as const;
 }
 
-/** Has a layer compute in the way of this version of the arithmetic (`layers.ts`). */
+/** Has a layer compute in the way of this version of the arithmetic (`composed-layers.ts`). */
 function composeLayer(tf: Tf, layer: Layer, arithmetic: number, isPrivate: boolean): void {
   composeConvolution(tf, layer);
   composeAttention(tf, layer);

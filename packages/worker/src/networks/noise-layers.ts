@@ -4,7 +4,7 @@
  * is ignored: the run's seed decides.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { inputOf, type Layer } from './layer.ts';
+import { inputOf, type Layer } from '@lockstep/models';
 import type { Pass } from './pass.ts';
 
 /**

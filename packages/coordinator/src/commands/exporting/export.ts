@@ -28,7 +28,7 @@ import {
   writeFileAtomically,
 } from '@lockstep/shared';
 import { dtypes, recipeModules } from '@lockstep/models';
-import { workerFile } from '../../session/local-workers/worker-package.ts';
+import { packageFile } from '../../storage/disk/package-file.ts';
 import { exportNetwork, filesOf } from '../../storage/run/model-export.ts';
 import { type Export, exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';
 import { samplingTable } from '../trained/with-trained.ts';
@@ -169,9 +169,9 @@ async function writeExport(
     `${JSON.stringify(description, undefined, 2)}\n`,
   );
   if (bases.bases !== undefined && classifier.classifies === undefined) return { hasPage: false };
-  for (const name of copied)
-    await copy(workerFile('dist', 'drawing-page', name), join(directory, name));
-  await copy(workerFile('dist', 'drawing-page', 'page.html'), join(directory, 'index.html'));
+  const built = packageFile('dist/commands/exporting/page');
+  for (const name of copied) await copy(join(built, name), join(directory, name));
+  await copy(join(built, 'page.html'), join(directory, 'index.html'));
   return { hasPage: true };
 }
 

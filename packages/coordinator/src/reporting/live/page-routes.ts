@@ -1,19 +1,16 @@
 /** Routes of the live page: the page itself, its events, pictures and texts. */
 import { readFile, stat } from 'node:fs/promises';
-import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { playableTypes } from '@lockstep/outputs';
 import { sha256 } from '@lockstep/shared';
 import { type Answer, plain, type Routes } from '../http/routes.ts';
 import type { LiveFeed } from './live-feed.ts';
 import { gridFolders } from './run-files.ts';
 import type { RunView } from './run-view.ts';
+import { packageFile } from '../../storage/disk/package-file.ts';
 
-/** Folder where the build puts the live page, for sources and for compiled code. */
-const built = join(
-  dirname(createRequire(import.meta.url).resolve('@lockstep/coordinator/package.json')),
-  'dist/reporting/page',
-);
+/** Folder where the build puts the live page. */
+const built = packageFile('dist/reporting/page');
 const maximumShownBytes = 64 * 1024 * 1024;
 /**
  * HTTP headers that let browsers keep a file, for addresses that have a hash of the content, or the

@@ -13,12 +13,11 @@ import {
   type TextGenerationRequest,
 } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
+import { checkedTensor, chooseToken, readAndDispose, vocabularyOf } from '@lockstep/models';
 import { inferencePass } from '../../networks/pass.ts';
-import { chooseToken } from './choose-token.ts';
 import type { Compute, GenerateJob } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
-import { checked, read, vocabularyOf } from './recipe-logits.ts';
 
 /**
  * The most texts, and the most tokens of each prompt, that are computed at once. They bound the
@@ -80,7 +79,7 @@ function stepOf(context: ComputeContext): Step {
     };
     const found = decodeOf(context).step({ ...inputs, cache: Object.values(cache) });
     return [
-      checked(tf, recipe, 'generate.decode: logits', found.logits, [
+      checkedTensor(tf, recipe, 'generate.decode: logits', found.logits, [
         tokens!.shape[0],
         vocabularyOf(recipe),
       ]),
@@ -151,7 +150,7 @@ async function* decode(
     });
     tf.dispose(cache);
     cache = updated;
-    return read(logits!);
+    return readAndDispose(logits!);
   };
   try {
     let logits!: Float32Array;

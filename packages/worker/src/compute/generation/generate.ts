@@ -15,14 +15,20 @@ import {
   streams,
   textGenerator,
 } from '@lockstep/shared';
+import {
+  checkedTensor,
+  createGrowingTexts,
+  logitsOf,
+  type NextLogits,
+  readAndDispose,
+  vocabularyOf,
+  writeTexts,
+} from '@lockstep/models';
 import { inferencePass } from '../../networks/pass.ts';
 import type { Compute } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
-import { createGrowingTexts } from './growing-texts.ts';
-import { checked, logitsOf, read, vocabularyOf } from './recipe-logits.ts';
 import { dataRows, drawInputs } from '../rows.ts';
-import { type NextLogits, writeTexts } from './write-texts.ts';
 
 /**
  * Creates the function that generates pictures. The recipe's `generate` gets whole grids, one at a
@@ -210,7 +216,7 @@ export function createLogits({
       const given = tf.tensor2d(tokens, [count, tokens.length / count], 'int32');
       return logitsOf(tf, recipe, applyAll(networks, weights, inferencePass), given);
     });
-    return read(found);
+    return readAndDispose(found);
   };
 }
 
@@ -265,7 +271,10 @@ function describedBy(
   const { tf } = context;
   const { outputs, features, classes } = recipe.describe!;
   const found = outputs(context) as Partial<ReturnType<typeof outputs>> | undefined;
-  const described = checked(tf, recipe, 'describe: features', found?.features, [rows, features]);
-  const logits = checked(tf, recipe, 'describe: logits', found?.logits, [rows, classes]);
+  const described = checkedTensor(tf, recipe, 'describe: features', found?.features, [
+    rows,
+    features,
+  ]);
+  const logits = checkedTensor(tf, recipe, 'describe: logits', found?.logits, [rows, classes]);
   return tf.concat([described, tf.softmax(logits)], 1);
 }

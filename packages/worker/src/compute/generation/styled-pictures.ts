@@ -19,10 +19,10 @@ import {
   type Styling,
   unblended,
 } from '@lockstep/shared';
+import { checkedTensor } from '@lockstep/models';
 import type { GenerateJob } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe-functions.ts';
-import { checked } from './recipe-logits.ts';
 import { drawInputs } from '../rows.ts';
 import { createInputTensors, type Rows } from '../tensors.ts';
 
@@ -83,7 +83,9 @@ function createSources(
     const inputs = () => tensors(rows, count);
     const { styles } = await evaluator.infer(`map ${count}`, weights, inputs, (networks, given) => {
       const found = recipe.styles!.map({ tf, networks, ...given } as never);
-      return { styles: checked(tf, recipe, 'styles: map', found, [count, found?.shape?.[1] ?? 1]) };
+      return {
+        styles: checkedTensor(tf, recipe, 'styles: map', found, [count, found?.shape?.[1] ?? 1]),
+      };
     });
     return splitRows(styles!, count);
   };
@@ -143,7 +145,7 @@ async function synthesize(
     (networks, given) => {
       const found = recipe.styles!.synthesize({ tf, networks, ...given } as never);
       return {
-        images: checked(tf, recipe, 'styles: synthesize', found, [
+        images: checkedTensor(tf, recipe, 'styles: synthesize', found, [
           count,
           ...sampleInput(recipe)!.spec.shape,
         ]),

@@ -1,6 +1,6 @@
 /**
  * Keeps the inputs of attention at earlier positions of texts that grow, so that a further token
- * costs the work of one position (`compute/generation/growing-texts.ts`). The other layers listed
+ * costs the work of one position (`growing-texts.ts`). The other layers listed
  * here compute each position by itself. A network with any other layer needs whole texts.
  */
 import type { Tensor, Tf } from '@lockstep/shared';

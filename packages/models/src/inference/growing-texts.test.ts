@@ -9,10 +9,10 @@ import {
   type TextSpec,
   type Tf,
 } from '@lockstep/shared';
-import { gpt } from '@lockstep/models';
-import { loadWasm } from '../../../../tensorflow/src/backends/wasm.ts';
-import { buildNetworks } from '../../networks/networks.ts';
-import { inferencePass } from '../../networks/pass.ts';
+import { gpt } from '../index.ts';
+import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
+import { buildNetworks } from '../../../worker/src/networks/networks.ts';
+import { inferencePass } from '../../../worker/src/networks/pass.ts';
 import { createGrowingTexts } from './growing-texts.ts';
 import { logitsOf } from './recipe-logits.ts';
 

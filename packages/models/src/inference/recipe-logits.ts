@@ -25,7 +25,10 @@ export function logitsOf(
     string,
     string
   >);
-  return checked(tf, recipe, 'generate: logits', found, [...tokens.shape, vocabularyOf(recipe)]);
+  return checkedTensor(tf, recipe, 'generate: logits', found, [
+    ...tokens.shape,
+    vocabularyOf(recipe),
+  ]);
 }
 
 export function vocabularyOf(recipe: Recipe): number {
@@ -36,7 +39,7 @@ export function vocabularyOf(recipe: Recipe): number {
  * Returns `found` if it is a float32 tensor of this shape. Throws LockstepError('recipe-invalid')
  * otherwise.
  */
-export function checked(
+export function checkedTensor(
   tf: Tf,
   recipe: Recipe,
   what: string,
@@ -51,17 +54,17 @@ export function checked(
     return found;
   throw new LockstepError(
     'recipe-invalid',
-    `Recipe '${recipe.name}', ${what} must be float32 [${shape.join(', ')}], not ${nameOf(tf, found)}.`,
+    `Recipe '${recipe.name}', ${what} must be float32 [${shape.join(', ')}], not ${describeTensor(tf, found)}.`,
   );
 }
 
-export async function read(tensor: Tensor): Promise<Float32Array> {
+export async function readAndDispose(tensor: Tensor): Promise<Float32Array> {
   const values = await tensor.data<'float32'>();
   tensor.dispose();
   return values;
 }
 
 /** Describes a value in an error message: a tensor's type and shape, or 'no tensor'. */
-export function nameOf(tf: Tf, found: unknown): string {
+export function describeTensor(tf: Tf, found: unknown): string {
   return found instanceof tf.Tensor ? `${found.dtype} [${found.shape.join(', ')}]` : 'no tensor';
 }

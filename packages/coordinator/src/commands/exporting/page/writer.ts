@@ -5,10 +5,8 @@ import {
   textGenerator,
   type TextGenerationRequest,
 } from '@lockstep/shared';
+import { createGrowingTexts, logitsOf, writeTexts } from '@lockstep/models';
 import * as tf from '@tensorflow/tfjs';
-import { createGrowingTexts } from '../compute/generation/growing-texts.ts';
-import { logitsOf } from '../compute/generation/recipe-logits.ts';
-import { writeTexts } from '../compute/generation/write-texts.ts';
 import { withNetworks } from './model.ts';
 
 export interface Writer {

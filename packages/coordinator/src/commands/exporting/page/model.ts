@@ -18,8 +18,7 @@ import {
 import * as tf from '@tensorflow/tfjs';
 import { setWasmPaths } from '@tensorflow/tfjs-backend-wasm';
 import { repairKernels } from '@lockstep/tensorflow';
-import { composeAttention, composeLayerNormalization } from '../networks/layers.ts';
-import { watchPositions } from '../networks/kv-cache.ts';
+import { composeAttention, composeLayerNormalization, watchPositions } from '@lockstep/models';
 import type { Latent } from './latent.ts';
 import { drawStyledWith } from './styles.ts';
 

@@ -3,13 +3,13 @@
  *
  * A further token costs the work of one position, since `logits` of the recipe is cut where it
  * calls its network. The part before that call runs on the whole text. The network computes the new
- * position and remembers the others (`networks/kv-cache.ts`), and the part after the call runs on
+ * position and remembers the others (`kv-cache.ts`), and the part after the call runs on
  * the new position alone. A trial shows whether a recipe can be cut. If not, or when a text
  * outgrows the context, so that all its tokens move, whole texts are computed.
  */
 import type { Apply, Recipe, Tensor, Tf } from '@lockstep/shared';
-import { remembering, type TextMemory } from '../../networks/kv-cache.ts';
-import { logitsOf, read } from './recipe-logits.ts';
+import { remembering, type TextMemory } from './kv-cache.ts';
+import { logitsOf, readAndDispose } from './recipe-logits.ts';
 import type { NextLogits } from './write-texts.ts';
 
 type Networks = Readonly<Record<string, Apply>>;
@@ -66,11 +66,11 @@ export function createGrowingTexts(tf: Tf, recipe: Recipe, networksNow: () => Ne
     const position = Math.min(end, tried - 1);
     const tokens = part(tf, whole, 0, Math.min(whole.shape[1]!, tried));
     try {
-      const wanted = await read(tf.tidy(() => wholeTexts(tokens, position)));
+      const wanted = await readAndDispose(tf.tidy(() => wholeTexts(tokens, position)));
       tf.tidy(() => void newPositions(tokens, position - 1));
       return (
         memory.isComplete &&
-        isClose(await read(tf.tidy(() => newPositions(tokens, position))), wanted)
+        isClose(await readAndDispose(tf.tidy(() => newPositions(tokens, position))), wanted)
       );
     } catch {
       // The recipe takes whole texts only.
@@ -85,7 +85,7 @@ export function createGrowingTexts(tf: Tf, recipe: Recipe, networksNow: () => Ne
     const tokens = tf.tensor2d(values, [count, values.length / count], 'int32');
     try {
       if (position > 0) canBeCut ??= await tryCut(tokens, position);
-      return await read(
+      return await readAndDispose(
         tf.tidy(() => (canBeCut === true ? newPositions : wholeTexts)(tokens, position)),
       );
     } finally {
