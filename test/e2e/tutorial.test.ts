@@ -26,6 +26,8 @@ const programs: Readonly<Record<string, readonly string[]>> = {
   worker: [bins.worker],
 };
 const ports = '--bind tcp://127.0.0.1:0 --metrics-port 0';
+/** The tutorial's 300 steps take 40 s on two idle cores, and other tests run beside them. */
+const wholeRunMs = 600_000;
 const weightsOf = (program: Program): string | undefined =>
   /Weights \(SHA-256\): .*/.exec(program.output())?.[0];
 
@@ -42,9 +44,10 @@ async function openTutorial(t: TestContext) {
       .map((word) => (word.startsWith('examples/') ? join(root, word) : word));
     return launch(t, [process.execPath, ...programs[name!]!, ...args], {}, directory);
   };
-  const run = async (line: string): Promise<Program> => {
+  const run = async (line: string, timeoutMs?: number): Promise<Program> => {
     const program = start(line);
-    assert.equal((await within(program, 'its end', program.exited)).code, 0, program.output());
+    const { code } = await within(program, 'its end', program.exited, timeoutMs);
+    assert.equal(code, 0, program.output());
     return program;
   };
   return { page, commands, directory, start, run };
@@ -54,7 +57,7 @@ test('on wasm, the first run of the tutorial ends with the evaluation and the ha
   const { page, commands, run } = await openTutorial(t);
   const [data = '', , calm = ''] = commands;
   await run(data);
-  const output = (await run(`${calm} --backend wasm ${ports}`)).output();
+  const output = (await run(`${calm} --backend wasm ${ports}`, wholeRunMs)).output();
   const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
   assert.equal(shown.length, 2);
   for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);

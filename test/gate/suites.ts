@@ -375,6 +375,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/e2e/readme.test.ts': 820,
   'test/gpu/stand-in/recipes.test.ts': 495,
   'test/e2e/packages.test.ts': 185,
+  'test/e2e/tutorial.test.ts': 180,
   'test/browser/drawing-page.test.ts': 165,
   'test/gpu/stand-in/machines.test.ts': 160,
   'test/onnx/recipes.test.ts': 160,
