@@ -42,8 +42,21 @@ export async function apiReference() {
     await typedoc.generateOutputs(await typedoc.convert());
     const text = readFileSync(join(folder, 'out/README.md'), 'utf8');
     // TypeDoc has no name for TensorFlow.js's module, nor for a parameter that is taken apart.
-    return text.replaceAll('__module', 'Tf').replaceAll('__namedParameters', '_');
+    return linkToHeadings(text.replaceAll('__module', 'Tf').replaceAll('__namedParameters', '_'));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
+}
+
+/**
+ * Points links at the headings of exports, and unlinks properties. TypeDoc numbers its anchors with
+ * those of properties among them, which neither GitHub nor the site does.
+ */
+function linkToHeadings(text) {
+  const exported = new Set(text.match(/(?<=^### )\w+/gm));
+  return text
+    .replace(/<a id="[^"]*"><\/a> ?/g, '')
+    .replace(/\[(`?(\w+)`?)\]\(#[^)]*\)/g, (_, label, name) =>
+      exported.has(name) ? `[${label}](#${name.toLowerCase()})` : label,
+    );
 }
