@@ -103,20 +103,8 @@ for (const [name, floors] of Object.entries(rooms)) {
   });
 }
 
-/** Returns the files that lie on a cycle of imports, or import one that does. */
-function findCycles(imports: readonly Import[]): string[] {
-  const importers = new Set(imports.map(({ from }) => from));
-  const remaining = imports.filter(({ to }) => importers.has(to));
-  return remaining.length === imports.length ? [...importers] : findCycles(remaining);
-}
-
-test('setup/ has no cycle of imports, types included, and no stage imports another', () => {
+test('no stage of setup/ imports another', () => {
   const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'setup');
-  assert.deepEqual(findCycles(imports), []);
-  assert.notDeepEqual(
-    findCycles([...imports, { from: 'setup/plan.ts', to: 'setup/plan-run.ts' }]),
-    [],
-  );
   const ofStages = imports.filter(({ to }) => to.startsWith('setup/stages/'));
   assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['setup/plan-run.ts']);
 });

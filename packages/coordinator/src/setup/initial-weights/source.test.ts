@@ -17,7 +17,7 @@ test('config.json gets an absolute path, with the name of the network in front',
 });
 
 test('runs, adapters, layers models and published models are told apart', async (t) => {
-  const folder = await scratchDirectory(t);
+  const folder = scratchDirectory(t);
   for (const name of ['run/checkpoints', 'adapter', 'layers', 'published'])
     await mkdir(join(folder, name), { recursive: true });
   const lora = {
