@@ -71,17 +71,15 @@ export { largestBatch, type Privacy, privacySchema } from './protocol/privacy.ts
 export { type Coordinates, type Distribution, normalsOf } from './numbers/kernels/noise.ts';
 export {
   flagOf,
-  fromReason,
   type MessagePart,
   msg,
   option,
   type OptionSyntax,
   type OptionValues,
   printed,
-  type Reason,
-  toReason,
   UserMessage,
 } from './program/user-message.ts';
+export { fromReason, type Reason, toReason } from './program/reason.ts';
 export { memoryError } from './program/memory.ts';
 export { errorTable, isErrorCode, LockstepError } from './program/errors.ts';
 export {

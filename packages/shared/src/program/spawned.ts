@@ -1,5 +1,5 @@
 import { errorCodes, type LockstepError } from './errors.ts';
-import { messageParts, toReason } from './user-message.ts';
+import { messageParts, toReason } from './reason.ts';
 import { z } from 'zod';
 
 const failure = z.object({

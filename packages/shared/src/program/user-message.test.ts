@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { LockstepError } from './errors.ts';
-import { fromReason, msg, option, type OptionSyntax, toReason } from './user-message.ts';
+import { msg, option, type OptionSyntax } from './user-message.ts';
+import { fromReason, toReason } from './reason.ts';
 
 const asJson = {
   name: (name) => `"${name}"`,

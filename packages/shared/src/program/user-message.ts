@@ -2,19 +2,9 @@
  * Messages that name options. The options stay data until a message is printed, so that the command
  * line says `--backend wasm`, and `fit` says `lockstep: { backend: 'wasm' }`.
  */
-import { z } from 'zod';
-
-const optionName = z.string().max(64);
-const messagePart = z.union([
-  z.string().max(4000),
-  z.object({ option: optionName }),
-  z.object({ options: z.record(optionName, z.union([z.string().max(4000), z.number()])) }),
-]);
-/** The parts of a message, as they travel between processes. */
-export const messageParts = z.array(messagePart).max(100).readonly();
 
 /** Text, the name of an option, or options with their values. Names are in camel case. */
-export type MessagePart = z.infer<typeof messagePart>;
+export type MessagePart = string | { readonly option: string } | { readonly options: OptionValues };
 export type OptionValues = Readonly<Record<string, string | number>>;
 
 /** How a program's users write options. */
@@ -75,23 +65,3 @@ export function msg(
 
 export const printed = (message: UserMessage | string, syntax?: OptionSyntax): string =>
   typeof message === 'string' ? message : message.print(syntax);
-
-/** A message as plain data: its text for the command line, and its parts if it names options. */
-export interface Reason {
-  readonly reason: string;
-  readonly parts?: readonly MessagePart[] | undefined;
-}
-
-export function toReason(message: UserMessage | string): Reason {
-  const reason = printed(message);
-  const hasOptions =
-    message instanceof UserMessage && message.parts.some((part) => typeof part !== 'string');
-  // Parts that are too long to travel are left out.
-  return hasOptions && messageParts.safeParse(message.parts).success
-    ? { reason, parts: message.parts }
-    : { reason };
-}
-
-export function fromReason({ reason, parts }: Reason): UserMessage {
-  return new UserMessage(parts ?? [reason]);
-}

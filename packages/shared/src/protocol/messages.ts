@@ -7,7 +7,7 @@
  * WELCOME's `dataSpec` have a frame of their own) and the frames that its `payload` describes.
  */
 import { z } from 'zod';
-import { messageParts } from '../program/user-message.ts';
+import { messageParts } from '../program/reason.ts';
 import { manifestSchema } from '../numbers/tensor/manifest.ts';
 import { carrierNames, sharedSlot } from './carrier/payload.ts';
 import { loan, model, recall, received, report, round, stopped } from './loan-messages.ts';
