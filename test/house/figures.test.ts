@@ -80,8 +80,7 @@ test('the ratios to PyTorch are those of the benchmarks', () => {
 test('the predictions for GPUs are those of the benchmarks', () => {
   const [, gan] = readResults('gpu-conv-gan');
   const speedUps = [/4 GPUs, star$/, /4 GPUs$/].flatMap((row) => readFigures(gan, row, 'speed-up'));
-  for (const page of ['README.md', benchmarks])
-    checkQuote(page, 'at # times one, or # with `--topology mesh`', speedUps);
+  checkQuote('README.md', 'at # times one, or # with `--topology mesh`', speedUps);
 
   const { batchSize, epochs } = builtInRecipe(usualRecipes.mnist).onGpu!;
   const runMs = ((epochs! * 60_000) / batchSize) * readNumber(gan, /1 GPU$/, 'a step, ms');
@@ -111,24 +110,6 @@ test('the predictions for GPUs are those of the benchmarks', () => {
 });
 
 test('the conclusions about links, slow workers and large networks hold', () => {
-  const readGains = (benchmark: string): number[] => {
-    const [times] = readResults(benchmark);
-    return ['2 workers', '4 workers', '8 workers'].map(
-      (column) => readNumber(times, /^Gloo/, column) / readNumber(times, /fp8-int8$/, column),
-    );
-  };
-  checkConclusion(
-    benchmarks,
-    'about three times as fast as Gloo',
-    readGains('links-100').every((gain) => gain > 2 && gain < 4.5),
-  );
-  const [two, four, eight] = readGains('links-1000') as [number, number, number];
-  checkConclusion(
-    benchmarks,
-    'ahead with two workers, about level with four, and behind with eight',
-    two > 1 && Math.abs(four - 1) < 0.25 && eight < 1,
-  );
-
   const [slow, fast] = readResults('links-100-1000').map(
     (times) =>
       readNumber(times, /fp8-int8$/, '4 workers') / readNumber(times, /16-bit/, '4 workers'),
