@@ -2,7 +2,7 @@
  * Runs that older versions of Lockstep began are opened by this one: continued bit for bit, watched
  * and exported. `test/fixtures/stored-runs/` was written by commits 123d43d (`format-1`,
  * `built-in-1`, `importing`) and b20d9cc (`format-2`, `built-in-2`), both called 0.1.0,
- * and e3ac3779 (`sample-files`).
+ * e3ac3779 (`sample-files`) and 6db39ff6 (`before-specs`).
  */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -100,6 +100,36 @@ for (const kind of ['images', 'sound', 'music', 'video'])
       args: ['--resume', ...sources, '--steps', '6'],
     });
     assert.deepEqual(await figuresOf(run), (await json(files, 'expected.json'))[kind]);
+  });
+
+/** The recipe and the data of each run of 0.9.0. Those of sample files are in data.zip. */
+const beforeSpecs: Readonly<Record<string, readonly [recipe: string, data?: string]>> = {
+  images: ['sample-files/images.mjs'],
+  sound: ['sample-files/sound.mjs'],
+  music: ['sample-files/music.mjs'],
+  video: ['sample-files/video.mjs'],
+  arrays: ['sample-files/images.mjs', 'data'],
+  text: ['sample-files/text.mjs', 'before-specs/texts'],
+  table: ['sample-files/table.mjs', 'table.csv'],
+};
+
+for (const [kind, [recipe, data]] of Object.entries(beforeSpecs))
+  test(`a run of 0.9.0 on ${kind} gets a spec, and follows it to its own weights`, async (t) => {
+    const place = await temporaryDirectory(t);
+    cacheIn(t, place);
+    await writeFiles(place, unzipSync(await readFile(join(stored, 'sample-files/data.zip'))));
+    const path = data === undefined ? join(place, kind) : join(stored, data);
+    const directory = await copyOf(t, `before-specs/${kind}`);
+    const resume = (steps: string) =>
+      trainHere(t, {
+        directory,
+        args: ['--resume', '--recipe', join(stored, recipe), '--data', path, '--steps', steps],
+      });
+    await (await resume('4')).completed();
+    const { about } = await json(directory, 'config.json');
+    assert.equal((about as { data: { format?: number } }).data.format, 2);
+    const expected = await json(stored, 'before-specs/expected.json');
+    assert.deepEqual(await figuresOf(await resume('6')), expected[kind]);
   });
 
 test('a run goes on with a recipe whose line ends have become those of Windows', async (t) => {

@@ -1,9 +1,10 @@
 /**
  * Before the first step, each folder of the data is listed once, and the plan that this gives is
- * all that a reader needs.
+ * all that a reader needs. A resume follows the stored spec, and calls no guess.
  */
 import assert from 'node:assert/strict';
 import fs from 'node:fs/promises';
+import { Session } from 'node:inspector/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join, relative } from 'node:path';
 import { test, type TestContext } from 'node:test';
@@ -12,7 +13,9 @@ import { PNG } from 'pngjs';
 import { type DataPlan, loadDataset } from '@lockstep/data';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
+import { buildConfigFile } from '../../packages/coordinator/src/setup/config-file.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
+import { readRunMetadata } from '../../packages/coordinator/src/setup/run-metadata.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { temporaryDirectory } from './harness.ts';
 import { cacheIn } from './here.ts';
@@ -101,4 +104,49 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
       [prepared.dataset.sha256, true, []],
     );
     for (const dataset of [training, heldOut]) dataset.close();
+  });
+
+/** Runs `work`, and names the functions that it has called to infer, guess or upgrade. */
+async function guessesIn<T>(work: () => Promise<T>): Promise<[result: T, guesses: string[]]> {
+  const session = new Session();
+  session.connect();
+  try {
+    await session.post('Profiler.enable');
+    await session.post('Profiler.startPreciseCoverage', { callCount: true });
+    // Taking the counts resets them.
+    await session.post('Profiler.takePreciseCoverage');
+    const result = await work();
+    const scripts = (await session.post('Profiler.takePreciseCoverage')).result;
+    const called = scripts
+      .flatMap(({ functions }) => functions)
+      .filter(({ ranges }) => ranges[0]!.count > 0)
+      .map(({ functionName }) => functionName);
+    return [result, called.filter((name) => /^(infer|guess|upgrade)[A-Z]/.test(name))];
+  } finally {
+    session.disconnect();
+  }
+}
+
+for (const [kind, [files, ...flags]] of Object.entries(kinds))
+  test(`${kind}: a resume calls no guess`, async (t) => {
+    const folder = await temporaryDirectory(t);
+    const data = join(folder, 'data');
+    cacheIn(t, folder);
+    await writeFiles(data, files);
+    const small = ['--batch-size', '2', '--shards', '1', '--steps', '1'];
+    const typed = await parseCommandLine(['--data', data, ...small, ...flags]);
+    const options = resolveOptions(typed, undefined);
+    const context = { devices: 'cpu', log: () => {} } as const;
+    const [begun, atFirst] = await guessesIn(() => planRun(options, context));
+    await begun.close();
+    assert.ok(atFirst.includes('inferSpec'), 'a new run is seen to guess');
+
+    const identity = { runId: 'run', initialSha256: undefined };
+    const config = JSON.parse(JSON.stringify(buildConfigFile(options, begun, identity)));
+    const stored = readRunMetadata(config);
+    const [resumed, again] = await guessesIn(() =>
+      planRun({ ...options, ...config }, { ...context, stored }),
+    );
+    await resumed.close();
+    assert.deepEqual([again, resumed.dataset.sha256], [[], begun.dataset.sha256]);
   });

@@ -107,15 +107,11 @@ test('the captions that are chosen depend neither on a resume nor on who reads t
   const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '6'] });
   assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
 
-  const run = await startRun(t, { args: [...args, '--steps', '6', '--workers', '2'] });
-  await startWorker(t, run, [
-    '--data',
-    data,
-    '--run-config',
-    join(directory, 'config.json'),
-    '--recipe',
-    join(place, 'words.mjs'),
-  ]);
+  const run = await startRun(t, { args: [...args, '--steps', '6', '--workers', '3'] });
+  // The first worker knows of the labels and captions only from the coordinator.
+  await startWorker(t, run, ['--data', data, '--recipe', join(place, 'words.mjs')]);
+  const withConfig = ['--data', data, '--run-config', join(directory, 'config.json')];
+  await startWorker(t, run, [...withConfig, '--recipe', join(place, 'words.mjs')]);
   await startWorker(t, run, ['--recipe', join(place, 'words.mjs')]);
   assert.deepEqual((await run.completed()).weightsSha256, weightsSha256);
 });

@@ -109,6 +109,40 @@ test('no stage of setup/ imports another', () => {
   assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['setup/plan-run.ts']);
 });
 
+test('data has no cycle of imports, types included', () => {
+  assert.deepEqual(findCycles(importsOf('data')), []);
+});
+
+const isGuess = (file: string): boolean => /(^|\/)infer-[^/]+$/.test(file);
+const isLegacy = (file: string): boolean => roomOf(file) === 'legacy';
+
+/** The readers that meet files of which no spec knows, and so have their dialect guessed. */
+const readersOfNewFiles = [
+  // The rows for which `predict` answers.
+  'loading/new-samples.ts',
+  // The tables beside images and media.
+  'layouts/annotation-rows.ts',
+];
+
+/** Imports by which a reader reaches a guess, or anything but an entry a former release's rule. */
+const guessesReached = (imports: readonly Import[]): Import[] =>
+  imports.filter(({ from, to }) => {
+    if (isEntry(from) || isLegacy(from)) return false;
+    const mayGuess = isGuess(from) || (readersOfNewFiles.includes(from) && roomOf(to) === 'tables');
+    return isLegacy(to) || (isGuess(to) && !mayGuess);
+  });
+
+test("no reader of data imports a guess or a former release's rule", () => {
+  const imports = importsOf('data');
+  assert.ok(imports.filter(({ to }) => isGuess(to)).length > 20, 'guesses were found');
+  assert.equal(shown(guessesReached(imports)), '');
+  const wrong = [
+    { from: 'layouts/layout.ts', to: 'layouts/infer-labels.ts' },
+    { from: 'layouts/infer-labels.ts', to: 'legacy/stored-data.ts' },
+  ];
+  assert.deepEqual(guessesReached(wrong), wrong);
+});
+
 test('an import that runs upwards is found, and named', () => {
   const imports = [
     { from: 'a/x.ts', to: 'b/x.ts' },

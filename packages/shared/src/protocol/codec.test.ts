@@ -357,3 +357,13 @@ describe('codec', () => {
     );
   });
 });
+
+test("the spec of a run's data may be longer than a header, and takes a frame only if it is there", () => {
+  const welcome = { ...examples.welcome, dataSpec: 'x'.repeat(2 * maximumHeaderBytes) };
+  assert.deepEqual(decode(toWorker, cut(encode(welcome))), {
+    ok: true,
+    message: welcome,
+    frames: [],
+  });
+  assert.equal(encode(examples.welcome).length, 1);
+});

@@ -79,7 +79,7 @@ export const optionTable = {
   },
   runConfig: {
     describe:
-      "With --data: the run's config.json, which says how to read it, in place of the coordinator's options",
+      "With --data: the run's config.json, in place of the options above. Rarely needed: the coordinator says how the data is read",
     check: filePath,
   },
   name: {

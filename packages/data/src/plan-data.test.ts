@@ -1,0 +1,60 @@
+import assert from 'node:assert/strict';
+import { rename } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { zipSync } from 'fflate';
+import { fromStored } from './legacy/stored-data.ts';
+import { datasetSpecSchema } from './loading/spec.ts';
+import { createFolders, numbered, storedBy } from './loading/testing.ts';
+import { loadDataset } from './plan-data.ts';
+import { npy } from './testing.ts';
+
+const folder = await createFolders();
+const points = npy('<f4', [2, 2], Float32Array.of(1, 2, 3, 4));
+
+test('a spec names many texts by a pattern, and gives the same files after they have moved', async () => {
+  const names = numbered(250, (at) => [`books/train-${at}.txt`, `books/test-${at}.txt`]);
+  const path = await folder(Object.fromEntries(names.map((name) => [name, `This is ${name}\n`])));
+  const stored = await storedBy({ path, split: 'train' });
+  assert.ok(JSON.stringify(stored.spec!.files).length < 1500);
+  const before = await loadDataset({ path, split: 'train' });
+  await rename(path, `${path}-moved`);
+  const after = await loadDataset({ path: `${path}-moved`, split: 'train', stored });
+  assert.deepEqual([after.paths!.length, after.computeSha256()], [250, before.computeSha256()]);
+});
+
+test('files that have other names than in the spec are searched, and the log says so', async () => {
+  const packed = await folder({ 'all.zip': zipSync({ 'download/x.npy': points }) });
+  const stored = await storedBy({ path: packed, split: 'train', fields: 'point=x' });
+  const sentences: string[] = [];
+  const open = (path: string) =>
+    loadDataset({ path, split: 'train', stored }, { say: (each) => void sentences.push(each) });
+  const original = await open(packed);
+  assert.deepEqual(sentences, []);
+  const unpacked = await open(await folder({ 'x.npy': points }));
+  assert.match(sentences.join(), /have other names than those of the run/);
+  assert.deepEqual(
+    [unpacked.fields[0]!.name, unpacked.computeSha256()],
+    ['point', original.computeSha256()],
+  );
+});
+
+test('a spec can neither name files outside --data, nor run a module that lies in it', async () => {
+  const path = await folder({ 'x.npy': points });
+  const { spec } = await storedBy({ path, split: 'train' });
+  assert.ok(spec?.files.kind === 'splits');
+  const { files } = spec;
+  const isValid = (change: object): boolean =>
+    datasetSpecSchema.safeParse({
+      ...spec,
+      files: { ...files, train: { ...files.train, ...change } },
+    }).success;
+  const changes = [{}, { names: [join('..', 'x.npy')] }, { format: 'module', names: ['x.mjs'] }];
+  assert.deepEqual(changes.map(isValid), [true, false, false]);
+});
+
+test('a format of about.data that is not known is refused', () => {
+  assert.throws(() => fromStored({ data: { format: 3, decisions: [] } }), {
+    code: 'config-invalid',
+  });
+});
