@@ -89,15 +89,7 @@ export function readNpyHeader(file: DataFile): NpyHeader {
     return fail('its header does not say shape and order');
   if (order === 'True') fail('it is in Fortran order. Save numpy.ascontiguousarray(x)');
 
-  const shape = dimensions.split(',').flatMap((each) => (each.trim() === '' ? [] : [Number(each)]));
-  const shown = `its shape ${shape.join(' x ')}`;
-  const [count, ...rest] = shape;
-  if (count === undefined)
-    return fail('it is a single number, without a first dimension that counts samples', NoSamples);
-  if (shape.includes(0)) fail(`${shown} is empty`);
-  if (count >= 2 ** 32 || !Number.isSafeInteger(8 * elementCount(shape)))
-    fail(`${shown} is larger than any disk`);
-
+  const shape = shapeOf(dimensions, fail);
   const type =
     /^[<>|=]/.test(descr) && Object.hasOwn(types, descr.slice(1))
       ? types[descr.slice(1)]
@@ -112,7 +104,7 @@ export function readNpyHeader(file: DataFile): NpyHeader {
   const found = size - offset;
   if (found !== wanted)
     fail(
-      `${shown} needs ${wanted} bytes after the header, found ${found}${found < wanted ? ': it is truncated' : ''}`,
+      `its shape ${shape.join(' x ')} needs ${wanted} bytes after the header, found ${found}${found < wanted ? ': it is truncated' : ''}`,
     );
   const isLittle = !descr.startsWith('>');
   const needsNoConversion = isNative === true && (isLittle || bytes === 1);
@@ -120,12 +112,28 @@ export function readNpyHeader(file: DataFile): NpyHeader {
     ? undefined
     : { bytes, get: (view: DataView, at: number) => get(view, at, isLittle) };
   return {
-    shape: [count, ...rest],
+    shape,
     dtype,
     isBoolean: descr.endsWith('b1') || undefined,
     storedAs,
     offset,
   };
+}
+
+/** Parses and checks the dimensions in a header: `60000, 28, 28`. */
+function shapeOf(
+  dimensions: string,
+  fail: (problem: string, Refusal?: typeof LockstepError) => never,
+): NpyHeader['shape'] {
+  const shape = dimensions.split(',').flatMap((each) => (each.trim() === '' ? [] : [Number(each)]));
+  const shown = `its shape ${shape.join(' x ')}`;
+  const [count, ...rest] = shape;
+  if (count === undefined)
+    return fail('it is a single number, without a first dimension that counts samples', NoSamples);
+  if (shape.includes(0)) fail(`${shown} is empty`);
+  if (count >= 2 ** 32 || !Number.isSafeInteger(8 * elementCount(shape)))
+    fail(`${shown} is larger than any disk`);
+  return [count, ...rest];
 }
 
 /** Reads the text of a .npy file's header, and the offset of the elements after it. */

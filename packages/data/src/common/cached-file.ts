@@ -58,40 +58,18 @@ export function createWriter(
   what: string,
   memoryBytes = maximumResidentBytes,
 ): CacheWriter {
-  const unfinished = `${path}.${process.pid}`;
+  const file = createUnfinishedFile(path);
   let memory = new Uint8Array(Math.min(memoryBytes, blockBytes));
   /** The number of bytes in the file, and of those in memory, which follow them. */
   let written = 0;
   let used = 0;
-  /**
-   * The unfinished file stays open: if someone removes it, appending by its name would begin
-   * another one without the first bytes.
-   */
-  let descriptor: number | undefined;
-  const close = (): void => {
-    if (descriptor !== undefined) closeSync(descriptor);
-    descriptor = undefined;
-  };
-  const discard = (): void => {
-    close();
-    rmSync(unfinished, { force: true });
-  };
   const writeOut = (isLast: boolean): void => {
-    if (descriptor === undefined) {
-      makeCacheFolder(dirname(path));
-      removeOld(dirname(path));
-      descriptor = openSync(unfinished, 'w');
-    }
-    for (let at = 0; at < used;) at += writeSync(descriptor, memory, at, used - at, written + at);
+    file.write(memory.subarray(0, used), written);
     written += used;
-    if (!isLast) return;
-    ftruncateSync(descriptor, written);
-    fsyncSync(descriptor);
-    close();
-    renameSync(unfinished, path);
+    if (isLast) file.finish(written);
   };
   const makeRoom = (): void => {
-    if (descriptor === undefined && memory.length < memoryBytes) {
+    if (!file.isOpen() && memory.length < memoryBytes) {
       const larger = new Uint8Array(Math.min(memoryBytes, 2 * memory.length));
       larger.set(memory);
       memory = larger;
@@ -116,18 +94,61 @@ export function createWriter(
       used = Math.max(0, used - count);
     },
     end(isCached) {
-      if (descriptor !== undefined) {
+      if (file.isOpen()) {
         onDisk(path, what, () => writeOut(true));
         return undefined;
       }
       try {
         if (isCached) writeOut(true);
       } catch {
-        discard();
+        file.discard();
       }
       return memory.slice(0, used);
     },
-    discard,
+    discard: file.discard,
+  };
+}
+
+interface UnfinishedFile {
+  readonly isOpen: () => boolean;
+  readonly write: (bytes: Uint8Array, position: number) => void;
+  /** Cuts the file to `size` bytes, and gives it its name. */
+  readonly finish: (size: number) => void;
+  readonly discard: () => void;
+}
+
+/**
+ * A file that is created by its first write, and appears at `path` when it is whole. It stays open:
+ * if someone removes it, appending by its name would begin another one without the first bytes.
+ */
+function createUnfinishedFile(path: string): UnfinishedFile {
+  const unfinished = `${path}.${process.pid}`;
+  let descriptor: number | undefined;
+  const close = (): void => {
+    if (descriptor !== undefined) closeSync(descriptor);
+    descriptor = undefined;
+  };
+  return {
+    isOpen: () => descriptor !== undefined,
+    write(bytes, position) {
+      if (descriptor === undefined) {
+        makeCacheFolder(dirname(path));
+        removeOld(dirname(path));
+        descriptor = openSync(unfinished, 'w');
+      }
+      for (let at = 0; at < bytes.length;)
+        at += writeSync(descriptor, bytes, at, bytes.length - at, position + at);
+    },
+    finish(size) {
+      ftruncateSync(descriptor!, size);
+      fsyncSync(descriptor!);
+      close();
+      renameSync(unfinished, path);
+    },
+    discard() {
+      close();
+      rmSync(unfinished, { force: true });
+    },
   };
 }
 

@@ -79,19 +79,27 @@ export function createMatcher(
       [];
     if (all.length > mostCandidates) return undefined;
     // A table among samples speaks of those alone.
-    let found =
+    const near =
       holding.has(home) && !path.startsWith('../')
         ? all.filter(({ name }) => name.startsWith(home))
         : all;
-    const preferences = [
+    return onlyPreferred(near, [
       (name: string) => `/${stemOf(plain(name))}`.endsWith(`/${stem}`),
       (name: string) =>
         partIn(folderOf(name)) === (partIn(folderOf(path)) ?? partIn(table) ?? 'train'),
       (name: string) => baseOf(plain(name)) === baseOf(path),
-    ];
-    for (const isPreferred of preferences)
-      if (found.length > 1 && found.some(({ name }) => isPreferred(name)))
-        found = found.filter(({ name }) => isPreferred(name));
-    return found.length === 1 ? found[0] : undefined;
+    ]);
   };
+}
+
+/** Narrows files down by each preference that some of them meet. Undefined unless one remains. */
+function onlyPreferred(
+  files: readonly ListedFile[],
+  preferences: readonly ((name: string) => boolean)[],
+): ListedFile | undefined {
+  let found = files;
+  for (const isPreferred of preferences)
+    if (found.length > 1 && found.some(({ name }) => isPreferred(name)))
+      found = found.filter(({ name }) => isPreferred(name));
+  return found.length === 1 ? found[0] : undefined;
 }

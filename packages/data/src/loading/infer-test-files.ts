@@ -8,8 +8,8 @@ import { describesTestFiles, identityOf } from '../tables/table.ts';
 import { inferFormats } from '../text/infer-text.ts';
 import { fieldIn } from '../text/text-dataset.ts';
 import type { DataPlan } from './find-files.ts';
-import { textsOfSplit } from './find-splits.ts';
-import type { ReaderSpec } from './spec.ts';
+import { filesOfSplit, type FoundSplits, textsOfSplit } from './find-splits.ts';
+import type { DatasetSpec, ReaderSpec } from './spec.ts';
 
 /**
  * Guesses only if the spec does not describe these files yet: they are new, or have been replaced.
@@ -23,27 +23,40 @@ export async function withTestFiles(
   const { spec, found } = plan;
   if (found.kind === 'samples' || spec.holdOut !== undefined) return plan;
   try {
-    return { ...plan, spec: { ...spec, reader: await inferTestReader(plan, request, rules) } };
+    if (!(await hasNewTestTables(spec.reader, found))) return plan;
+    return {
+      ...plan,
+      spec: { ...spec, reader: await inferTestReader(spec, found, request, rules) },
+    };
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;
     return { ...plan, found: { ...found, test: { refusal: error.message } } };
   }
 }
 
+/** Whether the test split has tables of its own, of which the spec says nothing. */
+async function hasNewTestTables(reader: ReaderSpec, { test }: FoundSplits): Promise<boolean> {
+  if ('refusal' in test) return false;
+  if (reader.kind === 'table' || reader.kind === 'pixel-table')
+    return test.format === 'table' && !(await describesTestFiles(reader, test.paths));
+  if (reader.kind !== 'text' && reader.kind !== 'chats') return false;
+  return (
+    test.isOfSplit &&
+    test.paths.some(isTextTable) &&
+    !(await describesTestFiles(reader, test.paths))
+  );
+}
+
 async function inferTestReader(
-  { spec: { reader, fields }, found }: DataPlan,
+  { reader, fields }: DatasetSpec,
+  found: FoundSplits,
   request: Pick<DataRequest, 'table'>,
   rules: TableRules,
 ): Promise<ReaderSpec> {
-  if (found.kind === 'samples' || 'refusal' in found.test) return reader;
-  const { format, paths, isOfSplit } = found.test;
-  if ((reader.kind === 'table' || reader.kind === 'pixel-table') && format === 'table')
-    return (await describesTestFiles(reader, paths))
-      ? reader
-      : inferTestTable(reader, { train: found.train.paths, test: paths }, request, rules);
+  const { paths } = filesOfSplit(found, 'test');
+  if (reader.kind === 'table' || reader.kind === 'pixel-table')
+    return inferTestTable(reader, { train: found.train.paths, test: paths }, request, rules);
   if (reader.kind !== 'text' && reader.kind !== 'chats') return reader;
-  if (!isOfSplit || !paths.some(isTextTable) || (await describesTestFiles(reader, paths)))
-    return reader;
   const formats = await (reader.kind === 'chats'
     ? inferFormats(paths)
     : inferFormats(paths, fieldIn(textsOfSplit(found, 'test'), fields).from, rules));

@@ -108,10 +108,7 @@ function rowSource(
         refuseData(
           `${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
         );
-      const largest = await sniffTable([path], sheet);
-      const hasTrainedSheet = largest.otherSheets?.some((name) => name === schema?.sheet);
-      const given =
-        sheet === undefined && hasTrainedSheet ? await sniffTable([path], schema!.sheet) : largest;
+      const given = await sniffSheet(path, sheet, schema?.sheet);
       const table = schema === undefined ? given : withNames(given, schema, stored);
       const positions = positionsOf(stored, table.names, path);
       const marked = await withMarksOf(
@@ -147,6 +144,13 @@ function rowSource(
       return sampleOfRow(ofPrograms, cells, () => place);
     },
   };
+}
+
+/** Opens the sheet that is `asked` for, or else the one of the training table, or the largest. */
+async function sniffSheet(path: string, asked: string | undefined, trained: string | undefined) {
+  const table = await sniffTable([path], asked);
+  const hasTrained = asked === undefined && table.otherSheets?.some((name) => name === trained);
+  return hasTrained ? sniffTable([path], trained) : table;
 }
 
 async function* samplesOf(
@@ -190,24 +194,9 @@ function pictureSource(spec: RealSpec, { pictureSize, known }: TrainingRequest):
     }
   }
 
-  async function openPixels(path: string, sheet: string | undefined): Promise<NewSamples> {
-    const table = await sniffTable([path], sheet);
-    const pixelsOf = pixelsOfRow(
-      table,
-      elementCount(spec.shape),
-      inferFurtherColumns(table),
-      known.isLabelLast === true,
-    );
-    return {
-      ...table,
-      hasDecimalComma: false,
-      samples: samplesOf(table, (row) => ({ values: [realRows(spec, pixelsOf(row))], unread: [] })),
-    };
-  }
-
   return {
     async open(path, sheet) {
-      if (await isTableFile(path)) return openPixels(path, sheet);
+      if (await isTableFile(path)) return openPixels(path, sheet, spec, known);
       const files = (await stat(path)).isDirectory()
         ? await picturesBelow(path)
         : [[basename(path), path] as const];
@@ -229,6 +218,26 @@ function pictureSource(spec: RealSpec, { pictureSize, known }: TrainingRequest):
           ? path
           : refuseData(`${place} is no path: the model answers for files of images.`),
       ),
+  };
+}
+
+async function openPixels(
+  path: string,
+  sheet: string | undefined,
+  spec: RealSpec,
+  known: TrainingRequest['known'],
+): Promise<NewSamples> {
+  const table = await sniffTable([path], sheet);
+  const pixelsOf = pixelsOfRow(
+    table,
+    elementCount(spec.shape),
+    inferFurtherColumns(table),
+    known.isLabelLast === true,
+  );
+  return {
+    ...table,
+    hasDecimalComma: false,
+    samples: samplesOf(table, (row) => ({ values: [realRows(spec, pixelsOf(row))], unread: [] })),
   };
 }
 

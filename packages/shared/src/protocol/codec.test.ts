@@ -157,9 +157,10 @@ const packr = new Packr({ useRecords: false });
 describe('codec', () => {
   for (const [type, message] of Object.entries(examples) as [Message['type'], Message][]) {
     test(`${type} survives encoding and decoding, with its frames`, () => {
-      const frame = new Uint8Array([1, 2, 3]);
-      const decoded = decodeAny(type, encode(message, [frame]));
-      assert.deepEqual(decoded, { ok: true, message, frames: [[frame]] });
+      // The only frame that a WELCOME can have is its `dataSpec`.
+      const frames = type === 'welcome' ? [] : [new Uint8Array([1, 2, 3])];
+      const decoded = decodeAny(type, encode(message, frames));
+      assert.deepEqual(decoded, { ok: true, message, frames: frames.map((frame) => [frame]) });
     });
 
     test(`${type} with a field of another type is refused by field`, () => {
