@@ -112,16 +112,29 @@ export interface ChatFormat {
   render(conversation: Conversation, asks: boolean, place: string): string;
 }
 
-/** Reads the format from the files beside a tokenizer. Throws `data-invalid`. */
-export async function chatFormatOf(
+interface AddedToken {
+  readonly id: number;
+  readonly content: string;
+  readonly special?: boolean;
+}
+
+/** The tokens that a tokenizer has beside its words. */
+interface SpecialTokens extends Pick<ChatFormat, 'special' | 'textStart' | 'textEnd'> {
+  readonly added: readonly AddedToken[];
+  readonly bos: string | undefined;
+  readonly eos: string | undefined;
+  /** The tokens that stop generation, whatever the template writes. */
+  readonly stops: readonly number[];
+}
+
+function specialTokensOf(
   stored: StoredTokenizer,
-  rules: ChatRules = newRules,
-): Promise<ChatFormat> {
-  const tokenizer = await tokenizerOf(stored);
-  const config = await readTokenizerConfig(stored);
-  type Added = { readonly id: number; readonly content: string; readonly special?: boolean };
+  tokenizer: Tokenizer,
+  config: TokenizerConfig,
+  rules: ChatRules,
+): SpecialTokens {
   const { added_tokens: added = [], post_processor: adding } = JSON.parse(stored.json) as {
-    added_tokens?: Added[];
+    added_tokens?: AddedToken[];
     post_processor?: unknown;
   };
   const [bos, eos] = [config.bos_token, config.eos_token].map((token) =>
@@ -134,18 +147,6 @@ export async function chatFormatOf(
   );
   const idOf = (text: string | undefined): number | undefined =>
     added.find(({ content }) => content === text)?.id;
-  const templates = templatesOf(config);
-  const render = await rendererOf(
-    templates,
-    { bos_token: bos ?? '', eos_token: eos ?? '' },
-    dirname(stored.path),
-    rules,
-  );
-  const written = config.chat_template
-    ? render({ messages: [question, answer] }, false, 'A question with its answer')
-    : '';
-  const after = written.split(answer.content).at(-1)!;
-  const end = tokenizer.encode(after).find((token) => special.has(token));
   const isBosAdded =
     idOf(bos) !== undefined && JSON.stringify(adding ?? null).includes(JSON.stringify(bos));
   // To Gemma, </s> is a tag of HTML.
@@ -154,15 +155,37 @@ export async function chatFormatOf(
   const endOfText =
     (isOrdinary ? textEndings.map(idOf).find((id) => special.has(id!)) : undefined) ??
     tokenizer.endOfText;
+  // Llama 3.1 ends tool calls with a token of their own.
+  const stops = [idOf(eos), endOfText, idOf('<|eom_id|>')].filter((token) => token !== undefined);
+  const textStart = isBosAdded ? [idOf(bos)!] : [];
+  return { added, bos, eos, special, textStart, textEnd: endOfText ?? idOf(eos), stops };
+}
+
+/** Reads the format from the files beside a tokenizer. Throws `data-invalid`. */
+export async function chatFormatOf(
+  stored: StoredTokenizer,
+  rules: ChatRules = newRules,
+): Promise<ChatFormat> {
+  const tokenizer = await tokenizerOf(stored);
+  const config = await readTokenizerConfig(stored);
+  const { added, bos, eos, special, textStart, textEnd, stops } = specialTokensOf(
+    stored,
+    tokenizer,
+    config,
+    rules,
+  );
+  const templates = templatesOf(config);
+  const tokens = { bos_token: bos ?? '', eos_token: eos ?? '' };
+  const render = await rendererOf(templates, tokens, dirname(stored.path), rules);
+  const written = config.chat_template
+    ? render({ messages: [question, answer] }, false, 'A question with its answer')
+    : '';
+  const after = written.split(answer.content).at(-1)!;
+  const end = tokenizer.encode(after).find((token) => special.has(token));
   const afterEnd =
     end === undefined
       ? ''
       : after.slice(after.indexOf(special.get(end)!) + special.get(end)!.length);
-  // Llama 3.1 ends tool calls with a token of their own.
-  const stops = [end, idOf(eos), endOfText, idOf('<|eom_id|>')].filter(
-    (token) => token !== undefined,
-  );
-  const textStart = isBosAdded ? [idOf(bos)!] : [];
   const between = written
     .split(question.content)
     .at(-1)!
@@ -174,10 +197,10 @@ export async function chatFormatOf(
     tokenizer,
     special,
     textStart,
-    textEnd: endOfText ?? idOf(eos),
+    textEnd,
     end,
     chatEnding: rules.findsEndings && afterEnd.trim() === eos ? afterEnd : '',
-    stops: [...new Set(stops)],
+    stops: [...new Set(end === undefined ? stops : [end, ...stops])],
     rules,
     added: added.map(({ id }) => id),
     used: added

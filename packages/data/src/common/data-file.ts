@@ -3,7 +3,7 @@
  * so, and are unpacked in memory.
  */
 import { createHash } from 'node:crypto';
-import { closeSync, openSync, readSync } from 'node:fs';
+import { closeSync, openSync, readSync, type Stats } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
@@ -38,10 +38,16 @@ export interface DataFile {
   close(): void;
 }
 
-export async function openDataFile(path: string): Promise<DataFile> {
+/** Throws `data-invalid` unless `path` is an ordinary file. */
+export async function statFile(path: string): Promise<Stats> {
   const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
   // Reading a pipe could block forever.
   if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
+  return facts;
+}
+
+export async function openDataFile(path: string): Promise<DataFile> {
+  const facts = await statFile(path);
   const stamp = `${path} ${facts.size} ${facts.mtimeMs}`;
   if (facts.size <= maximumResidentBytes) {
     const stored = await readFile(path).catch((cause: unknown) => unreadable(path, cause));

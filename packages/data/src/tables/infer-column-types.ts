@@ -1,7 +1,7 @@
 /** Guesses the type of a column from its cells, and whether a model can learn from it. */
 import type { TableChoices } from '../common/data-request.ts';
 import type { ColumnProfile } from './column-profile.ts';
-import { dayPatternOf } from './day-patterns.ts';
+import { dayPatternOf } from './infer-day-pattern.ts';
 import { type ChosenType, type Evidence, wordsOf } from './infer-evidence.ts';
 import type { TableRules } from './infer-rules.ts';
 import { quoted, type Table } from './table.ts';

@@ -1,7 +1,7 @@
 /** Reads Parquet files, with one row group in memory at a time. */
-import { stat } from 'node:fs/promises';
 import type { FileMetaData, RowGroup, SchemaTree } from 'hyparquet';
 import { z } from 'zod';
+import { statFile } from '../common/data-file.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
 
 export interface ParquetColumn {
@@ -51,9 +51,7 @@ export async function openParquet(
   path: string,
   valueOf: ParquetValue = plain,
 ): Promise<ParquetFile> {
-  const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
-  // Reading a pipe could block forever.
-  if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
+  await statFile(path);
   // Imported here, since few data sets need them.
   const [parquet, { compressors }] = await Promise.all([
     import('hyparquet'),
@@ -87,12 +85,7 @@ export async function openParquet(
         })
         .catch((cause: unknown) => refuseDamaged(path, cause));
       const count = Number(group.num_rows);
-      for (const [name, ofColumn] of chunks)
-        if (ofColumn.reduce((sum, { length }) => sum + length, 0) !== count)
-          refuseDamaged(
-            path,
-            new Error(`the column '${name}' does not have the ${count} rows of its row group`),
-          );
+      checkRowCounts(path, chunks, count);
       const wanted = [...chunks.keys()].map((name) =>
         trees.find(({ element }) => element.name === name)!,
       );
@@ -192,4 +185,17 @@ function refuseDamaged(path: string, cause: unknown): never {
     `${path}: this file cannot be read as Parquet (${(cause as Error).message}). Fetch it again: it may be truncated, or a pointer of Git LFS in place of the file.`,
     cause,
   );
+}
+
+function checkRowCounts(
+  path: string,
+  chunks: ReadonlyMap<string, readonly ArrayLike<unknown>[]>,
+  count: number,
+): void {
+  for (const [name, ofColumn] of chunks)
+    if (ofColumn.reduce((sum, { length }) => sum + length, 0) !== count)
+      refuseDamaged(
+        path,
+        new Error(`the column '${name}' does not have the ${count} rows of its row group`),
+      );
 }

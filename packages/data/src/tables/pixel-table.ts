@@ -52,16 +52,8 @@ export async function readPixels(table: Table, isLabelLast: boolean): Promise<Co
     path,
     Buffer.concat(images),
   );
-  return label < 0
-    ? [image]
-    : [
-        image,
-        columnInMemory(
-          { name: 'label', shape: [], dtype: 'uint8', path },
-          path,
-          Uint8Array.from(labels),
-        ),
-      ];
+  const field = { name: 'label', shape: [], dtype: 'uint8', path } as const;
+  return label < 0 ? [image] : [image, columnInMemory(field, path, Uint8Array.from(labels))];
 }
 
 function bytesOf(table: Table, { line, cells }: Row): number[] {

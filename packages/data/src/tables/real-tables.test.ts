@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
 import { loadDataset } from '../plan-data.ts';
 import { loadAsRun, npy, refused, said, valuesOf, warnings, writeFiles } from '../testing.ts';
-import { dayPatternOf } from './day-patterns.ts';
+import { dayPatternOf } from './infer-day-pattern.ts';
 import { exportedSchemaOf } from './exported-schema.ts';
 import type { StoredData } from '../legacy/stored-data.ts';
 import { knownTableOf } from '../legacy/tables.ts';

@@ -18,7 +18,7 @@ export const dateFeatures = [
   'hour',
 ] as const;
 
-export const monthNames = [
+const monthNames = [
   'january',
   'february',
   'march',
@@ -123,4 +123,16 @@ export function featuresOfDate(milliseconds: number): number[] {
     mondayFirst,
     date.getUTCHours() + date.getUTCMinutes() / 60,
   ];
+}
+
+/** Writes a day by a pattern with the tokens of Day.js: `DD.MM.YYYY`. */
+export function formatDay(date: Date, pattern: string): string {
+  return pattern.replaceAll(/Y+|M+|D+/g, (token) => {
+    if (token[0] === 'Y') return String(date.getUTCFullYear()).slice(-token.length);
+    const month = date.getUTCMonth();
+    if (token.length <= 2)
+      return String(token[0] === 'M' ? month + 1 : date.getUTCDate()).padStart(token.length, '0');
+    const name = monthNames[month]!.replace(/^./, (letter) => letter.toUpperCase());
+    return token.length === 3 ? name.slice(0, 3) : name;
+  });
 }

@@ -45,8 +45,8 @@ export const tableSchema = z.object({
    */
   maximumCategories: z.int().min(1).optional(),
   /**
-   * The character between the cells of synthetic rows. Runs of 0.8.0 have none, and write commas,
-   * decimal points and ISO 8601 whatever their columns say.
+   * The character between the cells of synthetic rows. Without one they have commas, decimal
+   * points and ISO 8601, whatever their columns say.
    */
   separator: z.string().optional(),
 });

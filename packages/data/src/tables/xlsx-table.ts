@@ -2,11 +2,11 @@
  * Tables in workbooks of Excel. Formulas are read as their stored results, and errors such as
  * #DIV/0! as empty cells.
  */
-import { stat } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import { LockstepError } from '@lockstep/shared';
+import { statFile } from '../common/data-file.ts';
 import { cacheLatest } from '../common/latest.ts';
-import { refuseData, shortList, unreadable } from '../common/refuse-data.ts';
+import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { TableLayout } from './spec.ts';
 import {
   cellOf,
@@ -31,10 +31,8 @@ const latestSheets = cacheLatest<Sheet[]>();
 
 /** Loads the sheets of a workbook into memory. Throws `data-invalid`. */
 export async function loadWorkbook(path: string): Promise<Sheet[]> {
-  const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
-  if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
-  const key = [path, facts.size, facts.mtimeMs];
-  return latestSheets(key, () => sheetsOf(path)).catch((cause: unknown) => {
+  const { size, mtimeMs } = await statFile(path);
+  return latestSheets([path, size, mtimeMs], () => sheetsOf(path)).catch((cause: unknown) => {
     if (cause instanceof LockstepError) throw cause;
     const advice = 'If it has a password or an older format, save it again as .xlsx or CSV';
     refuseData(

@@ -1,5 +1,5 @@
-/** Writes days as a table has them. A pattern has the tokens of Day.js: `DD.MM.YYYY`. */
-import { dateOf, type DateOrder, monthNames } from './table-dates.ts';
+/** Guesses how a table writes its days, so that synthetic rows write them alike. */
+import { dateOf, type DateOrder, formatDay } from './table-dates.ts';
 
 /** Of two patterns that fit all cells, the earlier one is taken. */
 const patterns = [
@@ -22,17 +22,6 @@ const patterns = [
   'MMM YYYY',
   'MMMM YYYY',
 ];
-
-export function formatDay(date: Date, pattern: string): string {
-  return pattern.replaceAll(/Y+|M+|D+/g, (token) => {
-    if (token[0] === 'Y') return String(date.getUTCFullYear()).slice(-token.length);
-    const month = date.getUTCMonth();
-    if (token.length <= 2)
-      return String(token[0] === 'M' ? month + 1 : date.getUTCDate()).padStart(token.length, '0');
-    const name = monthNames[month]!.replace(/^./, (letter) => letter.toUpperCase());
-    return token.length === 3 ? name.slice(0, 3) : name;
-  });
-}
 
 /** The pattern that writes the days of all these dates as they are. Undefined if none does. */
 export function dayPatternOf(cells: readonly string[], order: DateOrder): string | undefined {
