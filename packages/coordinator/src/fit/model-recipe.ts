@@ -11,7 +11,7 @@ import {
 import { type LayersModel, sha256, sizeText, type Tf } from '@lockstep/shared';
 import { optimizerSpec } from './script-optimizer.ts';
 import { internalsOf, refuse, trainedWeights } from './script-tf.ts';
-import { createSourceWriter, tfName } from './source-writer.ts';
+import { SourceWriter, tfName } from './source-writer.ts';
 
 /** All that workers must know of a model but its weights, as texts by a phrase for each. */
 export type Description = Readonly<Record<string, string>>;
@@ -74,7 +74,7 @@ function inspectLayers(tf: Tf, model: LayersModel) {
 
 function inspect(tf: Tf, model: LayersModel) {
   const { layers, weights, settings, classes } = inspectLayers(tf, model);
-  const writer = createSourceWriter(tf, new Set(weights.map(({ val }) => val)));
+  const writer = new SourceWriter(tf, new Set(weights.map(({ val }) => val)));
   const listed = (values: unknown, what: string): void =>
     Object.values(typeof values === 'object' ? (values ?? {}) : [values])
       .flat()
@@ -128,7 +128,7 @@ const countedName = /^(\w+_[A-Z]\w*?|input|model|sequential_)\d+$/;
  * weights come from the script, nor the counters in the names that TF.js gives.
  */
 export function modelKey(tf: Tf, model: LayersModel, description: Description): string {
-  const config = createSourceWriter(tf, new Set());
+  const config = new SourceWriter(tf, new Set());
   const withoutInitializers = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(withoutInitializers);
     if (value?.constructor !== Object) return value;

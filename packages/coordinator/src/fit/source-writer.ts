@@ -72,18 +72,33 @@ function arrayText(values: ArrayBufferView): string {
   return `new ${values.constructor.name}(Uint8Array.from(Buffer.from('${bytes}', 'base64')).buffer)`;
 }
 
-/** `weights`: the variables of the model, whose copies would not be trained. */
-export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
-  const library = libraryOf(tf);
-  const definitions: string[] = [];
-  const names = new Map<object, string>();
-  const underWay = new Set<object>();
+export class SourceWriter {
   /** The text of each outer variable, by a phrase that names it for people. */
-  const variables: Record<string, string> = {};
-  let functions = 0;
+  readonly variables: Record<string, string> = {};
+  private readonly tf: Tf;
+  private readonly weights: ReadonlySet<unknown>;
+  private readonly definitions: string[] = [];
+  private readonly names = new Map<object, string>();
+  private readonly underWay = new Set<object>();
+  private functions = 0;
 
-  /** `what` names the value for people, as the subject of a sentence. */
-  function write(value: unknown, what: string): string {
+  /** Creates a writer that refuses these weights of the model, whose copies would not be trained. */
+  constructor(tf: Tf, weights: ReadonlySet<unknown>) {
+    this.tf = tf;
+    this.weights = weights;
+  }
+
+  /** The definitions of all that has been written. */
+  statements(): string {
+    return [assigner, ...this.definitions].join('\n');
+  }
+
+  /**
+   * Returns an expression for a value, which is valid after `statements`. `what` names the value
+   * for people, as the subject of a sentence.
+   */
+  write(value: unknown, what: string): string {
+    const { tf, names, definitions, underWay } = this;
     const cannot = (why: string): never =>
       refuse(
         `${what} ${why}, so it cannot be sent to workers. Losses, metrics and layers can use numbers, strings, arrays, plain objects, tensors, functions and TensorFlow.js.`,
@@ -93,7 +108,7 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
       return cannot(`is a ${typeof value}`);
     if (Object(value) !== value) return String(value);
     const object = value as object;
-    const known = library.get(object) ?? names.get(object);
+    const known = libraryOf(tf).get(object) ?? names.get(object);
     if (known !== undefined) return known;
     // Compilers and tfjs-node copy the namespace.
     if ((object as Partial<Tf>).tidy === tf.tidy || (object as Partial<Tf>).layers === tf.layers)
@@ -103,8 +118,8 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
     try {
       const text =
         typeof object === 'function'
-          ? writeFunction(object, what, cannot)
-          : writeObject(object, what, cannot);
+          ? this.writeFunction(object, what, cannot)
+          : this.writeObject(object, what, cannot);
       names.set(object, `${tfName}${definitions.length}`);
       definitions.push(`const ${names.get(object)} = ${text};`);
       return names.get(object)!;
@@ -113,9 +128,9 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
     }
   }
 
-  function writeObject(value: object, what: string, cannot: (why: string) => never): string {
-    if (weights.has(value)) return cannot('is a weight of the model');
-    if ('dataId' in value && value instanceof tf.Tensor) {
+  private writeObject(value: object, what: string, cannot: (why: string) => never): string {
+    if (this.weights.has(value)) return cannot('is a weight of the model');
+    if ('dataId' in value && value instanceof this.tf.Tensor) {
       const { shape, dtype, isDisposed } = value as Tensor;
       if (isDisposed || dtype === 'string')
         return cannot('is a tensor that is disposed or holds strings');
@@ -123,18 +138,18 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
     }
     if (ArrayBuffer.isView(value)) return arrayText(value);
     if (Array.isArray(value))
-      return `[${Array.from(value, (each) => write(each, `An element of ${lower(what)}`)).join(', ')}]`;
+      return `[${Array.from(value, (each) => this.write(each, `An element of ${lower(what)}`)).join(', ')}]`;
     const prototype: unknown = Object.getPrototypeOf(value);
     if (prototype !== null && prototype !== Object.prototype)
       return cannot(`is an object of the class ${value.constructor.name}`);
-    return writeMembers(value, what);
+    return this.writeMembers(value, what);
   }
 
   /** A member that cannot travel is refused only if a worker uses it. */
-  function writeMembers(value: object, what: string): string {
+  private writeMembers(value: object, what: string): string {
     const members = Object.entries(value).map(([name, member]) => {
       try {
-        return `[${JSON.stringify(name)}]: ${write(member, `'${name}' of ${lower(what)}`)}`;
+        return `[${JSON.stringify(name)}]: ${this.write(member, `'${name}' of ${lower(what)}`)}`;
       } catch (error) {
         if (!(error instanceof LockstepError)) throw error;
         return `get ${JSON.stringify(name)}() { throw new Error(${JSON.stringify(error.message)}); }`;
@@ -143,11 +158,12 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
     return `{ ${members.join(', ')} }`;
   }
 
-  function writeFunction(
+  private writeFunction(
     value: object & { name?: string; prototype?: object },
     what: string,
     cannot: (why: string) => never,
   ): string {
+    const { definitions, variables } = this;
     const expression =
       expressionOf(value) ??
       refuse(
@@ -160,14 +176,14 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
     const methods = value.prototype ?? {};
     if (!isOwnClass(value) && Object.keys(methods).length > 0)
       return cannot('is a class that was compiled to ES5');
-    if ((functions += 1) > mostFunctions) return cannot('needs too many other functions');
+    if ((this.functions += 1) > mostFunctions) return cannot('needs too many other functions');
     const user = value.name ? `'${value.name}'` : lower(what);
     const outer = Object.entries(outerVariables(value, expression));
     const given = outer.map(([name, each]) => {
       const variable = `The variable '${name}', which ${user} uses,`;
       if (each === value) return 'undefined';
       const before = definitions.length;
-      const text = write(each, variable);
+      const text = this.write(each, variable);
       variables[variable] =
         `${variables[variable] ?? ''}${text}${definitions.slice(before).join()}`;
       return text;
@@ -176,15 +192,8 @@ export function createSourceWriter(tf: Tf, weights: ReadonlySet<unknown>) {
     const made = `((${outer.map(([name]) => name).join(', ')}) => (${itself}(${expression})))(${given.join(', ')})`;
     if (Object.keys({ ...value, ...methods }).length === 0) return made;
     // Properties that were assigned after the definition, such as `Layer.className = 'Layer'`.
-    return `${tfName}With(${made}, ${writeMembers(value, user)}, ${writeMembers(methods, user)})`;
+    return `${tfName}With(${made}, ${this.writeMembers(value, user)}, ${this.writeMembers(methods, user)})`;
   }
-
-  return {
-    /** Returns an expression for a value, which is valid after `statements`. */
-    write,
-    variables,
-    statements: (): string => [assigner, ...definitions].join('\n'),
-  };
 }
 
 const assigner = `const ${tfName}With = (made, statics, methods) => {

@@ -58,7 +58,7 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
         await source.until({ evaluation, start: 0, count: Math.min(batchSize, samples) });
         const pool = await poolFor(run);
         const line = await pool.evaluate({ evaluation, samples, source, isReported: false });
-        return line.metrics as QualityScores;
+        return line.metrics;
       } finally {
         await alone.close();
       }

@@ -129,10 +129,12 @@ export async function withTrained(
     return resolve(to ?? join(model.path, folder, name));
   };
   const working = work({ kind, context, directoryIn });
-  const stop = await Promise.race([working.then(() => undefined), signalled]).finally(
-    inference.close,
-  );
-  return stop?.code === undefined ? 0 : errorTable[stop.code].exitCode;
+  try {
+    const stop = await Promise.race([working.then(() => undefined), signalled]);
+    return stop?.code === undefined ? 0 : errorTable[stop.code].exitCode;
+  } finally {
+    await inference.close();
+  }
 }
 
 function asModel(run: TrainedRun, inference: Inference): TrainedModel {
