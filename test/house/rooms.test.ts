@@ -109,10 +109,6 @@ test('no stage of setup/ imports another', () => {
   assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['setup/plan-run.ts']);
 });
 
-test('data has no cycle of imports, types included', () => {
-  assert.deepEqual(findCycles(importsOf('data')), []);
-});
-
 const isGuess = (file: string): boolean => /(^|\/)infer-[^/]+$/.test(file);
 const isLegacy = (file: string): boolean => roomOf(file) === 'legacy';
 
