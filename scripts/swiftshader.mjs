@@ -35,7 +35,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 try {
   const { values } = flags();
   if (values.help) process.stdout.write(`${helpText}\n`);
-  else await build({ force: values.force, say: (line) => process.stdout.write(`${line}\n`) });
+  else await build({ force: values.force, logLine: (line) => process.stdout.write(`${line}\n`) });
 } catch (error) {
   process.stderr.write(`npm run swiftshader: ${sentenceFor(error)}\n`);
   process.exitCode = error instanceof Failure ? error.exitCode : 1;

@@ -1,5 +1,5 @@
 // Draws some steps of a trace as an SVG: `node scripts/timeline-picture.mjs trace.json FIRST-STEP
-// LAST-STEP > picture.svg`. For documents; Perfetto (ui.perfetto.dev) shows all of a trace, and
+// LAST-STEP > image.svg`. For documents; Perfetto (ui.perfetto.dev) shows all of a trace, and
 // lets you zoom.
 import { readFileSync } from 'node:fs';
 

@@ -43,8 +43,8 @@ const stepMinutes = 2;
 const repository = fileURLToPath(new URL('../..', import.meta.url));
 const child = fileURLToPath(new URL('name-adapter.mjs', import.meta.url));
 
-/** @param {{ force: boolean, say: (line: string) => void }} request */
-export async function build({ force, say }) {
+/** @param {{ force: boolean, logLine: (line: string) => void }} request */
+export async function build({ force, logLine }) {
   if (process.platform !== 'linux' || process.arch !== 'x64') {
     throw new Failure(
       `SwiftShader is fetched only for Linux on x64, and this is ${process.platform} on ${process.arch}; the tests of webgpu will be skipped.`,
@@ -54,16 +54,16 @@ export async function build({ force, say }) {
   await exclusively(kind, async () => {
     const current = await wholeRecord(kind);
     if (current?.key === key && !force) {
-      say(
+      logLine(
         `Nothing to do: ${join(storeDirectory(), kind)} holds SwiftShader (${current.adapter}) of ${pin.name} ${pin.version}.`,
       );
       return;
     }
     await checkSpace(diskBytes);
     const { adapter } = await replaceFolder(kind, async (directory) => {
-      say(`Downloading ${pin.name} ${pin.version} with npm`);
+      logLine(`Downloading ${pin.name} ${pin.version} with npm`);
       await unpack(directory);
-      say('Asking Dawn for its adapter');
+      logLine('Asking Dawn for its adapter');
       const paths = files.map((name) => join(directory, name));
       return {
         key,
@@ -71,7 +71,7 @@ export async function build({ force, say }) {
         files: await describeFiles(directory, paths),
       };
     });
-    say(
+    logLine(
       `Done: ${join(storeDirectory(), kind)} holds SwiftShader (${adapter}). npm run test:all runs the tests of webgpu on it.`,
     );
   });

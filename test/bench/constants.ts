@@ -55,18 +55,18 @@ const repeats = 9;
 export async function measureConstants(
   counts: readonly number[],
   { quick }: { readonly quick: boolean },
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Constants['secondsPerByte']> {
   const elements = quick ? quickLength : length;
   const [weights, gradient, other] = [0.1, 1e-3, 1e-6].map((value) =>
     new Float32Array(elements).fill(value),
   ) as [Float32Array, Float32Array, Float32Array];
   const optimizer = atOnce(createOptimizer({ kind: 'adam', learningRate: 1e-4 }, weights));
-  say('messages');
+  logLine('messages');
   const message = await secondsOfMessages(gradient);
   const constants: Constants['secondsPerByte'][number][] = [];
   for (const count of counts.toSorted((a, b) => a - b)) {
-    say(`${count} threads`);
+    logLine(`${count} threads`);
     const threads = createThreads({ count: () => count, warn: fail });
     if (count > 1) await untilShared(threads, gradient);
     function* update(): Chunked<void> {

@@ -20,7 +20,7 @@ export const bins = {
 };
 const pollMs = 50;
 /** How long a coordinator may take to listen, or to obey SIGTERM. */
-const patienceMs = 60_000;
+const killAfterMs = 60_000;
 
 /** Compiles Lockstep's packages, so that the sources as they are now are measured. */
 export async function build(): Promise<void> {
@@ -91,7 +91,7 @@ export async function train(
 }
 
 /**
- * Flags of a coordinator that draws no pictures and writes no checkpoints but the last ones, which
+ * Flags of a coordinator that draws no images and writes no checkpoints but the last ones, which
  * come after the last measured step.
  */
 export const quiet = ['--grid-every', '0', '--checkpoint-every', '0', '--metrics-port', '0'];
@@ -180,7 +180,7 @@ export async function serve(
     stop: async () => {
       await reader?.end();
       program.child.kill('SIGTERM');
-      await kill(program.child, program.ended, patienceMs);
+      await kill(program.child, program.ended, killAfterMs);
     },
   };
 }

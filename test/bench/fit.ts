@@ -59,7 +59,7 @@ interface Sample {
 
 export async function fit(
   { repeats, quick, rows }: Options,
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Report> {
   await build();
   const about = {
@@ -82,7 +82,7 @@ export async function fit(
           way,
           ...JSON.parse(output.trim().split('\n').at(-1)!),
         } as Sample;
-        say(`${name}, ${way}: ${Math.round(sample.rate)} samples/s`);
+        logLine(`${name}, ${way}: ${Math.round(sample.rate)} samples/s`);
         results.push(sample);
       }
   const table = chosen.map(({ name, shown }) => {

@@ -13,7 +13,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import {
   connect,
   cover,
-  createLog,
+  createLogger,
   notRounded,
   type RunSettings,
   sequence,
@@ -154,7 +154,7 @@ const outcomes = Array.from({ length: Number(count) }, (_, index) => {
     openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
     createCompute: async (run) => computeOf(run),
     clock: systemClock,
-    log: createLog({ level: 'error' }),
+    log: createLogger({ level: 'error' }),
     stopRequested: new Promise(() => {}),
   });
 });

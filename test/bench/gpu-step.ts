@@ -46,7 +46,7 @@ export interface Step {
   readonly modelled: Modelled;
 }
 
-const patienceMs = 900_000;
+const killAfterMs = 900_000;
 const pollMs = 250;
 
 const fileOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
@@ -57,7 +57,7 @@ export async function measureStep(run: Run, { repeats, slowdown }: Options): Pro
   const read = (name: string): Promise<string> => readFile(join(directory, 'run', name), 'utf8');
   const environment = await standIn(directory, { gpus: workers, timing: { ...a100, slowdown } });
   const isReplayed = workers > 1 && workers >= availableParallelism();
-  const timeouts = { 'join-timeout': patienceMs / 1000, 'worker-timeout': patienceMs / 1000 };
+  const timeouts = { 'join-timeout': killAfterMs / 1000, 'worker-timeout': killAfterMs / 1000 };
   const coordinator = await serve(
     [
       ...run.flags,
@@ -165,7 +165,7 @@ async function usageAfter(
   { programs, real }: Readonly<Record<'programs' | 'real', readonly Program[]>>,
   directory: string,
 ) {
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + killAfterMs;
   const pids = real.map(({ child }) => child.pid!);
   // From the file: a scrape would cost the coordinator processor time, and may be 250 ms old.
   const countSteps = async (): Promise<number> =>

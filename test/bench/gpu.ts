@@ -74,27 +74,27 @@ const peerNotes = {
     'PyTorch is PEFT under the same model, with a host that costs nothing: bfloat16, fused attention, and the same micro-batches of rows of 512 tokens. It computes logits for all tokens, and Lockstep for the answers, which take two thirds of a row.',
 };
 
-type Benchmark = (options: Options, say: (line: string) => void) => Promise<Report>;
+type Benchmark = (options: Options, logLine: (line: string) => void) => Promise<Report>;
 const allSubjects = Object.keys(subjects) as Subject[];
-export const gpu: Benchmark = (options, say) =>
+export const gpu: Benchmark = (options, logLine) =>
   compare(
     'gpu',
     allSubjects.filter((each) => !(each in largeModels)),
     options,
-    say,
+    logLine,
   );
-export const gpuLlama: Benchmark = (options, say) =>
+export const gpuLlama: Benchmark = (options, logLine) =>
   compare(
     'gpu-llama',
     allSubjects.filter((each) => each in largeModels),
     options,
-    say,
+    logLine,
   );
 
 async function compare(
   name: keyof typeof peerNotes,
   offered: readonly Subject[],
-  ...[options, say]: Parameters<Benchmark>
+  ...[options, logLine]: Parameters<Benchmark>
 ): Promise<Report> {
   const title =
     "A step with the defaults for GPUs, on the stand-in. The GPU's times are predicted, and all else is measured.";
@@ -111,10 +111,10 @@ async function compare(
       topologiesOf(workers).map((topology) => ({ workers, topology })),
     );
     for (const row of rows) {
-      say(`${subject}, workers ${row.workers}`);
+      logLine(`${subject}, workers ${row.workers}`);
       const measured = await measure(subject, row, options);
       results.push(measured);
-      say(`  ${JSON.stringify(measured)}`);
+      logLine(`  ${JSON.stringify(measured)}`);
     }
   }
   const ms = (seconds: number): string =>

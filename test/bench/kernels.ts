@@ -50,11 +50,11 @@ const titles: Readonly<Record<Part, string>> = {
   all: 'All of it',
 };
 
-export async function kernels(options: Options, say: (line: string) => void): Promise<Report> {
-  const report = compared(options, say);
+export async function kernels(options: Options, logLine: (line: string) => void): Promise<Report> {
+  const report = compared(options, logLine);
   const { threads, constants: path } = options;
   if (threads === undefined) return report;
-  const secondsPerByte = await measureConstants(threads, options, say);
+  const secondsPerByte = await measureConstants(threads, options, logLine);
   const machine = describeMachine();
   if (path !== undefined) {
     const about = {
@@ -70,7 +70,7 @@ export async function kernels(options: Options, say: (line: string) => void): Pr
   };
 }
 
-function compared({ quick }: Options, say: (line: string) => void): Report {
+function compared({ quick }: Options, logLine: (line: string) => void): Report {
   const gradients = Array.from({ length: shards }, (_, shard) => wave(shard + 2, 1e-3));
   const sides = { 'plain JavaScript': createPlain(), 'SIMD WebAssembly': createLockstep() };
   const arrived = gradients.map((flat) => flat.slice());
@@ -82,7 +82,7 @@ function compared({ quick }: Options, say: (line: string) => void): Report {
         number[]
       >,
   );
-  say(`burn-in: ${burnInRepeats} repeats, then ${quick ? quickRepeats : repeats}`);
+  logLine(`burn-in: ${burnInRepeats} repeats, then ${quick ? quickRepeats : repeats}`);
   for (let repeat = -burnInRepeats; repeat < (quick ? quickRepeats : repeats); repeat += 1) {
     const norms = Object.values(sides).map((side, index) => {
       arrived.forEach((flat, shard) => flat.set(gradients[shard]!));

@@ -8,7 +8,7 @@ import { hostname } from 'node:os';
 import {
   connect,
   cover,
-  createLog,
+  createLogger,
   emptyFlat,
   type Manifests,
   notRounded,
@@ -84,7 +84,7 @@ const { code, reason } = await runWorker({
   openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
   createCompute: async (run) => computeNothing(run, Number(length)),
   clock: systemClock,
-  log: createLog({ level: 'error' }),
+  log: createLogger({ level: 'error' }),
   stopRequested: stop,
 });
 if (code !== undefined) console.error(`${name}: ${reason}`);

@@ -60,7 +60,7 @@ const burnInRounds = 1;
 const pollMs = 500;
 /** Pause between two questions to /healthz. */
 const askEveryMs = 60;
-const patienceMs = 3_600_000;
+const killAfterMs = 3_600_000;
 
 const ways = {
   star: { topology: 'star', hasCheckpoints: false },
@@ -68,7 +68,7 @@ const ways = {
   mesh: { topology: 'mesh', hasCheckpoints: false },
 } as const;
 
-export async function large(options: Options, say: (line: string) => void): Promise<Report> {
+export async function large(options: Options, logLine: (line: string) => void): Promise<Report> {
   await build();
   const workers = options.workers?.[0] ?? 2;
   const sizes = [
@@ -111,7 +111,7 @@ export async function large(options: Options, say: (line: string) => void): Prom
         secondsARound: await secondsWithDdp(options.python, { ...size, workers }),
       }),
     };
-    const turns = await takeTurns([...ours, ddp], options.repeats, say);
+    const turns = await takeTurns([...ours, ddp], options.repeats, logLine);
     rows.push(...turns.measured.map((each) => ({ ...each, bytes: size.bytes })));
     skipped.push(...turns.skipped);
   }
@@ -231,13 +231,13 @@ const roundCount = 'lockstep_step_duration_seconds_count';
 
 /** Reads /metrics until this many rounds are committed, and returns the first such page. */
 async function scrapeAfter(serving: Serving, rounds: number): Promise<Page> {
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + killAfterMs;
   for (;;) {
     serving.check();
     const page = await serving.scrape();
     if (total(page, roundCount) >= rounds) return page;
     if (performance.now() > deadlineMs)
-      throw new Error(`no ${rounds} rounds within ${patienceMs / 1000} s:\n${serving.output()}`);
+      throw new Error(`no ${rounds} rounds within ${killAfterMs / 1000} s:\n${serving.output()}`);
     await sleep(pollMs);
   }
 }

@@ -66,7 +66,7 @@ interface Sample {
   readonly processor?: number;
 }
 
-export async function links(options: Options, say: (line: string) => void): Promise<Report> {
+export async function links(options: Options, logLine: (line: string) => void): Promise<Report> {
   const title = `Synchronising the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters between a coordinator and workers, each on a host of its own. Workers compute nothing; in the rows "computing" they sleep ${computingMs} ms a step.`;
   if (needsHosts !== false)
     return {
@@ -106,7 +106,7 @@ export async function links(options: Options, say: (line: string) => void): Prom
     );
     try {
       const { measured, skipped } = await takeTurns(all, options.repeats, (line) =>
-        say(`${speed} Mb/s, ${line}`),
+        logLine(`${speed} Mb/s, ${line}`),
       );
       reports.push({ speed, measured, notes: skipNotes(skipped) });
     } finally {

@@ -21,7 +21,7 @@ export const smolLm = 'hf:HuggingFaceTB/SmolLM2-135M-Instruct';
 const shape = { rows: 4, length: 128, predictions: 32 };
 const mostSteps = 10;
 const peerName = 'PEFT';
-const patienceMs = 1_800_000;
+const killAfterMs = 1_800_000;
 
 interface Sample {
   /** From the start of the program to the end of its first step. */
@@ -33,10 +33,10 @@ interface Sample {
   readonly workerBytes: number;
 }
 
-export async function lora(options: Options, say: (line: string) => void): Promise<Report> {
+export async function lora(options: Options, logLine: (line: string) => void): Promise<Report> {
   await build();
   const { python } = options;
-  const model = await fetchModel(smolLm, say);
+  const model = await fetchModel(smolLm, logLine);
   const steps = Math.min(mostSteps, options.steps);
   const pyTorch = await findPyTorch(python);
   const versions = await run(python, [
@@ -63,7 +63,7 @@ export async function lora(options: Options, say: (line: string) => void): Promi
       async measure() {
         const flags = flagsOf({ model, workers, steps, ...shape, started: Date.now() / 1000 });
         return JSON.parse(
-          (await run(python, [peer('pytorch_lora.py'), ...flags], { timeoutMs: patienceMs }))
+          (await run(python, [peer('pytorch_lora.py'), ...flags], { timeoutMs: killAfterMs }))
             .trim()
             .split('\n')
             .at(-1)!,
@@ -71,7 +71,7 @@ export async function lora(options: Options, say: (line: string) => void): Promi
       },
     },
   ]);
-  const { measured, skipped } = await takeTurns(contestants, options.repeats, say);
+  const { measured, skipped } = await takeTurns(contestants, options.repeats, logLine);
   const columns = [
     '',
     'workers',
@@ -171,7 +171,7 @@ async function inLockstep(
 
 /** Resolves with the time at which this many steps are done. */
 async function whenStep(coordinator: Serving, steps: number): Promise<number> {
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + killAfterMs;
   while (performance.now() < deadlineMs) {
     coordinator.check();
     const { step } = (await (await fetch(`${coordinator.url}/status`)).json()) as {
@@ -180,5 +180,5 @@ async function whenStep(coordinator: Serving, steps: number): Promise<number> {
     if (step >= steps) return performance.now();
     await sleep(100);
   }
-  throw new Error(`Step ${steps} was not done within ${patienceMs / 1000} seconds.`);
+  throw new Error(`Step ${steps} was not done within ${killAfterMs / 1000} seconds.`);
 }

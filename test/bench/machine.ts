@@ -57,7 +57,7 @@ const longestWaitMs = 600_000;
  * Waits until nothing else runs. It looks at the processors, since the load average remembers the
  * build for a minute. Throws `usage`.
  */
-export async function untilQuiet(say: (line: string) => void): Promise<void> {
+export async function untilQuiet(logLine: (line: string) => void): Promise<void> {
   const busyMs = (): number =>
     cpus().reduce((sum, { times: { user, nice, sys, irq } }) => sum + user + nice + sys + irq, 0);
   for (let waitedMs = 0; waitedMs < longestWaitMs; waitedMs += lookMs) {
@@ -66,7 +66,7 @@ export async function untilQuiet(say: (line: string) => void): Promise<void> {
     const cores = (busyMs() - before) / lookMs;
     if (cores <= quietCores) return;
     if (waitedMs === 0)
-      say(`waiting for a quiet machine: other programs use ${cores.toFixed(1)} cores`);
+      logLine(`waiting for a quiet machine: other programs use ${cores.toFixed(1)} cores`);
   }
   throw new LockstepError(
     'usage',

@@ -25,7 +25,7 @@ import { synchronisation } from './synchronisation.ts';
 import { strong, training } from './training.ts';
 import { wasm } from './wasm.ts';
 
-type Benchmark = (options: Options, say: (line: string) => void) => Promise<Report>;
+type Benchmark = (options: Options, logLine: (line: string) => void) => Promise<Report>;
 
 const benchmarks: Readonly<Record<string, { readonly about: string; readonly run: Benchmark }>> = {
   training: {
@@ -118,12 +118,12 @@ async function main(): Promise<number> {
   const reports: (Report & { readonly seconds: number })[] = [];
   for (const name of options.names) {
     const startMs = performance.now();
-    const say = (line: string): void =>
+    const logLine = (line: string): void =>
       void process.stderr.write(
         `[${name}, ${Math.round((performance.now() - startMs) / 1000)} s] ${line}\n`,
       );
-    if (!options.quick) await untilQuiet(say);
-    const report = await benchmarks[name]!.run(options, say);
+    if (!options.quick) await untilQuiet(logLine);
+    const report = await benchmarks[name]!.run(options, logLine);
     reports.push({ ...report, seconds: Math.round((performance.now() - startMs) / 1000) });
     process.stdout.write(`\n== ${name} ==\n${textOf(report)}\n`);
     // After each, so that hours of measuring are not lost with the last benchmark.

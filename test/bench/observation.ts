@@ -47,7 +47,10 @@ interface Sample {
   readonly stepSeconds: number;
 }
 
-export async function observation(options: Options, say: (line: string) => void): Promise<Report> {
+export async function observation(
+  options: Options,
+  logLine: (line: string) => void,
+): Promise<Report> {
   const counts = options.workers ?? [4];
   await build();
   const measured: Measured<Sample>[] = [];
@@ -61,7 +64,7 @@ export async function observation(options: Options, say: (line: string) => void)
         computeMs: options.computeMs,
         steps: Math.ceil(options.steps / 2),
       };
-      const turns = await takeTurns([pairOfRuns(shape)], options.repeats, say);
+      const turns = await takeTurns([pairOfRuns(shape)], options.repeats, logLine);
       measured.push(...turns.measured);
       skipped.push(...turns.skipped);
     }

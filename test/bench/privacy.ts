@@ -21,7 +21,7 @@ const warmUpSteps = 10;
 
 export async function privacy(
   { python, backends, repeats, ...options }: Options,
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Report> {
   await build();
   const steps = warmUpSteps + options.steps;
@@ -67,7 +67,7 @@ export async function privacy(
       },
     })),
   ]);
-  const { measured, skipped } = await takeTurns(contestants, repeats, say);
+  const { measured, skipped } = await takeTurns(contestants, repeats, logLine);
   const rows = measured.map(({ name, workers, samples }) => {
     const peers = measured.filter(
       (each) => each.name.startsWith('Opacus') && each.workers === workers,

@@ -166,9 +166,9 @@ export function forkFile<Request extends object, Answer>(
 export async function kill(
   child: ChildProcess,
   ended: Promise<Ended>,
-  patienceMs = graceMs,
+  killAfterMs = graceMs,
 ): Promise<void> {
-  const timer = setTimeout(() => child.kill('SIGKILL'), patienceMs);
+  const timer = setTimeout(() => child.kill('SIGKILL'), killAfterMs);
   await ended;
   clearTimeout(timer);
 }

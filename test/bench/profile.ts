@@ -42,7 +42,7 @@ interface Span {
   readonly dur: number;
 }
 
-export async function profile(options: Options, say: (line: string) => void): Promise<Report> {
+export async function profile(options: Options, logLine: (line: string) => void): Promise<Report> {
   await build();
   const runs = (options.workers ?? [1, 2]).flatMap((workers) =>
     options.backends.map((backend) => ({ workers, backend })),
@@ -50,7 +50,7 @@ export async function profile(options: Options, say: (line: string) => void): Pr
   const columns: { readonly title: string; readonly milliseconds: readonly number[] }[] = [];
   for (const { workers, backend } of runs) {
     const title = `${backend}, ${workers}`;
-    say(title);
+    logLine(title);
     columns.push({
       title,
       milliseconds: partsOf(await spansOf(options.recipe, backend, workers), workers),

@@ -71,7 +71,7 @@ export interface ScalingSample {
  */
 const pollMs = 500;
 /** How long a run may go without a commit or a new worker before it counts as broken. */
-const patienceMs = 120_000;
+const killAfterMs = 120_000;
 
 export async function measureScaling(setting: ScalingSetting): Promise<ScalingSample> {
   const {
@@ -193,7 +193,7 @@ const stepCount = 'lockstep_step_duration_seconds_count';
 /** Reads /metrics until this many steps are committed, and returns the first such page. */
 async function scrapeAfter(serving: Serving, steps: number): Promise<Page> {
   let last = -1;
-  let deadlineMs = performance.now() + patienceMs;
+  let deadlineMs = performance.now() + killAfterMs;
   for (;;) {
     serving.check();
     const page = await serving.scrape();
@@ -201,11 +201,11 @@ async function scrapeAfter(serving: Serving, steps: number): Promise<Page> {
     if (count >= steps) return page;
     // 64 workers take minutes to start where cores are few.
     const progress = count + total(page, 'lockstep_worker_joins_total');
-    if (progress > last) deadlineMs = performance.now() + patienceMs;
+    if (progress > last) deadlineMs = performance.now() + killAfterMs;
     last = progress;
     if (performance.now() > deadlineMs)
       throw new Error(
-        `the coordinator has stood at step ${count} for ${patienceMs / 1000} s:\n${serving.output()}`,
+        `the coordinator has stood at step ${count} for ${killAfterMs / 1000} s:\n${serving.output()}`,
       );
     await sleep(pollMs);
   }

@@ -22,7 +22,7 @@ const strongShards = 8;
 type Kind = 'weak' | 'strong';
 type Row = Measured<ScalingSample> & { readonly carrier: string; readonly kind: Kind };
 
-export async function scaling(options: Options, say: (line: string) => void): Promise<Report> {
+export async function scaling(options: Options, logLine: (line: string) => void): Promise<Report> {
   await build();
   const weak = options.workers ?? (options.quick ? [1, 4, 8] : [1, 2, 4, 8, 16, 32, 64]);
   const strong = weak.filter((workers) => workers <= strongShards);
@@ -38,7 +38,7 @@ export async function scaling(options: Options, say: (line: string) => void): Pr
       kind: 'strong' as const,
     })),
   ]);
-  const { measured, skipped } = await takeTurns(contestants, options.repeats, say);
+  const { measured, skipped } = await takeTurns(contestants, options.repeats, logLine);
   const rows = measured.map((each): Row => {
     const { carrier, kind } = contestants.find(
       ({ name, workers }) => name === each.name && workers === each.workers,

@@ -11,7 +11,7 @@ import { createRequire } from 'node:module';
 import { hostname } from 'node:os';
 import {
   connect,
-  createLog,
+  createLogger,
   type Recipe,
   type Stop,
   systemClock,
@@ -102,16 +102,16 @@ async function main(endpoint: string, name: string, milliseconds: number): Promi
     openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
     createCompute: async (run) => {
       const { recipe } = await loadRecipe(run.recipe.name);
-      // Pictures are not measured, and TF.js's plain `cpu` backend, chosen for its short start-up,
+      // Images are not measured, and TF.js's plain `cpu` backend, chosen for its short start-up,
       // would take long to draw them.
-      const withoutPictures: Recipe = {
+      const withoutImages: Recipe = {
         ...recipe,
         generate: ({ tf, z }) => tf.zeros([z!.shape[0], 784]),
       };
-      return createCompute({ backend, recipe: withoutPictures, run });
+      return createCompute({ backend, recipe: withoutImages, run });
     },
     clock: systemClock,
-    log: createLog({ level: 'error' }),
+    log: createLogger({ level: 'error' }),
     stopRequested: stop,
   });
   if (code !== undefined) console.error(`${name}: ${reason}`);

@@ -36,7 +36,10 @@ const disturbances: Readonly<Record<string, Disturbance>> = {
   },
 };
 
-export async function stragglers(options: Options, say: (line: string) => void): Promise<Report> {
+export async function stragglers(
+  options: Options,
+  logLine: (line: string) => void,
+): Promise<Report> {
   await build();
   // Messages over ipc:// are left out: they would say what tcp:// says, and the benchmark takes ten
   // minutes as it is.
@@ -56,7 +59,7 @@ export async function stragglers(options: Options, say: (line: string) => void):
       },
     })),
   );
-  const { measured, skipped } = await takeTurns(contestants, options.repeats, say);
+  const { measured, skipped } = await takeTurns(contestants, options.repeats, logLine);
   const rows = measured.map(({ name, samples }) => {
     const healthy = measured.find((each) => each.name === `${name.split(',')[0]!}, healthy`)!;
     const step = spreadOf(samples);

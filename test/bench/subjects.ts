@@ -49,7 +49,7 @@ const words = 11;
 const vocabulary = 1792;
 
 /**
- * The coordinator's flags that train this network. Pictures have random pixels, in a directory that
+ * The coordinator's flags that train this network. Images have random pixels, in a directory that
  * lasts as long as this process.
  */
 export async function flagsFor(name: SubjectName): Promise<Readonly<Record<string, string>>> {
@@ -97,16 +97,16 @@ async function writeCaptioned(path: string, pixels: Uint8Array, side: number): P
   });
   await writeFile(join(path, 'metadata.csv'), ['file_name,text', ...rows, ''].join('\n'));
   for (let id = 0; id < pictures; id += 1) {
-    const picture = new PNG({ width: side, height: side, fill: true });
+    const image = new PNG({ width: side, height: side, fill: true });
     for (let pixel = 0; pixel < side * side; pixel += 1)
-      picture.data.set(
+      image.data.set(
         [
           ...pixels.subarray((id * side * side + pixel) * 3, (id * side * side + pixel + 1) * 3),
           255,
         ],
         pixel * 4,
       );
-    await writeFile(join(path, `${id}.png`), PNG.sync.write(picture));
+    await writeFile(join(path, `${id}.png`), PNG.sync.write(image));
   }
 }
 

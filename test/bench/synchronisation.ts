@@ -35,7 +35,7 @@ const usualBurnIn = 10;
 
 export async function synchronisation(
   options: Options,
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Report> {
   const counts = options.workers ?? [1, 2, 4, 8];
   const found = await findPyTorch(options.python);
@@ -61,7 +61,7 @@ export async function synchronisation(
   const { measured, skipped } = await takeTurns(
     contestants,
     options.repeats * samplesPerRepeat,
-    say,
+    logLine,
   );
   const names = [...new Set(measured.map(({ name }) => name))];
   const cell = (name: string, workers: number): string => {

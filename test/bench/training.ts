@@ -29,8 +29,8 @@ interface Setting {
   readonly shards: number;
 }
 
-export async function training(options: Options, say: (line: string) => void): Promise<Report> {
-  if (options.recipe === 'llama') return lora(options, say);
+export async function training(options: Options, logLine: (line: string) => void): Promise<Report> {
+  if (options.recipe === 'llama') return lora(options, logLine);
   const { batchPerWorker = usualBatchPerWorker }: Subject = subjects[options.recipe];
   const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({
     workers,
@@ -38,17 +38,17 @@ export async function training(options: Options, say: (line: string) => void): P
     shards: workers,
   }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
-  return compare('training', title, settings, options, say);
+  return compare('training', title, settings, options, logLine);
 }
 
-export async function strong(options: Options, say: (line: string) => void): Promise<Report> {
+export async function strong(options: Options, logLine: (line: string) => void): Promise<Report> {
   const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({
     workers,
     batchSize: strongBatch,
     shards: Math.max(4, workers),
   }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${strongBatch} images a step, whatever the number of workers, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
-  return compare('strong', title, settings, options, say);
+  return compare('strong', title, settings, options, logLine);
 }
 
 async function compare(
@@ -56,7 +56,7 @@ async function compare(
   title: string,
   settings: readonly Setting[],
   options: Options,
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Report> {
   await build();
   const pyTorch = await findPyTorch(options.python);
@@ -73,7 +73,7 @@ async function compare(
   const contestants = settings.flatMap((_, index) =>
     [...lockstep, ...peers].map((each) => each[index]!),
   );
-  const { measured, skipped } = await takeTurns(contestants, options.repeats, say);
+  const { measured, skipped } = await takeTurns(contestants, options.repeats, logLine);
   const workers = settings.map((setting) => setting.workers);
   const tables =
     measured.length === 0

@@ -47,13 +47,13 @@ test('all burn in, then take turns, starting with a different one each time, and
 
 test('when one breaks, what was measured has been printed, and all are ended', async () => {
   const log: string[] = [];
-  const said: string[] = [];
+  const logged: string[] = [];
   const broken = { ...contestant('b', log), measure: () => Promise.reject(new Error('broke')) };
   await assert.rejects(
-    takeTurns([contestant('a', log), broken], 1, (line) => said.push(line)),
+    takeTurns([contestant('a', log), broken], 1, (line) => logged.push(line)),
     /broke/,
   );
-  assert.ok(said.includes('  "a3"'), said.join('\n'));
+  assert.ok(logged.includes('  "a3"'), logged.join('\n'));
   assert.deepEqual(log.slice(-2), ['end a', 'end b']);
 });
 

@@ -43,14 +43,14 @@ export interface Measurements<Sample> {
 export async function takeTurns<Sample>(
   contestants: readonly Contestant<Sample>[],
   repeats: number,
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Measurements<Sample>> {
   const skipped: Skip[] = [];
   const able: { contestant: Contestant<Sample>; samples: Sample[] }[] = [];
   try {
     for (const contestant of contestants) {
       const { name, workers } = contestant;
-      say(`burn-in: ${name}, workers ${workers}`);
+      logLine(`burn-in: ${name}, workers ${workers}`);
       const reason = await contestant.burnIn();
       if (reason === undefined) able.push({ contestant, samples: [] });
       else skipped.push({ name, workers, reason });
@@ -58,13 +58,13 @@ export async function takeTurns<Sample>(
     for (let repeat = 0; repeat < repeats; repeat += 1) {
       const first = able.length === 0 ? 0 : repeat % able.length;
       for (const { contestant, samples } of [...able.slice(first), ...able.slice(0, first)]) {
-        say(
+        logLine(
           `repeat ${repeat + 1} of ${repeats}: ${contestant.name}, workers ${contestant.workers}`,
         );
         const sample = await contestant.measure();
         samples.push(sample);
         // Printed at once: the next measurement may fail, hours later.
-        say(`  ${JSON.stringify(sample)}`);
+        logLine(`  ${JSON.stringify(sample)}`);
       }
     }
     return {

@@ -36,7 +36,7 @@ const kernelSteps = 24;
 /** Share of a step's time below which a kernel is not listed by name. */
 const smallestShare = 0.01;
 
-export async function wasm(options: Options, say: (line: string) => void): Promise<Report> {
+export async function wasm(options: Options, logLine: (line: string) => void): Promise<Report> {
   const processes = contestants.map(({ key }) => start(key));
   const answers: Answer[] = [];
   try {
@@ -53,12 +53,12 @@ export async function wasm(options: Options, say: (line: string) => void): Promi
           (await processes[index]!.ask({ steps, timeKernels: false })).seconds,
       })),
       options.repeats,
-      say,
+      logLine,
     );
     const difference = differenceOf(answers);
     if (!(difference <= largestDifference))
       throw new Error(`the gradients differ by ${difference}: what was measured means nothing`);
-    say(`kernels: ${kernelSteps} steps`);
+    logLine(`kernels: ${kernelSteps} steps`);
     const { seconds, kernelSeconds } = await processes[1]!.ask({
       steps: kernelSteps,
       timeKernels: true,

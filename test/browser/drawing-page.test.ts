@@ -15,7 +15,7 @@ import { writeFiles } from '../../packages/data/src/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { root, start, temporaryDirectory } from '../e2e/harness.ts';
 import { cacheIn, trainHere } from '../e2e/here.ts';
-import { recipeFile, writeCaptioned, writePictures } from '../e2e/scenarios.ts';
+import { recipeFile, writeCaptioned, writeImages } from '../e2e/scenarios.ts';
 import { tinyStylegan } from '../e2e/tiny-stylegan.ts';
 import {
   focused,
@@ -67,7 +67,7 @@ const pixels = (page: Page): Promise<number[]> =>
   })()`);
 
 /**
- * Converts values of a picture to three bytes a pixel, as the page shows them in the range from
+ * Converts values of an image to three bytes a pixel, as the page shows them in the range from
  * `black` to `white`.
  */
 function bytesOf(values: Iterable<number>, black: number, channels: 1 | 3, white = 1): number[] {
@@ -284,7 +284,7 @@ describe(
 
     test('names the classes of the data, and draws them as coordinator sample --class does', async (t) => {
       const data = join(await temporaryDirectory(t), 'photos');
-      await writePictures(data);
+      await writeImages(data);
       const exported = await trainAndExport(t, [
         '--recipe',
         fixture('any-pictures.mjs'),

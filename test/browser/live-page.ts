@@ -33,7 +33,7 @@ export const isDrawn = (page: Page): Promise<boolean> =>
     for (let at = 0; at < data.length; at += 4) if (data[at + 3] > 200 && Math.abs(data[at + 2] - data[at]) > 80) return true;
     return false;
   })()`);
-export const hasPicture = (page: Page): Promise<boolean> =>
+export const hasImage = (page: Page): Promise<boolean> =>
   page.evaluate<boolean>(`document.querySelector('#pictures img')?.naturalWidth > 0`);
 
 export async function until(

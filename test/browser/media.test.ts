@@ -48,12 +48,12 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
   before(async () => void (browser = await startBrowser()));
   after(() => browser?.close());
 
-  for (const { kind, usualRecipe, previewEnding, nouns } of allMedia)
+  for (const { kind, defaultRecipe, previewEnding, nouns } of allMedia)
     test(kind, async (t) => {
       const args = [
         '--recipe',
-        usualRecipe,
-        ...(await writeRecipeData(t)).argsFor(usualRecipe),
+        defaultRecipe,
+        ...(await writeRecipeData(t)).argsFor(defaultRecipe),
         ...'--steps 2 --batch-size 2 --shards 1'.split(' '),
       ];
       const run = await trainHere(t, { args });

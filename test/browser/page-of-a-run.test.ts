@@ -14,7 +14,7 @@ import {
 } from '../e2e/harness.ts';
 import { spawnOne, spawnTwo } from '../e2e/scenarios.ts';
 import { noChromium, openPage, startBrowser } from './browser.ts';
-import { hasPicture, isDrawn, length, patience, shows, stepOf, until } from './live-page.ts';
+import { hasImage, isDrawn, length, patience, shows, stepOf, until } from './live-page.ts';
 
 /** Workers rest between shards, which leaves the cores to the browser. */
 const slowly = { [pauseVariable]: '30' };
@@ -39,7 +39,7 @@ test(
     await until(page, 'a curve', () => isDrawn(page));
     const before = await stepOf(page);
     await until(page, 'later steps', async () => (await stepOf(page)) > before + 10);
-    await until(page, 'pictures', () => hasPicture(page));
+    await until(page, 'pictures', () => hasImage(page));
     for (const [id, pattern] of [
       ['phases', /discriminator.* ms/],
       ['workers', /local-0.* ms.* %.*/],

@@ -25,7 +25,7 @@ import { startProxy } from '../e2e/proxy.ts';
 import { spawnOne } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 import { focused, isSideways, noChromium, openPage, startBrowser, violations } from './browser.ts';
-import { hasPicture, isDrawn, length, patience, shows, until } from './live-page.ts';
+import { hasImage, isDrawn, length, patience, shows, until } from './live-page.ts';
 
 const stepShown = (address: string | null): number => Number(/step-(\d+)/.exec(address!)![1]);
 
@@ -49,7 +49,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     const { page, errors } = await openPage(t, browser, link);
     assert.equal(page.url(), `${url}/`);
     await shows(page, 'Training');
-    await until(page, 'pictures', () => hasPicture(page));
+    await until(page, 'pictures', () => hasImage(page));
     await page.reload();
     await shows(page, 'Training');
     assert.deepEqual(errors, []);
@@ -81,7 +81,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
       environment: { [pauseVariable]: '20' },
     });
     const { page } = await openPage(t, browser, await run.metricsUrl());
-    await until(page, 'pictures', () => hasPicture(page));
+    await until(page, 'pictures', () => hasImage(page));
     // As a browser does with a tab in the background.
     await page.evaluate(
       'void (globalThis.requestAnimationFrame = (draw) => (globalThis.drawLater = draw))',
@@ -90,7 +90,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     assert.notEqual(await page.getAttribute('#pictures img', 'src').then(stepShown), 60);
     await page.evaluate('drawLater()');
     assert.equal(await page.getAttribute('#pictures img', 'src').then(stepShown), 60);
-    await until(page, 'the last pictures', () => hasPicture(page));
+    await until(page, 'the last pictures', () => hasImage(page));
     await shows(page, 'Finished: All 60 steps are done.');
   });
 
@@ -123,11 +123,11 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
           .locator('td')
           .last()
           .textContent();
-      for (const [name, said] of [
+      for (const [name, logged] of [
         ['computes-long', /^In quarantine\. \d+ ms late: it computes longer$/],
         ['far-away', /^In quarantine\. \d+ ms late: its messages take longer$/],
       ] as const)
-        await until(page, name, async () => said.test((await note(name)) ?? ''));
+        await until(page, name, async () => logged.test((await note(name)) ?? ''));
       assert.deepEqual(await Promise.all(usual.map(note)), ['', '', '']);
       assert.match(
         (await page.locator('#events').textContent())!,
@@ -175,7 +175,7 @@ async function oneRun(t: TestContext, browser: Browser, url: string): Promise<vo
   await scrubs(phone.page);
 }
 
-/** Goes from the newest pictures to earlier ones and back, by keyboard alone. */
+/** Goes from the newest images to earlier ones and back, by keyboard alone. */
 async function scrubs(page: Page): Promise<void> {
   const shown = async (): Promise<string> =>
     (await page.locator('#pictures img').getAttribute('src'))!.split('?')[0]!;

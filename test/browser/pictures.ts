@@ -39,7 +39,7 @@ test('the live page in the last fifth of a run like that of npm start, and the p
   };
   // As in a fresh clone, whatever is installed here.
   const args = [...scripts.start.split('coordinator.js ')[1]!.split(' '), '--backend', 'wasm'];
-  const run = await startRun(t, { args, patienceMs: 10 * minutes });
+  const run = await startRun(t, { args, timeoutMs: 10 * minutes });
   const url = await run.metricsUrl();
   const browser = await startBrowser();
   t.after(() => browser.close());
@@ -53,10 +53,10 @@ test('the live page in the last fifth of a run like that of npm start, and the p
   // All at once: the run may end before one is taken after the other.
   const taking = Object.entries(pictures).map(async ([name, options]) => {
     const context = await browser.newContext({ ...options, bypassCSP });
-    const picture = await context.newPage();
-    await picture.goto(url);
-    await picture.waitForFunction('document.querySelector("#pictures img")?.naturalWidth > 0');
-    await picture.screenshot({ path: imagePath(`live-page-${name}.png`), fullPage: true });
+    const image = await context.newPage();
+    await image.goto(url);
+    await image.waitForFunction('document.querySelector("#pictures img")?.naturalWidth > 0');
+    await image.screenshot({ path: imagePath(`live-page-${name}.png`), fullPage: true });
     await context.close();
   });
   await Promise.all(taking);

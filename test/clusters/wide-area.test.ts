@@ -26,7 +26,7 @@ import { skipWithoutPrometheus, startPrometheus } from '../monitoring/prometheus
 const coordinatorPort = 5555;
 const meshPort = 5600;
 const network = { megabits: 100, delayMs: 20, openPorts: [coordinatorPort, meshPort] };
-const patienceMs = 180_000;
+const timeoutMs = 180_000;
 
 /** Returns a port of this machine that leads to the port of the same number on a host. */
 async function forwardedPort(
@@ -80,7 +80,7 @@ test(
       ],
       bind: `tcp://0.0.0.0:${coordinatorPort}`,
       enter: first.enter,
-      patienceMs,
+      timeoutMs,
     });
     // The worker beside the coordinator connects as it does by default: through loopback.
     const startOn = (host: Host, name: string) => {
@@ -117,7 +117,7 @@ test(
       run,
       'an alert on the slow link',
       async () => (await alerts()).length > 0,
-      patienceMs,
+      timeoutMs,
     );
     assert.deepEqual(
       (await alerts()).map(({ labels }) => labels['worker']),

@@ -299,7 +299,7 @@ const pooling: Computation[] = [
 
 /**
  * Convolutions with a wide stride, which need padding on one side, the other or none; stride 4
- * leaves out part of the picture.
+ * leaves out part of the image.
  */
 const widelyStrided: Computation[] = [4, 6, 7].flatMap((size) =>
   ([1, 2] as const).flatMap((filter) =>
@@ -337,8 +337,8 @@ const smallGan: Computation = {
   compute(tf, z, ...[w1, b1, w2, b2, w3, b3, w4, b4]) {
     const layer = (x: Tensor, weights?: Tensor, bias?: Tensor) =>
       tf.add(tf.matMul(x, tf.mul(weights!, 0.3)), bias!);
-    const picture = tf.tanh(layer(tf.leakyRelu(layer(z, w1, b1), 0.2), w2, b2));
-    const logits = layer(tf.leakyRelu(layer(picture, w3, b3), 0.2), w4, b4);
+    const image = tf.tanh(layer(tf.leakyRelu(layer(z, w1, b1), 0.2), w2, b2));
+    const logits = layer(tf.leakyRelu(layer(image, w3, b3), 0.2), w4, b4);
     return tf.mean(tf.softplus(tf.neg(logits)));
   },
 };

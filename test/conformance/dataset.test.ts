@@ -36,7 +36,7 @@ interface Samples {
 
 interface Implementation {
   readonly name: string;
-  /** What the dataset must hold. Default: the same pictures as all others. */
+  /** What the dataset must hold. Default: the same images as all others. */
   readonly samples?: Samples;
   /** Where the dataset is below the test's directory: what `--data` is given. */
   readonly path: string;
@@ -89,10 +89,10 @@ function png(pixels: Uint8Array, id: number): Buffer {
   return PNG.sync.write(image);
 }
 
-const pictureName = (id: number): string => `class-${labels[id]}/${id}.png`;
+const imageName = (id: number): string => `class-${labels[id]}/${id}.png`;
 const pictures = (folder: string): Files =>
   Object.fromEntries(
-    Array.from({ length: count }, (_, id) => [`${folder}/${pictureName(id)}`, png(images, id)]),
+    Array.from({ length: count }, (_, id) => [`${folder}/${imageName(id)}`, png(images, id)]),
   );
 
 const shape = [count, side, side, channels];
@@ -119,7 +119,7 @@ const module = (pixels: Uint8Array): string => `
     splits: { train: { length: ${count}, read }, test: { length: ${count}, read } },
   };`;
 
-const pictureSamples: Samples = {
+const imageSamples: Samples = {
   recipe: {
     name: 'r',
     data: { image: { shape: shape.slice(1), range: [0, 1] }, label: { shape: [], dtype: 'int32' } },
@@ -250,9 +250,9 @@ const implementations: readonly Implementation[] = [
     path: '.',
     files: { ...pictures('train'), ...pictures('test') },
     hasTest: true,
-    altered: [`train/${pictureName(count - 1)}`, png(changedImages, count - 1)],
+    altered: [`train/${imageName(count - 1)}`, png(changedImages, count - 1)],
     damaged: [
-      `train/${pictureName(3)}`,
+      `train/${imageName(3)}`,
       png(images, 3).subarray(0, 60),
       /train\/class-1\/3\.png \(the file ends before/,
     ],
@@ -263,8 +263,8 @@ const implementations: readonly Implementation[] = [
     path: 'train',
     files: pictures('train'),
     hasTest: false,
-    altered: [`train/${pictureName(count - 1)}`, png(changedImages, count - 1)],
-    damaged: [`train/${pictureName(0)}`, 'no picture', /class-0\/0\.png \(it is not PNG, JPEG/],
+    altered: [`train/${imageName(count - 1)}`, png(changedImages, count - 1)],
+    damaged: [`train/${imageName(0)}`, 'no picture', /class-0\/0\.png \(it is not PNG, JPEG/],
   },
   {
     name: 'a module',
@@ -327,7 +327,7 @@ const implementations: readonly Implementation[] = [
 
 for (const implementation of implementations) {
   describe(implementation.name, () => {
-    const { recipe, fields } = implementation.samples ?? pictureSamples;
+    const { recipe, fields } = implementation.samples ?? imageSamples;
     const place = async (
       t: TestContext,
     ): Promise<{ directory: string; open: (split?: Split, path?: string) => Promise<Dataset> }> => {

@@ -17,10 +17,10 @@ const distance = (one: Uint8Array, other: Uint8Array): number =>
 
 for (const medium of media)
   describe(medium.kind, () => {
-    const { kind, usualRecipe } = medium;
+    const { kind, defaultRecipe } = medium;
     async function setUp(t: TestContext) {
       const { folder, argsFor } = await writeRecipeData(t);
-      const path = argsFor(usualRecipe)[argsFor(usualRecipe).indexOf('--data') + 1]!;
+      const path = argsFor(defaultRecipe)[argsFor(defaultRecipe).indexOf('--data') + 1]!;
       const dataset = await loadDataset({ path, split: 'train', medium: { kind } });
       t.after(() => dataset.close());
       const field = dataset.fields[0]!;
@@ -45,8 +45,8 @@ for (const medium of media)
 
     test('its files are recognised, its recipe needs it, and its format survives JSON', async (t) => {
       const { path, format } = await setUp(t);
-      assert.equal((await describeData(path)).usualRecipe, usualRecipe);
-      assert.equal((await openRecipe(usualRecipe)).needs?.medium, kind);
+      assert.equal((await describeData(path)).defaultRecipe, defaultRecipe);
+      assert.equal((await openRecipe(defaultRecipe)).needs?.medium, kind);
       assert.deepEqual(JSON.parse(JSON.stringify(format)), format);
       assert.equal(format.kind, kind);
     });

@@ -180,7 +180,7 @@ const cases: Readonly<
       args: ['--data', join(path, '../..')],
       says: /cats\/a\.jpg cannot be used: it is empty\. Replace the image/,
     })),
-    'one unreadable picture': truncatedPicture,
+    'one unreadable picture': truncatedImage,
     'labels that are out of range': data(
       { labels: Buffer.concat([idx([2]).subarray(0, 8), Buffer.of(3, 10)]) },
       /field 'label': sample 1 has the value 10, and the recipe 'tiny-classifier' has 10 classes, 0 to 9/,
@@ -588,10 +588,10 @@ function data(
 }
 
 /**
- * A case with a folder of two pictures; the second is cut short after its header, so that only
+ * A case with a folder of two images; the second is cut short after its header, so that only
  * decoding it finds that.
  */
-async function truncatedPicture(_: TestContext, place: string): Promise<Refusal> {
+async function truncatedImage(_: TestContext, place: string): Promise<Refusal> {
   const folder = join(place, 'pictures', 'cats');
   await mkdir(folder, { recursive: true });
   const whole = await readFile(join(root, 'test/fixtures/data/colour.jpg'));

@@ -13,7 +13,7 @@ import { trainHere } from './here.ts';
 const height = 4;
 const width = 2;
 
-/** A recipe that learns nothing: its pictures are red for any weights. */
+/** A recipe that learns nothing: its images are red for any weights. */
 const recipe = `import { red } from 'colours';
 export default {
   name: 'red', batchSize: 4, epochs: 1, real: { shape: [${height}, ${width}, 3], range: [0, 1] },

@@ -1,5 +1,5 @@
 /**
- * Fields of the data beside pictures: labels reach a loss, and give equal bits for any number of
+ * Fields of the data beside images: labels reach a loss, and give equal bits for any number of
  * workers and through a kill and a resume.
  */
 import assert from 'node:assert/strict';

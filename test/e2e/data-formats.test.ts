@@ -24,7 +24,7 @@ const perClass = 40;
 
 type Encode = (rgba: Uint8Array, width: number, height: number, options: object) => Uint8Array;
 
-/** Loads MozJPEG's encoder, from the package whose decoder reads the pictures. */
+/** Loads MozJPEG's encoder, from the package whose decoder reads the images. */
 async function jpegEncoder(): Promise<Encode> {
   const require = createRequire(join(root, 'packages/coordinator/package.json'));
   const { default: create } = (await import(
@@ -42,7 +42,7 @@ async function jpegEncoder(): Promise<Encode> {
 }
 
 /** Writes a folder of JPEGs: discs and stripes of changing colours and places. */
-async function writePictures(directory: string): Promise<void> {
+async function writeImages(directory: string): Promise<void> {
   const encode = await jpegEncoder();
   for (const [label, name] of ['discs', 'stripes'].entries()) {
     await mkdir(join(directory, name), { recursive: true });
@@ -76,7 +76,7 @@ async function train(t: TestContext, workers: number, args: readonly string[]): 
 describe('data of other formats', { concurrency: false }, () => {
   test('the example classifies a folder of JPEGs, and two workers give the weights of one', async (t) => {
     const directory = await temporaryDirectory(t);
-    await writePictures(directory);
+    await writeImages(directory);
     const args = [
       '--recipe',
       join(root, 'examples/picture-classifier.mjs'),

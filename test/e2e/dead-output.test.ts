@@ -74,14 +74,14 @@ async function assertUndisturbed(
   );
   if (!hasLog) return;
   const log = await logOf(directory);
-  for (const said of [
+  for (const logged of [
     / INFO Recipe tiny-gan: /,
     / INFO Listening at tcp:/,
     / INFO step \d+\/60 /,
     / INFO Done: 60 steps /,
     / INFO The trained model: /,
   ])
-    assert.match(log, said);
+    assert.match(log, logged);
   assert.ok(!log.includes('\u001b'), 'no colours in a file');
 }
 

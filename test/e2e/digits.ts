@@ -60,9 +60,9 @@ async function generate(tf: Tf, directory: string, { inputs, real }: Recipe): Pr
   );
   const spec = inputs['z']!;
   const z = inputRows(spec, 640, streams.samples, 0, 0, samples);
-  const pictures = generator.predict(tf.tensor2d(z, [samples, spec.shape[0]!])) as Tensor2D;
+  const images = generator.predict(tf.tensor2d(z, [samples, spec.shape[0]!])) as Tensor2D;
   const [low, high] = real!.range;
-  return pictures
+  return images
     .reshape([samples, 784])
     .sub(low)
     .mul(2 / (high - low))
@@ -113,9 +113,9 @@ async function trainClassifier(tf: Tf): Promise<Model> {
   return model;
 }
 
-/** Counts for each digit the pictures that the classifier is sure of. */
-async function countSure(classifier: Model, pictures: Tensor2D): Promise<number[]> {
-  const scores = classifier.predict(pictures) as Tensor2D;
+/** Counts for each digit the images that the classifier is sure of. */
+async function countSure(classifier: Model, images: Tensor2D): Promise<number[]> {
+  const scores = classifier.predict(images) as Tensor2D;
   const best = await scores.max(1).data();
   const digit = await scores.argMax(1).data();
   const counts = Array.from({ length: 10 }, () => 0);

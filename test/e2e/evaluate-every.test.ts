@@ -26,7 +26,7 @@ import { isLong } from '../form.ts';
 const recipe = join(root, 'test/fixtures/evaluated.mjs');
 const common = ['--recipe', recipe, '--steps', '6', '--shards', '3', '--grid-every', '0'];
 /**
- * Flags that evaluate every fourth step, on 10,000 pictures in batches of 384: the last batch has 16.
+ * Flags that evaluate every fourth step, on 10,000 images in batches of 384: the last batch has 16.
  */
 const evaluating = ['--evaluate-every', '4'];
 

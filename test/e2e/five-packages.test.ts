@@ -38,7 +38,7 @@ test('an ordinary run calls the five packages that Lockstep was made for', async
   const steps = 3;
   const run = await startRun(t, {
     args: ['--steps', String(steps)],
-    patienceMs: 600_000,
+    timeoutMs: 600_000,
     environment: { NODE_V8_COVERAGE: ofCoordinator },
   });
   const machine = withoutCuda === false ? await standIn(await temporaryDirectory(t), {}) : {};

@@ -179,7 +179,7 @@ export interface RunArguments {
   readonly directory?: string;
   readonly bind?: string;
   /** Longest time that the run may take to complete. */
-  readonly patienceMs?: number;
+  readonly timeoutMs?: number;
   readonly environment?: NodeJS.ProcessEnv;
   /** Words put before the coordinator's command, to run it elsewhere (`hosts.ts`). */
   readonly enter?: readonly string[];
@@ -191,7 +191,7 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
     args,
     directory,
     bind = 'tcp://127.0.0.1:0',
-    patienceMs = defaultPatienceMs,
+    timeoutMs = defaultPatienceMs,
     environment,
     enter = [],
   } = options;
@@ -219,7 +219,7 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
         program,
         'the end of the run',
         program.exited,
-        patienceMs,
+        timeoutMs,
       );
       assert.equal(code, 0, `exit ${code ?? signal} of: ${program.command}\n${lastLines(program)}`);
       return files.summary();
@@ -286,9 +286,9 @@ export async function eventually<T>(
   program: Program,
   what: string,
   probe: () => T | undefined | null | false | Promise<T | undefined | null | false>,
-  patienceMs = defaultPatienceMs,
+  timeoutMs = defaultPatienceMs,
 ): Promise<T> {
-  const deadline = performance.now() + patienceMs;
+  const deadline = performance.now() + timeoutMs;
   for (;;) {
     const found = await probe();
     if (found !== undefined && found !== null && found !== false) return found;
@@ -306,7 +306,7 @@ export async function within<T>(
   program: Program,
   what: string,
   promise: Promise<T>,
-  patienceMs = defaultPatienceMs,
+  timeoutMs = defaultPatienceMs,
 ): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
@@ -315,7 +315,7 @@ export async function within<T>(
         reject(
           new Error(`Timed out waiting for ${what} of: ${program.command}\n${lastLines(program)}`),
         ),
-      patienceMs,
+      timeoutMs,
     );
   });
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));

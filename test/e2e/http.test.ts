@@ -85,9 +85,9 @@ describe('HTTP of a run', { concurrency: false }, () => {
       await get(`${url}/readyz`).then(({ code, text }) => [code, text.split(':')[0]]),
       [200, 'training'],
     );
-    const told = await get(`${url}/status`);
-    assert.match(told.type!, /^application\/json/);
-    const { state, ready, recipe, steps, step, workers } = JSON.parse(told.text) as Record<
+    const logged = await get(`${url}/status`);
+    assert.match(logged.type!, /^application\/json/);
+    const { state, ready, recipe, steps, step, workers } = JSON.parse(logged.text) as Record<
       string,
       unknown
     >;

@@ -26,10 +26,10 @@ async function command(t: TestContext, args: readonly string[], code = 0): Promi
   return program.output();
 }
 
-for (const { kind, usualRecipe, previewEnding, nouns } of allMedia)
+for (const { kind, defaultRecipe, previewEnding, nouns } of allMedia)
   test(kind, async (t) => {
     const { folder, argsFor } = await writeRecipeData(t);
-    const args = [...argsFor(usualRecipe), ...shape];
+    const args = [...argsFor(defaultRecipe), ...shape];
     const directory = join(folder, 'run');
     const data = args[args.indexOf('--data') + 1]!;
     const spawned = [
@@ -45,7 +45,7 @@ for (const { kind, usualRecipe, previewEnding, nouns } of allMedia)
     ];
     const killed = await startRun(t, {
       directory,
-      args: [...args, '--recipe', usualRecipe, ...spawned],
+      args: [...args, '--recipe', defaultRecipe, ...spawned],
     });
     const checkpoints = (): Promise<string[]> =>
       readdir(join(directory, 'checkpoints')).catch(() => []);
@@ -64,7 +64,7 @@ for (const { kind, usualRecipe, previewEnding, nouns } of allMedia)
     await t.test(
       'two workers, killed with their coordinator and resumed as three, give the weights of one',
       async () => {
-        assert.equal((await alone.completed()).recipe, usualRecipe);
+        assert.equal((await alone.completed()).recipe, defaultRecipe);
         assert.deepEqual(
           (await resumed.completed()).weightsSha256,
           (await alone.completed()).weightsSha256,

@@ -180,9 +180,9 @@ test('a run of a built-in recipe goes on under another version, and its pictures
     'its address',
     () => /Live page at (\S+)\//.exec(watching.output())?.[1],
   );
-  const picture = await fetch(`${url}/grids/0/step-000002.png`);
+  const image = await fetch(`${url}/grids/0/step-000002.png`);
   assert.equal(
-    (await picture.arrayBuffer()).byteLength,
+    (await image.arrayBuffer()).byteLength,
     (await stat(join(directory, 'samples/step-000002.png'))).size,
   );
 

@@ -39,7 +39,7 @@ describe('a worker with the data', { concurrency: false }, () => {
       run.child.kill('SIGKILL');
     }
     t.diagnostic(`bytes a step, with samples and without: ${bytes.map(Math.round).join(', ')}`);
-    // The difference is a batch of 64 pictures of 784 pixels.
+    // The difference is a batch of 64 images of 784 pixels.
     assert.ok(Math.abs(bytes[0]! - bytes[1]! - 64 * 784) < 0.1 * bytes[0]!, bytes.join(', '));
   });
 

@@ -16,14 +16,14 @@ import type { Run } from './harness.ts';
  */
 export const needsProc = process.platform === 'linux' ? false : 'needs /proc';
 
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const pollMs = 20;
 
 /** Waits for a condition that belongs to no particular program. */
 export async function until<T>(
   what: string,
   probe: () => Promise<T | undefined | null | false>,
-  withinMs = patienceMs,
+  withinMs = timeoutMs,
 ): Promise<T> {
   const deadline = performance.now() + withinMs;
   for (;;) {

@@ -8,14 +8,14 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { endless, startRun, startWorker, temporaryDirectory, within } from './harness.ts';
 import { trainHere } from './here.ts';
-import { stepsDone, writeCaptioned, writePictures } from './scenarios.ts';
+import { stepsDone, writeCaptioned, writeImages } from './scenarios.ts';
 
 const recipe = ['--recipe', 'test/fixtures/any-pictures.mjs'];
 
 test('any number of workers gives the same bits, and so does a resumed run whose data has gone', async (t) => {
   const place = await temporaryDirectory(t);
   const data = join(place, 'photos');
-  await writePictures(data);
+  await writeImages(data);
   const args = [...recipe, '--data', data, '--steps', '6', '--set', 'width=7', '--shards', '4'];
   const one = await trainHere(t, { args });
   const { weightsSha256 } = await one.completed();
@@ -40,7 +40,7 @@ const small =
   );
 
 for (const [what, write, own, ofWorkers] of [
-  ['whose pictures are changed at random', writePictures, recipe, recipe],
+  ['whose pictures are changed at random', writeImages, recipe, recipe],
   ['on pictures with captions', writeCaptioned, small, small.slice(0, 2)],
 ] as const)
   test(`a worker killed with -9 changes no bit of a run ${what}, and neither does a resume`, async (t) => {

@@ -70,7 +70,7 @@ for (const name of recipeNames)
       const hashes = async (recipe: string) => {
         const flags = ['--recipe', recipe, ...args, ...short];
         const run = await (isLarge
-          ? startRun(t, { args: [...flags, ...forGpt2], patienceMs: 900_000 })
+          ? startRun(t, { args: [...flags, ...forGpt2], timeoutMs: 900_000 })
           : trainHere(t, { args: flags }));
         return (await run.completed()).weightsSha256;
       };

@@ -27,7 +27,7 @@ const layers = join(root, 'test/fixtures/layers.mjs');
 const frozen = join(root, 'test/fixtures/frozen.mjs');
 const gpt = smallGpt();
 /**
- * The recipe `diffusion` with fewer pictures, drawn in fewer steps: drawing them takes longer than
+ * The recipe `diffusion` with fewer images, drawn in fewer steps: drawing them takes longer than
  * training does.
  */
 const diffusion = changedCopy('diffusion', [

@@ -7,7 +7,7 @@ import { writeFiles } from '../../packages/data/src/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { type Exit, eventually, refusal, root, start, temporaryDirectory } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
-import { writePictures } from './scenarios.ts';
+import { writeImages } from './scenarios.ts';
 import { trainedRun, training } from './trained-run.ts';
 
 const ended: Exit = { code: 0, signal: null };
@@ -116,7 +116,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     const folder = await temporaryDirectory(t);
     const data = join(folder, 'photos');
     const cache = { XDG_CACHE_HOME: folder, HF_HUB_CACHE: folder, HF_HUB_OFFLINE: '1' };
-    await writePictures(data);
+    await writeImages(data);
     const recipe = join(root, 'test/fixtures/any-pictures.mjs');
     const run = await trainHere(t, {
       args: [...training, '--recipe', recipe, '--data', data, '--picture-size', '8'],
@@ -186,11 +186,9 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     const folder = await temporaryDirectory(t);
     cacheIn(t, folder);
     const png = (side: number, grey: (column: number) => number): Buffer => {
-      const picture = new PNG({ width: side, height: side });
-      picture.data.forEach(
-        (_, at) => (picture.data[at] = at % 4 === 3 ? 255 : grey((at >> 2) % side)),
-      );
-      return PNG.sync.write(picture);
+      const image = new PNG({ width: side, height: side });
+      image.data.forEach((_, at) => (image.data[at] = at % 4 === 3 ? 255 : grey((at >> 2) % side)));
+      return PNG.sync.write(image);
     };
     const photo = png(16, (column) => 100 + column);
     await writeFiles(folder, {
@@ -199,7 +197,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
       'black.png': png(16, () => 0),
       'wide.png': PNG.sync.write(new PNG({ width: 20, height: 16 })),
     });
-    await writePictures(join(folder, 'photos'));
+    await writeImages(join(folder, 'photos'));
     const args = [
       ...training,
       '--recipe',

@@ -175,8 +175,8 @@ export async function lookingForCoordinator(worker: Program): Promise<void> {
   );
 }
 
-/** Writes eight pictures of two classes, in several sizes. */
-export async function writePictures(path: string): Promise<void> {
+/** Writes eight images of two classes, in several sizes. */
+export async function writeImages(path: string): Promise<void> {
   const drawn = (index: number) =>
     PNG.sync.write(new PNG({ width: 20 + index, height: 20, fill: true }));
   const names = Array.from(
@@ -186,15 +186,15 @@ export async function writePictures(path: string): Promise<void> {
   await writeFiles(path, Object.fromEntries(names.map((name, index) => [name, drawn(index)])));
 }
 
-/** Writes eight pictures of one colour each, with captions that say which. */
+/** Writes eight images of one colour each, with captions that say which. */
 export async function writeCaptioned(path: string): Promise<void> {
   const colours = { black: [0, 0, 0], red: [255, 0, 0], green: [0, 255, 0], blue: [0, 0, 255] };
-  const pictures = Object.entries(colours).flatMap(([name, colour]) =>
+  const images = Object.entries(colours).flatMap(([name, colour]) =>
     ['sky', 'sea'].map((place) => {
-      const picture = new PNG({ width: 16, height: 16 });
-      for (let pixel = 0; pixel < 256; pixel += 1) picture.data.set([...colour, 255], 4 * pixel);
-      return [`${name}-${place}.png`, PNG.sync.write(picture)] as const;
+      const image = new PNG({ width: 16, height: 16 });
+      for (let pixel = 0; pixel < 256; pixel += 1) image.data.set([...colour, 255], 4 * pixel);
+      return [`${name}-${place}.png`, PNG.sync.write(image)] as const;
     }),
   );
-  await writeFiles(path, Object.fromEntries(pictures));
+  await writeFiles(path, Object.fromEntries(images));
 }

@@ -56,17 +56,17 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
     const { transport, heard } = await server(t);
     const proxy = await startProxy(t, transport.endpoint);
     proxy.set({ bytesPerSecond: 1_000_000 });
-    const told: string[] = [];
+    const logged: string[] = [];
     const large = new Uint8Array(longMs * 1000).fill(7);
     const worker = connect(proxy.endpoint, 'w', {
       up: () => {
-        told.push('up');
+        logged.push('up');
         // A server knows whom it can send to once it has heard the name.
         worker.send([new Uint8Array(1)]);
         worker.send([large]);
       },
-      down: () => told.push('down'),
-      message: (pieces) => told.push(String(Buffer.concat(pieces).equals(large))),
+      down: () => logged.push('down'),
+      message: (pieces) => logged.push(String(Buffer.concat(pieces).equals(large))),
     });
     t.after(() => worker.close(0));
     await until(
@@ -74,9 +74,9 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
       async () => heard.length === 1 && proxy.passedBytes('up') > 10_000,
     );
     transport.send('w', [large]);
-    await until('both messages', async () => told.length >= 2 && heard.length >= 2);
+    await until('both messages', async () => logged.length >= 2 && heard.length >= 2);
     assert.deepEqual(
-      [told, heard],
+      [logged, heard],
       [
         ['up', 'true'],
         ['w sent 1', `w sent ${large.length}`],
@@ -121,13 +121,13 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
   test('a silent cut is seen on both sides, and they find each other again once the link is back', async (t) => {
     const { transport, heard } = await server(t);
     const proxy = await startProxy(t, transport.endpoint);
-    const told: string[] = [];
+    const logged: string[] = [];
     const worker = connect(proxy.endpoint, 'w', {
       up: () => {
-        told.push('up');
+        logged.push('up');
         worker.send([new Uint8Array(1)]);
       },
-      down: () => told.push('down'),
+      down: () => logged.push('down'),
       message: () => {},
     });
     t.after(() => worker.close(0));
@@ -135,7 +135,7 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
     proxy.set({ swallowing: true });
     await until(
       'a loss on both sides',
-      async () => told.includes('down') && heard.includes('w is down'),
+      async () => logged.includes('down') && heard.includes('w is down'),
     );
     proxy.set({});
     await until('another message', async () => heard.at(-1) === 'w sent 1');

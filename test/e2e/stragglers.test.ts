@@ -112,7 +112,7 @@ test('a worker that computes longer and one with a slow link are named within te
 
   // On a machine that is busy with other things a worker may be told of more than once, but nobody
   // else, and with no other cause.
-  const told =
+  const logged =
     /Worker (?:computes-long is late .* because it computes longer|far-away is late .* because its messages take longer)/;
   const lines = await eventually(run, 'a line about each', () => {
     const all = run
@@ -125,7 +125,7 @@ test('a worker that computes longer and one with a slow link are named within te
       ) && all
     );
   });
-  for (const line of lines) assert.match(line, told);
+  for (const line of lines) assert.match(line, logged);
   run.child.kill('SIGTERM');
   assert.equal((await within(run, 'its end', run.exited)).code, errorTable.stopped.exitCode);
 });

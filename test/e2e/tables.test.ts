@@ -1,5 +1,5 @@
 /**
- * From a table or pictures to answers for new ones: what evaluations report, `coordinator predict`,
+ * From a table or images to answers for new ones: what evaluations report, `coordinator predict`,
  * and `loadPredictor`.
  */
 import assert from 'node:assert/strict';
@@ -167,7 +167,7 @@ test('a worker that reads the table itself learns from the run which column is p
 
 test('a classifier answers for a folder of pictures of any size, and says which it cannot read', async (t) => {
   const place = await temporaryDirectory(t);
-  const picture = (level: number, side: number): Buffer =>
+  const image = (level: number, side: number): Buffer =>
     PNG.sync.write(
       Object.assign(new PNG({ width: side, height: side }), {
         data: Buffer.alloc(side * side * 4, Uint8Array.of(level, level, level, 255)),
@@ -176,13 +176,13 @@ test('a classifier answers for a folder of pictures of any size, and says which 
   await writeFiles(place, {
     ...Object.fromEntries(
       [0, 1, 2, 3].flatMap((each) => [
-        [`known/dark/${each}.png`, picture(each, 12)],
-        [`known/light/${each}.png`, picture(255 - each, 12)],
+        [`known/dark/${each}.png`, image(each, 12)],
+        [`known/light/${each}.png`, image(255 - each, 12)],
       ]),
     ),
-    'new/=a.png': picture(250, 30),
+    'new/=a.png': image(250, 30),
     'new/broken.png': 'no picture',
-    'new/more/b.png': picture(1, 7),
+    'new/more/b.png': image(1, 7),
   });
   const run = await trainHere(t, {
     args: [

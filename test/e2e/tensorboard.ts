@@ -8,7 +8,7 @@ import { pythonPrograms } from './python.ts';
 const run = promisify(execFile);
 
 /**
- * What TensorBoard reads from a directory: of scalars [step, value], of pictures [step, width,
+ * What TensorBoard reads from a directory: of scalars [step, value], of images [step, width,
  * height, base64].
  */
 export interface Read {

@@ -83,7 +83,7 @@ export async function startCluster(t: TestContext, options: ClusterOptions): Pro
     bind,
     directory,
     environment: { ...ofAll, ...options.ofCoordinator },
-    patienceMs: 240_000,
+    timeoutMs: 240_000,
   };
   const length = ['--steps', String(steps), '--workers', String(workers.length)];
   const run = await startRun(t, {

@@ -126,7 +126,7 @@ export interface Raged {
 export async function rage(
   cluster: Cluster,
   plan: readonly Fault[],
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Raged> {
   const suffering = new Set<string>();
   const counts: Record<string, number> = {};
@@ -139,7 +139,7 @@ export async function rage(
     if (suffering.has(kind)) continue;
     suffering.add(kind);
     counts[fault.do] = (counts[fault.do] ?? 0) + 1;
-    say(
+    logLine(
       `${((performance.now() - startMs) / 1000).toFixed(1)} s: ${fault.do} ${fault.to}${fault.value === undefined ? '' : ` ${fault.value}`}, ${fault.forMs} ms`,
     );
     const lasting = last(cluster, fault).finally(() => suffering.delete(kind));

@@ -16,7 +16,7 @@ const scenariosFile = 'test/faults/faults.test.ts';
 
 export async function findOutcomes(
   faults: readonly Fault[],
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Outcomes> {
   const wanted = new Map(faults.map((fault) => [fault.id, referencesOf(fault)]));
   const references = [...wanted.values()].flat();
@@ -31,7 +31,7 @@ export async function findOutcomes(
       type === 'test:fail' ? 'failed' : isSkipped ? `skipped: ${String(skip)}` : undefined;
     if (details.type === 'suite' || skip === 'test name does not match pattern') continue;
     ran.push({ file: relative(root, file), name, fault });
-    say(`${fault ?? 'passed'}: ${name}`);
+    logLine(`${fault ?? 'passed'}: ${name}`);
   }
   return new Map([...wanted].map(([id, tests]) => [id, outcomeOf(tests, ran)]));
 }

@@ -174,8 +174,8 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'four of eight GPUs have no worker',
     file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
-    find: '(gpus.length || usualWorkers)',
-    replace: '(gpus.length / 2 || usualWorkers)',
+    find: '(gpus.length || defaultWorkers)',
+    replace: '(gpus.length / 2 || defaultWorkers)',
     shownBy: e2e('gpus', 'eight GPUs: --spawn alone starts a worker for each'),
   },
   {

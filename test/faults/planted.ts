@@ -17,7 +17,7 @@ const limitMs = 600_000;
 /** Plants each bug, runs its test, and returns the names of the bugs that no test found. */
 export async function missedBugs(
   bugs: readonly PlantedProcessBug[],
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<string[]> {
   const copy = await mkdtemp(join(tmpdir(), 'lockstep-planted-'));
   try {
@@ -32,7 +32,7 @@ export async function missedBugs(
     const missed: string[] = [];
     for (const bug of bugs) {
       const why = await whatFails(copy, bug);
-      say(
+      logLine(
         `${why === undefined ? 'NOT FOUND' : 'found    '} ${bug.name}${why === undefined ? '' : `\n${' '.repeat(10)}${why.slice(0, 160)}`}`,
       );
       if (why === undefined) missed.push(bug.name);

@@ -36,7 +36,7 @@ export async function undisturbed(t: TestContext, length: number): Promise<Outco
     '--steps',
     String(length),
   ];
-  const run = await startRun(t, { args: [...shape, ...alone], patienceMs: 900_000 });
+  const run = await startRun(t, { args: [...shape, ...alone], timeoutMs: 900_000 });
   const { weightsSha256 } = await run.completed();
   return { weightsSha256, losses: await run.losses() };
 }

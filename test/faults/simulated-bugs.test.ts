@@ -17,14 +17,14 @@ const bugs = plantedBugs.filter(({ world = Infinity }) => world <= worlds);
 
 test('the simulator finds the bugs that are planted in the programs', async () => {
   const lines: string[] = [];
-  const found = await huntPlantedBugs({ bugs, worlds, say: (line) => lines.push(line) });
+  const found = await huntPlantedBugs({ bugs, worlds, logLine: (line) => lines.push(line) });
   assert.equal(found, bugs.length, lines.join('\n'));
 });
 
 test('the hunt finds a bug that is planted, and none where nothing is', async () => {
   const bug = plantedBugs.find(({ name }) => name.startsWith('weights are sent'))!;
   const nothing = { ...bug, replace: bug.find };
-  assert.equal(await huntPlantedBugs({ bugs: [bug, nothing], worlds: 3, say: () => {} }), 1);
+  assert.equal(await huntPlantedBugs({ bugs: [bug, nothing], worlds: 3, logLine: () => {} }), 1);
 });
 
 test('worlds 21 to 100 keep their rules, as the first 20 do in npm test', async () => {

@@ -129,11 +129,11 @@ function createCoordinator() {
     } else if (effect.do === 'checkpoint') handle({ type: 'checkpoint-settled' });
     else if (effect.do === 'settle') carriers.settle(effect.peer, effect.carrier);
     else if (effect.do === 'welcome')
-      say({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) });
-    else if (effect.do === 'send') say(effect.message);
+      logLine({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) });
+    else if (effect.do === 'send') logLine(effect.message);
   }
 
-  function say(message: Draft<ToWorker>): void {
+  function logLine(message: Draft<ToWorker>): void {
     const [header] = encode(message);
     assert.ok(
       header!.byteLength < 5 * maximumSentence,
@@ -312,17 +312,17 @@ describe('hostile frames', () => {
     const growth = memory() - before;
     assert.ok(growth < maxGrowthBytes, `${growth} bytes more than at the beginning`);
     const members = ['honest', 'early'];
-    const say = (peer: string): void => {
+    const logLine = (peer: string): void => {
       const { message, frames } = slicesOf(fence(peer), count, 0);
       events.message(peer, encode(message, frames));
     };
-    say('early');
+    logLine('early');
     inbox.begin({ runId, term: 1, loan: count });
     const expected = members.map((peer) =>
       inbox.expect({ peer, round: 0, stage: 'scatter', segment: 0 }),
     );
     assert.deepEqual(inbox.absent(), ['honest']);
-    say('honest');
+    logLine('honest');
     assert.deepEqual(
       (await Promise.all(expected)).map(({ message }) => message.peer),
       members,

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
-import { usualShardCount } from '@lockstep/shared';
+import { defaultShardCount } from '@lockstep/shared';
 import { root } from '../e2e/harness.ts';
 
 const places = [
@@ -44,7 +44,7 @@ function shardsOf(command: string): number {
   const recipe = recipeNames.find((name) => name === given('recipe')) ?? 'gan';
   return Number(
     given('shards') ??
-      usualShardCount(Number(given('batch-size') ?? builtInRecipe(recipe).batchSize)),
+      defaultShardCount(Number(given('batch-size') ?? builtInRecipe(recipe).batchSize)),
   );
 }
 

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { builtInRecipe, usualRecipes } from '@lockstep/models';
+import { builtInRecipe, defaultRecipes } from '@lockstep/models';
 import { root } from '../e2e/harness.ts';
 import { budgetSeconds, npmTest, setupSeconds, suites } from '../gate/suites.ts';
 import { findTables, readPage, readSection, type Table } from './markdown.ts';
@@ -82,7 +82,7 @@ test('the predictions for GPUs are those of the benchmarks', () => {
   const speedUps = [/4 GPUs, star$/, /4 GPUs$/].flatMap((row) => readFigures(gan, row, 'speed-up'));
   checkQuote('README.md', 'at # times one, or # with `--topology mesh`', speedUps);
 
-  const { batchSize, epochs } = builtInRecipe(usualRecipes.mnist).onGpu!;
+  const { batchSize, epochs } = builtInRecipe(defaultRecipes.mnist).onGpu!;
   const runMs = ((epochs! * 60_000) / batchSize) * readNumber(gan, /1 GPU$/, 'a step, ms');
   checkConclusion('README.md', 'three minutes on one A100', Math.round(runMs / 60_000) === 3);
 
@@ -142,7 +142,7 @@ test('the default recipe has the best score on digits', () => {
   checkConclusion(
     benchmarks,
     `\`${best}\`, the default, comes closest`,
-    best === usualRecipes.mnist,
+    best === defaultRecipes.mnist,
   );
 });
 

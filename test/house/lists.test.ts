@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import * as coordinator from '@lockstep/coordinator';
-import { builtInRecipe, recipeNames, usualRecipes } from '@lockstep/models';
+import { builtInRecipe, recipeNames, defaultRecipes } from '@lockstep/models';
 import { flagOf, type OptionSpec } from '@lockstep/shared';
 import { fixedOptions, optionTable } from '../../packages/coordinator/src/options/option-table.ts';
 import * as authoring from '../../packages/models/src/recipes/authoring.ts';
@@ -38,7 +38,7 @@ test(`${recipes} lists every built-in recipe, and marks the default`, () => {
   const table = readTable(recipes, 'Built-in recipes');
   assertSameNames(listNames(table), recipeNames);
   const rows = table.rows.filter(([first]) => first?.includes('the default'));
-  assertSameNames(listNames({ ...table, rows }), [usualRecipes.mnist]);
+  assertSameNames(listNames({ ...table, rows }), [defaultRecipes.mnist]);
 });
 
 test(`${recipes} lists every optimizer`, () => {

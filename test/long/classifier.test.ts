@@ -22,7 +22,7 @@ test(`at least ${100 * least} % of the test split's digits are told`, async (t) 
     '0',
     ...epochs,
   ];
-  const run = await startRun(t, { args, patienceMs: 60 * 60_000 });
+  const run = await startRun(t, { args, timeoutMs: 60 * 60_000 });
   await run.completed();
   const [line] = (await run.evaluations()) as unknown as [
     { samples: number; metrics: { accuracy: number; loss: number } },

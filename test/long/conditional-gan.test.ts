@@ -17,7 +17,7 @@ const drawn = 10 * digits * columns;
 
 type Means = readonly Float64Array[];
 
-/** The mean picture of each digit, with pixels in [0, 1]. */
+/** The mean image of each digit, with pixels in [0, 1]. */
 function meansOf(
   count: number,
   digitOf: (index: number) => number,
@@ -58,7 +58,7 @@ for (const [recipe, black] of [
   test(`every row of ${recipe} shows its digit`, { skip: longOnly }, async (t) => {
     const run = await startRun(t, {
       args: ['--recipe', recipe, '--workers', '2', '--spawn'],
-      patienceMs: 60 * 60_000,
+      timeoutMs: 60 * 60_000,
     });
     await run.completed();
     const to = join(run.directory, 'drawn');

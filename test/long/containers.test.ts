@@ -55,7 +55,7 @@ async function undisturbed(t: TestContext, steps: number): Promise<Summary['weig
     '--steps',
     String(steps),
   ];
-  return (await (await startRun(t, { args, patienceMs: 600_000 })).completed()).weightsSha256;
+  return (await (await startRun(t, { args, timeoutMs: 600_000 })).completed()).weightsSha256;
 }
 
 function summaryIn(directory: string): Summary {

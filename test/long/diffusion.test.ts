@@ -30,7 +30,7 @@ test(
       '--steps',
       String(steps),
     ];
-    const run = await startRun(t, { args, patienceMs: 60 * 60_000 });
+    const run = await startRun(t, { args, timeoutMs: 60 * 60_000 });
     await run.completed();
     const losses = ((await run.losses()) as unknown as Figures[]).map(({ loss }) => loss.matching);
     assert.ok(losses[0]! > 0.9, `a loss of ${losses[0]!} before it has learned`);

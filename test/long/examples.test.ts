@@ -26,7 +26,7 @@ async function trained(
   ];
   const run = await startRun(t, {
     args: ['--workers', '2', '--spawn', ...args],
-    patienceMs: 60 * 60_000,
+    timeoutMs: 60 * 60_000,
   });
   await run.completed();
   const last = ((await run.losses()) as unknown as { loss: Figures; metrics: Figures }[]).slice(
@@ -47,6 +47,6 @@ test('waves.mjs continues waves with a small part of the error of saying the las
 
 test('colour-vae.mjs gives colour pictures back', { skip: longOnly }, async (t) => {
   const { error } = await trained(t, 'colour-vae.mjs', 'shapes-data.mjs', 300);
-  // Grey pictures would be 1/12 off, the variance of a colour.
+  // Grey images would be 1/12 off, the variance of a colour.
   assert.ok(error! < 0.02, `${error}`);
 });

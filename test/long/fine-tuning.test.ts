@@ -27,7 +27,7 @@ test(
   async (t) => {
     const common = ['--workers', '2', '--spawn'];
     const train = (args: readonly string[]): Promise<Run> =>
-      startRun(t, { args: [...common, ...args], patienceMs: 30 * 60_000 });
+      startRun(t, { args: [...common, ...args], timeoutMs: 30 * 60_000 });
     const pretrained = await train([
       '--recipe',
       'classifier',

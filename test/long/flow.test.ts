@@ -31,7 +31,7 @@ test(
       '--steps',
       String(steps),
     ];
-    const run = await startRun(t, { args, patienceMs: 60 * 60_000 });
+    const run = await startRun(t, { args, timeoutMs: 60 * 60_000 });
     await run.completed();
     const last = ((await run.losses()) as unknown as Figures[])
       .slice(-50)

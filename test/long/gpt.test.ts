@@ -36,7 +36,7 @@ test(
       '--evaluate-every',
       '0',
     ];
-    const run = await startRun(t, { args, patienceMs: 60 * 60_000 });
+    const run = await startRun(t, { args, timeoutMs: 60 * 60_000 });
     await run.completed();
     const [{ metrics }] = (await run.evaluations()) as unknown as [
       { readonly metrics: { readonly loss: number; readonly accuracy: number } },

@@ -43,7 +43,7 @@ test(
       ];
       const run = await startRun(t, {
         args: [...args, '--grid-every', '0', '--checkpoint-every', '0'],
-        patienceMs: 900_000,
+        timeoutMs: 900_000,
         environment,
       });
       let peakBytes = 0;

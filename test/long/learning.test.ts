@@ -50,7 +50,7 @@ test('dcgan draws at least 6 of the 10 digits after one epoch', { skip: longOnly
 
 interface Trained {
   readonly recipe: string;
-  /** Name of the recipe's network that makes pictures of noise `z`. */
+  /** Name of the recipe's network that makes images of noise `z`. */
   readonly network: string;
   readonly args: readonly string[];
   /** The number of digits that must each make up a hundredth of the images. */
@@ -64,7 +64,7 @@ async function assertDraws(
 ): Promise<DigitScores> {
   const run = await startRun(t, {
     args: ['--recipe', recipe, ...args, '--workers', '2', '--spawn'],
-    patienceMs: 60 * 60_000,
+    timeoutMs: 60 * 60_000,
   });
   await run.completed();
   for (const line of await run.losses()) {

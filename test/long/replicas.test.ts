@@ -14,7 +14,7 @@ import { eventsNamed } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 import { requireBuild } from '../native/tensorflow.ts';
 
-const patienceMs = 900_000;
+const timeoutMs = 900_000;
 const shape =
   '--batch-size 4 --shards 4 --grid-every 0 --checkpoint-every 0 --join-timeout 900'.split(' ');
 
@@ -38,7 +38,7 @@ async function spawned(
 ) {
   const run = await startRun(t, {
     args: [...args, '--spawn', '--backend', backend],
-    patienceMs,
+    timeoutMs,
     ...(directory && { directory }),
   });
   return { run, result: await resultOf(run) };
@@ -66,14 +66,14 @@ async function disturbed(
     '--checkpoint-every',
     '5',
   ];
-  const run = await startRun(t, { args: flags, bind, patienceMs });
+  const run = await startRun(t, { args: flags, bind, timeoutMs });
   const worker = (name: string) =>
     start(t, 'worker', ['--connect', bind, '--backend', backend, '--name', name, ...ofWorkers])
       .child;
   const steps = async () => (await run.losses()).length;
   const goesOn = async (what: string) => {
     const before = await steps();
-    await eventually(run, `steps ${what}`, async () => (await steps()) >= before + 3, patienceMs);
+    await eventually(run, `steps ${what}`, async () => (await steps()) >= before + 3, timeoutMs);
   };
   const workers = ['killed', 'frozen', 'stays'].map(worker);
   await goesOn('of three replicas');
@@ -85,7 +85,7 @@ async function disturbed(
     run,
     'a join',
     async () => (await eventsNamed(run, 'worker-joined')).length > 3,
-    patienceMs,
+    timeoutMs,
   );
   await goesOn('without a frozen worker, and with a new one');
   for (const each of workers) each.kill('SIGKILL');

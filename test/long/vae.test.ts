@@ -21,7 +21,7 @@ test(
   async (t) => {
     const run = await startRun(t, {
       args: ['--recipe', 'vae', '--workers', '2', '--spawn'],
-      patienceMs: 60 * 60_000,
+      timeoutMs: 60 * 60_000,
     });
     await run.completed();
     const lines = (await run.losses()) as unknown as Figures[];

@@ -1,6 +1,6 @@
 /**
  * Does `wgan-gp` learn? Its critic first finds a large distance between real and generated
- * pictures, which the generator must then close, with the slope of the critic near 1.
+ * images, which the generator must then close, with the slope of the critic near 1.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -28,7 +28,7 @@ test(
       '--steps',
       String(steps),
     ];
-    const run = await startRun(t, { args, patienceMs: 60 * 60_000 });
+    const run = await startRun(t, { args, timeoutMs: 60 * 60_000 });
     await run.completed();
     const lines = (await run.losses()) as unknown as Figures[];
     const largest = Math.max(...lines.map(({ metrics }) => metrics.distance));

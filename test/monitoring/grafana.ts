@@ -16,7 +16,7 @@ import { evaluated, settings, unanswered } from './watched-run.ts';
 
 const grafana = 'http://127.0.0.1:3000';
 /** Prometheus has to find the run, and rates need some scrapes. */
-const patienceMs = 4 * 60_000;
+const timeoutMs = 4 * 60_000;
 /** Grafana draws only the panels that are in view. */
 const viewport = { width: 1600, height: 8000 };
 
@@ -32,16 +32,16 @@ test('Grafana shows every panel', async (t) => {
   const early = await browser.newPage();
   await early.goto(grafana);
   const stage = early.locator('[data-testid="data-testid Panel header Stage"]');
-  await stage.getByText('No data').waitFor({ timeout: patienceMs });
+  await stage.getByText('No data').waitFor({ timeout: timeoutMs });
   const run = start(t, 'coordinator', [...settings, '--spawn', '--backend', 'wasm', ...files]);
   await eventually(run, 'an evaluation', async () => run.output().includes('Evaluation test'));
   await t.test('a page that was opened before the run began shows it', () =>
-    stage.getByText('training', { exact: true }).waitFor({ timeout: patienceMs }),
+    stage.getByText('training', { exact: true }).waitFor({ timeout: timeoutMs }),
   );
   for (const { file, uid, panels } of dashboards)
     await t.test(file, async () => {
       const page = await browser.newPage({ viewport });
-      const deadline = performance.now() + patienceMs;
+      const deadline = performance.now() + timeoutMs;
       let faults: string[];
       do {
         await page.goto(`${grafana}/d/${uid}?from=now-5m&to=now&refresh=1h`);

@@ -9,7 +9,7 @@ import { eventsNamed } from '../e2e/scenarios.ts';
 import { isLong } from '../form.ts';
 import { skipWithoutPrometheus, startPrometheus } from './prometheus.ts';
 
-const patienceMs = 300_000;
+const timeoutMs = 300_000;
 /** `real.test.ts` watches a star too. */
 const ways = { mesh: 'replicas', ...(isLong && { auto: 'star' }) };
 
@@ -28,7 +28,7 @@ for (const [topology, way] of Object.entries(ways))
         '--steps',
         '100000',
       ];
-      const run = await startRun(t, { args, patienceMs });
+      const run = await startRun(t, { args, timeoutMs });
       const endpoint = await run.endpoint();
       for (const name of ['a', 'b', 'c', 'd'])
         start(t, 'worker', ['--backend', 'wasm', '--name', name, '--connect', endpoint]);
@@ -38,7 +38,7 @@ for (const [topology, way] of Object.entries(ways))
           run,
           `${query} in Prometheus`,
           async () => (await prometheus.instant(query)).length === series,
-          patienceMs,
+          timeoutMs,
         );
       await shows('rate(lockstep_images_total[30s]) > 0', 1);
       await shows('sum(lockstep_workers) == 4', 1);

@@ -6,17 +6,17 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { builtInRecipe, usualRecipes } from '@lockstep/models';
+import { builtInRecipe, defaultRecipes } from '@lockstep/models';
 import { scoreDigits } from '../e2e/digits.ts';
 import { eventually, type Program, type Run, start, startRun } from '../e2e/harness.ts';
 import { eventsNamed } from '../e2e/scenarios.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../monitoring/prometheus.ts';
 import { requireBuild } from './tensorflow.ts';
 
-const patienceMs = 1_200_000;
+const timeoutMs = 1_200_000;
 /** The losses are compared with one worker's until so many steps after the replacement has joined. */
 const stepsAfterJoining = 20;
-const recipe = ['--recipe', usualRecipes.mnist];
+const recipe = ['--recipe', defaultRecipes.mnist];
 
 const startWorker = async (t: TestContext, run: Run): Promise<Program> =>
   start(t, 'worker', ['--connect', await run.endpoint()]);
@@ -26,14 +26,14 @@ test(
   { skip: skipWithoutPrometheus },
   async (t) => {
     if (!requireBuild(t)) return;
-    const run = await startRun(t, { args: [...recipe, '--workers', '4'], patienceMs });
+    const run = await startRun(t, { args: [...recipe, '--workers', '4'], timeoutMs });
     const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
     const workers = await Promise.all([0, 1, 2, 3].map(() => startWorker(t, run)));
-    await eventually(run, 'some steps', async () => (await run.losses()).length > 20, patienceMs);
+    await eventually(run, 'some steps', async () => (await run.losses()).length > 20, timeoutMs);
     workers[1]!.child.kill('SIGKILL');
     await startWorker(t, run);
     const hasJoined = async () => (await eventsNamed(run, 'worker-joined')).length > workers.length;
-    await eventually(run, 'the replacement', hasJoined, patienceMs);
+    await eventually(run, 'the replacement', hasJoined, timeoutMs);
     const comparedSteps = (await run.losses()).length + stepsAfterJoining;
 
     await prometheus.until(
@@ -56,7 +56,7 @@ test(
     const length = ['--steps', String(comparedSteps), '--schedule-steps', String(scheduleSteps)];
     const alone = await startRun(t, {
       args: [...recipe, '--workers', '1', '--spawn', ...length],
-      patienceMs,
+      timeoutMs,
     });
     await Promise.all([run.completed(), alone.completed()]);
     assert.deepEqual((await run.losses()).slice(0, comparedSteps), await alone.losses());
@@ -69,7 +69,7 @@ test(
 
     const scores = await scoreDigits(
       join(run.directory, 'model/generator-average'),
-      builtInRecipe(usualRecipes.mnist),
+      builtInRecipe(defaultRecipes.mnist),
     );
     const shown = JSON.stringify(scores);
     t.diagnostic(shown);

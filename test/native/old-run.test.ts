@@ -46,9 +46,9 @@ test('a run whose files name no arithmetic ends with the weights of an undisturb
     code: 0,
     signal: null,
   });
-  const said = worker.output().match(/starts again|Joined the run/g);
+  const logged = worker.output().match(/starts again|Joined the run/g);
   assert.deepEqual(
-    said,
+    logged,
     process.platform === 'linux' ? ['starts again', 'Joined the run'] : ['Joined the run'],
   );
 });

@@ -47,10 +47,10 @@ test(
 );
 
 test("a refusal that a recipe can come to names what it uses; other errors stay TensorFlow's", () => {
-  const said =
+  const logged =
     'Invalid TF_Status: 12\nMessage: Determinism is not yet supported in GPU implementation of Bincount.';
   assert.match(
-    explainRefusal(said)!.print(),
+    explainRefusal(logged)!.print(),
     /the layer categoryEncoding.*--backend tensorflow\.$/,
   );
   assert.equal(explainRefusal('Out of memory.'), undefined);

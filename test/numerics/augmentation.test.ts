@@ -27,17 +27,17 @@ test('the gradient of a batch of changed pictures does not depend on how it is c
   assert.ok(relativeDistance(await gradientOf(1, 6), whole) > 1e-3);
 });
 
-/** Changes copies of a picture by data augmentation, each by its own dice. */
+/** Changes copies of an image by data augmentation, each by its own dice. */
 async function changed(
-  picture: readonly number[],
+  image: readonly number[],
   shape: readonly number[],
   dice: readonly number[],
   how: Augmentation,
 ): Promise<number[]> {
   const tf = (await wasm()).tf;
-  const pictures = tf.tensor([...picture], [1, ...shape]);
+  const images = tf.tensor([...image], [1, ...shape]);
   const all = tf.tensor([...dice], [1, augmentationNoiseSize]);
-  return Array.from(await augment(tf, pictures, all, how).data());
+  return Array.from(await augment(tf, images, all, how).data());
 }
 
 const still = [0, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5];

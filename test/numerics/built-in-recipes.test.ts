@@ -18,7 +18,7 @@ import { largeRecipes, readyCompute } from './setup.ts';
 interface Promised {
   readonly hash: string;
   /**
-   * Fingerprint of what the recipe computes; large recipes have none. With one row of pictures,
+   * Fingerprint of what the recipe computes; large recipes have none. With one row of images,
    * since `diffusion` takes half a minute to draw eight of them.
    */
   readonly fingerprint?: string;

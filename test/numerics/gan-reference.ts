@@ -59,7 +59,7 @@ export function generatorLoss(gan: Gan, state: GanState): LossAndGradient {
   const judged = forward(gan.discriminator, state.discriminator, generated.outputs.at(-1)!);
   const scores = judged.outputs.at(-1)!.map(sigmoid);
   const logitGradient = scores.map((score) => (score - 1) / scores.length);
-  const pictureGradient = backward(
+  const imageGradient = backward(
     gan.discriminator,
     state.discriminator,
     judged,
@@ -67,6 +67,6 @@ export function generatorLoss(gan: Gan, state: GanState): LossAndGradient {
   ).input;
   return {
     loss: mean(scores.map((score) => -Math.log(score))),
-    gradient: backward(gan.generator, state.generator, generated, pictureGradient).flat,
+    gradient: backward(gan.generator, state.generator, generated, imageGradient).flat,
   };
 }

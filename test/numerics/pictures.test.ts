@@ -1,5 +1,5 @@
 /**
- * The built-in recipe `pictures`: that it draws what it has learned, and takes pictures of any
+ * The built-in recipe `pictures`: that it draws what it has learned, and takes images of any
  * size.
  */
 import assert from 'node:assert/strict';
@@ -46,22 +46,22 @@ test('learns from captions, and draws what they say', async () => {
   compute.dispose();
 });
 
-/** A diffusion network that has learned one picture, and nothing else. */
-function knowing(picture: Tensor) {
-  return (point: Tensor, told: Tensor): Tensor =>
+/** A diffusion network that has learned one image, and nothing else. */
+function knowing(image: Tensor) {
+  return (point: Tensor, logged: Tensor): Tensor =>
     tf.tidy(() => {
-      const cosine = tf.reshape(tf.slice(told, [0, 0], [-1, 1]), [-1, 1, 1, 1]);
+      const cosine = tf.reshape(tf.slice(logged, [0, 0], [-1, 1]), [-1, 1, 1, 1]);
       const sine = tf.sqrt(tf.sub(1, tf.square(cosine)));
-      const noise = tf.div(tf.sub(point, tf.mul(sine, picture)), cosine);
+      const noise = tf.div(tf.sub(point, tf.mul(sine, image)), cosine);
       const length = tf.sqrt(tf.add(tf.square(cosine), tf.mul(tf.square(sine), 1 / 16)));
-      return tf.div(tf.sub(tf.mul(cosine, picture), tf.mul(noise, tf.mul(sine, 1 / 16))), length);
+      return tf.div(tf.sub(tf.mul(cosine, image), tf.mul(noise, tf.mul(sine, 1 / 16))), length);
     });
 }
 
 test('a network that knows one picture has no loss, and draws it', () => {
   const recipe = recipeFor([4, 4, 1]);
-  const picture = tf.randomUniform([1, 4, 4, 1], -2, 2, 'float32', 1);
-  const networks = { change: knowing(picture) };
+  const image = tf.randomUniform([1, 4, 4, 1], -2, 2, 'float32', 1);
+  const networks = { change: knowing(image) };
   const noise = tf.randomNormal([3, 4, 4, 1], 0, 1, 'float32', 2);
   const label = tf.tensor1d([0, 0, 0], 'int32');
   const place = tf.tensor2d([[0.1], [0.5], [0.9]]);
@@ -69,7 +69,7 @@ test('a network that knows one picture has no loss, and draws it', () => {
   const context = {
     tf,
     networks,
-    image: tf.tile(picture, [3, 1, 1, 1]),
+    image: tf.tile(image, [3, 1, 1, 1]),
     label,
     noise,
     place,
@@ -77,7 +77,7 @@ test('a network that knows one picture has no loss, and draws it', () => {
   } as never;
   assert.ok(recipe.phases[0]!.loss(context).loss.dataSync()[0]! < 1e-8);
   const drawn = (recipe.generate as (given: object) => Tensor)({ tf, networks, noise, label });
-  assert.ok(tf.max(tf.abs(tf.sub(drawn, picture))).dataSync()[0]! < 1e-4);
+  assert.ok(tf.max(tf.abs(tf.sub(drawn, image))).dataSync()[0]! < 1e-4);
 });
 
 test('with an open gate, noise in a flat area does not reach the picture', () => {

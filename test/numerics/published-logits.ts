@@ -3,7 +3,7 @@
  * takes them, without a run.
  */
 import type { Recipe } from '@lockstep/shared';
-import { takeWeights } from '../../packages/coordinator/src/setup/initial-weights/given-weights.ts';
+import { takeWeights } from '../../packages/coordinator/src/setup/initial-weights/initial-weights.ts';
 import { readInitFrom } from '../../packages/coordinator/src/setup/initial-weights/testing.ts';
 import { createLogits } from '../../packages/worker/src/compute/generation/generate.ts';
 import { buildNetworks, manifestsOf } from '../../packages/worker/src/networks/networks.ts';

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { copyOf, recipeNames } from '@lockstep/models';
-import { createLog, sequence, uniform } from '@lockstep/shared';
+import { createLogger, sequence, uniform } from '@lockstep/shared';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { exportForOnnx } from '../../packages/coordinator/src/commands/exporting/onnx/export-onnx.ts';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
@@ -60,7 +60,7 @@ async function exportedWithNoise(t: TestContext, runDir: string): Promise<string
     for (const flat of [weights, average])
       flat?.forEach((value, index) => (flat[index] = value + 0.02 * (uniform(bits) - 0.5)));
   const to = join(await temporaryDirectory(t), 'export');
-  await exportForOnnx(to, run, createLog({ level: 'error' }));
+  await exportForOnnx(to, run, createLogger({ level: 'error' }));
   return to;
 }
 
@@ -93,7 +93,7 @@ for (const name of gpt2s)
     if (!requireBuild(t)) return;
     const run = await startRun(t, {
       args: ['--recipe', name, ...(await writeRecipeData(t)).argsFor(name), ...brief, ...forGpt2],
-      patienceMs: 900_000,
+      timeoutMs: 900_000,
     });
     await run.completed();
     await assertAgrees(t, await exported(t, run.directory));

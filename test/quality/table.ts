@@ -3,7 +3,7 @@
  * seeds. Pure: text from figures.
  */
 
-/** The classifier that told which digit a picture shows. */
+/** The classifier that told which digit an image shows. */
 export interface Judge {
   /** Share of the test split's digits that the classifier tells right, from 0 to 1. */
   readonly accuracy: number;
@@ -23,7 +23,7 @@ export interface Scored {
   readonly machine: string;
   /** Day of the run, as 2026-12-31. */
   readonly day: string;
-  /** Scores of the drawn pictures, by name, from evaluation.json. */
+  /** Scores of the drawn images, by name, from evaluation.json. */
   readonly scores: Readonly<Record<string, number>>;
   /**
    * Metrics of the run's last evaluations, by name, from evaluations.jsonl; empty for a recipe

@@ -3,7 +3,7 @@
  * writer on a simulated disk, network and clock.
  */
 import type { Previewer } from '@lockstep/outputs';
-import { type Carriers, LockstepError, type Log, type RunSettings } from '@lockstep/shared';
+import { type Carriers, LockstepError, type Logger, type RunSettings } from '@lockstep/shared';
 import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
 import { createResidentHeldOut } from '../../packages/coordinator/src/training/data/held-out.ts';
 import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
@@ -188,4 +188,4 @@ const metrics = createMetrics({
 const nothing = (): void => {};
 
 const noProgress: Progress = { update: nothing, wrap: (write) => write, stop: nothing };
-export const silentLog: Log = { debug: nothing, info: nothing, warn: nothing, error: nothing };
+export const silentLog: Logger = { debug: nothing, info: nothing, warn: nothing, error: nothing };

@@ -36,7 +36,7 @@ async function hunt(): Promise<void> {
   const found = await huntPlantedBugs({
     bugs: plantedBugs,
     worlds,
-    say: (line) => console.log(line),
+    logLine: (line) => console.log(line),
   });
   console.log(`${found} of ${plantedBugs.length} planted bugs are found.`);
   process.exitCode = found === plantedBugs.length ? 0 : 1;

@@ -113,7 +113,7 @@ function createServer(clock: Clock, size: number) {
   let replaced = 0;
   let events: ServerEvents | undefined;
   let closed = false;
-  const tell = (happened: (events: ServerEvents) => void): void => {
+  const emit = (happened: (events: ServerEvents) => void): void => {
     if (events !== undefined && !closed) happened(events);
   };
   return {
@@ -124,7 +124,7 @@ function createServer(clock: Clock, size: number) {
     },
     send(peer: PeerId, frames: Frames): void {
       const connection = connections.get(peer);
-      if (connection === undefined) clock.after(0, () => tell(({ down }) => down(peer)));
+      if (connection === undefined) clock.after(0, () => emit(({ down }) => down(peer)));
       else connection.toClient.putMessage(frames);
     },
     close(): void {
@@ -139,7 +139,7 @@ function createServer(clock: Clock, size: number) {
         before.end();
       }
       const toServer = createPipe(clock, size, (frames) =>
-        tell(({ message }) => message(connection.peer, frames)),
+        emit(({ message }) => message(connection.peer, frames)),
       );
       const connection: Connection = {
         peer: identity,
@@ -149,7 +149,7 @@ function createServer(clock: Clock, size: number) {
           toClient.end(clientLost);
           toServer.end(() => {
             if (connections.get(identity) === connection) connections.delete(identity);
-            tell(({ down }) => down(connection.peer));
+            emit(({ down }) => down(connection.peer));
           });
         },
       };

@@ -22,11 +22,11 @@ export interface Hunt {
   readonly bugs: readonly PlantedBug[];
   /** Number of simulated worlds of which one must notice the bug. */
   readonly worlds: number;
-  readonly say: (line: string) => void;
+  readonly logLine: (line: string) => void;
 }
 
 /** Plants each bug by itself, on every core, and returns how many were found. */
-export async function huntPlantedBugs({ bugs, worlds, say }: Hunt): Promise<number> {
+export async function huntPlantedBugs({ bugs, worlds, logLine }: Hunt): Promise<number> {
   mkdirSync(cache, { recursive: true });
   const directory = mkdtempSync(join(cache, 'planted-'));
   const waiting = [...bugs.entries()];
@@ -39,7 +39,7 @@ export async function huntPlantedBugs({ bugs, worlds, say }: Hunt): Promise<numb
         bug.world,
         worlds,
       );
-      say(
+      logLine(
         found === undefined
           ? `NOT FOUND             ${bug.name}`
           : `${found.how.padEnd(21)} ${bug.name}\n${' '.repeat(22)}${found.why}`,

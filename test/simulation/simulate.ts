@@ -39,11 +39,11 @@ export class WorldFailure extends Error {
 const maximumEvents = 100_000;
 
 /**
- * Simulates the world of a seed until its run has ended. `tell` gets a line for everything that
+ * Simulates the world of a seed until its run has ended. `emit` gets a line for everything that
  * happens. Throws `WorldFailure`.
  */
-export async function simulate(seed: number, tell?: (line: string) => void): Promise<Lived> {
-  const world = createWorld(seed, tell);
+export async function simulate(seed: number, emit?: (line: string) => void): Promise<Lived> {
+  const world = createWorld(seed, emit);
   const unhandled = (error: unknown): void => void (world.failure ??= error);
   process.on('unhandledRejection', unhandled);
   try {

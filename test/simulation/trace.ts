@@ -19,15 +19,15 @@ interface Entry {
   readonly what: string | (() => string);
 }
 
-/** Creates the trace of a world. `tell` gets every line at once. */
-export function createTrace(nowMs: () => number, tell?: (line: string) => void): Trace {
+/** Creates the trace of a world. `emit` gets every line at once. */
+export function createTrace(nowMs: () => number, emit?: (line: string) => void): Trace {
   const hash = createHash('sha256');
   const entries: Entry[] = [];
   return {
     note(what: string | (() => string), bytes?: Uint8Array) {
       const entry = { atMs: nowMs(), what };
       hash.update(`${entry.atMs} `).update(bytes ?? (what as string));
-      tell?.(lineOf(entry));
+      emit?.(lineOf(entry));
       entries.push(entry);
       if (entries.length > 2 * kept) entries.splice(0, kept);
     },

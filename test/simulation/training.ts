@@ -296,7 +296,7 @@ export function scoresOfShards(
   return outcomes;
 }
 
-export function picturesOf(weights: Weights, count: number): Float32Array {
+export function imagesOf(weights: Weights, count: number): Float32Array {
   const generator = weights.get('generator')!;
   return Float32Array.from(
     { length: count * pixels },

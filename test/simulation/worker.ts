@@ -24,7 +24,7 @@ import {
   gradientOfShards,
   longestGradient,
   manifests,
-  picturesOf,
+  imagesOf,
   phases,
   roundedIn,
   scoresOfShards,
@@ -118,8 +118,8 @@ async function createCompute(
    * Waits as long as the worker computes: in pieces, so that what was slow is fast again as soon as
    * it can be.
    */
-  const busy = async (usualMs: number): Promise<void> => {
-    for (let left = random.below(usualMs); left > 0;) {
+  const busy = async (typicalMs: number): Promise<void> => {
+    for (let left = random.below(typicalMs); left > 0;) {
       const factor = slowness();
       const pieceMs = Math.min(left * factor, longestPieceMs);
       await sleep(process.clock, pieceMs);
@@ -128,10 +128,10 @@ async function createCompute(
   };
   await busy(2000);
   let isComputing = false;
-  const compute = async <T>(usualMs: number, work: () => T): Promise<T> => {
+  const compute = async <T>(typicalMs: number, work: () => T): Promise<T> => {
     assert.ok(!isComputing, 'two computations at once');
     isComputing = true;
-    await busy(usualMs);
+    await busy(typicalMs);
     isComputing = false;
     return work();
   };
@@ -148,7 +148,7 @@ async function createCompute(
         return answer;
       }),
     workAhead() {},
-    generate: ({ count }) => compute(200, () => picturesOf(weights, count)),
+    generate: ({ count }) => compute(200, () => imagesOf(weights, count)),
     evaluate: (job) => compute(50 * job.shards.length, () => scoresOfShards(run, weights, job)),
     describe: () => Promise.reject(new Error('nobody asks for it here')),
     fingerprint: async () => fingerprint,

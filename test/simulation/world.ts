@@ -109,10 +109,10 @@ export interface World {
   failure: unknown;
 }
 
-export function createWorld(seed: number, tell?: (line: string) => void): World {
+export function createWorld(seed: number, emit?: (line: string) => void): World {
   const random = createRandom(seed);
   const clock = createWorldClock(random);
-  const trace = createTrace(clock.nowMs, tell);
+  const trace = createTrace(clock.nowMs, emit);
   const settings = drawSettings(random);
   const {
     seed: runSeed,

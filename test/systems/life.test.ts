@@ -20,7 +20,7 @@ import {
 import { trainHere } from '../e2e/here.ts';
 import { until } from '../e2e/processes.ts';
 import { eventsNamed, quick, spawnTwo } from '../e2e/scenarios.ts';
-import { macos, patienceMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
+import { macos, timeoutMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
 
 const systems = {
   'Windows, under Wine': windows,
@@ -34,7 +34,7 @@ const free = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
 async function outputOf(program: Program, expectedCode = 0): Promise<string> {
   assert.equal(
-    (await within(program, 'the end', program.exited, patienceMs)).code,
+    (await within(program, 'the end', program.exited, timeoutMs)).code,
     expectedCode,
     program.output(),
   );
@@ -86,7 +86,7 @@ for (const [name, system] of Object.entries(systems)) {
             assert.equal(run.child.exitCode, null, run.output());
             return (await eventsNamed(files, kind))[count - 1];
           },
-          patienceMs,
+          timeoutMs,
         );
       await event('checkpoint', 1);
 
@@ -181,7 +181,7 @@ test(
     await until(
       'a step',
       async () => run.child.exitCode !== null || (await files.losses()).length > 0,
-      patienceMs,
+      timeoutMs,
     );
     await writeFile(join(cwd, 'closed'), '');
     assert.match(

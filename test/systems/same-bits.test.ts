@@ -11,7 +11,7 @@ import { bins, root, startRun } from '../e2e/harness.ts';
 import { until } from '../e2e/processes.ts';
 import { eventsNamed, waitForLate } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
-import { arm64, patienceMs, startOn, windows } from './systems.ts';
+import { arm64, timeoutMs, startOn, windows } from './systems.ts';
 
 const reference = JSON.parse(
   readFileSync(join(root, 'test/fixtures/reference-runs.json'), 'utf8'),
@@ -35,9 +35,9 @@ for (const [killed, form] of [
     async (t) => {
       const patient = [
         '--worker-timeout',
-        String(patienceMs / 1000),
+        String(timeoutMs / 1000),
         '--join-timeout',
-        String(patienceMs / 1000),
+        String(timeoutMs / 1000),
       ];
       // Without `waitForLate`, the faster worker would compute the shards of the slower one too.
       const flags = [
@@ -50,7 +50,7 @@ for (const [killed, form] of [
         ...patient,
         ...waitForLate,
       ];
-      const run = await startRun(t, { args: [...settings, ...flags], patienceMs });
+      const run = await startRun(t, { args: [...settings, ...flags], timeoutMs });
       const connect = ['--connect', await run.endpoint(), '--backend', 'wasm'];
       const start = (name: keyof typeof systems) =>
         startOn(t, systems[name], [bins.worker, '--name', name, ...connect]);
@@ -61,7 +61,7 @@ for (const [killed, form] of [
       await until(
         'two steps',
         async () => hasEnded() || (await run.losses()).length >= 2,
-        patienceMs,
+        timeoutMs,
       );
       workers[killed].child.kill('SIGKILL');
       const stepsBeforeKill = (await run.losses()).length;

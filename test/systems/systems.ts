@@ -18,7 +18,7 @@ export interface PlayedSystem {
 }
 
 /** Longest time for what an emulator does, on a busy machine. */
-export const patienceMs = 900_000;
+export const timeoutMs = 900_000;
 
 function unpacked(name: string): PlayedSystem {
   const folder = join(process.env['LOCKSTEP_SYSTEMS'] ?? join(root, '.native/systems'), name);

@@ -16,7 +16,7 @@ import {
 } from '../e2e/harness.ts';
 import { quick } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
-import { patienceMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
+import { timeoutMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
 
 const systems: Record<string, PlayedSystem> = {
   'Windows, under Wine': windows,
@@ -35,7 +35,7 @@ for (const [name, system] of Object.entries(systems)) {
       const run = async (...args: string[]): Promise<string> => {
         const program = await startOn(t, system, args, { cwd, variables });
         assert.equal(
-          (await within(program, 'the end', program.exited, patienceMs)).code,
+          (await within(program, 'the end', program.exited, timeoutMs)).code,
           0,
           program.output(),
         );

@@ -16,13 +16,13 @@ const common =
   '--backend webgpu --spawn --batch-size 8 --shards 2 --steps 3 --grid-every 0 --checkpoint-every 0'.split(
     ' ',
   );
-const patienceMs = 5 * 60_000;
+const timeoutMs = 5 * 60_000;
 
 test('the same seed gives the same weights on WebGPU', { skip: longOnly }, async (t) => {
   const backend = await webgpu(t);
   if (backend === undefined) return;
   const start = (args: readonly string[]): Promise<Run> =>
-    startRun(t, { args: [...common, ...args], patienceMs });
+    startRun(t, { args: [...common, ...args], timeoutMs });
   const alone = await start(['--workers', '1', '--carrier', 'inline']);
   const { weightsSha256 } = await alone.completed();
   const joined = (await alone.events()).filter((line) => line['event'] === 'worker-joined');

@@ -13,14 +13,14 @@ export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';
 export { hasTestSplit, openDataset } from './loading/open-dataset.ts';
 export { scaleInto } from './images/resize.ts';
-export { type PictureSpec, readPicture, readPictureSize } from './images/read-picture.ts';
+export { type PictureSpec, readPicture, readImageSize } from './images/read-image.ts';
 export { isBlackAndWhite, numbersIn, readAs } from './common/reading.ts';
 export {
   batchBytes,
   checkFields,
   checkValues,
   createSampleReader,
-  darkPictures,
+  darkImages,
   fieldOf,
 } from './common/samples.ts';
 export { cachedSha256 } from './common/cache.ts';
@@ -79,12 +79,12 @@ export { counted } from './common/wording.ts';
 export { encodeWav } from './media/wav.ts';
 export { isOf, type MusicFormat } from './media/music/format.ts';
 export {
-  atUsualTempo,
+  atDefaultTempo,
   endOf,
   isPitched,
   type Note,
   type Piece,
-  usualBpm,
+  defaultBpm,
 } from './media/music/piece.ts';
 export { pieceOfTokens } from './media/music/tokens.ts';
 export { writeMidi } from './media/music/write-midi.ts';

@@ -28,7 +28,7 @@ test('files that have other names than in the spec are searched, and the log say
   const stored = await storedBy({ path: packed, split: 'train', fields: 'point=x' });
   const sentences: string[] = [];
   const open = (path: string) =>
-    loadDataset({ path, split: 'train', stored }, { say: (each) => void sentences.push(each) });
+    loadDataset({ path, split: 'train', stored }, { logLine: (each) => void sentences.push(each) });
   const original = await open(packed);
   assert.deepEqual(sentences, []);
   const unpacked = await open(await folder({ 'x.npy': points }));

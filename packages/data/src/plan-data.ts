@@ -56,7 +56,7 @@ async function relocate(
   given: DataRequest,
   listings: Listings,
 ): Promise<DataPlan> {
-  listings.say?.(
+  listings.logLine?.(
     `The files in ${given.path} have other names than those of the run, so they are searched.`,
   );
   const { fields, holdOut, groupBy, isPrivate } = spec;
@@ -76,5 +76,5 @@ export async function loadDataset(
   request: PlanRequest,
   opening: OpenOptions = {},
 ): Promise<Dataset> {
-  return openDataset(await planData(request, createListings(opening.say)), opening);
+  return openDataset(await planData(request, createListings(opening.logLine)), opening);
 }

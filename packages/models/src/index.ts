@@ -73,7 +73,7 @@ export {
   type LlamaOptions,
 } from './families/llama/adapt-llama.ts';
 export { llamaNeeds } from './families/llama/needs.ts';
-export { usualRecipes } from './families/usual-recipes.ts';
+export { defaultRecipes } from './families/default-recipes.ts';
 export { impliedNeeds } from './recipes/implied-needs.ts';
 export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
 export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';

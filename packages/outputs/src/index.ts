@@ -18,7 +18,7 @@ export { renderReport } from './common/report.ts';
 export { type ThroughputUnit, throughputUnit } from './common/throughput-unit.ts';
 
 // `inspect`, `predict` and `export` show data and answers in the formats of samples.
-export { encodeGrid, pictureShape, toPixelByte } from './common/grid.ts';
+export { encodeGrid, imageShape, toPixelByte } from './common/grid.ts';
 export { classNames } from './image/class-names.ts';
 export { type ImageLayout, imageLayout } from './image/layout.ts';
 export { withOutput } from './media-outputs.ts';

@@ -180,8 +180,8 @@ export { failureReason, type Network, openNetwork } from './program/http/network
 export { createProgressBar, type ProgressBar, sizeText } from './program/progress-bar.ts';
 export { loadKoffi } from './program/koffi.ts';
 export { findLauncher } from './program/launcher.ts';
-export type { Log, LogDestination, LogLevel } from './program/log.ts';
-export { bothLogs, createLog, logLevels } from './program/log.ts';
+export type { Logger, LogDestination, LogLevel } from './program/logger.ts';
+export { bothLoggers, createLogger, logLevels } from './program/logger.ts';
 export type { Draft } from './protocol/codec.ts';
 export {
   decode,
@@ -274,7 +274,7 @@ export type {
   Work,
   WorkTimes,
 } from './protocol/work-messages.ts';
-export { maximumPictures, maximumWritten, tasks } from './protocol/work-messages.ts';
+export { maximumImages, maximumWritten, tasks } from './protocol/work-messages.ts';
 export type {
   Apply,
   Augmentation,
@@ -350,7 +350,7 @@ export {
   dataInputsOf,
   dataTypes,
   maximumStandardized,
-  pictureInput,
+  imageInput,
   pixelTable,
   realName,
   realRows,
@@ -378,7 +378,7 @@ export type {
 export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './recipe/recipe-rules.ts';
 /** The released names of `RecipeArguments`. */
 export type { RecipeArguments as Given, RecipeArguments as RecipeGiven } from './recipe/recipe.ts';
-export type { Give } from './recipe/given.ts';
+export type { Give } from './recipe/arguments.ts';
 export type { MemoryNeed, Needs, RowLengths, ShardShape } from './recipe/needs.ts';
 export {
   canScoreQuality,
@@ -394,7 +394,13 @@ export {
   type QualityScores,
 } from './recipe/quality.ts';
 export { checkNeeds } from './recipe/check-needs.ts';
-export { givenMnist, hashWith, isRecipeFunction, recipeFor, settingsOf } from './recipe/given.ts';
+export {
+  givenMnist,
+  hashWith,
+  isRecipeFunction,
+  recipeFor,
+  settingsOf,
+} from './recipe/arguments.ts';
 export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';
 export {
   conditionOf,
@@ -416,7 +422,7 @@ export { createIdStream } from './numbers/id-stream.ts';
 export { replaceProcess } from './program/replace-process.ts';
 export { type Stop, stopSignals } from './program/signals.ts';
 export type { Failure } from './program/spawned.ts';
-export { failureOf, tellParent } from './program/spawned.ts';
+export { failureOf, reportToParent } from './program/spawned.ts';
 export type { Chunked } from './numbers/chunked.ts';
 export { atOnce, inParts, inTurns, partLength, ready, withPauses } from './numbers/chunked.ts';
 export { sha256, sha256InPieces } from './numbers/sha256.ts';
@@ -427,9 +433,9 @@ export {
   evaluationShards,
   shardSizes,
   shardStarts,
-  fewestUsualShards,
-  usualShardCount,
-  usualShardSamples,
+  minDefaultShards,
+  defaultShardCount,
+  defaultShardSamples,
 } from './protocol/shards.ts';
 export type { Threads, UpdateTask } from './numbers/share.ts';
 export { copyInParts, copyWith, oneThread } from './numbers/share.ts';
@@ -546,7 +552,7 @@ export {
   writeFileAtomically,
 } from './disk/files.ts';
 export { explain, objectIn, valueIn } from './disk/json.ts';
-export type { Logger } from './program/logger.ts';
+export type { LogLine } from './program/log-line.ts';
 export { invalidRecipe } from './recipe/invalid-recipe.ts';
 export type { ProgressMessage, TokenMessage } from './protocol/messages.ts';
 export type { DecodeSpec } from './recipe/recipe.ts';

@@ -5,7 +5,7 @@ import {
   backendTable,
   connect,
   connectWithKey,
-  createLog,
+  createLogger,
   errorTable,
   type KeyedClient,
   LockstepError,
@@ -16,7 +16,7 @@ import {
   type Stop,
   stopSignals,
   systemClock,
-  tellParent,
+  reportToParent,
 } from '@lockstep/shared';
 import { createRestart } from '@lockstep/tensorflow';
 import type { Options } from './options/option-table.ts';
@@ -31,7 +31,7 @@ async function main(): Promise<number> {
   const warnings: string[] = [];
   const options = await resolveOptions(process.argv.slice(2), (each) => warnings.push(each));
   const key = options.key === undefined ? undefined : await readWorkerKey(options.key);
-  const log = createLog({ level: options.logLevel });
+  const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
   const { backend, device, dataSha256, createCompute } = await openComputing(options, log);
@@ -132,7 +132,7 @@ function coordinatorProcessGone(): Promise<Stop> {
 process.exit(
   await runProgram('worker', () =>
     main().catch(async (error: unknown) => {
-      if (error instanceof LockstepError) await tellParent(error);
+      if (error instanceof LockstepError) await reportToParent(error);
       throw error;
     }),
   ),

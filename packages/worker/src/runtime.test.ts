@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import {
   atOnce,
   type ClientEvents,
-  createLog,
+  createLogger,
   cut,
   decode,
   encode,
@@ -67,7 +67,7 @@ test('a WORK of long tensors is read, and its answer made, in parts: others get 
     let turns = 0;
     let events!: ClientEvents;
     const fence = { runId: 'r', term: 1, peer: 'w', round: 0 };
-    const tell = (message: object, frames: Frames = []): void =>
+    const emit = (message: object, frames: Frames = []): void =>
       events.message(cut(encode({ ...fence, ...message } as unknown as Message, frames)));
     const count = (): void => {
       turns += 1;
@@ -89,13 +89,13 @@ test('a WORK of long tensors is read, and its answer made, in parts: others get 
         sampleBytes: 0,
       };
       setImmediate(count);
-      tell({ type: 'work', ...order, payload: packed.payload }, packed.frames);
+      emit({ type: 'work', ...order, payload: packed.payload }, packed.frames);
       notes.push(`${turns} turns`);
-      tell({ type: 'bye', ended: true, reason: 'over' });
+      emit({ type: 'bye', ended: true, reason: 'over' });
     };
     const answer = (message: ToCoordinator): void => {
       notes.push(message.type);
-      if (message.type === 'hello') tell({ type: 'welcome', run });
+      if (message.type === 'hello') emit({ type: 'welcome', run });
       if (message.type === 'ready') work();
     };
     const outcome = await runWorker({
@@ -117,7 +117,7 @@ test('a WORK of long tensors is read, and its answer made, in parts: others get 
       openMesh: () => assert.fail('the run is no mesh'),
       createCompute: async () => computeOnes(length, (what) => notes.push(what)),
       clock: systemClock,
-      log: createLog({ level: 'error' }),
+      log: createLogger({ level: 'error' }),
       stopRequested: new Promise(() => {}),
     });
     assert.deepEqual(outcome, { reason: 'over' });

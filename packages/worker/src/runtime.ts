@@ -9,7 +9,7 @@ import {
   encode,
   type Frames,
   type Hello,
-  type Log,
+  type Logger,
   type Chunked,
   ready,
   type Stop,
@@ -33,7 +33,7 @@ import type { MemorySharing } from './wire/sharing.ts';
  * for messages to people.
  */
 export interface RuntimeOptions
-  extends Options, Omit<JobsOptions, 'observer' | 'tell' | 'answerMemory' | 'beginTransfer'> {
+  extends Options, Omit<JobsOptions, 'observer' | 'emit' | 'answerMemory' | 'beginTransfer'> {
   readonly connect: (events: ClientEvents) => ClientTransport;
   readonly identity: Omit<Hello, 'type' | 'region'>;
   readonly sharing: MemorySharing;
@@ -64,13 +64,13 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   const send = (frames: Frames): void => transport.send(frames);
   const answers = createAnswers({ sharing, send, longAnswerBytes, clock, observer });
   const { take, close } = createLoop(createState(options, clock.nowMs()), clock, perform);
-  const tell = (event: Event): void => take(ready(event));
+  const emit = (event: Event): void => take(ready(event));
   const basePieces = createBasePieces(send, clock);
   const transfers = createModelTransfers(sharing, send);
   const jobs = createJobs({
     ...options,
     observer,
-    tell,
+    emit,
     answerMemory: answers.memoryFor,
     beginTransfer: transfers.begin,
     createCompute: async (run) => options.createCompute(await withBases(run, basePieces, log)),
@@ -85,7 +85,7 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
     ignore,
   };
   const transport = options.connect({
-    ...connectionEvents(observer, tell, answers.drop),
+    ...connectionEvents(observer, emit, answers.drop),
     message: (pieces) => take(receive(pieces, receiver)),
   });
   sharing.listen((frames) => take(receive(frames, receiver)));
@@ -119,8 +119,8 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
   }
 
   // Sets the timer that ends the search for a coordinator.
-  tell({ type: 'tick' });
-  void options.stopRequested.then((stop) => tell({ type: 'stop', ...stop }));
+  emit({ type: 'tick' });
+  void options.stopRequested.then((stop) => emit({ type: 'stop', ...stop }));
   const outcome = await ended;
   close();
   basePieces.close();
@@ -133,21 +133,21 @@ export async function runWorker(options: RuntimeOptions): Promise<Outcome> {
 /** Turns the changes of the connection into events. A lost one also drops waiting answers. */
 function connectionEvents(
   observer: Observer,
-  tell: (event: Event) => void,
+  emit: (event: Event) => void,
   dropAnswers: () => void,
 ): Omit<ClientEvents, 'message'> {
   return {
     up() {
       observer.connected(true);
-      tell({ type: 'up' });
+      emit({ type: 'up' });
     },
     down() {
       dropAnswers();
       observer.connected(false);
-      tell({ type: 'down' });
+      emit({ type: 'down' });
     },
     refused: (reason) =>
-      tell({
+      emit({
         type: 'failed',
         code: 'refused',
         reason: `The coordinator refused this worker: ${reason}`,
@@ -159,7 +159,7 @@ function connectionEvents(
  * Returns a run with the paths that the files of its bases have on this machine, after fetching
  * those that it lacks.
  */
-async function withBases(run: Run, { read }: BasePieces, log: Log): Promise<Run> {
+async function withBases(run: Run, { read }: BasePieces, log: Logger): Promise<Run> {
   if (run.bases === undefined) return run;
   return {
     ...run,

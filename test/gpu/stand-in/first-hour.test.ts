@@ -7,7 +7,7 @@ import { storeDirectory } from '../../../packages/tensorflow/src/store/store-dir
 import { launch, root, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { countsIn, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
-const patienceMs = 600_000;
+const timeoutMs = 600_000;
 const sources = join(root, 'packages/tensorflow/src');
 
 const driverOf = (machine: Record<string, string>): string =>
@@ -108,7 +108,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const run = await startRun(t, {
       args: ['--recipe', recipe, '--spawn', '--steps', '3'],
       environment: await standIn(directory, { memoryMebibytes: 570 }),
-      patienceMs,
+      timeoutMs,
     });
     await run.completed();
     const log = await readFile(join(run.directory, 'workers/local-0.log'), 'utf8');
@@ -119,7 +119,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const run = await startRun(t, {
       args: ['--recipe', 'digits', '--spawn', '--steps', '2'],
       environment: await standIn(await temporaryDirectory(t), { computes: true }),
-      patienceMs,
+      timeoutMs,
     });
     await run.completed();
     const log = await readFile(join(run.directory, 'workers/local-0.log'), 'utf8');

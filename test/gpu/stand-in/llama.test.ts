@@ -22,7 +22,7 @@ async function train(t: TestContext, flags: string) {
       ...(await standIn(folder, { computes: true })),
       XDG_CACHE_HOME: join(folder, 'cache'),
     },
-    patienceMs: 600_000,
+    timeoutMs: 600_000,
   });
   await run.completed();
   return { losses: await run.losses(), counts: await countsIn(folder) };

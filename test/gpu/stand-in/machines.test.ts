@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, realpath, symlink, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { usualRecipes } from '@lockstep/models';
+import { defaultRecipes } from '@lockstep/models';
 import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
 import { eventually, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { workerPid } from '../../e2e/processes.ts';
@@ -20,7 +20,7 @@ import { breakGpu, type Machine, standIn, withoutCuda } from './stand-in.ts';
  * TensorFlow's CUDA build takes a core some seconds to load, and four workers share the cores with
  * other tests.
  */
-const patienceMs = 600_000;
+const timeoutMs = 600_000;
 const waiting = ['--join-timeout', '600', '--worker-timeout', '600'];
 
 async function machine(t: TestContext, differences: Partial<Machine> = {}) {
@@ -47,7 +47,7 @@ async function loadedWorker(
     worker,
     'a backend',
     () => /Backend \w+ on /.test(worker.output()),
-    patienceMs,
+    timeoutMs,
   );
   await isLoaded.catch(() => worker.exited);
   return worker;
@@ -67,7 +67,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         const run = await startRun(t, {
           args: [
             '--recipe',
-            usualRecipes.mnist,
+            defaultRecipes.mnist,
             '--workers',
             '4',
             '--topology',
@@ -76,7 +76,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
             '100000',
             ...waiting,
           ],
-          patienceMs,
+          timeoutMs,
         });
         const endpoint = await run.endpoint();
         const metricsUrl = await run.metricsUrl();
@@ -91,7 +91,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
           '600',
         ];
         const workers = [0, 1, 2, 3].map((gpu) => start(t, 'worker', flags(gpu), environment));
-        await eventually(run, 'a step', async () => (await run.losses()).length > 0, patienceMs);
+        await eventually(run, 'a step', async () => (await run.losses()).length > 0, timeoutMs);
         assert.match(
           run.output(),
           /computes with cuda, so the run takes the defaults for GPUs\.[^]*steps of batch 8192 in 4 shards.* --set width=32,/,
@@ -118,14 +118,14 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
           run,
           'throughput in Prometheus',
           async () => (await valuesOf('rate(lockstep_images_total[30s])'))[0]! > 0,
-          patienceMs,
+          timeoutMs,
         );
         // A scrape that times out on a busy machine leaves a gap.
         await eventually(
           run,
           'four workers in Prometheus',
           async () => (await valuesOf('sum(lockstep_workers)'))[0] === 4,
-          patienceMs,
+          timeoutMs,
         );
         const phases = async () =>
           (await prometheus.instant('lockstep_loss'))
@@ -135,7 +135,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
           run,
           'both losses in Prometheus',
           async () => (await phases()).join() === 'discriminator,generator',
-          patienceMs,
+          timeoutMs,
         );
 
         breakGpu(directory, (await workerPid(run, 'gpu-2'))!);
@@ -147,7 +147,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
           run,
           'steps on three GPUs',
           async () => (await run.losses()).length > steps + 5,
-          patienceMs,
+          timeoutMs,
         );
         run.child.kill('SIGTERM');
         await run.exited;
@@ -232,7 +232,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
       const run = await startRun(t, {
         args: ['--recipe', isLong ? 'dcgan' : 'gan', '--spawn', '--steps', '2', ...waiting],
         environment,
-        patienceMs,
+        timeoutMs,
       });
       await run.completed();
       assert.deepEqual(
@@ -283,7 +283,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const run = await startRun(t, {
       args: ['--recipe', recipe, '--spawn', '--steps', '2', ...waiting],
       environment,
-      patienceMs,
+      timeoutMs,
     });
     await run.completed();
     assert.match(run.output(), /batch 256 in 16 shards, 60000 samples, learning rate 0\.004,/);
@@ -292,7 +292,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         args: ['--resume', '--steps', '3'],
         directory: run.directory,
         environment,
-        patienceMs,
+        timeoutMs,
       })
     ).completed();
     const rates = (await run.losses()).map(({ learningRate }) => learningRate);

@@ -1,7 +1,7 @@
 /** `coordinator --workers 4` and `worker --gpu 0` to 3, on the stand-in that computes. */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { usualRecipes } from '@lockstep/models';
+import { defaultRecipes } from '@lockstep/models';
 import { eventually, type Run, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { eventsNamed } from '../../e2e/scenarios.ts';
 import { requireBuild } from '../../native/tensorflow.ts';
@@ -9,10 +9,10 @@ import { assertCloseLosses } from './numbers.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 
 /** TensorFlow's CUDA build takes seconds to load, and four workers share the cores with others. */
-const patienceMs = 600_000;
+const timeoutMs = 600_000;
 const stepCount = 12;
 const args = [
-  ...`--recipe ${usualRecipes.mnist} --set width=4 --batch-size 16 --shards 4`.split(' '),
+  ...`--recipe ${defaultRecipes.mnist} --set width=4 --batch-size 16 --shards 4`.split(' '),
   ...`--steps ${stepCount} --grid-every 0 --join-timeout 600 --worker-timeout 600`.split(' '),
 ];
 
@@ -21,7 +21,7 @@ async function trainOnGpus(t: TestContext, gpus: number, topology: string): Prom
   const directory = await temporaryDirectory(t);
   const machine = await standIn(directory, { gpus: 4, computes: true });
   const own = ['--workers', String(gpus), '--topology', topology];
-  const run = await startRun(t, { args: [...args, ...own], patienceMs });
+  const run = await startRun(t, { args: [...args, ...own], timeoutMs });
   const connect = ['--connect', await run.endpoint(), '--reconnect-timeout', '600'];
   const workers = Array.from({ length: gpus }, (_, gpu) =>
     start(t, 'worker', ['--gpu', String(gpu), ...connect], machine),
@@ -30,7 +30,7 @@ async function trainOnGpus(t: TestContext, gpus: number, topology: string): Prom
     // Replicas report their losses only when they return the model, but the status has each step.
     const status = new URL('/status', await run.metricsUrl());
     const step = async () => ((await (await fetch(status)).json()) as { step?: number }).step ?? 0;
-    await eventually(run, 'two steps', async () => (await step()) >= 2, patienceMs);
+    await eventually(run, 'two steps', async () => (await step()) >= 2, timeoutMs);
     workers.at(-1)!.child.kill('SIGKILL');
   }
   await run.completed();
@@ -54,7 +54,7 @@ test(
   async (t) => {
     if (!requireBuild(t)) return;
     const cpu = ['--spawn', '--workers', '1', '--backend', 'tensorflow'];
-    const onCpu = await startRun(t, { args: [...args, ...cpu], patienceMs });
+    const onCpu = await startRun(t, { args: [...args, ...cpu], timeoutMs });
     const alone = await trainOnGpus(t, 1, 'star');
     await onCpu.completed();
     const difference = assertCloseLosses(await alone.losses(), await onCpu.losses(), 1e-4);

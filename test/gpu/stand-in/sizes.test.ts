@@ -42,7 +42,7 @@ async function train(
   { folder, environment, args }: Awaited<ReturnType<typeof setUp>>,
   ...flags: string[]
 ) {
-  const run = await startRun(t, { args: [...args, ...flags], environment, patienceMs: 1_500_000 });
+  const run = await startRun(t, { args: [...args, ...flags], environment, timeoutMs: 1_500_000 });
   await run.completed();
   const all = await countsIn(folder);
   const counts = all.toSorted((one, other) => other.launches - one.launches)[0]!;

@@ -16,7 +16,7 @@ import { drawRow } from './draw.ts';
 
 /**
  * Steps at which a worker becomes slow and recovers, another is killed, and the run ends: fixed, so
- * that the pictures of two machines look alike.
+ * that the images of two machines look alike.
  */
 const slowFrom = 300;
 const slowTo = 650;
@@ -38,7 +38,7 @@ test('pictures', async (t) => {
   ];
   const run = await startRun(t, {
     args: [...settings, '--workers', '4', '--spawn', '--backend', 'wasm'],
-    patienceMs: 600_000,
+    timeoutMs: 600_000,
   });
   const prometheus = await startPrometheus(t, `${await run.metricsUrl()}/sd`);
   await stepsDone(run, 1);

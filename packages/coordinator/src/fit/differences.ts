@@ -1,6 +1,6 @@
 /** Where training in shards would differ from `model.fit`: it is avoided if possible, else said. */
 import { allLayers, type Layer, weightsInOrder } from '@lockstep/models';
-import { type LayersModel, type Tf, usualShardCount } from '@lockstep/shared';
+import { type LayersModel, type Tf, defaultShardCount } from '@lockstep/shared';
 import { warnOnce } from './notices.ts';
 import {
   differ,
@@ -176,7 +176,7 @@ export function chooseSharding(
   const forNormalization = normalizes
     ? Math.max(1, Math.floor(batchSize / normalizedSamples))
     : Infinity;
-  const usual = reason === undefined ? Math.min(usualShardCount(batchSize), forNormalization) : 1;
+  const usual = reason === undefined ? Math.min(defaultShardCount(batchSize), forNormalization) : 1;
   const fewestSamples = normalizes && reason === undefined ? 2 : 1;
   const shards = Math.min(wanted ?? usual, Math.max(1, Math.floor(batchSize / fewestSamples)));
   if (shards > 1 && reason !== undefined) warnOfShards(reason, shards);

@@ -74,7 +74,7 @@ class EpochLoop {
       [data.params, doValidation, args.shuffle],
       data.rows,
     );
-    call.announce = this.bar.say;
+    call.announce = this.bar.logLine;
   }
 
   async run(): Promise<History> {

@@ -43,7 +43,7 @@ type Argument<
 > = Parameters<Model[Name]>[Index];
 
 /** TensorFlow.js's default for training and for validation. */
-const usualBatchSize = 32;
+const defaultBatchSize = 32;
 
 /**
  * Trains as `model.fit` does, on many workers, with the types of the script's own TF.js 4.
@@ -78,7 +78,7 @@ export function fit(model: LayersModel, x: Tensors, y: Tensors, args?: FitArgs):
 export function fit(model: AnyModel, x: unknown, y: unknown, args: FitArgs = {}): Promise<History> {
   return inCall(model as LayersModel, args.lockstep ?? {}, async (context) => {
     const { tf, call, trainer } = context;
-    const batchSize = args.batchSize ?? usualBatchSize;
+    const batchSize = args.batchSize ?? defaultBatchSize;
     const split = args.validationSplit ?? 0;
     checkCount('batchSize', batchSize);
     let rows = await readTensors(tf, call.model, [x, y], { ...args, hasHead: trainer.isChecking });
@@ -155,7 +155,7 @@ export function fitDataset(
         ? validationData &&
           (() =>
             readDataset(tf, call.model, (validationData as Dataset).iterator(), validationBatches))
-        : () => inBatches(held, args.validationBatchSize ?? usualBatchSize);
+        : () => inBatches(held, args.validationBatchSize ?? defaultBatchSize);
     const reading = {
       batchCount,
       validation,

@@ -1,5 +1,5 @@
 /** The script's model is at most about this far behind its training, unless it is large. */
-const usualMs = 2000;
+const typicalMs = 2000;
 /** Training goes on at least this many times as long as it takes to bring the model back. */
 const trainingPerReturn = 50;
 const growth = 8;
@@ -13,7 +13,7 @@ export class OrderLength {
 
   /** Takes note of an order: how long its steps took, and then the return of the model. */
   note(steps: number, trainingMs: number, returnMs: number): void {
-    const fitting = (steps * Math.max(usualMs, trainingPerReturn * returnMs)) / trainingMs;
+    const fitting = (steps * Math.max(typicalMs, trainingPerReturn * returnMs)) / trainingMs;
     this.steps = Math.max(1, Math.min(Math.max(growth * steps, this.steps), Math.floor(fitting)));
   }
 }

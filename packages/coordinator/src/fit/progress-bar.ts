@@ -30,12 +30,12 @@ export function createProgressBar(
     if (isDrawn) stream.write('\r\u001b[K');
     isDrawn = false;
   };
-  const say = (line: string): void => {
+  const logLine = (line: string): void => {
     erase();
     if (verbose > 0) stream.write(`${line}\n`);
   };
   return {
-    say,
+    logLine,
     erase,
     beginEpoch(epoch: number): void {
       [title, done, startMs] = [`Epoch ${epoch + 1}/${epochs}`, 0, performance.now()];
@@ -58,6 +58,6 @@ export function createProgressBar(
       [drawnMs, isDrawn] = [nowMs, true];
     },
     endEpoch: (logs: Logs): void =>
-      say(`${title}  ${formatDuration((performance.now() - startMs) / 1000)}  ${listed(logs)}`),
+      logLine(`${title}  ${formatDuration((performance.now() - startMs) / 1000)}  ${listed(logs)}`),
   };
 }

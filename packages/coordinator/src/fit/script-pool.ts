@@ -1,7 +1,7 @@
 /** A `WorkerPool` for a script's model: it takes rows of tensors, and is a whole run to watch. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LockstepError, type Log, printed } from '@lockstep/shared';
+import { LockstepError, type Logger, printed } from '@lockstep/shared';
 import { runInProgram } from '../session/run-in-program.ts';
 import type { ScriptRun } from '../session/script-run.ts';
 import type { Network } from '../training/arithmetic/model.ts';
@@ -225,15 +225,15 @@ async function host(
   const recipe = join(folder.path, 'recipe.cjs');
   let hasFailed = false;
   // A warning waits a moment: if the run fails, its error says the same once.
-  const warn: Log['warn'] = (sentence) => {
+  const warn: Logger['warn'] = (sentence) => {
     const tell = (): void => void (hasFailed || warnOnce(printed(sentence, scriptSyntax)));
     setTimeout(tell, warningDelayMs);
   };
   // Without local workers, the log says how to start some.
-  const info: Log['info'] = (sentence) => {
+  const info: Logger['info'] = (sentence) => {
     if (options.spawn === false) caller().announce(printed(sentence, scriptSyntax));
   };
-  const listener: Log = { debug: () => {}, info, warn, error: warn };
+  const listener: Logger = { debug: () => {}, info, warn, error: warn };
   try {
     writeFileSync(recipe, setup.recipe);
     const usual = {

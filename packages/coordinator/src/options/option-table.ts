@@ -33,7 +33,7 @@ import {
   whole,
   wireFormats,
 } from '@lockstep/shared';
-import { recipeNames, usualRecipes } from '@lockstep/models';
+import { recipeNames, defaultRecipes } from '@lockstep/models';
 
 /** Options that name a source of other options: a resumed run, or a config file. */
 export const sourceTable = {
@@ -54,10 +54,10 @@ export const sourceTable = {
 } as const satisfies OptionTable;
 
 /**
- * When the model draws a grid of pictures, without --grid-every. The early ones come within
+ * When the model draws a grid of images, without --grid-every. The early ones come within
  * seconds, while somebody watches.
  */
-export const usualGrids = { gridEverySteps: 250, earlyGrids: [10, 50] } as const;
+export const defaultPreviews = { gridEverySteps: 250, earlyGrids: [10, 50] } as const;
 
 /** Options on which the numbers of a run depend. */
 const fixedTable = {
@@ -253,7 +253,7 @@ const changeableTable = {
     check: whole(1, 1024),
   },
   recipe: {
-    defaultDescription: `${usualRecipes.mnist}, or one that suits --data`,
+    defaultDescription: `${defaultRecipes.mnist}, or one that suits --data`,
     describe: `What to train: a recipe file, or a built-in recipe (${recipeNames.join(', ')})`,
     placeholder: 'NAME|FILE',
     check: filePath,
@@ -337,7 +337,7 @@ const changeableTable = {
   },
   keep: { default: 3, describe: 'Number of checkpoints to keep', check: whole(1, 1e6) },
   gridEvery: {
-    defaultDescription: `${usualGrids.gridEverySteps}, and after steps ${usualGrids.earlyGrids.join(' and ')}`,
+    defaultDescription: `${defaultPreviews.gridEverySteps}, and after steps ${defaultPreviews.earlyGrids.join(' and ')}`,
     describe:
       'Steps between images or texts that show what the model has learned (0: only at the end)',
     check: whole(0, 2 ** 31),

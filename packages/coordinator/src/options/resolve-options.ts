@@ -213,7 +213,7 @@ function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained
 }
 
 /** Number of workers without --workers and without GPUs. */
-export const usualWorkers = 1;
+export const defaultWorkers = 1;
 
 /** Throws `usage` if there are fewer workers than --min-workers or --audit needs. */
 export function checkWorkers({ minWorkers, audit }: Options, workers: number): void {
@@ -243,7 +243,7 @@ function checkTogether(options: Options): void {
     insecure,
   } = options;
   // With --spawn alone, the number of workers depends on the GPUs, which are not known yet.
-  if (workers !== undefined || !spawn) checkWorkers(options, workers ?? usualWorkers);
+  if (workers !== undefined || !spawn) checkWorkers(options, workers ?? defaultWorkers);
   refuseIf(
     keepBest !== undefined && options.evaluateEvery === undefined && !namesQuality(keepBest),
     '--keep-best requires --evaluate-every STEPS, except for the fid and coverage of generated images.',

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { createLog } from '@lockstep/shared';
+import { createLogger } from '@lockstep/shared';
 import { type Announcement, announce } from './announce.ts';
 
 const usual = {
@@ -17,7 +17,10 @@ function linesOf(
   set?: readonly string[],
 ): string[] {
   let text = '';
-  const log = createLog({ level: 'info', destination: { write: (line) => void (text += line) } });
+  const log = createLogger({
+    level: 'info',
+    destination: { write: (line) => void (text += line) },
+  });
   const prepared = {
     recipe: { name: 'digits' },
     dataset: {

@@ -2,8 +2,8 @@
  * The first log lines of a coordinator: what it trains, and where to see it. Default addresses get
  * no line.
  */
-import { usualRecipes } from '@lockstep/models';
-import { type Log, msg, option } from '@lockstep/shared';
+import { defaultRecipes } from '@lockstep/models';
+import { type Logger, msg, option } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import { leavesHost } from '../options/resolve-options.ts';
@@ -22,7 +22,7 @@ export interface Announcement {
   readonly options: Pick<Options, 'bind' | 'data' | 'learningRate' | 'metricsPort' | 'spawn'>;
   readonly prepared: PreparedRun;
   readonly run: Pick<OpenRun, 'checkpoint'>;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 export function announce({
@@ -54,7 +54,7 @@ export function announce({
     log.info(`Data: ${describeData(dataset, prepared.plan.recipeFile !== undefined)}`);
   if (checkpoint === undefined && run.privacy === undefined && hasFewImages(prepared))
     log.info(
-      `With only ${dataset.count} images, --recipe ${usualRecipes.fewImages} is likely to give cleaner and larger ones, and sooner (docs/guides/images.md).`,
+      `With only ${dataset.count} images, --recipe ${defaultRecipes.fewImages} is likely to give cleaner and larger ones, and sooner (docs/guides/images.md).`,
     );
   const isDefault =
     spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;
@@ -89,7 +89,7 @@ const fewImages = 1000;
 function hasFewImages({ recipe, plan: { recipeFile }, dataset }: PreparedRun): boolean {
   return (
     recipeFile === undefined &&
-    recipe.name === usualRecipes.images &&
+    recipe.name === defaultRecipes.images &&
     recipe.conditionedOn === 'label' &&
     dataset.count <= fewImages
   );

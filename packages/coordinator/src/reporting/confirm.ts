@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { loadKoffi, system } from '@lockstep/shared';
 
 /** Who starts a run and leaves should find it training. */
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 /**
  * Returns a function that asks for yes or no, where Enter is yes and silence is no. Undefined if
@@ -24,7 +24,7 @@ export function terminalConfirm(): ((question: string) => Promise<boolean>) | un
       const lines = createInterface({
         input: process.stdin,
         terminal: false,
-        signal: AbortSignal.timeout(patienceMs),
+        signal: AbortSignal.timeout(timeoutMs),
       });
       let answer: string | undefined;
       lines.once('line', (line) => {

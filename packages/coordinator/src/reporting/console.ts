@@ -1,5 +1,5 @@
 /** Log lines on standard output and in coordinator.log, and the progress line on a terminal. */
-import { bothLogs, createLog, type LogLevel } from '@lockstep/shared';
+import { bothLoggers, createLogger, type LogLevel } from '@lockstep/shared';
 import type { LogFile } from './log-file.ts';
 import {
   createProgress,
@@ -16,12 +16,12 @@ export function createConsole(
   stdout: ProgressStream = process.stdout,
 ) {
   let write = (text: string): void => void stdout.write(text);
-  const shown = createLog({
+  const shown = createLogger({
     level,
     destination: { write: (text) => write(text), isTTY: stdout.isTTY },
   });
-  const kept = createLog({ level, destination: logFile });
-  const log = bothLogs(shown, kept);
+  const kept = createLogger({ level, destination: logFile });
+  const log = bothLoggers(shown, kept);
   return {
     log,
     startProgress(start: ProgressOptions['start']) {

@@ -2,7 +2,7 @@
  * Says once if a model is too small for its GPUs: they wait for the coordinator, whose work does
  * not shrink with their number.
  */
-import { deviceKindOf, type Log, type RunSettings } from '@lockstep/shared';
+import { deviceKindOf, type Logger, type RunSettings } from '@lockstep/shared';
 import { type RunSink, sinkOf } from './fact.ts';
 
 /**
@@ -17,7 +17,7 @@ const largestFactor = 16;
 
 export function createGpuAdvice(
   { batchSize, shardCount }: Pick<RunSettings, 'batchSize' | 'shardCount'>,
-  log: Pick<Log, 'info'>,
+  log: Pick<Logger, 'info'>,
 ): RunSink {
   let gpus = 0;
   let rounds = 0;

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import type { Log } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import { createLogSink } from './log-sink.ts';
 
 test('warns of a phase that learns nothing, in the first step alone', () => {
   const warnings: string[] = [];
   const sink = createLogSink({
     warn: (sentence: string) => warnings.push(sentence),
-  } as unknown as Log);
+  } as unknown as Logger);
   const report = (step: number, gradientNorm: Record<string, number>): void =>
     sink.emit({
       do: 'report-step',

@@ -1,5 +1,5 @@
 /** Logs entries of events.jsonl, and evaluations. */
-import { carrierWords, type Log, UserMessage, msg, type Reason } from '@lockstep/shared';
+import { carrierWords, type Logger, UserMessage, msg, type Reason } from '@lockstep/shared';
 import type { RecordEntry } from '../training/core/reports.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 import { sentenceOf } from './live/event-text.ts';
@@ -7,7 +7,7 @@ import { sentenceOf } from './live/event-text.ts';
 /**
  * The log level for each kind of event in events.jsonl. Kinds that are missing here are warnings.
  */
-const levels: Partial<Record<RecordEntry['event'], keyof Log>> = {
+const levels: Partial<Record<RecordEntry['event'], keyof Logger>> = {
   'worker-wrong': 'error',
   'shards-reassigned': 'info',
   'loan-unchecked': 'info',
@@ -30,7 +30,7 @@ function messageOf(entry: RecordEntry, parts: Reason['parts']): UserMessage | st
  * Creates the sink that logs the events of a run. `isDriven`: the program that drives the run
  * judges its evaluations itself.
  */
-export function createLogSink(log: Log, isDriven = false): RunSink {
+export function createLogSink(log: Logger, isDriven = false): RunSink {
   return sinkOf({
     record({ entry, parts }) {
       // The progress sink logs each wait once.

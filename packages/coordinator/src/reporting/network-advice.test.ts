@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Log } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
 import type { Fact } from './fact.ts';
 import { adviceFor, createNetworkAdvice } from './network-advice.ts';
@@ -62,7 +62,7 @@ test('the log says it once, and not of workers on the same host', () => {
     const lines: string[] = [];
     const sink = createNetworkAdvice(star, 'own', {
       info: (line: string) => void lines.push(line),
-    } as Log);
+    } as Logger);
     sink.emit({ do: 'record', entry: { event: 'worker-joined', worker: 'w', host } } as Fact);
     for (let step = 0; step < 100; step += 1) {
       for (const direction of ['sent', 'received'] as const)

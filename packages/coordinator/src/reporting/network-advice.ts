@@ -2,7 +2,7 @@
  * Says once, in the log, which options would speed up a run that spends much of its time on the
  * network, and by how much.
  */
-import { type Log, meshRoundSeconds, wireBytes, type WireFormat } from '@lockstep/shared';
+import { type Logger, meshRoundSeconds, wireBytes, type WireFormat } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
 import { type RunSink, sinkOf } from './fact.ts';
 
@@ -47,7 +47,7 @@ const meshOverhead = 1.25;
 export function createNetworkAdvice(
   { run, auditRate }: Pick<Plan, 'run' | 'auditRate'>,
   ownHost: string,
-  log: Log,
+  log: Logger,
 ): RunSink {
   const none = (): Traffic => ({
     rounds: 0,

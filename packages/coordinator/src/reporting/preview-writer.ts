@@ -3,7 +3,7 @@
  * and training goes on.
  */
 import type { Previewer } from '@lockstep/outputs';
-import type { Log } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Fact } from './fact.ts';
 
@@ -11,7 +11,7 @@ export interface PreviewWriterOptions {
   /** Undefined for a recipe that generates nothing. */
   readonly previewer: Previewer | undefined;
   readonly directory: RunDirectory;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 export interface PreviewWriter {

@@ -1,6 +1,6 @@
 /** The progress line, and the log's sentences about workers that the run waits for. */
 import { throughputUnit } from '@lockstep/outputs';
-import { type Clock, type Log, nameFirst, type Recipe, type Timer } from '@lockstep/shared';
+import { type Clock, type Logger, nameFirst, type Recipe, type Timer } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
 import { imagesPerStep } from '../training/core/cursor.ts';
 import { describe, preparingWorkers } from '../training/core/describe.ts';
@@ -17,7 +17,7 @@ export interface ProgressSinkOptions {
   readonly recipe: Recipe;
   readonly dataset: Pick<DatasetInfo, 'count'>;
   readonly progress: Progress;
-  readonly log: Log;
+  readonly log: Logger;
   readonly clock: Clock;
 }
 
@@ -49,7 +49,7 @@ export function createProgressSink(
   function view(): ProgressView {
     const { step } = state!.cursor;
     const stalledMs = stall.stalledMs();
-    const usualMs =
+    const typicalMs =
       computeMs.size < plan.phases.length ? undefined : Math.max(0, ...computeMs.values());
     return {
       step,
@@ -61,7 +61,7 @@ export function createProgressSink(
       ...stats,
       workersLive: readyWorkers(state!).length,
       workersWanted: plan.workersWanted,
-      waiting: stalledMs === undefined ? undefined : describeStall(state!, stalledMs, usualMs),
+      waiting: stalledMs === undefined ? undefined : describeStall(state!, stalledMs, typicalMs),
     };
   }
   function show(): void {
@@ -98,7 +98,7 @@ export function createProgressSink(
 }
 
 /** Makes the function that logs what a run waits for. Call it when the run enters a stage. */
-function createWaitLog({ workerCommand }: Plan, log: Log, clock: Clock): (state: State) => void {
+function createWaitLog({ workerCommand }: Plan, log: Logger, clock: Clock): (state: State) => void {
   let timer: Timer | undefined;
   return (state) => {
     const namePreparing = (): void => {

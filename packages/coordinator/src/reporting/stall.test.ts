@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Registry } from 'prom-client';
-import type { Clock, Log } from '@lockstep/shared';
+import type { Clock, Logger } from '@lockstep/shared';
 import type { State, Worker } from '../training/core/state.ts';
 import { createProgress, type Progress } from './progress.ts';
 import { createRecorder, type RecorderOptions } from './recorder.ts';
@@ -146,7 +146,7 @@ test('answers that come after the end start no timer', () => {
 test('who prepares for long is named, once', () => {
   const time = createClock();
   const lines: string[] = [];
-  const log = { info: (line: string) => void lines.push(line) } as unknown as Log;
+  const log = { info: (line: string) => void lines.push(line) } as unknown as Logger;
   const recorder = recorderOf({
     clock: time.clock,
     log,

@@ -41,7 +41,7 @@ export function createStallWatch(clock: Clock, redraw: () => void) {
 }
 
 /** How many times as long as usual a round may take before it counts as late. */
-const patience = 3;
+const stallFactor = 3;
 
 const activities = {
   evaluate: 'evaluating on',
@@ -51,13 +51,13 @@ const activities = {
 
 /**
  * Says why the steps stand still: 'waiting for local-1 (12 s)', 'evaluating on local-0 (3 s)'.
- * Undefined if the run waits for nobody, or if rounds always take that long. `usualMs`: the longest
+ * Undefined if the run waits for nobody, or if rounds always take that long. `typicalMs`: the longest
  * time that a worker usually computes for one; undefined before the first.
  */
 export function describeStall(
   state: State,
   stalledMs: number,
-  usualMs: number | undefined,
+  typicalMs: number | undefined,
 ): string | undefined {
   const since = `(${formatDuration(stalledMs / 1000)})`;
   if (state.stage === 'starved') return `waiting for workers ${since}`;
@@ -65,6 +65,8 @@ export function describeStall(
   if (names.length === 0) return undefined;
   const task = state.task?.kind ?? 'gradient';
   if (task !== 'gradient') return `${activities[task]} ${nameFirst(names)} ${since}`;
-  if (usualMs === undefined) return `first step on ${nameFirst(names)} ${since}`;
-  return stalledMs < patience * usualMs ? undefined : `waiting for ${nameFirst(names)} ${since}`;
+  if (typicalMs === undefined) return `first step on ${nameFirst(names)} ${since}`;
+  return stalledMs < stallFactor * typicalMs
+    ? undefined
+    : `waiting for ${nameFirst(names)} ${since}`;
 }

@@ -16,7 +16,7 @@ const evaluated = (step: number, evaluation: string): Fact => ({
 });
 
 test('each step comes once, with its evaluations, the epoch that it ended, and a checkpoint written since the one before', async () => {
-  const told: TrainingStep[] = [];
+  const logged: TrainingStep[] = [];
   const evaluate = {
     everySteps: 2,
     evaluations: ['test', 'train'].map((name) => ({ name, samples: 9 })),
@@ -24,13 +24,13 @@ test('each step comes once, with its evaluations, the epoch that it ended, and a
   const sink = createTrainingSteps({
     plan: { totalSteps: 5, evaluate },
     samples: 100,
-    emit: (step) => told.push(step),
+    emit: (step) => logged.push(step),
   });
   // Of the step that a resumed run goes on from.
   sink.emit(evaluated(0, 'train'));
   sink.emit(stepped(1));
   sink.emit(stepped(2));
-  assert.equal(told.length, 1, 'it is being evaluated');
+  assert.equal(logged.length, 1, 'it is being evaluated');
   sink.emit(evaluated(2, 'test'));
   sink.emit(evaluated(2, 'train'));
   sink.emit({ do: 'written-checkpoint', path: 'step-000002', bytes: 1, seconds: 1 });
@@ -39,7 +39,7 @@ test('each step comes once, with its evaluations, the epoch that it ended, and a
   sink.emit(evaluated(4, 'test'));
   await sink.close!();
   assert.deepEqual(
-    told.map(({ step, steps, loss, epoch, endedEpoch, evaluations = [], checkpoint }) => [
+    logged.map(({ step, steps, loss, epoch, endedEpoch, evaluations = [], checkpoint }) => [
       [step, steps, loss['p'], epoch, endedEpoch, checkpoint],
       evaluations.map((line) => `${line.step} ${line.evaluation}`),
     ]),

@@ -7,12 +7,12 @@ import type { Fact } from './fact.ts';
 import { createWorkerTimes } from './worker-times.ts';
 
 test('what is measured is counted once a second, and at once where somebody asks', async () => {
-  const told: string[] = [];
+  const logged: string[] = [];
   const metrics = {
     registry: new Registry(),
-    workerAnswered: (worker: string) => told.push(`${worker} answered`),
+    workerAnswered: (worker: string) => logged.push(`${worker} answered`),
     workerTook: (worker: string, { waiting }: { waiting: number }) =>
-      told.push(`${worker} waited ${waiting.toFixed(1)} s`),
+      logged.push(`${worker} waited ${waiting.toFixed(1)} s`),
   } as unknown as Metrics;
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   let ms = 0;
@@ -42,15 +42,15 @@ test('what is measured is counted once a second, and at once where somebody asks
   };
   const counted = ['a answered', 'b answered', 'a waited 0.1 s', 'b waited 0.0 s'];
   round();
-  assert.deepEqual(told, []);
+  assert.deepEqual(logged, []);
   await metrics.registry.metrics();
-  assert.deepEqual(told.splice(0), counted);
+  assert.deepEqual(logged.splice(0), counted);
   for (let rounds = 0; rounds < 4; rounds += 1) round();
   // The second is over with the last answer, just before its round is.
   const answered = counted.slice(0, 2);
-  assert.deepEqual(told.splice(0), [...counted, ...counted, ...counted, ...answered]);
+  assert.deepEqual(logged.splice(0), [...counted, ...counted, ...counted, ...answered]);
   times.standing('a');
-  assert.deepEqual(told, counted.slice(2));
+  assert.deepEqual(logged, counted.slice(2));
 });
 
 test('the log tells of a worker that stays late, not of one that is so for seconds', () => {

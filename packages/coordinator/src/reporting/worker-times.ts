@@ -5,7 +5,7 @@
  * Rounds are counted together, once a second: after training has read the weights, this data is in
  * no processor cache, and one round then costs as much as several in a row.
  */
-import { type Log, onScrape } from '@lockstep/shared';
+import { type Logger, onScrape } from '@lockstep/shared';
 import {
   type AnswerTiming,
   createStragglers,
@@ -34,7 +34,7 @@ export const causeWords: Readonly<Record<StragglerCause, string>> = {
   link: 'its messages take longer',
 };
 
-export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => number) {
+export function createWorkerTimes(metrics: Metrics, log: Logger, nowMs: () => number) {
   const counts = createCounts(metrics, log, nowMs);
   let round = { phase: 0, startMs: 0, answers: [] as AnswerTiming[] };
   const uncounted: (() => void)[] = [];
@@ -95,7 +95,7 @@ export function createWorkerTimes(metrics: Metrics, log: Log, nowMs: () => numbe
   };
 }
 
-function createCounts(metrics: Metrics, log: Log, nowMs: () => number) {
+function createCounts(metrics: Metrics, log: Logger, nowMs: () => number) {
   const stragglers = createStragglers();
   const means = new Map<string, WorkerMeans>();
   const warnings = new Map<string, { readonly sinceMs: number; cause?: StragglerCause }>();

@@ -1,5 +1,5 @@
 /** Tells of a run that has collapsed: once when it happens, and at its end with a way back. */
-import { commandFor, type Log, shellWord } from '@lockstep/shared';
+import { commandFor, type Logger, shellWord } from '@lockstep/shared';
 import { type RunSink, sinkOf } from '../reporting/fact.ts';
 import type { Metrics } from '../reporting/metrics/metrics.ts';
 import { newestStepUpTo } from '../storage/checkpoint/name.ts';
@@ -27,7 +27,7 @@ export async function openCollapseWatch(
 interface Reporters {
   readonly directory: Pick<RunDirectory, 'appendEvent'>;
   readonly metrics: Pick<Metrics, 'instruments'>;
-  readonly log: Pick<Log, 'warn'>;
+  readonly log: Pick<Logger, 'warn'>;
 }
 
 /**

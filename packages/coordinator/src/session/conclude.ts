@@ -4,7 +4,7 @@ import {
   commandFor,
   fromReason,
   LockstepError,
-  type Log,
+  type Logger,
   msg,
   persistently,
   shellWord,
@@ -21,7 +21,7 @@ import {
   areExported,
   type FinishedRun,
   resultsOf,
-  tellResults,
+  logResults,
   trainedNetworks,
   writeResults,
 } from '../storage/run/results.ts';
@@ -40,7 +40,7 @@ export interface Conclusion extends RunServices {
   readonly directory: RunDirectory;
   readonly prepared: PreparedRun;
   readonly options: Options;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 /**
@@ -141,7 +141,7 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   log.info(
     `Done: ${plan.totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
   );
-  tellResults(summary, directory, log);
+  logResults(summary, directory, log);
   const mayChoose = conclusion.best === undefined && summary.privacy === undefined;
   const overfitting = await overfittingOf(directory, mayChoose);
   if (overfitting !== undefined) log.warn(overfitting);
@@ -194,7 +194,7 @@ export async function finishRun(
     await directory.flush();
     log.info(reason);
   }
-  tellResults(summary, directory, log);
+  logResults(summary, directory, log);
   for (const line of nextCommands(run.prepared.recipe, checkpoint.networks, directory.path))
     log.info(line);
   await adviseAfterCollapse(run);

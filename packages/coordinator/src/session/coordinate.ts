@@ -2,10 +2,10 @@
  * One run from its options to its end, for `main.ts` and `train`. What can be refused is refused
  * before workers can connect.
  */
-import { LockstepError, type Log, qualityName, readToken, type Logger } from '@lockstep/shared';
+import { LockstepError, type Logger, qualityName, readToken, type LogLine } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
-import { checkWorkers, usualWorkers } from '../options/resolve-options.ts';
+import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
 import type { LogFile } from '../reporting/log-file.ts';
 import { openMirror } from '../storage/mirror/mirror.ts';
 import { type Best, createBest } from '../storage/run/best.ts';
@@ -61,18 +61,19 @@ export interface SessionResult {
  */
 export async function coordinate(asked: Coordination): Promise<SessionResult | undefined> {
   const { commandLine, origin, log, script } = asked;
-  const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
+  const logLine: LogLine = (sentence, isWarning) =>
+    log[isWarning === true ? 'warn' : 'info'](sentence);
   if (origin.choice !== undefined) log.info(origin.choice);
   for (const warning of origin.warnings ?? []) log.warn(warning);
   const resumed = origin.resumes === undefined ? undefined : origin.base;
   // The hub may take long to answer.
   const source = await Promise.race([
-    resolveInitFrom(asked.resolved, resumed, say),
+    resolveInitFrom(asked.resolved, resumed, logLine),
     asked.stop.then(() => 'stopped' as const),
   ]);
   if (source === 'stopped') return undefined;
   const resolved =
-    resumed === undefined ? await inheritOptions(asked.resolved, source, say) : asked.resolved;
+    resumed === undefined ? await inheritOptions(asked.resolved, source, logLine) : asked.resolved;
   const coordination = { ...asked, resolved };
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
   const about = resumed && readRunMetadata(resumed.file);
@@ -86,8 +87,8 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
     source,
     secret,
     open: script && (async () => dataOfScript(script)),
-    log: say,
-  }).then((prepared) => (about === undefined ? withDownload(prepared, source, say) : prepared));
+    log: logLine,
+  }).then((prepared) => (about === undefined ? withDownload(prepared, source, logLine) : prepared));
   // It may take minutes to read the data and to download a model.
   const prepared = await Promise.race([preparing, coordination.stop.then(() => undefined)]);
   if (prepared === undefined) {
@@ -110,10 +111,10 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
 async function withDownload(
   prepared: PreparedRun,
   source: InitSource | undefined,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<PreparedRun> {
   try {
-    if (source !== undefined) await localPath(source, say);
+    if (source !== undefined) await localPath(source, logLine);
     return prepared;
   } catch (error) {
     await prepared.close();
@@ -272,7 +273,7 @@ function warnOfUnsuitableOptions(
   prepared: PreparedRun,
   devices: Devices,
   origin: Origin,
-  log: Log,
+  log: Logger,
 ): void {
   const { learningRate } = options;
   const isDefaultBatch = options.batchSize === undefined && options.shards === undefined;
@@ -292,7 +293,7 @@ function warnOfUnsuitableOptions(
  * Says what a private run guarantees. Throws `resume-invalid` if it has steps to train, and its
  * secret is gone.
  */
-function announcePrivacy(prepared: PreparedRun, options: Options, step: number, log: Log): void {
+function announcePrivacy(prepared: PreparedRun, options: Options, step: number, log: Logger): void {
   if (prepared.key?.sampler === undefined && step < prepared.plan.totalSteps)
     throw new LockstepError(
       'resume-invalid',
@@ -307,7 +308,7 @@ async function openBest(
   { keepBest: metric, patience }: Options,
   { recipe, plan: { totalSteps, qualityImages } }: PreparedRun,
   { directory, checkpoint, goneBack }: OpenRun,
-  log: Log,
+  log: Logger,
 ): Promise<Best | undefined> {
   if (metric === undefined) return undefined;
   const record = (found: BestEvaluation): void =>
@@ -339,9 +340,9 @@ async function devicesFor(
   { recipeFile, workerBytes, run: { shardCount: shards } }: RunPlan,
   { checkpoint, initialWeights }: OpenRun,
   { gpus }: ExpectedDevices,
-  log: Log,
+  log: Logger,
 ): Promise<Devices> {
-  if (!options.spawn) return { workers: options.workers ?? usualWorkers, gpus: [], cores: [] };
+  if (!options.spawn) return { workers: options.workers ?? defaultWorkers, gpus: [], cores: [] };
   const given = [...(initialWeights?.networks.values() ?? [])].flat().map(({ values }) => values);
   const weights = checkpoint?.networks.map((network) => network.weights) ?? given;
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);

@@ -6,7 +6,7 @@
  * is that they are like this machine, and the first that joins decides. So the defaults follow the
  * workers' backend, however they were started.
  */
-import { type DeviceKind, type Gpu, type Log, visibleGpus } from '@lockstep/shared';
+import { type DeviceKind, type Gpu, type Logger, visibleGpus } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { Origin } from '../setup/origin.ts';
 import { gpusForWorkers } from './local-workers/gpus.ts';
@@ -21,7 +21,7 @@ export interface ExpectedDevices {
 export async function expectDevices(
   options: Options,
   { resumes, base }: Origin,
-  log: Log,
+  log: Logger,
 ): Promise<ExpectedDevices> {
   // The config.json of a run has its batch, shards and size of images.
   if (resumes !== undefined || base?.file.about !== undefined)

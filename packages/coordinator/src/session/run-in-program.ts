@@ -1,10 +1,10 @@
 /** A run within a program, for `train` and `fit`: without terminal, signals and exit code. */
 import {
-  bothLogs,
+  bothLoggers,
   checkGiven,
   defaultsOf,
   LockstepError,
-  type Log,
+  type Logger,
   type Settings,
   type ValuesOf,
 } from '@lockstep/shared';
@@ -37,7 +37,7 @@ export interface TrainingResult extends Summary {
 
 interface Program extends Pick<Coordination, 'onStep' | 'script'> {
   /** Gets each entry of the log, whatever the log level. */
-  readonly listener?: Log;
+  readonly listener?: Logger;
 }
 
 export async function runInProgram(
@@ -63,7 +63,7 @@ export async function runInProgram(
       resolved,
       logFile,
       ...console,
-      log: listener === undefined ? console.log : bothLogs(console.log, listener),
+      log: listener === undefined ? console.log : bothLoggers(console.log, listener),
       stop,
       ...program,
     });

@@ -7,7 +7,7 @@ import { createRecorder, type RecorderOptions } from '../reporting/recorder.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkpoint/writer.ts';
-import { type GivenWeights, takeWeights } from '../setup/initial-weights/given-weights.ts';
+import { type InitialWeights, takeWeights } from '../setup/initial-weights/initial-weights.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { CollapseWatch } from '../storage/run/collapse.ts';
 import { checkpointManifests } from '../storage/checkpoint/header.ts';
@@ -31,7 +31,7 @@ export interface ServeOptions
   /** The learning rate that replaces those of the recipe, if one does. */
   readonly learningRate: number | undefined;
   readonly checkpoint: Checkpoint | undefined;
-  readonly initialWeights?: GivenWeights | undefined;
+  readonly initialWeights?: InitialWeights | undefined;
   readonly store: CheckpointStore;
   readonly best?: Best | undefined;
   readonly watch?: CollapseWatch | undefined;

@@ -30,7 +30,7 @@ import {
   version,
   type ZmqServer,
 } from '@lockstep/shared';
-import { type Options, usualGrids } from '../options/option-table.ts';
+import { type Options, defaultPreviews } from '../options/option-table.ts';
 import { announce } from '../reporting/announce.ts';
 import type { Console } from '../reporting/console.ts';
 import { describeRun } from '../reporting/describe-run.ts';
@@ -400,7 +400,7 @@ async function planOf(
     checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
     checkpointEveryMs:
       typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
-    ...(options.gridEvery === undefined ? usualGrids : { gridEverySteps: options.gridEvery }),
+    ...(options.gridEvery === undefined ? defaultPreviews : { gridEverySteps: options.gridEvery }),
     gridSamples: count,
     ...(writing && { writing }),
     ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
@@ -472,7 +472,7 @@ async function startWorkers(
     workers: planLocalWorkers(spawning, devices),
     launcher: await findLauncher(),
     logDirectory,
-    say: log.warn,
+    logLine: log.warn,
     gaveUp(failure) {
       session.script?.lostWorkers();
       runtime.spawnGaveUp(failure);

@@ -8,8 +8,8 @@ import {
   type RunSettings,
   shardSizes,
   stepsUntilZero,
-  usualShardCount,
-  usualShardSamples,
+  defaultShardCount,
+  defaultShardSamples,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { PreparedRun, RunPlan } from '../setup/plan.ts';
@@ -95,7 +95,7 @@ interface ShardSettings
  * The fewest samples that keep a GPU busy: a shard with fewer takes it about as long as a larger
  * one.
  */
-const fewestGpuSamples = usualShardSamples / 2;
+const fewestGpuSamples = defaultShardSamples / 2;
 
 /**
  * Warns if workers would have no shards, or GPUs too small ones. `isResumed`: the run keeps its
@@ -131,8 +131,8 @@ function remedy({
   const isOnCpu = spawn && gpus.length === 0 && backend !== 'webgpu';
   if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples))
     return { shards: workers };
-  const larger = workers * usualShardSamples;
-  const usual = usualShardCount(larger);
+  const larger = workers * defaultShardSamples;
+  const usual = defaultShardCount(larger);
   const isEnough = shards === undefined && usual >= workers && larger / usual >= fewestGpuSamples;
   return { batchSize: larger, ...(!isEnough && { shards: workers }) };
 }

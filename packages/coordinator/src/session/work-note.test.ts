@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { usualShardCount } from '@lockstep/shared';
+import { defaultShardCount } from '@lockstep/shared';
 import { workNote } from './warnings.ts';
 
 const gpu = { index: 0, uuid: 'GPU-0', name: 'L4' };
@@ -20,7 +20,7 @@ const note = (
       workers,
       batchSize,
       shards,
-      shardCount: shards ?? usualShardCount(batchSize),
+      shardCount: shards ?? defaultShardCount(batchSize),
       spawn,
       isDefaultBatch,
       backend: 'auto',
@@ -72,17 +72,17 @@ test('a resumed run keeps its shards: fewer workers do', () => {
 test('whoever follows it is told nothing more', () => {
   for (const gpus of [1, 2, 3, 5, 8, 16])
     for (const batchSize of [16, 64, 128, 256, 1000]) {
-      const told = note(gpus, batchSize, { gpus });
-      if (told === undefined) continue;
+      const logged = note(gpus, batchSize, { gpus });
+      if (logged === undefined) continue;
       const [, batch = batchSize, shards] =
-        /(?:--batch-size (\d+))? ?(?:--shards (\d+))? would/.exec(told)!;
+        /(?:--batch-size (\d+))? ?(?:--shards (\d+))? would/.exec(logged)!;
       assert.equal(
         note(gpus, Number(batch), {
           gpus,
           shards: shards === undefined ? undefined : Number(shards),
         }),
         undefined,
-        told,
+        logged,
       );
     }
 });

@@ -7,11 +7,11 @@ import { batchBytes } from '@lockstep/data';
 import {
   dataInputsOf,
   type DeviceKind,
-  fewestUsualShards,
+  minDefaultShards,
   LockstepError,
   type Recipe,
   sizeText,
-  usualShardCount,
+  defaultShardCount,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { memoryBytes } from './resources.ts';
@@ -53,8 +53,8 @@ export function chooseBatch(
   let shardCount =
     flags.shards ??
     (onGpu === undefined
-      ? usualShardCount(batchSize)
-      : Math.min(batchSize, onGpu.shards ?? fewestUsualShards));
+      ? defaultShardCount(batchSize)
+      : Math.min(batchSize, onGpu.shards ?? minDefaultShards));
   const mostShards = flags.shards ?? onGpu?.mostShards ?? 0;
   while (2 * shardCount <= mostShards && 2 * batchSize * fewestBatches <= samples)
     [batchSize, shardCount] = [2 * batchSize, 2 * shardCount];

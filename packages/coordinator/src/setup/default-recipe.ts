@@ -7,9 +7,9 @@ import {
   type GivenBase,
   LockstepError,
   maximumFields,
-  type Logger,
+  type LogLine,
 } from '@lockstep/shared';
-import { isLlamaFamily, isRemote, usualRecipes } from '@lockstep/models';
+import { isLlamaFamily, isRemote, defaultRecipes } from '@lockstep/models';
 import { type Dataset, describeData } from '@lockstep/data';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { readWeights } from './initial-weights/read.ts';
@@ -21,7 +21,7 @@ export async function chooseDefaultRecipe(
   source: InitSource | undefined,
   base: GivenBase | undefined,
   split: TrainingSplit,
-  log: Logger,
+  log: LogLine,
 ): Promise<string> {
   const { data } = options;
   const chosen = (name: string, why: string): string => {
@@ -30,31 +30,31 @@ export async function chooseDefaultRecipe(
   };
   if (isLlamaFamily(base?.config))
     return chosen(
-      usualRecipes.languageModel,
+      defaultRecipes.languageModel,
       `${source!.text} is a language model of the Llama family`,
     );
   // A language model that is not implemented is refused by that recipe.
   if (String(base?.config['architectures']).endsWith('ForCausalLM'))
-    return usualRecipes.languageModel;
+    return defaultRecipes.languageModel;
   const forMnist = async (): Promise<string> =>
     options.epsilon !== undefined || (await startsDense(source))
-      ? usualRecipes.denseMnist
-      : usualRecipes.mnist;
+      ? defaultRecipes.denseMnist
+      : defaultRecipes.mnist;
   if (data === undefined) return forMnist();
   const choices = tableChoicesOf(options, true);
   const table = { ...choices, isPreferred: choices.target !== undefined };
   const {
     kind,
     why,
-    usualRecipe: ofMedium,
+    defaultRecipe: ofMedium,
   } = await describeData(data, { ...requestOf(options, 'train'), table }, split.listings);
   const name =
     kind === 'media'
       ? ofMedium!
       : kind === 'text'
-        ? usualRecipes.text
+        ? defaultRecipes.text
         : recipeForFields(await split.open(options), kind);
-  return chosen(name === usualRecipes.mnist ? await forMnist() : name, `${data} holds ${why}`);
+  return chosen(name === defaultRecipes.mnist ? await forMnist() : name, `${data} holds ${why}`);
 }
 
 /**
@@ -90,7 +90,7 @@ function recipeForFields(
   const largest = fields.toSorted(
     (one, other) => elementCount(other.shape) - elementCount(one.shape),
   )[0]!;
-  const asNumbers = `If they are no images, give --recipe ${fields.some(({ shape }) => shape.length === 0) ? usualRecipes.table : usualRecipes.arrays}.`;
+  const asNumbers = `If they are no images, give --recipe ${fields.some(({ shape }) => shape.length === 0) ? defaultRecipes.table : defaultRecipes.arrays}.`;
   if (
     kind === 'pictures' &&
     !fields.some(({ dtype, shape }) => dtype === 'uint8' && shape.length > 0)
@@ -110,9 +110,9 @@ function recipeForFields(
   // One of several columns can be predicted from the others.
   if (kind === 'numbers')
     return fields.some(({ shape }) => shape.length === 0)
-      ? usualRecipes.table
-      : usualRecipes.arrays;
+      ? defaultRecipes.table
+      : defaultRecipes.arrays;
   return fields.some(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) === 28 * 28)
-    ? usualRecipes.mnist
-    : usualRecipes.images;
+    ? defaultRecipes.mnist
+    : defaultRecipes.images;
 }

@@ -9,7 +9,7 @@ import {
   LockstepError,
   type MemoryNeed,
   runsOn,
-  type Logger,
+  type LogLine,
   type ShardShape,
   sizeText,
   system,
@@ -21,7 +21,7 @@ import { memoryBytes } from './resources.ts';
 export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'>;
 
 /** The memory that workers on other hosts are assumed to have for stored activations. */
-const usualActivationBytes = 4e9;
+const defaultActivationBytes = 4e9;
 
 /** How a run fits: what its recipe is given, and the most samples in a shard. */
 export interface Fit {
@@ -38,7 +38,7 @@ export async function fitToMemory(
   asked: RecipeArguments,
   rows: number,
   options: MemoryFlags,
-  log: Logger,
+  log: LogLine,
 ): Promise<Fit> {
   const budget = await budgetFor(options);
   const recomputeSetting =
@@ -100,7 +100,7 @@ export function chooseFit(
   if (budget === undefined)
     return fit(
       shard.rows,
-      decided ?? bytesOf(shard.rows, false) - bytesOf(shard.rows, true) > usualActivationBytes,
+      decided ?? bytesOf(shard.rows, false) - bytesOf(shard.rows, true) > defaultActivationBytes,
     );
   const sizes = [shard.rows];
   if (!keepsRows) while (sizes.at(-1)! > 1) sizes.push(Math.ceil(sizes.at(-1)! / 2));

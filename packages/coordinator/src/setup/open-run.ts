@@ -5,9 +5,9 @@ import {
   flagOf,
   type RecipeArguments,
   LockstepError,
-  type Log,
-  makeDirectory,
   type Logger,
+  makeDirectory,
+  type LogLine,
   systemClock,
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
@@ -25,7 +25,7 @@ import { baseNamedBy } from './initial-weights/bases.ts';
 import type { Axis } from './initial-weights/axes.ts';
 import { changedAxes } from './initial-weights/recipe-axes.ts';
 import { inheritedTopic, readEarlierRun } from './second-stage/earlier-stage.ts';
-import type { GivenWeights } from './initial-weights/given-weights.ts';
+import type { InitialWeights } from './initial-weights/initial-weights.ts';
 import { readWeights } from './initial-weights/read.ts';
 import type { InitSource } from './initial-weights/source.ts';
 import { changedNumerics, changedSources, buildConfigFile, type Numerics } from './config-file.ts';
@@ -48,7 +48,7 @@ interface OpenedDirectory {
   readonly store: CheckpointStore;
   readonly checkpoint: Checkpoint | undefined;
   /** The weights of --init-from, for a run that starts at the beginning. */
-  readonly initialWeights: GivenWeights | undefined;
+  readonly initialWeights: InitialWeights | undefined;
   /** Writes the options of a resumed run to config.json. */
   readonly noteOptions?: () => Promise<void>;
   /**
@@ -64,7 +64,7 @@ interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly options: Options;
   readonly source: InitSource | undefined;
   readonly prepared: PreparedRun;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 export async function openRun(
@@ -72,7 +72,7 @@ export async function openRun(
   asked: Options,
   source: InitSource | undefined,
   prepared: PreparedRun,
-  log: Log,
+  log: Logger,
 ): Promise<OpenRun> {
   const recorded = resumes === undefined ? undefined : (base!.file.initFrom as string | undefined);
   const options = { ...asked, initFrom: source?.canonical ?? recorded };
@@ -195,7 +195,7 @@ async function openNew(
   path: string,
   firstMade: string | undefined,
   { options, prepared, log }: OpenRunOptions,
-  initialWeights: GivenWeights | undefined,
+  initialWeights: InitialWeights | undefined,
 ): Promise<OpenedDirectory> {
   const runId = `${prepared.recipe.name}-${randomBytes(4).toString('hex')}`;
   const config = buildConfigFile(options, prepared, {
@@ -292,7 +292,7 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
 
 function directoryOptions(
   { heldOut, tokenizer, tokenizerConfig }: PreparedRun,
-  log: Log,
+  log: Logger,
 ): RunDirectoryOptions {
   return {
     evaluates: heldOut !== undefined,
@@ -307,20 +307,21 @@ async function weightsOf({
   source,
   prepared,
   log,
-}: OpenRunOptions): Promise<GivenWeights | undefined> {
+}: OpenRunOptions): Promise<InitialWeights | undefined> {
   if (
     source === undefined ||
     baseNamedBy({ ...prepared.plan, recipe: prepared.recipe, source }) !== undefined
   )
     return undefined;
-  const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
+  const logLine: LogLine = (sentence, isWarning) =>
+    log[isWarning === true ? 'warn' : 'info'](sentence);
   const basePaths = Object.values(prepared.plan.run.bases ?? {}).flatMap(({ files }) =>
     files.map(({ path }) => path),
   );
   const weights = await readWeights(
     source,
     Object.keys(prepared.recipe.networks),
-    say,
+    logLine,
     initOptimizer,
     basePaths,
   );

@@ -44,12 +44,12 @@ test('a file whose options are valid only together with those of the command lin
 test('different bytes are reported, and a file that says nothing is not compared', () => {
   assert.deepEqual(changedSources(baseOf({ about }), prepared), []);
   assert.deepEqual(changedSources(baseOf({}), prepared), []);
-  const told = changedSources(
+  const logged = changedSources(
     baseOf({ about: { ...about, recipeHash: 'x', datasetSha256: 'y' } }),
     prepared,
   );
   assert.deepEqual(
-    told.map((sentence) => /^The (.*) is not/.exec(sentence)?.[1]),
+    logged.map((sentence) => /^The (.*) is not/.exec(sentence)?.[1]),
     ['recipe', 'data set'],
   );
   const started = baseOf({ about: { ...about, initialSha256: 'w' } });

@@ -1,7 +1,7 @@
 /** Finds tokens of a chat template that a base has never trained, so that a recipe trains them. */
 import { chatFormatOf, type StoredTokenizer } from '@lockstep/data';
 import { untrainedTokens } from '@lockstep/models';
-import type { Logger, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
+import type { LogLine, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
 import { type BaseSources, findBases } from './initial-weights/bases.ts';
 
 export interface TokenRows {
@@ -17,7 +17,7 @@ export async function planTokenRows(
   { packedRows, untrainedTokens: setting }: Needs,
   sources: BaseSources,
   tokenizer: StoredTokenizer | undefined,
-  log: Logger,
+  log: LogLine,
 ): Promise<TokenRows> {
   if (packedRows === undefined || given?.base === undefined || tokenizer === undefined) return {};
   const value = setting === undefined ? 'none' : given.settings[setting];

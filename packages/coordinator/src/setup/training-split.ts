@@ -5,7 +5,7 @@ import {
   type DeviceKind,
   LockstepError,
   type Needs,
-  type Logger,
+  type LogLine,
   type Settings,
 } from '@lockstep/shared';
 import {
@@ -28,7 +28,7 @@ import { describeInherited, type EarlierRun, namesSet } from './second-stage/ear
  * The longest side, in pixels, of images whose size is chosen. Twice the side takes a network four
  * times as long.
  */
-const usualLargestSide = { gpu: 64, cpu: 32 } as const;
+const defaultLargestSide = { gpu: 64, cpu: 32 } as const;
 
 /** The needs of a recipe function, with the flags and settings that it will get. */
 interface SplitRequest {
@@ -58,21 +58,21 @@ export interface TrainingSplit {
 export function createTrainingSplit(
   listings: Listings,
   devices: DeviceKind,
-  log: Logger,
+  log: LogLine,
 ): TrainingSplit {
   let dataset: Dataset | undefined;
   let spec: DatasetSpec | undefined;
   const open = async (
     options: DataFlags,
     needs: Pick<Needs, 'target' | 'columns'> = { target: true },
-    sizes: Pick<DataRequest, 'largestPicture' | 'earlierImages' | 'medium'> = {},
+    sizes: Pick<DataRequest, 'largestImage' | 'earlierImages' | 'medium'> = {},
   ): Promise<Dataset> => {
     if (sizes.medium !== undefined && options.data === undefined)
       throw new LockstepError(
         'usage',
         `The recipe learns ${sizes.medium.kind}: give --data a folder of ${mediumNamed(sizes.medium.kind!).nouns.source}s.`,
       );
-    const largestPicture = sizes.largestPicture ?? usualLargestSide[devices];
+    const largestImage = sizes.largestImage ?? defaultLargestSide[devices];
     const request = {
       ...requestOf(options, 'train'),
       table: {
@@ -80,12 +80,12 @@ export function createTrainingSplit(
         isGenerated: needs.columns === 'counts',
       },
       ...sizes,
-      largestPicture,
+      largestImage,
     };
     if (dataset !== undefined) return dataset;
     const plan = await planData(request, listings);
     spec = plan.spec;
-    return (dataset = await loadDataset(plan, { say: log }));
+    return (dataset = await loadDataset(plan, { logLine: log }));
   };
   const close = (): void => {
     dataset?.close();
@@ -100,7 +100,7 @@ export function createTrainingSplit(
       const before = isResized ? undefined : earlier;
       const sized = { ...flags, pictureSize: flags.pictureSize ?? before?.options.pictureSize };
       const sizes = {
-        largestPicture: readLargestSide(needs, settings),
+        largestImage: readLargestSide(needs, settings),
         earlierImages: before?.about.given?.data.image,
         medium: chooseMedium(needs, settings, earlier),
       };

@@ -1,13 +1,6 @@
 /** Decides which archives in a folder hold its data. */
 import type { DataKind } from '../common/data-kind.ts';
-import {
-  archiveEnding,
-  isAbout,
-  isJson,
-  isPicture,
-  isTable,
-  isText,
-} from '../common/file-kinds.ts';
+import { archiveEnding, isAbout, isJson, isImage, isTable, isText } from '../common/file-kinds.ts';
 import { baseOf, bytesOf, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import { listArchive } from './open-archives.ts';
@@ -22,19 +15,19 @@ export async function archivesToOpen(
   wanted: DataKind | undefined,
   wantsMedia: boolean,
 ): Promise<ListedFile[]> {
-  const mayBePictures = wanted === undefined || wanted === 'pictures';
+  const mayBeImages = wanted === undefined || wanted === 'pictures';
   const archives = new Set<ListedFile>();
   for (const file of files)
-    if (mayBePictures ? await isArchive(file, wantsMedia) : archiveEnding.test(file.name))
+    if (mayBeImages ? await isArchive(file, wantsMedia) : archiveEnding.test(file.name))
       archives.add(file);
   if (archives.size === 0) return [];
   const stems = new Set([...archives].map(({ name }) => withoutEnding(name)));
-  const describesPictures = ({ name }: ListedFile): boolean =>
-    mayBePictures &&
-    !isPicture(name) &&
+  const describesImages = ({ name }: ListedFile): boolean =>
+    mayBeImages &&
+    !isImage(name) &&
     (stems.has(withoutEnding(name)) || isJson(name) || (isRecords(name) && describing.test(name)));
   const loose = files.filter(
-    (file) => !archives.has(file) && !isAbout(baseOf(file.name)) && !describesPictures(file),
+    (file) => !archives.has(file) && !isAbout(baseOf(file.name)) && !describesImages(file),
   );
   // A table that is tiny beside the archives may describe what is in them, whatever its name.
   const mayDescribe = wanted === undefined && 100 * bytesOf(loose) < bytesOf([...archives]);

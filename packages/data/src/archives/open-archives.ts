@@ -5,7 +5,7 @@ import { createUnpack } from './unpack.ts';
 
 /** Unpacks an archive into the cache, and lists its files. Throws `data-invalid` or `disk`. */
 export async function listArchive(archive: ListedFile, listings: Listings): Promise<FileList> {
-  const unpack = listings.once(['unpack'], () => createUnpack(listings.say));
+  const unpack = listings.once(['unpack'], () => createUnpack(listings.logLine));
   return listings.files(await listings.once(['unpacked', archive.path], () => unpack(archive)));
 }
 

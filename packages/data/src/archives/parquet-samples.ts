@@ -2,7 +2,7 @@
  * A Parquet file with images or media as an archive: a file for each cell of these, and the other
  * columns in metadata.jsonl.
  */
-import { formatOf } from '../images/pictures.ts';
+import { formatOf } from '../images/images.ts';
 import { media } from '../media/kinds.ts';
 import { openParquet, type ParquetColumn } from '../tables/parquet.ts';
 import type { Target } from './target.ts';

@@ -56,16 +56,16 @@ export type Unpack = (archive: ListedFile) => Promise<string>;
  * Creates the function that unpacks the archives of one data set. Archives within archives share
  * the limit of the outer ones.
  */
-export function createUnpack(say?: (sentence: string) => void): Unpack {
+export function createUnpack(logLine?: (sentence: string) => void): Unpack {
   const cache = cacheFolder('unpacked');
   const budget = { packed: 0, unpacked: 0 };
-  let hasSaid = false;
+  let hasLogged = false;
   return async (archive) => {
     const place = placeOf(archive);
     if (!archive.path.startsWith(cache)) budget.packed += archive.size;
     if (!existsSync(place)) {
-      if (!hasSaid) say?.(`Unpacking ${archive.path} once, into ${cache}.`);
-      hasSaid = true;
+      if (!hasLogged) logLine?.(`Unpacking ${archive.path} once, into ${cache}.`);
+      hasLogged = true;
       await unpackTo(place, archive, budget);
     }
     try {

@@ -11,7 +11,7 @@ import { zipSync } from 'fflate';
 import { dataInputs, type Recipe } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { checkFields, checkValues, createSampleReader, darkPictures } from '../common/samples.ts';
+import { checkFields, checkValues, createSampleReader, darkImages } from '../common/samples.ts';
 import { loadDataset } from '../plan-data.ts';
 import { npy, refused, valuesOf, writeFiles } from '../testing.ts';
 
@@ -264,14 +264,14 @@ describe('values', () => {
     const [dataset] = await both({
       x: npy('<f4', [3, 2], Float32Array.of(0, 1, 2, 3, 4, Infinity)),
     });
-    const told: string[] = [];
+    const logged: string[] = [];
     checkValues(
       'r',
       dataInputs(reading({ x: { shape: [2], dtype: 'float32' } })),
       dataset!,
-      (flaw) => told.push(flaw),
+      (flaw) => logged.push(flaw),
     );
-    assert.deepEqual(told, [
+    assert.deepEqual(logged, [
       `${join(directory, 'folder/x.npy')}, field 'x': sample 2 holds Infinity.`,
     ]);
   });
@@ -286,7 +286,7 @@ describe('values', () => {
       const [dataset] = await both({
         image: npy('|u1', [2, 2], Uint8Array.of(0, 0, brightest, 0)),
       });
-      const warning = darkPictures(inputs, dataset!);
+      const warning = darkImages(inputs, dataset!);
       if (says === undefined) assert.equal(warning, undefined);
       else assert.match(warning!, says);
     }

@@ -170,7 +170,7 @@ function datasetOf(
       return [{ name, storedName, file, ...readNpyHeader(file) }];
     } catch (error) {
       if (!(error instanceof LockstepError) || arrays.length === 1) throw error;
-      unusable.push({ name, reason: error.message, mayBePictures: !(error instanceof NoSamples) });
+      unusable.push({ name, reason: error.message, mayBeImages: !(error instanceof NoSamples) });
       return [];
     }
   });
@@ -184,7 +184,7 @@ function datasetOf(
     const [own, ...shape] = all;
     if (own !== count) {
       const reason = `${largest.file.path} counts ${count} samples, but ${file.path} counts ${own}. Save arrays with a row for each sample, and keep others elsewhere.`;
-      unusable.push({ name, reason, mayBePictures: false });
+      unusable.push({ name, reason, mayBeImages: false });
       continue;
     }
     const more = {

@@ -48,10 +48,10 @@ export async function openChats(
   spec: ChatsSpec,
   files: TextFiles,
   options: ReadOptions,
-  { say }: OpenOptions,
+  { logLine }: OpenOptions,
 ): Promise<Dataset> {
   const { recipe, split, holdOut, isIndependent } = options;
-  const examples = await loadChats(spec, files, options, say);
+  const examples = await loadChats(spec, files, options, logLine);
   const size = recipe === undefined ? spec.rows : rowsOfRecipe(recipe);
   const { chats, total, warning } = fitChats(examples, size);
   const isSplit = files.isOfSplit && holdOut === undefined;

@@ -13,7 +13,7 @@ import type { ChatsSpec } from './spec.ts';
  * The test split, if it has no files of its own: this part of the chats, at most so many, and none
  * of very few.
  */
-const usualTestSplit = { part: 0.1, most: 500, from: 10 };
+const defaultTestSplit = { part: 0.1, most: 500, from: 10 };
 
 /** The value of `--group-by` for chats that are the same up to their first learned answer. */
 export const byPrompt = 'prompt';
@@ -40,7 +40,7 @@ export function splitChats(
   { holdOut, isIndependent }: Pick<ReadOptions, 'holdOut' | 'isIndependent'>,
 ): ChatSplits {
   const { groupBy } = grouping;
-  const share = holdOut ?? usualTestSplit.part;
+  const share = holdOut ?? defaultTestSplit.part;
   const decision = describeGroups(chats, grouping, isIndependent);
   // In this order, a file that is sorted by its answers does not give rows of equal answers.
   const ordered = isIndependent
@@ -68,7 +68,7 @@ export function splitChats(
 }
 
 function countToHoldOut(chats: number, holdOut: number | undefined): number {
-  const { part, most, from } = usualTestSplit;
+  const { part, most, from } = defaultTestSplit;
   if (holdOut !== undefined) return Math.min(chats - 1, Math.max(1, Math.round(holdOut * chats)));
   return chats < from ? 0 : Math.min(most, Math.round(part * chats));
 }
@@ -84,7 +84,7 @@ function describeGroups(
     const summary = `The ${noun} have too few different prompts to hold some out, so held-out ${noun} share theirs with training.`;
     return {
       ...decisionOnGroups(noGroups, summary),
-      isObvious: chats.length < usualTestSplit.from,
+      isObvious: chats.length < defaultTestSplit.from,
     };
   }
   if (groupBy === noGroups) return decisionOnGroups(noGroups, 'Each sample is held out by itself.');

@@ -11,8 +11,8 @@ import {
   conversationNames,
   severalRejected,
   taskNames,
-  usualRecord,
-} from './usual-record.ts';
+  canonicalRecord,
+} from './canonical-record.ts';
 
 export interface ToolCall {
   readonly type: 'function';
@@ -76,7 +76,7 @@ function fieldsOf(
 ): Json {
   if (Array.isArray(value)) return fieldsOf({ messages: value }, place, { rules });
   if (!isObject(value))
-    refuseData(`${place} is not a JSON object with a chat, as in ${usualChat}.`);
+    refuseData(`${place} is not a JSON object with a chat, as in ${canonicalChat}.`);
   const named = renames === undefined ? value : renamed(value, renames, place, rules);
   const lowered = Object.fromEntries(
     Object.entries(rules.translatesForms ? named : presentIn(named)).map(([name, each]) => [
@@ -84,7 +84,7 @@ function fieldsOf(
       each,
     ]),
   );
-  return rules.translatesForms ? presentIn(usualRecord(lowered)) : lowered;
+  return rules.translatesForms ? presentIn(canonicalRecord(lowered)) : lowered;
 }
 
 /** Reads one record. `place` names its file and line. Throws `data-invalid`. */
@@ -196,7 +196,7 @@ function contentsIn(value: unknown): string[] {
   return typeof text === 'string' ? [text] : Object.values(value).flatMap(contentsIn);
 }
 
-const usualChat =
+const canonicalChat =
   '{"messages": [{"role": "user", "content": "..."}, {"role": "assistant", "content": "..."}]}';
 
 function adviceFor(record: Json): string {
@@ -205,14 +205,14 @@ function adviceFor(record: Json): string {
   if (chat !== undefined)
     return `Say which it is, as in --fields ${shellWord(`messages=${chat}`)}.`;
   if (names.length < 2)
-    return `Make it ${usualChat}${names.length === 0 ? '' : `, or learn it as text with --fields ${shellWord(`text=${names[0]}`)}`}.`;
+    return `Make it ${canonicalChat}${names.length === 0 ? '' : `, or learn it as text with --fields ${shellWord(`text=${names[0]}`)}`}.`;
   const prompt =
     names.find((name) => [...taskNames, ...conversationNames].includes(name.toLowerCase())) ??
     names[0];
   const flag = shellWord(
     `prompt=${prompt},completion=${names.findLast((name) => name !== prompt)}`,
   );
-  return `It has ${Object.keys(record).join(', ')}. Say which is the prompt and which the answer, as in --fields ${flag}, or make it ${usualChat}.`;
+  return `It has ${Object.keys(record).join(', ')}. Say which is the prompt and which the answer, as in --fields ${flag}, or make it ${canonicalChat}.`;
 }
 
 /** Says how to give pairs, with the fields of `value` that could be their parts. */

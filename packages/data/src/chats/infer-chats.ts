@@ -1,5 +1,5 @@
 /** Infers the spec of chats from their training split: the size of rows, and the groups. */
-import type { Logger } from '@lockstep/shared';
+import type { LogLine } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
 import { inferFormats } from '../text/infer-text.ts';
@@ -31,7 +31,7 @@ const privateLength = 512;
 export async function inferChats(
   files: TextFiles,
   request: DataRequest,
-  say?: Logger,
+  logLine?: LogLine,
   rules: ChatRules = newRules,
   isIndependent = request.isPrivate === true,
 ): Promise<ChatsSpec> {
@@ -42,7 +42,7 @@ export async function inferChats(
     { ...reading, groupBy },
     files,
     { ...request, split: 'train' },
-    say,
+    logLine,
   );
   const rows = recipe ? rowsOfRecipe(recipe) : inferRows(loaded, request.packing!, isIndependent);
   const { chats } = fitChats(loaded, rows);

@@ -1,5 +1,5 @@
 /** Loads the chats of a split and fits them into rows. Inferring and opening both begin so. */
-import type { Logger } from '@lockstep/shared';
+import type { LogLine } from '@lockstep/shared';
 import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
@@ -24,7 +24,7 @@ export async function loadChats(
   },
   files: TextFiles,
   options: Omit<ReadOptions, 'isIndependent'>,
-  say?: Logger,
+  logLine?: LogLine,
 ): Promise<LoadedChats> {
   const { rules, hasPairs, groupBy } = spec;
   const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');
@@ -35,7 +35,7 @@ export async function loadChats(
         `The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`,
       ),
     { renames: options.fields, rules, hasPairs, groupField: groupFieldOf(groupBy) },
-    say,
+    logLine,
   );
   if (examples.chats.length === 0 && examples.texts.length === 0) {
     const reasons = decisionsOf(examples.remarks).filter(({ isWarning }) => isWarning);

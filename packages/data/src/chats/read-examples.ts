@@ -1,6 +1,6 @@
 /** Reads files of chats and of plain text, and turns them into tokens. */
 import { stat } from 'node:fs/promises';
-import type { Logger } from '@lockstep/shared';
+import type { LogLine } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { hasRecords } from '../common/file-kinds.ts';
 import { readText } from '../common/text-reader.ts';
@@ -68,7 +68,7 @@ export async function readExamples(
   files: readonly TextFile[],
   tokenizer: string,
   reading: FileReading,
-  say?: Logger,
+  logLine?: LogLine,
 ): Promise<Examples> {
   const stored = await readTokenizer(tokenizer);
   const stamps = await Promise.all(
@@ -77,7 +77,7 @@ export async function readExamples(
   const key = JSON.stringify([stamps, stored.sha256, await readTokenizerConfig(stored), reading]);
   if (!latest.has(key)) {
     if (latest.size === 2) latest.delete(latest.keys().next().value!);
-    latest.set(key, tokenized(files, await chatFormatOf(stored, reading.rules), reading, say));
+    latest.set(key, tokenized(files, await chatFormatOf(stored, reading.rules), reading, logLine));
   }
   return latest.get(key)!;
 }
@@ -86,7 +86,7 @@ async function tokenized(
   files: readonly TextFile[],
   format: ChatFormat,
   reading: FileReading,
-  say?: Logger,
+  logLine?: LogLine,
 ): Promise<Examples> {
   const chats: Chat[] = [];
   const texts: Int32Array[] = [];
@@ -121,7 +121,7 @@ async function tokenized(
     else
       for await (const { value, place } of recordsWithGaps(file, format)) {
         if ((recordCount += 1) % recordsPerReport === 0)
-          say?.(`Tokenized ${recordCount} records of ${path}.`);
+          logLine?.(`Tokenized ${recordCount} records of ${path}.`);
         await addRecord(value, place);
       }
   }

@@ -28,7 +28,7 @@ export const rulesSchema = z.object({
   rendersAsPython: rule,
   /**
    * Whether the forms of providers, of tables and of other trainers are translated: see
-   * `usualRecord`.
+   * `canonicalRecord`.
    */
   translatesForms: rule,
   skipsBlankAnswers: rule,

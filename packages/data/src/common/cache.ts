@@ -33,7 +33,7 @@ export function makeCacheFolder(folder: string): void {
 export function cachedSha256(
   dataset: Pick<Dataset, 'source' | 'stamp' | 'computeSha256'>,
   recompute: boolean,
-  say: (sentence: string) => void,
+  logLine: (sentence: string) => void,
   directory = cacheFolder('data-sha256'),
 ): string {
   const path = dataset.stamp === undefined ? undefined : join(directory, sha256(dataset.stamp));
@@ -43,8 +43,8 @@ export function cachedSha256(
   } catch {
     // It is not in the cache.
   }
-  say(`Reading all of the data once, for its SHA-256: ${dataset.source}.`);
-  const computed = dataset.computeSha256(say);
+  logLine(`Reading all of the data once, for its SHA-256: ${dataset.source}.`);
+  const computed = dataset.computeSha256(logLine);
   try {
     if (path === undefined) return computed;
     makeCacheFolder(directory);

@@ -94,7 +94,7 @@ export interface DataRequest extends DataChoices {
    * The longest side of images in pixels, if neither `--picture-size` nor the recipe gives a size,
    * and one is chosen.
    */
-  readonly largestPicture?: number | undefined;
+  readonly largestImage?: number | undefined;
   /**
    * The images of an earlier run, whose size and colours these get if the recipe is not known yet.
    */

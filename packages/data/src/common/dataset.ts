@@ -82,7 +82,7 @@ export interface UnusableField {
   /**
    * Whether the field could be the images that a recipe reads as `real`, if it were not damaged.
    */
-  readonly mayBePictures?: boolean;
+  readonly mayBeImages?: boolean;
 }
 
 /** One split of a data set, whose samples are read by their ids. */
@@ -115,10 +115,10 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   /** The `--picture-size` that was chosen for images of several sizes. */
   readonly pictureSize?: string;
   /**
-   * Computes the SHA-256 of the data from all samples, which may take minutes: `say` gets sentences
+   * Computes the SHA-256 of the data from all samples, which may take minutes: `logLine` gets sentences
    * on the progress. Throws `data-invalid`.
    */
-  computeSha256(say?: (sentence: string) => void): string;
+  computeSha256(logLine?: (sentence: string) => void): string;
   /**
    * Copies a field of the samples `ids` to `out`: [ids.length, ...shape], little-endian. Throws
    * `data-invalid` if the data cannot be read. `random`, a number for each id, chooses among
@@ -163,7 +163,7 @@ export function distinguished<T extends Pick<Dataset, 'stamp' | 'computeSha256'>
   return {
     ...dataset,
     stamp: stamp === undefined ? undefined : `${stamp}\n${variant}`,
-    computeSha256: (say) => sha256(`${computeSha256(say)} ${variant}`),
+    computeSha256: (logLine) => sha256(`${computeSha256(logLine)} ${variant}`),
   };
 }
 

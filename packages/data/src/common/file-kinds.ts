@@ -5,14 +5,14 @@ import { basename } from 'node:path';
  * Whether a file is an image, by the ending of its name. TIFF is among them to be refused, not
  * passed over.
  */
-export const isPicture = (name: string): boolean =>
+export const isImage = (name: string): boolean =>
   /\.(png|jpe?g|jpe|jfif|webp|gif|bmp|tiff?|heic|heif|avif)$/i.test(name);
 
 /**
  * Whether a file is a PBM, PGM or PPM image. A spec says whether these count.
  */
 export const isNetpbm = (name: string): boolean => /\.p[bgpn]m$/i.test(name);
-export const isAnyPicture = (name: string): boolean => isPicture(name) || isNetpbm(name);
+export const isAnyImage = (name: string): boolean => isImage(name) || isNetpbm(name);
 
 /** Whether a file is an image of a format that is refused by its name. */
 export const isOtherImage = (name: string): boolean =>

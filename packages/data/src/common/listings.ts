@@ -3,7 +3,7 @@
  * however many guesses and readers look at it.
  */
 import { resolve } from 'node:path';
-import type { Logger } from '@lockstep/shared';
+import type { LogLine } from '@lockstep/shared';
 import { type FileList, listFiles } from './file-list.ts';
 import { readFolder, type ReadFolder } from './folder.ts';
 
@@ -14,10 +14,10 @@ export interface Listings {
   /** Returns what `make` returned when it was first called with this key, which is JSON. */
   readonly once: <T>(key: readonly unknown[], make: () => T) => T;
   /** Gets a sentence before work that takes long, such as unpacking. */
-  readonly say: Logger | undefined;
+  readonly logLine: LogLine | undefined;
 }
 
-export function createListings(say?: Logger): Listings {
+export function createListings(logLine?: LogLine): Listings {
   const known = new Map<string, unknown>();
   const once = <T>(key: readonly unknown[], make: () => T): T => {
     const text = JSON.stringify(key);
@@ -31,5 +31,5 @@ export function createListings(say?: Logger): Listings {
   });
   const files = (path: string): Promise<FileList> =>
     once(['files', resolve(path)], () => listFiles(path, folder));
-  return { folder, files, once, say };
+  return { folder, files, once, logLine };
 }

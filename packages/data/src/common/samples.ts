@@ -157,7 +157,7 @@ function misfitOf(
 ): string | undefined {
   const { name, spec, dtype } = input;
   const isReal = name === realName;
-  const damaged = unusable.find((each) => (isReal ? each.mayBePictures : each.name === name));
+  const damaged = unusable.find((each) => (isReal ? each.mayBeImages : each.name === name));
   if (damaged !== undefined) refuseData(damaged.reason);
   const place = isReal ? realName : `data.${name}`;
   const field = fieldOf(input, { fields });
@@ -264,7 +264,7 @@ function distinct(inputs: readonly DataInput[]): DataInput[] {
  * Returns a warning if images are nearly black: their pixels may go from 0 to 1, or have 12 of 16
  * bits. Looks at 16 of them.
  */
-export function darkPictures(
+export function darkImages(
   inputs: readonly DataInput[],
   dataset: SampleSource,
 ): string | undefined {

@@ -41,7 +41,7 @@ export function withNames(dataset: Dataset, renames: string): Dataset {
     // `--fields` says which array holds the images, so it is none of the damaged ones.
     unusable: unusable
       .filter(({ name }) => !stored.has(name))
-      .map((each) => ({ ...each, mayBePictures: false })),
+      .map((each) => ({ ...each, mayBeImages: false })),
     read: (name, ids, out, random) => dataset.read(stored.get(name) ?? name, ids, out, random),
   };
 }

@@ -33,8 +33,8 @@ const mostLetters = 20_000;
  * Adds the field `caption`, if the images have captions. The words of `training`, the training
  * split, are its classes.
  */
-export function withCaptions(pictures: Dataset, set: SampleSet, training: SampleSet): Dataset {
-  if (set.captions === undefined || training.captions === undefined) return pictures;
+export function withCaptions(images: Dataset, set: SampleSet, training: SampleSet): Dataset {
+  if (set.captions === undefined || training.captions === undefined) return images;
   const vocabulary = vocabularyOf(training.captions.flat());
   const { words, length } = vocabulary;
   const field: Field = {
@@ -62,15 +62,15 @@ export function withCaptions(pictures: Dataset, set: SampleSet, training: Sample
     files: [],
     columns: [columnInMemory(field, set.directory, rows)],
   });
-  const content = [vocabulary, [...rows], ...(texts.length === pictures.count ? [] : [starts])];
+  const content = [vocabulary, [...rows], ...(texts.length === images.count ? [] : [starts])];
   return {
-    ...distinguished(pictures, `with captions ${sha256(JSON.stringify(content))}`),
-    fields: [...pictures.fields, field],
-    notes: [...(pictures.notes ?? []), ...notesOn(set, texts, vocabulary)],
+    ...distinguished(images, `with captions ${sha256(JSON.stringify(content))}`),
+    fields: [...images.fields, field],
+    notes: [...(images.notes ?? []), ...notesOn(set, texts, vocabulary)],
     read(name, ids, out, random) {
-      if (name !== captionField) return pictures.read(name, ids, out);
+      if (name !== captionField) return images.read(name, ids, out);
       const chosen = ids.map((id, row) =>
-        id < pictures.count
+        id < images.count
           ? starts[id]! + ((random?.[row] ?? 0) % (starts[id + 1]! - starts[id]!))
           : texts.length,
       );

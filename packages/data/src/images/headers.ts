@@ -5,13 +5,7 @@ import type { Listings } from '../common/listings.ts';
 import { readingFrom } from '../common/refuse-data.ts';
 import { collecting } from '../common/unusable-files.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
-import {
-  type FileHeader,
-  isAnimated,
-  pictureHeader,
-  storedHeader,
-  wholeHeader,
-} from './pictures.ts';
+import { type FileHeader, isAnimated, imageHeader, storedHeader, wholeHeader } from './images.ts';
 import type { ImagesSpec } from './spec.ts';
 
 /** The facts about all images that a reader needs before it decodes one. Plain JSON. */
@@ -45,7 +39,7 @@ export function readHeaders(
 ): ImageFile[] {
   const read = ({ path, size }: ListedFile): ImageFile => {
     const first = readStart(path);
-    const header = pictureHeader(path, first) ?? wholeHeader(path, readWhole(path));
+    const header = imageHeader(path, first) ?? wholeHeader(path, readWhole(path));
     const last = size <= first.length ? first : readPart(path, end, size - end.length);
     const looksIntact = header.format.looksIntact?.(first, last, size) === true;
     return { ...header, path, isAnimated: isAnimated(first), looksIntact };

@@ -5,8 +5,8 @@ import type { Listings } from '../common/listings.ts';
 import { collecting } from '../common/unusable-files.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
 import { readHeaders, readWhole } from './headers.ts';
-import { type Extent, type PictureSize, sizeGiven } from './picture-size.ts';
-import { createDecoder } from './pictures.ts';
+import { type Extent, type ImageSize, sizeGiven } from './image-size.ts';
+import { createDecoder } from './images.ts';
 import type { ImagesSpec } from './spec.ts';
 
 /** Throws `data-invalid` if many images cannot be used. */
@@ -32,11 +32,11 @@ export async function inferImages(
 
 function inferSize(
   training: readonly Extent[],
-  { pictureSize, recipe, earlierImages, largestPicture }: DataRequest,
+  { pictureSize, recipe, earlierImages, largestImage }: DataRequest,
 ): Pick<ImagesSpec, 'size' | 'isSizeChosen'> {
   const size = sizeGiven(pictureSize, recipe ?? { real: earlierImages });
-  if (size !== undefined || largestPicture === undefined) return { size };
-  const chosen = sizeChosen(training, largestPicture);
+  if (size !== undefined || largestImage === undefined) return { size };
+  const chosen = sizeChosen(training, largestImage);
   return { size: chosen, isSizeChosen: chosen !== undefined };
 }
 
@@ -49,12 +49,12 @@ const sides = [16, 32, 48, 64, 96, 128, 192, 256] as const;
  * Chooses the largest square that half of the images fill, with sides up to `largest`. Undefined if
  * all have one size, and it fits.
  */
-export function sizeChosen(pictures: readonly Extent[], largest: number): PictureSize | undefined {
-  const { width, height } = pictures[0]!;
-  const isCommon = pictures.every((each) => each.width === width && each.height === height);
+export function sizeChosen(images: readonly Extent[], largest: number): ImageSize | undefined {
+  const { width, height } = images[0]!;
+  const isCommon = images.every((each) => each.width === width && each.height === height);
   if (isCommon && Math.max(width, height) <= largest && width % 4 === 0 && height % 4 === 0)
     return undefined;
-  const shorter = pictures
+  const shorter = images
     .map((each) => Math.min(each.width, each.height))
     .toSorted((left, right) => left - right);
   const usual = Math.min(largest, shorter[Math.floor(shorter.length / 2)]!);

@@ -2,22 +2,22 @@
  * Scales images by averaging areas, in float64, rounded to the nearest byte, halves upwards. Runs
  * depend on every bit of the result.
  */
-import { type Part, partOf } from './picture-size.ts';
-import type { Picture } from './formats/format.ts';
+import { type Part, partOf } from './image-size.ts';
+import type { RasterImage } from './formats/format.ts';
 
 /**
  * Scales an image to the shape [height, width, channels], and writes it to `out`. For one channel,
  * `picture` becomes grey.
  */
 export function scaleInto(
-  picture: Picture,
+  image: RasterImage,
   shape: readonly number[],
   isCropped: boolean,
   out: Uint8Array,
 ): void {
   const [height, width, channels] = shape as readonly [number, number, number];
-  if (channels === 1) toGrey(picture.rgba);
-  resizeInto(picture, partOf(picture, { width, height, isCropped }), shape, out);
+  if (channels === 1) toGrey(image.rgba);
+  resizeInto(image, partOf(image, { width, height, isCropped }), shape, out);
 }
 
 /**
@@ -25,7 +25,7 @@ export function scaleInto(
  * the red one.
  */
 export function resizeInto(
-  picture: Picture,
+  image: RasterImage,
   part: Part,
   shape: readonly number[],
   out: Uint8Array,
@@ -40,8 +40,7 @@ export function resizeInto(
         for (let j = 0; j < down.length; j += 1) {
           let line = 0;
           for (let i = 0; i < across.length; i += 1)
-            line +=
-              across[i]! * picture.rgba[((top + j) * picture.width + left + i) * 4 + channel]!;
+            line += across[i]! * image.rgba[((top + j) * image.width + left + i) * 4 + channel]!;
           sum += down[j]! * line;
         }
         out[(y * width + x) * channels + channel] = Math.floor(sum + 0.5);
@@ -54,7 +53,7 @@ export function resizeInto(
  * Replaces red, green and blue by their brightness (ITU-R BT.601), in place and in whole numbers.
  * Grey pixels do not change.
  */
-function toGrey(rgba: Picture['rgba']): void {
+function toGrey(rgba: RasterImage['rgba']): void {
   for (let at = 0; at < rgba.length; at += 4)
     rgba[at] =
       rgba[at + 1] =

@@ -5,7 +5,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { extname } from 'node:path';
-import { isJson, isPicture } from '../common/file-kinds.ts';
+import { isJson, isImage } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { readingFrom, refuseData } from '../common/refuse-data.ts';
 import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
@@ -42,7 +42,7 @@ export async function* rowsOf(
       const name = rowOfLine(line, [], endings).file_name;
       if (endings?.has(extname(name).toLowerCase()) === true) return true;
       // A small number may count the rows.
-      return isPicture(name.replace(/#\d+$/, '')) || (/\D|\d{5}/.test(name) && isSample(name));
+      return isImage(name.replace(/#\d+$/, '')) || (/\D|\d{5}/.test(name) && isSample(name));
     };
     // CelebA's lists begin with the number of their rows, and the names of their columns.
     const hasHeader = /^\d+\s*$/.test(first) && !namesSample(second) && namesSample(third);
@@ -149,7 +149,7 @@ function rowsOfJson(json: unknown): Row[] {
   // One list among a few other entries: StyleGAN's `labels`, Karpathy's `images`.
   const [key, list] =
     entries.find(
-      ([name, value]) => Array.isArray(value) && typeof value[0] === 'object' && !isPicture(name),
+      ([name, value]) => Array.isArray(value) && typeof value[0] === 'object' && !isImage(name),
     ) ?? [];
   if (key !== undefined && entries.length < 8) return rowsOfList(list as unknown[], key);
   // An entry for each file, as kohya's scripts write them.

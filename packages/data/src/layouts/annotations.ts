@@ -4,7 +4,7 @@
  */
 import { extname } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
-import { isAbout, isPicture } from '../common/file-kinds.ts';
+import { isAbout, isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
 import { jsonOf, type Row, rowsOf, rowsOfLines, textsOf, wholeText } from './annotation-rows.ts';
@@ -250,7 +250,7 @@ async function readTable(
   for await (const row of reading) add(row);
   // Further columns may name images that belong to the sample.
   const columns = columnsOf(first).filter(
-    (column) => column !== key && !isPicture(textsOf(first[0]![column])[0] ?? ''),
+    (column) => column !== key && !isImage(textsOf(first[0]![column])[0] ?? ''),
   );
   return withOneHot({
     name: file.name,

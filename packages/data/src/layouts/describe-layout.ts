@@ -15,11 +15,11 @@ import type { SampleSet } from './sample-set.ts';
 import type { CaptionSource, LabelSource, LayoutSpec, SplitSource } from './spec.ts';
 import { partOfList, tellsSplits } from './split-columns.ts';
 import { describeSplit, type Samples } from './splits.ts';
-import type { Survey } from './survey.ts';
+import type { FileInventory } from './file-inventory.ts';
 
 /** `readsCaptions`: whether the recipe may read captions. */
 export function describeLayout(
-  survey: Survey,
+  survey: FileInventory,
   spec: LayoutSpec,
   layout: Layout,
   readsCaptions: boolean,

@@ -3,7 +3,7 @@
  * converted since the table was written.
  */
 import { posix } from 'node:path';
-import { isPicture } from '../common/file-kinds.ts';
+import { isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
 import type { Conventions } from './spec.ts';
@@ -40,7 +40,7 @@ export function createMatcher(
   const endings = new Set(samples.map(({ name }) => endingOf(name).toLowerCase()));
   // A table may name what the samples were converted from, such as sounds.
   const stemOf = (path: string): string =>
-    isPicture(path) ||
+    isImage(path) ||
     endings.has(endingOf(path)) ||
     (matchesMediaNames && mediaEnding.test(path)) ||
     /\.(npy|ppm|pgm|dcm|wav|mp3|ogg|flac)$/.test(path)

@@ -26,11 +26,11 @@ import { classesOf, type LabelMap, labelsOf } from './labels.ts';
 import { checkReadable, readTestSplit, shareHeldOut } from './layout.ts';
 import type { CaptionSource, LayoutSpec } from './spec.ts';
 import { describeSplit, type Samples, splitOf, trainingSplitOf } from './splits.ts';
-import type { Survey } from './survey.ts';
+import type { FileInventory } from './file-inventory.ts';
 
 /** `readsCaptions`: whether the recipe may read captions. Throws `data-invalid`. */
 export function inferLayout(
-  survey: Survey,
+  survey: FileInventory,
   flags: DataChoices,
   readsCaptions: boolean,
 ): LayoutSpec {
@@ -68,7 +68,7 @@ export function inferLayout(
 
 /** The source of captions that a flag or a file gives. Undefined leaves it to the files' names. */
 function inferWrittenCaptions(
-  { annotations }: Survey,
+  { annotations }: FileInventory,
   training: Samples,
   flags: DataChoices,
   readsCaptions: boolean,

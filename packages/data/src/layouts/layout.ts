@@ -8,7 +8,7 @@ import { type Grouping, groupingOf } from './sample-groups.ts';
 import { createClassIndex, type SampleSet } from './sample-set.ts';
 import type { LayoutSpec, SplitSource } from './spec.ts';
 import { type Samples, splitOf, trainingSplitOf } from './splits.ts';
-import type { Survey } from './survey.ts';
+import type { FileInventory } from './file-inventory.ts';
 
 /** A split as its layout gives it. */
 export interface LaidOutSplit {
@@ -31,7 +31,7 @@ export interface Layout {
 
 /** `givenHoldOut`: `--hold-out`. Throws `data-invalid`. */
 export function readLayout(
-  { list, all }: Survey,
+  { list, all }: FileInventory,
   spec: LayoutSpec,
   givenHoldOut: number | undefined,
 ): Layout {
@@ -61,7 +61,7 @@ export const shareHeldOut = (
   { kind }: Samples,
   hasTestSplit: boolean,
   given: number | undefined,
-): number | undefined => given ?? (hasTestSplit ? undefined : kind.usualHoldOut);
+): number | undefined => given ?? (hasTestSplit ? undefined : kind.defaultHoldOut);
 
 type Sources = Pick<LayoutSpec, 'labels' | 'testLabels' | 'captions'>;
 

@@ -42,10 +42,10 @@ const json = (value: unknown): string => JSON.stringify(value);
 
 /** Writes images, each a byte longer than the last, and other files. */
 function write(
-  pictures: readonly string[],
+  images: readonly string[],
   files: Readonly<Record<string, string | Uint8Array>> = {},
 ): Promise<void> {
-  const named = pictures.map((name, index) => [name, Buffer.concat([png, Buffer.alloc(index)])]);
+  const named = images.map((name, index) => [name, Buffer.concat([png, Buffer.alloc(index)])]);
   return writeFiles(directory, { ...Object.fromEntries(named), ...files });
 }
 

@@ -12,7 +12,7 @@ export interface SampleKind {
   readonly hasMasks: boolean;
   readonly hasCaptions: boolean;
   /** The share that is held out where there is no test split, and no `--hold-out`. */
-  readonly usualHoldOut?: number;
+  readonly defaultHoldOut?: number;
 }
 
 /** Images, and arrays with a file for each sample. */

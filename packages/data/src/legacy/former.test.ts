@@ -16,9 +16,9 @@ import { loadDataset, type PlanRequest } from '../plan-data.ts';
 import { npy, textRecipe, valuesOf, writeFiles } from '../testing.ts';
 
 function png(alpha: number): Buffer {
-  const picture = new PNG({ width: 1, height: 1 });
-  picture.data.set([200, 100, 0, alpha]);
-  return PNG.sync.write(picture, { deflateLevel: 0 });
+  const image = new PNG({ width: 1, height: 1 });
+  image.data.set([200, 100, 0, alpha]);
+  return PNG.sync.write(image, { deflateLevel: 0 });
 }
 /** A JPEG file whose EXIF data says that it is to be turned by a quarter. */
 const turned = Buffer.concat([

@@ -11,7 +11,7 @@ import type { Search } from '../loading/infer-search.ts';
 import { type GuessedFiles, nameSplits } from '../loading/infer-splits.ts';
 import { listData } from '../loading/list-data.ts';
 import { type FormerRun, keeps } from './former-rules.ts';
-import { formerPictures } from './shallow-images.ts';
+import { formerImages } from './shallow-images.ts';
 
 /**
  * They passed over Parquet, Excel, archives and compressed texts, took any README for text, and
@@ -33,7 +33,7 @@ export async function findShallowly(given: Search, run: FormerRun): Promise<Gues
     );
   if ((await findTexts(search)) === undefined) {
     const reading = { root: path, readsCaptions: readsCaptions(search), run };
-    const images = await formerPictures(await listings.folder(path), folders, reading, isOther);
+    const images = await formerImages(await listings.folder(path), folders, reading, isOther);
     if (images !== undefined) return { files: { kind: 'listed', ...images } };
   }
   const selection = { unpacksParquet: false, archives: [] };

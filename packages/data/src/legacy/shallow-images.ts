@@ -4,7 +4,7 @@
  */
 import { basename, dirname, extname, join, posix, relative } from 'node:path';
 import type { FolderMeaning } from '../common/data-request.ts';
-import { isPicture } from '../common/file-kinds.ts';
+import { isImage } from '../common/file-kinds.ts';
 import { type Folder, foldersBelow, foldersIn, readFolder } from '../common/folder.ts';
 import { partFor, partOfFolder } from '../common/split-names.ts';
 import { wholeText } from '../layouts/annotation-rows.ts';
@@ -17,7 +17,7 @@ import { recordsOf } from '../tables/records.ts';
 import { type FormerRun, keeps } from './former-rules.ts';
 import { tableRulesOf } from './tables.ts';
 
-const holdsPictures = ({ files }: Folder): boolean => files.some(isPicture);
+const holdsImages = ({ files }: Folder): boolean => files.some(isImage);
 const withoutEnding = (name: string): string => name.slice(0, name.length - extname(name).length);
 
 interface FormerLayoutOptions {
@@ -31,13 +31,13 @@ interface FormerLayoutOptions {
  * Undefined if the folder holds no images, or if `isOther` says that it, or the folder of its
  * training split, holds other data.
  */
-export async function formerPictures(
+export async function formerImages(
   root: Folder,
   meaning: FolderMeaning,
   reading: FormerLayoutOptions,
   isOther: (folder: Folder) => boolean,
 ): Promise<{ train: ListedSplit; test: ListedSplit | undefined } | undefined> {
-  if (meaning === 'none' && (await foldersBelow(root)).some(holdsPictures))
+  if (meaning === 'none' && (await foldersBelow(root)).some(holdsImages))
     return {
       train: await setOf(root, await foldersBelow(root), undefined, reading),
       test: undefined,
@@ -53,7 +53,7 @@ export async function formerPictures(
     inside.find((_, at) => parts[at] && parts[at] === partFor(split, parts)),
   );
   const holds = (isNamed: boolean): boolean =>
-    inside.some((folder, at) => (parts[at] !== undefined) === isNamed && holdsPictures(folder));
+    inside.some((folder, at) => (parts[at] !== undefined) === isNamed && holdsImages(folder));
   const hasSplits =
     train !== undefined &&
     (isFirst || !(meaning === 'auto' && test === undefined && holds(true) && holds(false)));
@@ -62,9 +62,9 @@ export async function formerPictures(
     trained?: readonly string[],
   ): Promise<ListedSplit | undefined> => {
     const classes = (await foldersIn(folder))
-      .filter(holdsPictures)
+      .filter(holdsImages)
       .map((each) => ({ ...each, prefix: `${basename(each.path)}/` }));
-    if (isOther(folder) || (classes.length === 0 && !holdsPictures(folder))) return undefined;
+    if (isOther(folder) || (classes.length === 0 && !holdsImages(folder))) return undefined;
     return setOf(
       folder,
       [{ ...folder, prefix: '' }, ...classes],
@@ -95,22 +95,22 @@ async function setOf(
   { root, readsCaptions, run }: FormerLayoutOptions,
 ): Promise<ListedSplit> {
   const names = folders.flatMap(({ files, prefix }) => files.map((name) => prefix + name));
-  const pictures = names.filter(
-    (name) => isPicture(name) && (trained === undefined || name.includes('/')),
+  const images = names.filter(
+    (name) => isImage(name) && (trained === undefined || name.includes('/')),
   );
-  const own = [...new Set(pictures.map(dirname))];
+  const own = [...new Set(images.map(dirname))];
   const isTrained = createClassIndex(trained ?? []);
   const numberOf = createClassIndex([
     ...(trained ?? []),
     ...own.filter((name) => isTrained(name) < 0),
   ]);
-  const numbers = pictures.map((name) => numberOf(dirname(name)));
+  const numbers = images.map((name) => numberOf(dirname(name)));
   const captions = readsCaptions
-    ? await captionsOf(directory, pictures, names, trained !== undefined, run)
+    ? await captionsOf(directory, images, names, trained !== undefined, run)
     : undefined;
   return {
     folder: relative(root, directory),
-    names: pictures,
+    names: images,
     labels: trained && { classes: trained.length === 0 ? own : trained, numbers },
     captions,
   };
@@ -122,7 +122,7 @@ async function setOf(
  */
 async function captionsOf(
   directory: string,
-  pictures: readonly string[],
+  images: readonly string[],
   names: readonly string[],
   hasClasses: boolean,
   run: FormerRun,
@@ -135,22 +135,20 @@ async function captionsOf(
   for (const table of [...names, ...above.map((name) => `../${name}`)])
     if (/^(metadata|captions?)\.(csv|tsv|txt|jsonl)$/i.test(basename(table)))
       for (const [name, text] of await rowsOf(directory, table, run)) rows.set(name, text);
-  if (rows.size > 0) return matchRows(rows, pictures);
+  if (rows.size > 0) return matchRows(rows, images);
   const beside = new Map(
     names
       .filter((name) => /\.(txt|caption)$/i.test(name))
       .map((name) => [withoutEnding(name), name]),
   );
-  const files = pictures.map((name) => beside.get(withoutEnding(name)));
-  if (files.filter(Boolean).length * 2 > pictures.length) {
+  const files = images.map((name) => beside.get(withoutEnding(name)));
+  if (files.filter(Boolean).length * 2 > images.length) {
     const texts: string[] = [];
     for (const file of files)
       texts.push(file === undefined ? '' : await wholeText(join(directory, file)));
     if (texts.some((text) => /\p{L}{2}/u.test(text))) return texts;
   }
-  return !hasClasses && areCaptions(pictures.map(wordsOfName))
-    ? pictures.map(wordsOfName)
-    : undefined;
+  return !hasClasses && areCaptions(images.map(wordsOfName)) ? images.map(wordsOfName) : undefined;
 }
 
 async function rowsOf(
@@ -183,7 +181,7 @@ async function rowsOf(
   return folder === '..' ? rows.filter(([path]) => !path.startsWith('../')) : rows;
 }
 
-function matchRows(rows: ReadonlyMap<string, string>, pictures: readonly string[]): string[] {
+function matchRows(rows: ReadonlyMap<string, string>, images: readonly string[]): string[] {
   const plain = (path: string): string =>
     posix.normalize(path.replaceAll('\\', '/')).normalize('NFC').toLowerCase();
   const base = (path: string): string => posix.basename(plain(path));
@@ -198,8 +196,8 @@ function matchRows(rows: ReadonlyMap<string, string>, pictures: readonly string[
     const known = new Map<string, string | undefined>();
     for (const row of others)
       known.set(spelling(row), known.has(spelling(row)) ? undefined : rows.get(row)!);
-    pictures.forEach((picture, id) => (found[id] ??= known.get(spelling(picture))));
-    const taken = new Set(pictures.map(spelling));
+    images.forEach((image, id) => (found[id] ??= known.get(spelling(image))));
+    const taken = new Set(images.map(spelling));
     others = others.filter((row) => !taken.has(spelling(row)));
   }
   return found.map((text) => text ?? '');

@@ -1,5 +1,5 @@
 /** Makes the spec of texts or chats from what a former release has stored, and its rules. */
-import type { Logger } from '@lockstep/shared';
+import type { LogLine } from '@lockstep/shared';
 import { z } from 'zod';
 import { inferChats } from '../chats/infer-chats.ts';
 import { type ChatRules, rulesSchema } from '../chats/rules.ts';
@@ -44,9 +44,9 @@ export async function upgradeChats(
   run: FormerRun,
   files: TextFiles,
   request: DataRequest,
-  say?: Logger,
+  logLine?: LogLine,
 ): Promise<ChatsSpec> {
   const asStored = { ...request, groupBy: formerGroupBy(run, request) };
-  const spec = await inferChats(files, asStored, say, chatRulesOf(run), wasIndependent(run));
+  const spec = await inferChats(files, asStored, logLine, chatRulesOf(run), wasIndependent(run));
   return { ...spec, ...knownChatsOf(run) };
 }

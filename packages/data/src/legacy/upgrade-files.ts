@@ -14,7 +14,7 @@ import {
   splitsSchema,
 } from '../layouts/spec.ts';
 import { splitOf, trainingSplitOf } from '../layouts/splits.ts';
-import type { Survey } from '../layouts/survey.ts';
+import type { FileInventory } from '../layouts/file-inventory.ts';
 import { type FormerRun, keeps, storedValue } from './former-rules.ts';
 import { tableRulesOf } from './tables.ts';
 import { inferFiles, inferLayoutOf, inferSelection } from '../loading/infer-files.ts';
@@ -105,7 +105,7 @@ function conventionsOf(
 /** These releases stored each source of a layout, but looked for the test split's labels anew. */
 function upgradeLayout(
   run: FormerRun,
-  survey: Survey,
+  survey: FileInventory,
   candidates: Candidates,
   search: Search,
 ): LayoutSpec {

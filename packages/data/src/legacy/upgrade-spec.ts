@@ -7,7 +7,7 @@ import { classOrderTopic } from '../common/class-order.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { unusableSchema } from '../common/unusable-files.ts';
-import { sizeGiven } from '../images/picture-size.ts';
+import { sizeGiven } from '../images/image-size.ts';
 import type { Found } from '../loading/find-files.ts';
 import { textsOfSplit } from '../loading/find-splits.ts';
 import { searchFor } from '../loading/infer-search.ts';
@@ -50,7 +50,7 @@ async function upgradeReader(
   if (found.kind === 'splits') {
     if (kind === 'text') return upgradeText(run, textsOfSplit(found, 'train'), request);
     if (kind === 'chats')
-      return upgradeChats(run, textsOfSplit(found, 'train'), request, listings.say);
+      return upgradeChats(run, textsOfSplit(found, 'train'), request, listings.logLine);
     if (kind !== 'table') return upgradeArrays(run);
     const tables = await tableFilesOf(found, testsBeside, listings);
     return upgradeTable(run, tables, searchFor(request, request.path!, listings));

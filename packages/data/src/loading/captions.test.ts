@@ -1,4 +1,4 @@
-/** Where captions of pictures are found, and how they become numbers. */
+/** Where captions of images are found, and how they become numbers. */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -26,11 +26,11 @@ const picture = PNG.sync.write(
 
 async function write(
   files: Readonly<Record<string, string | Buffer>>,
-  ...pictures: readonly string[]
+  ...images: readonly string[]
 ): Promise<void> {
   for (const [name, content] of [
     ...Object.entries(files),
-    ...pictures.map((name) => [name, picture] as const),
+    ...images.map((name) => [name, picture] as const),
   ]) {
     await mkdir(dirname(join(directory, name)), { recursive: true });
     await writeFile(join(directory, name), content);
@@ -60,10 +60,7 @@ function captionsOf({ fields, count, read }: Dataset): string[] | undefined {
 
 describe('where captions are found', () => {
   const forms: Readonly<
-    Record<
-      string,
-      readonly [files: Readonly<Record<string, string | Buffer>>, ...pictures: string[]]
-    >
+    Record<string, readonly [files: Readonly<Record<string, string | Buffer>>, ...images: string[]]>
   > = {
     'metadata.csv': [
       { 'metadata.csv': 'file_name,text\nb.png,"A red, red HEART."\na.png,a cat\n' },
@@ -103,16 +100,16 @@ describe('where captions are found', () => {
     ],
     'names of files': [{}, 'a-cat.png', 'aRedRed_heart (2).png'],
   };
-  for (const [name, [files, ...pictures]] of Object.entries(forms))
+  for (const [name, [files, ...images]] of Object.entries(forms))
     test(name, async () => {
-      await write(files, ...pictures);
+      await write(files, ...images);
       const dataset = await open();
       assert.deepEqual(captionsOf(dataset), ['a cat', 'a red red heart']);
       assert.match(said(dataset), /^Captions: 2, from the .* \(--captions\)\.$/m);
     });
 
   const others: Readonly<
-    Record<string, readonly [files: Readonly<Record<string, string>>, ...pictures: string[]]>
+    Record<string, readonly [files: Readonly<Record<string, string>>, ...images: string[]]>
   > = {
     cameras: [{}, 'IMG_0001.png', 'IMG_0002.png', 'DSC_7.png'],
     numbers: [{}, '1.png', '2.png', 'frame-0003.png'],
@@ -125,9 +122,9 @@ describe('where captions are found', () => {
     ],
     'names within classes': [{}, 'cats/black-cat.png', 'dogs/white-dog.png'],
   };
-  for (const [name, [files, ...pictures]] of Object.entries(others))
+  for (const [name, [files, ...images]] of Object.entries(others))
     test(`no captions: ${name}`, async () => {
-      await write(files, ...pictures);
+      await write(files, ...images);
       assert.equal(captionsOf(await open()), undefined);
     });
 });

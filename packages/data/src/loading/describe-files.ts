@@ -4,13 +4,13 @@ import { baseOf, bytesOf, filesOf, type ListedFile } from '../common/file-list.t
 import type { Decision } from '../common/understanding.ts';
 import { fileGroups, someFiles } from '../common/wording.ts';
 import { belongingTo } from '../layouts/belongings.ts';
-import type { Survey } from '../layouts/survey.ts';
+import type { FileInventory } from '../layouts/file-inventory.ts';
 
 /** `survey`: of data with a file for each sample. Its companions have a decision of their own. */
 export function describeFiles(
   all: readonly ListedFile[],
   read: readonly ListedFile[],
-  survey?: Survey,
+  survey?: FileInventory,
   isMedium = false,
 ): Decision {
   const known = new Set([...read, ...filesOf([...(survey?.companions.values() ?? [])].flat())]);

@@ -5,7 +5,7 @@ import { filesOf, listedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
 import type { Decision } from '../common/understanding.ts';
 import { readsCaptions } from '../images/caption-field.ts';
-import { type ImageSets, selectImages } from '../images/picture-dataset.ts';
+import { type ImageSets, selectImages } from '../images/image-dataset.ts';
 import { describeLayout, usedAnnotations } from '../layouts/describe-layout.ts';
 import { readLayout } from '../layouts/layout.ts';
 import type { SampleSet, SampleSets } from '../layouts/sample-set.ts';

@@ -6,10 +6,10 @@ import { basename } from 'node:path';
 import { archivesToOpen, withInnerArchives } from '../archives/infer-archives.ts';
 import {
   isAbout,
-  isAnyPicture,
+  isAnyImage,
   isNetpbm,
   isParquet,
-  isPicture,
+  isImage,
   isTable,
 } from '../common/file-kinds.ts';
 import {
@@ -28,13 +28,13 @@ import { someFiles } from '../common/wording.ts';
 import { readsCaptions } from '../images/caption-field.ts';
 import { inferLayout } from '../layouts/infer-layout.ts';
 import { allConventions, type LayoutSpec } from '../layouts/spec.ts';
-import type { Survey } from '../layouts/survey.ts';
+import type { FileInventory } from '../layouts/file-inventory.ts';
 import { checkNoMedia, guessMedium } from '../media/infer-medium.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
 import { findTexts, isArrays } from './infer-format.ts';
 import { type Search, seeing } from './infer-search.ts';
 import {
-  checkNoOtherPictures,
+  checkNoOtherImages,
   type GuessedFiles,
   inferOneFile,
   inferSplits,
@@ -96,7 +96,7 @@ async function inferAny(search: Search): Promise<GuessedFiles> {
     await checkNoMedia(path, list.files);
     return inferOneFile(search);
   }
-  if (search.rules.refusesOtherFormats) checkNoOtherPictures(list.files, path);
+  if (search.rules.refusesOtherFormats) checkNoOtherImages(list.files, path);
   return inferSplits(search, selection);
 }
 
@@ -124,7 +124,11 @@ export async function inferSelection(
   return { ...selection, archives: await withInnerArchives(archives, wantsMedia, listings) };
 }
 
-export function inferLayoutOf(survey: Survey, candidates: Candidates, search: Search): LayoutSpec {
+export function inferLayoutOf(
+  survey: FileInventory,
+  candidates: Candidates,
+  search: Search,
+): LayoutSpec {
   // Tokens are continued whatever their class, so their folders are mere albums.
   const areTokens =
     candidates.format === 'media' && mediumNamed(candidates.medium).tokensOf !== undefined;
@@ -133,7 +137,7 @@ export function inferLayoutOf(survey: Survey, candidates: Candidates, search: Se
   return inferLayout(survey, { ...search, labels }, withCaptions);
 }
 
-type SurveyAs = (candidates: Candidates) => Promise<Survey>;
+type SurveyAs = (candidates: Candidates) => Promise<FileInventory>;
 
 /** Finds the medium that the recipe needs or, while there is no recipe, the one that the files are. */
 async function guessMedia(
@@ -168,7 +172,7 @@ async function guessSamples(
   surveyAs: SurveyAs,
 ): Promise<Candidates | undefined> {
   const isUnpacked = archives.length > 0;
-  if (files.some(({ name }) => isAnyPicture(name))) {
+  if (files.some(({ name }) => isAnyImage(name))) {
     const texts = isUnpacked ? undefined : await findTexts(seeing({ ...search, path }, files));
     if (texts !== undefined && !texts.paths.every((each) => isAbout(basename(each))))
       return undefined;
@@ -176,15 +180,15 @@ async function guessSamples(
       format: 'images',
       hasNetpbm: files.some(({ name }) => isNetpbm(name)),
     } as const;
-    if (arePicturesTheData(await surveyAs(images), search, isUnpacked)) return images;
+    if (areImagesTheData(await surveyAs(images), search, isUnpacked)) return images;
   }
   const arrays = files.filter(({ name }) => isNpy(name));
   return areArraysSamples(arrays) ? { format: 'sample-arrays' } : undefined;
 }
 
 /** Images may merely illustrate the tables or arrays beside them. */
-function arePicturesTheData(
-  { list, all: { samples }, annotations }: Survey,
+function areImagesTheData(
+  { list, all: { samples }, annotations }: FileInventory,
   { wanted }: Search,
   isUnpacked: boolean,
 ): boolean {
@@ -193,7 +197,7 @@ function arePicturesTheData(
   const arrays = others.filter(({ name }) => isArrays(baseOf(name)));
   const tables = others.filter(({ name }) => isTable(name));
   if (wanted === 'numbers' && arrays.length + tables.length > 0) return false;
-  if (annotations.found.some(({ rows, firstName = '' }) => rows.length > 0 || isPicture(firstName)))
+  if (annotations.found.some(({ rows, firstName = '' }) => rows.length > 0 || isImage(firstName)))
     return true;
   if (
     arrays.some(({ name }) => !name.includes('/') && !/\.npz$/i.test(name)) ||

@@ -12,7 +12,7 @@ import {
   isAbout,
   isOtherFormat,
   isParquet,
-  isPicture,
+  isImage,
   isTable,
   isText,
 } from '../common/file-kinds.ts';
@@ -192,7 +192,7 @@ export const isArrays = (name: string): boolean =>
   cifarAmong([name]) !== undefined ||
   name === pythonBatch;
 const holdsArrays = ({ files }: Folder): boolean => files.some(isArrays);
-const picturesIn = ({ files }: Folder): string[] => files.filter(isPicture);
+const imagesIn = ({ files }: Folder): string[] => files.filter(isImage);
 
 /**
  * Whether the folder holds other data than text, so that its texts only describe this data. Depends
@@ -211,8 +211,8 @@ async function holdsOther(
   if (holdsArrays(folder) || files.some(isTableOfSplit)) return true;
   const texts = files.filter((name) => isText(name) && !isAbout(name));
   if (files.some(isTable) && (wanted === 'numbers' || texts.length === 0)) return true;
-  const pictures = picturesIn(folder).length;
-  if (pictures === 0 || wanted !== undefined || texts.length < pictures) return pictures > 0;
+  const images = imagesIn(folder).length;
+  if (images === 0 || wanted !== undefined || texts.length < images) return images > 0;
   const facts = await Promise.all(texts.map((name) => stat(join(path, name))));
   return facts.reduce((sum, { size }) => sum + size, 0) < shortestBook * texts.length;
 }
@@ -228,8 +228,8 @@ async function areNotes({ path, listings }: Search): Promise<boolean> {
   const notes = folders.flatMap(({ files }) =>
     files.filter((name) => /\.md$/i.test(name) && !isAbout(name)),
   );
-  const pictures = folders.flatMap(picturesIn);
-  return pictures.length > 0 && notes.length > pictures.length;
+  const images = folders.flatMap(imagesIn);
+  return images.length > 0 && notes.length > images.length;
 }
 
 /**

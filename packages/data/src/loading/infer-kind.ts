@@ -14,7 +14,7 @@ import type { Candidates } from './spec.ts';
 export interface DataDescription {
   readonly kind: DataKind | 'media';
   /** For media: the recipe for their kind. */
-  readonly usualRecipe?: string;
+  readonly defaultRecipe?: string;
   /** The evidence for the kind of data, in words: '312 images in 4 folders'. */
   readonly why: string;
 }
@@ -48,8 +48,8 @@ export async function describeData(
 
 function describeSamples(candidates: Candidates, files: readonly ListedFile[]): DataDescription {
   if (candidates.format === 'media') {
-    const { nouns, usualRecipe } = mediumNamed(candidates.medium);
-    return { kind: 'media', usualRecipe, why: counted(files.length, nouns.source) };
+    const { nouns, defaultRecipe } = mediumNamed(candidates.medium);
+    return { kind: 'media', defaultRecipe, why: counted(files.length, nouns.source) };
   }
   const folders = new Set(files.map(({ name }) => folderOf(name))).size;
   const where = folders === 1 ? '' : ` in ${counted(folders, 'folder')}`;
@@ -57,9 +57,9 @@ function describeSamples(candidates: Candidates, files: readonly ListedFile[]): 
 }
 
 function describeFields({ fields, count }: Dataset): DataDescription {
-  const picture = fields.find(isPicture);
-  if (picture !== undefined)
-    return { kind: 'pictures', why: `${counted(count, 'image')} of ${picture.shape.join(' x ')}` };
+  const image = fields.find(isImage);
+  if (image !== undefined)
+    return { kind: 'pictures', why: `${counted(count, 'image')} of ${image.shape.join(' x ')}` };
   const tokens = fields.find(
     ({ name, dtype, shape }) => name === textField && dtype === 'int32' && shape.length === 1,
   );
@@ -78,7 +78,7 @@ const fewestPixels = 64;
  * Whether a field holds images: its shape is [height, width, channels], [height, width], or a row
  * of bytes that make a square.
  */
-function isPicture({ shape, dtype }: Field): boolean {
+function isImage({ shape, dtype }: Field): boolean {
   const [height, width, channels] = shape;
   if (shape.length === 3) return [1, 3, 4].includes(channels!);
   if (shape.length === 2) return dtype === 'uint8' || height === width;

@@ -81,7 +81,7 @@ export async function inferReader(
       await tableFilesOf(found, testsBeside, listings),
       searchFor(request, request.path!, listings),
     );
-  if (kind === 'chats') return inferChats(textsOfSplit(found, 'train'), request, listings.say);
+  if (kind === 'chats') return inferChats(textsOfSplit(found, 'train'), request, listings.logLine);
   if (kind !== 'text') return inferArrays(found.train.paths);
   if (request.isPrivate === true)
     refuseData(

@@ -172,7 +172,7 @@ function checkNoSpreadArchives(path: string, names: readonly string[]): void {
  * Refuses data that is mostly images of a format that is not read: the tables beside them only
  * describe them.
  */
-export function checkNoOtherPictures(files: readonly ListedFile[], path: string): void {
+export function checkNoOtherImages(files: readonly ListedFile[], path: string): void {
   const unread = files.filter(({ name }) => isOtherImage(name));
   if (2 * bytesOf(unread) > bytesOf(files))
     refuseData(

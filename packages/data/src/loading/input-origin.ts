@@ -3,7 +3,7 @@
  * data as it is. `new-samples.ts` reads it so.
  */
 import { type DataInput, LockstepError } from '@lockstep/shared';
-import { sizeGiven } from '../images/picture-size.ts';
+import { sizeGiven } from '../images/image-size.ts';
 import { type ExportedColumn, exportedColumn } from '../tables/exported-schema.ts';
 import {
   type ModelColumn,

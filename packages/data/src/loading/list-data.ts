@@ -2,14 +2,14 @@
 import { stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { listArchive, withArchives } from '../archives/open-archives.ts';
-import { archiveEnding, isAnyPicture, isParquet, isPicture } from '../common/file-kinds.ts';
+import { archiveEnding, isAnyImage, isParquet, isImage } from '../common/file-kinds.ts';
 import { type FileList, listedFile, matching } from '../common/file-list.ts';
 import { checkPath } from '../common/folder.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { someFiles } from '../common/wording.ts';
 import { imageKind } from '../layouts/sample-kind.ts';
-import { type Survey, surveyOf } from '../layouts/survey.ts';
+import { type FileInventory, surveyOf } from '../layouts/file-inventory.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
 import { surveyMedia } from '../media/survey-media.ts';
 import type { SampleFiles, Selection } from './spec.ts';
@@ -72,17 +72,13 @@ export function surveyData(
   path: string,
   { selection, candidates, conventions }: Omit<SampleFiles, 'kind' | 'layout'>,
   listings: Listings,
-): Promise<Survey> {
+): Promise<FileInventory> {
   return listings.once(['survey', path, selection, candidates, conventions], async () => {
     const list = await listData(path, selection, listings);
     if (candidates.format === 'media')
       return surveyMedia(list, mediumNamed(candidates.medium), candidates.isAsked, conventions);
     const isSample =
-      candidates.format === 'sample-arrays'
-        ? isNpy
-        : candidates.hasNetpbm
-          ? isAnyPicture
-          : isPicture;
+      candidates.format === 'sample-arrays' ? isNpy : candidates.hasNetpbm ? isAnyImage : isImage;
     const files = list.files.filter(({ name }) => isSample(name));
     return surveyOf(list, files, imageKind, conventions);
   });

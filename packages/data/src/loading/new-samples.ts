@@ -11,12 +11,12 @@ import {
   realRows,
   elementCount,
 } from '@lockstep/shared';
-import { hasRecords, isAnyPicture, isTable } from '../common/file-kinds.ts';
+import { hasRecords, isAnyImage, isTable } from '../common/file-kinds.ts';
 import { listFiles } from '../common/file-list.ts';
 import { refuseData, unreadable } from '../common/refuse-data.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
-import { sizeGiven } from '../images/picture-size.ts';
-import { readPicture } from '../images/read-picture.ts';
+import { sizeGiven } from '../images/image-size.ts';
+import { readPicture } from '../images/read-image.ts';
 import { withDateOrdersOf } from '../tables/infer-date-orders.ts';
 import { withMarksOf } from '../tables/infer-decimal-marks.ts';
 import { sniffTable } from '../tables/infer-format.ts';
@@ -75,7 +75,7 @@ export function sampleSourceFor(
 ): SampleSource {
   const { spec } = inputs[0]!;
   return inputs.length === 1 && 'range' in spec
-    ? pictureSource(spec, training)
+    ? imageSource(spec, training)
     : rowSource(inputs, training);
 }
 
@@ -166,7 +166,7 @@ async function* samplesOf(
       };
 }
 
-function pictureSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): SampleSource {
+function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): SampleSource {
   const size = sizeGiven(pictureSize, { real: spec });
   if (size?.channels === undefined)
     throw new LockstepError(
@@ -183,7 +183,7 @@ function pictureSource(spec: RealSpec, { pictureSize, known }: TrainingRequest):
     unread: [],
   });
 
-  async function* picturesOf(
+  async function* imagesOf(
     files: readonly (readonly [name: string, path: string])[],
   ): AsyncGenerator<NewSample> {
     for (const [name, path] of files) {
@@ -198,7 +198,7 @@ function pictureSource(spec: RealSpec, { pictureSize, known }: TrainingRequest):
     async open(path, sheet) {
       if (await isTableFile(path)) return openPixels(path, sheet, spec, known);
       const files = (await stat(path)).isDirectory()
-        ? await picturesBelow(path)
+        ? await imagesBelow(path)
         : [[basename(path), path] as const];
       if (files.length === 0)
         refuseData(
@@ -209,7 +209,7 @@ function pictureSource(spec: RealSpec, { pictureSize, known }: TrainingRequest):
         isFromSpreadsheet: false,
         hasDecimalComma: false,
         notes: [],
-        samples: picturesOf(files),
+        samples: imagesOf(files),
       };
     },
     of: async (path, place) =>
@@ -241,10 +241,10 @@ async function openPixels(
   };
 }
 
-async function picturesBelow(path: string): Promise<(readonly [name: string, path: string])[]> {
+async function imagesBelow(path: string): Promise<(readonly [name: string, path: string])[]> {
   const { files, unreadable: errors } = await listFiles(path);
   for (const error of errors.values()) throw error;
   return files
-    .filter(({ name }) => isAnyPicture(name))
+    .filter(({ name }) => isAnyImage(name))
     .map((file) => [file.name, file.path] as const);
 }

@@ -9,7 +9,7 @@ import { independentReading } from '../common/private-reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { withGroupsOfField, withHeldOut, withNames } from '../common/selection.ts';
 import { readsCaptions } from '../images/caption-field.ts';
-import { type ImageSets, openPictures } from '../images/picture-dataset.ts';
+import { type ImageSets, openImages } from '../images/image-dataset.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
 import { openMedia } from '../media/media-dataset.ts';
 import { openTable } from '../tables/table-dataset.ts';
@@ -65,7 +65,7 @@ async function openSampleFiles(
     );
   const dataset =
     reader.kind === 'images'
-      ? await openPictures(reader, set, found as FoundSamples & ImageSets, readsCaptions(plan))
+      ? await openImages(reader, set, found as FoundSamples & ImageSets, readsCaptions(plan))
       : openSampleArrays(set);
   const groups = set.groups && { keys: set.groups, classes: set.labels?.numbers };
   return {

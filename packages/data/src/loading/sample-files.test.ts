@@ -263,7 +263,7 @@ test('a Parquet file of recordings stays a table for a recipe that reads no medi
   const path = await folder({
     'train.parquet': parquet([0, 1, 2].map((seed) => sound!.file(seed))),
   });
-  assert.equal((await describeData(path)).usualRecipe, 'sound');
+  assert.equal((await describeData(path)).defaultRecipe, 'sound');
   const { fields } = await loadDataset({ path, split: 'train' });
   assert.deepEqual(fields.map(({ name }) => name).toSorted(), ['label', 'size']);
 });
@@ -385,8 +385,8 @@ describe('without a recipe', () => {
     test(name, async () => {
       const describing = describeData(await folder(Object.assign({}, ...files) as Files));
       if (typeof expected !== 'string') return assert.rejects(describing, refused(expected));
-      const { kind, usualRecipe = kind } = await describing;
-      assert.equal(usualRecipe, expected);
+      const { kind, defaultRecipe = kind } = await describing;
+      assert.equal(defaultRecipe, expected);
     });
 });
 

@@ -8,7 +8,7 @@ import type { SampleSet } from '../layouts/sample-set.ts';
 import type { MediaSpec } from './spec.ts';
 
 /** The share that is held out of media without a test split. */
-export const usualHoldOut = 0.1;
+export const defaultHoldOut = 0.1;
 
 export interface HeldOut {
   /** For each source, how many of its last records are held out. */

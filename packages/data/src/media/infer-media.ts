@@ -31,7 +31,7 @@ export async function inferMedia(
   medium: Medium,
   { train, test }: SampleSets,
   request: DataRequest,
-  { say }: Listings,
+  { logLine }: Listings,
 ): Promise<MediaSpec> {
   const noun = medium.nouns.source;
   if (request.isPrivate === true)
@@ -39,7 +39,7 @@ export async function inferMedia(
       `--epsilon protects single samples, and one ${noun} of ${request.path} is cut into many. Train without --epsilon.`,
     );
   const chosen = await inferFormat(medium, train, request);
-  const decoding = { reader: await medium.loadReader(), format: chosen.format, noun, say };
+  const decoding = { reader: await medium.loadReader(), format: chosen.format, noun, logLine };
   const splits = test === undefined ? [train] : [train, test];
   const problems = new Map<string, string>();
   for (const set of splits) {

@@ -1,5 +1,5 @@
 /** Decides whether a folder holds music, sound or video, for a run without `--recipe`. */
-import { isAbout, isAnyPicture, isTable, isText } from '../common/file-kinds.ts';
+import { isAbout, isAnyImage, isTable, isText } from '../common/file-kinds.ts';
 import {
   baseOf,
   bytesOf,
@@ -30,7 +30,7 @@ interface Candidate {
 }
 
 const otherData = [
-  { noun: 'image', recipe: 'pictures', has: isAnyPicture },
+  { noun: 'image', recipe: 'pictures', has: isAnyImage },
   { noun: 'table', recipe: 'numbers', has: isTable },
   { noun: 'text file', recipe: 'gpt', has: isText },
   { noun: 'NumPy file', recipe: 'points', has: (name: string) => /\.np[yz]$/i.test(name) },
@@ -57,7 +57,7 @@ export async function checkNoMedia(path: string, files: readonly ListedFile[]): 
   if (found === undefined || verdict === 'other') return;
   const { medium, sources } = found;
   refuseData(
-    `${path} holds ${counted(sources.length, medium.nouns.source)}, which this recipe does not read. Give --recipe ${medium.usualRecipe}, or declare { medium: '${medium.kind}' } as the third argument of defineRecipe.`,
+    `${path} holds ${counted(sources.length, medium.nouns.source)}, which this recipe does not read. Give --recipe ${medium.defaultRecipe}, or declare { medium: '${medium.kind}' } as the third argument of defineRecipe.`,
   );
 }
 
@@ -90,7 +90,7 @@ async function weigh(files: readonly ListedFile[]) {
 
 const candidateOf = ({ medium, sources }: MediumSources): Candidate => ({
   noun: medium.nouns.source,
-  recipe: medium.usualRecipe,
+  recipe: medium.defaultRecipe,
   files: sources,
 });
 
@@ -119,10 +119,9 @@ async function mediaAmong(files: readonly ListedFile[]): Promise<MediumSources[]
 /** Images with a short sound or film each are data themselves. Thumbnails and covers are not. */
 function withoutBelongings(sources: readonly Source[], files: readonly ListedFile[]): ListedFile[] {
   const belongings = belongingTo(sources, files);
-  const images = [...belongings].filter(({ name }) => isAnyPicture(name));
-  const areData =
-    !areThumbnails(images, sources) && !sources.every(({ name }) => isAnyPicture(name));
-  return files.filter((file) => !belongings.has(file) || (areData && isAnyPicture(file.name)));
+  const images = [...belongings].filter(({ name }) => isAnyImage(name));
+  const areData = !areThumbnails(images, sources) && !sources.every(({ name }) => isAnyImage(name));
+  return files.filter((file) => !belongings.has(file) || (areData && isAnyImage(file.name)));
 }
 
 /** Drops the tables and lists that name sources. */

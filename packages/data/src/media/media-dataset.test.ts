@@ -27,7 +27,7 @@ let decoded = 0;
 const beads: Medium<{ kind: 'beads'; length: number }> = {
   kind: 'beads',
   nouns: { source: 'necklace', sample: 'string' },
-  usualRecipe: 'threader',
+  defaultRecipe: 'threader',
   settings: { length: 2 },
   reads: (name) => name.endsWith('.beads'),
   fieldOf: ({ length }) => ({ name: 'string', shape: [1, length, 1], dtype: 'uint8' }),
@@ -78,7 +78,7 @@ test('a medium is recognised in a folder, and as a single file', async () => {
   const path = await folder({ ...many(3), '100.txt': 'one', 'README.md': 'about' });
   assert.deepEqual(await describeData(path), {
     kind: 'media',
-    usualRecipe: 'threader',
+    defaultRecipe: 'threader',
     why: '3 necklaces',
   });
   assert.equal((await describeData(join(path, '100.beads'))).why, '1 necklace');

@@ -13,7 +13,7 @@ import { checkStillUsable, describeUnusable, namesOfUnusable } from '../common/u
 import { counted } from '../common/wording.ts';
 import { withLabels } from '../images/label-field.ts';
 import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
-import { type HeldOut, holdOut, usualHoldOut } from './held-out.ts';
+import { type HeldOut, holdOut, defaultHoldOut } from './held-out.ts';
 import type { Medium } from './medium.ts';
 import { mediumNamed } from './recipe-medium.ts';
 import { type Decoding, openRecords, problemsIn, type Records } from './records.ts';
@@ -24,13 +24,13 @@ export async function openMedia(
   spec: MediaSpec,
   sets: SampleSets,
   { split, holdOut: given }: ReadOptions,
-  opening: Pick<Decoding, 'recompute' | 'say'>,
+  opening: Pick<Decoding, 'recompute' | 'logLine'>,
 ): Promise<Dataset> {
   const { format } = spec;
   const medium = mediumNamed(format.kind);
   const noun = medium.nouns.source;
   const decoding = { reader: await medium.loadReader(), format, noun, ...opening };
-  const share = given ?? (sets.test === undefined ? usualHoldOut : undefined);
+  const share = given ?? (sets.test === undefined ? defaultHoldOut : undefined);
   const { set, records } = await openUsable(
     spec,
     sets,

@@ -51,7 +51,7 @@ export interface Medium<Format extends MediumFormat = MediumFormat> {
    */
   readonly nouns: { readonly source: string; readonly sample: string };
   /** The built-in recipe that a run without `--recipe` gets. */
-  readonly usualRecipe: string;
+  readonly defaultRecipe: string;
   /**
    * The settings that decide its format, with their defaults. A recipe that has one of these
    * settings overrides it.

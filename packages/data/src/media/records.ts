@@ -3,7 +3,7 @@
  * them in any order. The file has the records, then their index as JSON, then the length of that.
  */
 import { join } from 'node:path';
-import { type Logger, type MediumFormat, sha256 } from '@lockstep/shared';
+import { type LogLine, type MediumFormat, sha256 } from '@lockstep/shared';
 import { cacheFolder } from '../common/cache.ts';
 import { type CacheWriter, createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, partOf, residentFile } from '../common/data-file.ts';
@@ -44,7 +44,7 @@ export interface Decoding {
   readonly noun: string;
   /** Whether to decode again what the cache has. */
   readonly recompute?: boolean | undefined;
-  readonly say?: Logger | undefined;
+  readonly logLine?: LogLine | undefined;
 }
 
 /** Time between sentences on the progress. */
@@ -94,7 +94,7 @@ function withIndex(file: DataFile): Records | undefined {
 
 async function decodeAll(
   set: SampleSet,
-  { reader, format, noun, say }: Decoding,
+  { reader, format, noun, logLine }: Decoding,
   out: Pick<CacheWriter, 'write' | 'takeBack'>,
 ): Promise<Index> {
   const counts = [] as number[];
@@ -112,7 +112,7 @@ async function decodeAll(
         [count, bytes] = [count + 1, bytes + record.length];
         if (performance.now() - toldAt < progressMs) continue;
         toldAt = performance.now();
-        say?.(
+        logLine?.(
           `Reading ${noun} ${(number + 1).toLocaleString('en')} of ${counted(set.files.length, noun)}.`,
         );
       }

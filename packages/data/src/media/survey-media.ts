@@ -2,8 +2,8 @@
 import type { FileList, ListedFile } from '../common/file-list.ts';
 import { imageKind, type SampleKind } from '../layouts/sample-kind.ts';
 import type { Conventions } from '../layouts/spec.ts';
-import { type Survey, surveyOf } from '../layouts/survey.ts';
-import { usualHoldOut } from './held-out.ts';
+import { type FileInventory, surveyOf } from '../layouts/file-inventory.ts';
+import { defaultHoldOut } from './held-out.ts';
 import type { Medium, Source } from './medium.ts';
 
 /** `isAsked`: whether the recipe needs this medium, so that images may be its frames. */
@@ -12,7 +12,7 @@ export async function surveyMedia(
   medium: Medium,
   isAsked: boolean,
   conventions: Conventions,
-): Promise<Survey> {
+): Promise<FileInventory> {
   const kind: SampleKind = {
     containers: /^data$/i,
     preferredFormats: [],
@@ -20,7 +20,7 @@ export async function surveyMedia(
     ...medium.layout,
     ...(!conventions.knowsMediaLayouts && { containers: imageKind.containers }),
     hasCaptions: false,
-    usualHoldOut,
+    defaultHoldOut,
   };
   const sources = await sourcesOf(medium, list.files, isAsked, conventions);
   return surveyOf(list, sources, kind, conventions);

@@ -65,11 +65,11 @@ export async function holdsTexts(path: string): Promise<boolean> {
   const column = textColumn(records, defaultTextField);
   if (column === undefined || (column !== defaultTextField && areMeasurements(records)))
     return false;
-  const hasPictures = Object.values(records[0]!).some(
+  const hasImages = Object.values(records[0]!).some(
     (value) => value instanceof Uint8Array || Object.hasOwn(Object(value) as object, 'bytes'),
   );
   return (
-    !hasPictures &&
+    !hasImages &&
     records.filter((record) => /\p{L}/u.test(textOfRecord(record, column) ?? '')).length * 2 >
       records.length
   );

@@ -227,7 +227,7 @@ test('what is no text is refused by its place, with what to do', async () => {
 
 test('a recipe that does not fit text is told what to change, before the text is read', async () => {
   const path = join(await place({ 'a.txt': Buffer.of(0xff) }), 'a.txt');
-  const pictures = {
+  const images = {
     name: 'gan',
     real: { shape: [28, 28, 1], range: [-1, 1] },
   } as unknown as Recipe;
@@ -236,7 +236,7 @@ test('a recipe that does not fit text is told what to change, before the text is
     data: { tokens: { shape: [9], dtype: 'float32' } },
   } as unknown as Recipe;
   await assert.rejects(
-    read(path, { recipe: pictures }),
+    read(path, { recipe: images }),
     refused(/'gan' reads real, and the text .*a\.txt gives tokens\. Give --recipe gpt/),
   );
   await assert.rejects(

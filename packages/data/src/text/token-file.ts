@@ -20,7 +20,7 @@ interface Texts extends TextSource, Pick<TextSpec, 'endsTextAtMark'> {
 
 export interface OpenOptions {
   /** Called with a sentence for the user before texts are converted, if that takes long. */
-  readonly say?: ((sentence: string) => void) | undefined;
+  readonly logLine?: ((sentence: string) => void) | undefined;
   /**
    * Whether tokens in the cache are ignored, since files may have changed although their sizes and
    * times have not.
@@ -59,7 +59,7 @@ let latest: { readonly stamp: string; readonly file: WeakRef<DataFile> } | undef
  */
 export async function openTokens(
   texts: Texts,
-  { say, recompute = false }: OpenOptions,
+  { logLine, recompute = false }: OpenOptions,
 ): Promise<DataFile> {
   const facts = await Promise.all(
     texts.files.map(({ path }) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
@@ -80,7 +80,7 @@ export async function openTokens(
   if (file === undefined) {
     const size = facts.reduce((sum, each) => sum + each.size, 0);
     if (size > largeBytes[texts.tokenizerSha256 === undefined ? 'bytes' : 'words'])
-      say?.(`Reading ${sizeText(size)} of text once, for its tokens.`);
+      logLine?.(`Reading ${sizeText(size)} of text once, for its tokens.`);
     file = await convert(texts, path, stamp);
   }
   if (file.isResident) latest = { stamp, file: new WeakRef(file) };
@@ -139,7 +139,7 @@ async function* tokensOf(texts: Texts): AsyncGenerator<Uint8Array> {
 /**
  * The usual number of characters in a part, and the most of a part without a space after a word.
  */
-const usualPart = 2 ** 16;
+const canonicalPart = 2 ** 16;
 const longestPart = 2 ** 20;
 const longestMark = 16;
 
@@ -166,10 +166,10 @@ export async function* partsOf(
  * on the text that follows.
  */
 function endOfPart(text: string): number | undefined {
-  if (text.length <= usualPart) return undefined;
+  if (text.length <= canonicalPart) return undefined;
   // At the space after a word. Llama 2's tokenizer may give one token more there.
   const word = /[\p{L}\p{N}](?=[ \n])/gu;
-  word.lastIndex = usualPart;
+  word.lastIndex = canonicalPart;
   const found = word.exec(text.length > longestPart ? text.slice(0, longestPart) : text);
   if (found !== null) return word.lastIndex;
   if (text.length <= longestPart) return undefined;

@@ -12,7 +12,7 @@ import {
   renamePatiently,
   type RunBase,
   type RunBases,
-  type Logger,
+  type LogLine,
   sizeText,
   writeAt,
 } from '@lockstep/shared';
@@ -39,32 +39,36 @@ const stalledMs = 2000;
 export async function obtainBases(
   bases: RunBases,
   read: ReadPiece,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<RunBases> {
   const obtained: Record<string, RunBase> = {};
   for (const [name, base] of Object.entries(bases)) {
     let { source } = base;
     const files: BaseFile[] = [];
     for (const file of base.files) {
-      let path = await findBaseFile(file, say);
-      if (path === undefined && source !== undefined) path = await fromHub(source, file, say);
+      let path = await findBaseFile(file, logLine);
+      if (path === undefined && source !== undefined) path = await fromHub(source, file, logLine);
       // A hub that failed once is not waited for again.
       if (path === undefined) source = undefined;
-      files.push({ ...file, path: path ?? (await receive(file, read, say)) });
+      files.push({ ...file, path: path ?? (await receive(file, read, logLine)) });
     }
     obtained[name] = { ...base, files };
   }
   return obtained;
 }
 
-async function fromHub(source: string, file: BaseFile, say: Logger): Promise<string | undefined> {
+async function fromHub(
+  source: string,
+  file: BaseFile,
+  logLine: LogLine,
+): Promise<string | undefined> {
   try {
-    const path = await fetchFile(source, file.name, say);
-    if (await holdsBaseFile(path, file, say)) return path;
-    say(`${path} is not the file that the run has.`, true);
+    const path = await fetchFile(source, file.name, logLine);
+    if (await holdsBaseFile(path, file, logLine)) return path;
+    logLine(`${path} is not the file that the run has.`, true);
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;
-    say(error.message, true);
+    logLine(error.message, true);
   }
   return undefined;
 }
@@ -73,10 +77,10 @@ async function fromHub(source: string, file: BaseFile, say: Logger): Promise<str
  * Fetches a file into the cache, and checks its hash. Goes on where a process that was killed has
  * stopped.
  */
-async function receive(file: BaseFile, read: ReadPiece, say: Logger): Promise<string> {
+async function receive(file: BaseFile, read: ReadPiece, logLine: LogLine): Promise<string> {
   const path = cachedBaseFile(file);
   const partial = `${path}.partial`;
-  say(
+  logLine(
     `Fetching ${file.name} of the base (${sizeText(file.bytes)}) from the coordinator, into ${dirname(path)}.`,
   );
   try {
@@ -84,7 +88,7 @@ async function receive(file: BaseFile, read: ReadPiece, say: Logger): Promise<st
     await fill(partial, file, read);
     // ENOENT: another process has renamed it.
     await ignoring(renamePatiently(partial, path), 'ENOENT');
-    if (await holdsBaseFile(path, file, say)) return path;
+    if (await holdsBaseFile(path, file, logLine)) return path;
     await rm(path, { force: true });
   } catch (error) {
     const known = diskError(error, path);

@@ -2,7 +2,7 @@
  * A model's chat template in the language of Ollama, which is Go's: for each part of a message, the
  * text that stands before it. Pure.
  */
-import type { Logger } from '@lockstep/shared';
+import type { LogLine } from '@lockstep/shared';
 import {
   type Fact,
   type Gap,
@@ -33,7 +33,7 @@ type Tags = readonly [start: string, end: string];
  */
 export function goTemplate(
   { render, callsTools, thoughtTags }: ChatTemplate,
-  say: Logger,
+  logLine: LogLine,
 ): string | undefined {
   const thinks = thoughtTags !== undefined;
   const probed = (withSystem: boolean, withTools: boolean): Gaps | undefined => {
@@ -56,7 +56,7 @@ export function goTemplate(
   };
   const plain = probed(false, false);
   if (plain === undefined) {
-    say(
+    logLine(
       "The Modelfile has no TEMPLATE, since the model's own writes turns in several ways. For Ollama, add one there.",
       true,
     );
@@ -64,13 +64,13 @@ export function goTemplate(
   }
   const withSystem = probed(true, false);
   if (withSystem === undefined)
-    say(
+    logLine(
       "The model's template has no fixed place for a system prompt, so Ollama will leave it out.",
       true,
     );
   const withTools = callsTools ? probed(withSystem !== undefined, true) : undefined;
   if (callsTools && withTools === undefined)
-    say(
+    logLine(
       "The model's template does not write tools and their calls as JSON, so Ollama will refuse tools. Use llama-server for them.",
       true,
     );

@@ -5,7 +5,7 @@ import {
   elementCount,
   LockstepError,
   onDisk,
-  type Logger,
+  type LogLine,
   temporaryPrefix,
   withFile,
   writeAt,
@@ -47,7 +47,7 @@ export function roundUp(bytes: number, alignment: number): number {
 export async function writeTensorFile(
   path: string,
   { header, tensors, offsets }: TensorFile,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<number> {
   const temporary = join(dirname(path), `${temporaryPrefix}${basename(path)}`);
   const size = header.length + offsets.at(-1)!;
@@ -65,7 +65,7 @@ export async function writeTensorFile(
         }
         if (performance.now() - toldMs < progressEveryMs) continue;
         toldMs = performance.now();
-        say(`Written ${Math.floor((100 * position) / size)} % of ${basename(path)}.`);
+        logLine(`Written ${Math.floor((100 * position) / size)} % of ${basename(path)}.`);
       }
       // Gaps between tensors and after the last one read as zeros.
       await file.truncate(size);

@@ -3,7 +3,7 @@
  * for each way to fail.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { failureReason, type Network, openNetwork, type Logger } from '@lockstep/shared';
+import { failureReason, type Network, openNetwork, type LogLine } from '@lockstep/shared';
 import type { Headers, Response } from 'undici';
 import type { Settings } from './settings.ts';
 import { cannotFetch, isCommit } from './source.ts';
@@ -100,14 +100,14 @@ function adviceOn(hub: Hub, reason: string): string {
 }
 
 /**
- * Sends a request, and repeats it while the server is overloaded. `say` announces each pause;
+ * Sends a request, and repeats it while the server is overloaded. `logLine` announces each pause;
  * without it there are none.
  */
 async function request(
   hub: Hub,
   address: string,
   asked: Request,
-  say: Logger | undefined,
+  logLine: LogLine | undefined,
 ): Promise<Response> {
   for (let attempt = 0; ; attempt += 1) {
     let response = await send(hub, address, asked, hub.token?.value);
@@ -124,9 +124,9 @@ async function request(
       status === 429 && hub.token === undefined
         ? ', or set HF_TOKEN: accounts have higher rate limits'
         : '';
-    if (say === undefined || attempt === backoffsMs.length || waitMs > maximumWaitMs)
+    if (logLine === undefined || attempt === backoffsMs.length || waitMs > maximumWaitMs)
       cannotFetch(hub.source, `${answerOf(hub, response)}. Try again later${advice}`);
-    say(`${answerOf(hub, response)}. Trying again in ${Math.ceil(waitMs / 1000)} s.`, true);
+    logLine(`${answerOf(hub, response)}. Trying again in ${Math.ceil(waitMs / 1000)} s.`, true);
     await sleep(waitMs);
   }
 }
@@ -178,14 +178,14 @@ export async function askMetadata(
   hub: Hub,
   revision: string,
   file: string,
-  say: Logger | undefined,
+  logLine: LogLine | undefined,
 ): Promise<Metadata> {
   let address = addressOf(hub, revision, file);
   const seen: Headers[] = [];
   while (seen.length <= maximumRedirects) {
-    let response = await request(hub, address, { method: 'HEAD', isMetadata: true }, say);
+    let response = await request(hub, address, { method: 'HEAD', isMetadata: true }, logLine);
     if ([405, 501].includes(response.status))
-      response = await request(hub, address, { method: 'GET', isMetadata: true }, say);
+      response = await request(hub, address, { method: 'GET', isMetadata: true }, logLine);
     await response.body?.cancel();
     const { status, headers } = response;
     seen.push(headers);
@@ -224,14 +224,14 @@ export async function askContent(
   revision: string,
   file: string,
   start: number,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<Content> {
   const headers = start === 0 ? {} : { range: `bytes=${start}-` };
   const response = await request(
     hub,
     addressOf(hub, revision, file),
     { method: 'GET', headers, isMetadata: false },
-    say,
+    logLine,
   );
   const isPart =
     response.status === 206 &&
@@ -247,7 +247,7 @@ export async function askContent(
   }
   await response.body?.cancel();
   return start > 0 && [206, 416].includes(response.status)
-    ? askContent(hub, revision, file, 0, say)
+    ? askContent(hub, revision, file, 0, logLine)
     : refuseAnswer(hub, response, revision, file);
 }
 

@@ -12,7 +12,7 @@ import {
   makeDirectory,
   type ProgressBar,
   renamePatiently,
-  type Logger,
+  type LogLine,
   sizeText,
   syncDirectory,
   systemErrorCode,
@@ -43,12 +43,12 @@ export interface Download {
 const maximumUnknownBytes = 2 ** 26;
 
 /** Throws `init-invalid`, or errors of the operating system. */
-export async function download(request: Download, say: Logger): Promise<void> {
+export async function download(request: Download, logLine: LogLine): Promise<void> {
   const { file, hash, bytes, destination } = request;
-  const progress = createProgressBar(file, say, !isSet('HF_HUB_DISABLE_PROGRESS_BARS'));
-  const sayAboveBar: Logger = (sentence, isWarning) => {
+  const progress = createProgressBar(file, logLine, !isSet('HF_HUB_DISABLE_PROGRESS_BARS'));
+  const logAboveBar: LogLine = (sentence, isWarning) => {
     progress.clear();
-    say(sentence, isWarning);
+    logLine(sentence, isWarning);
   };
   await makeDirectory(dirname(destination));
   const partial = await claimPartial(destination, (done) => progress.update(done, bytes)).finally(
@@ -57,7 +57,7 @@ export async function download(request: Download, say: Logger): Promise<void> {
   if (partial === undefined) return;
   try {
     await withFile(partial, 'r+', (handle) =>
-      fill(handle, partial, request, progress, sayAboveBar),
+      fill(handle, partial, request, progress, logAboveBar),
     );
     await renamePatiently(partial, destination);
     await syncDirectory(dirname(destination));
@@ -69,7 +69,7 @@ export async function download(request: Download, say: Logger): Promise<void> {
     );
     // A process that was suspended for long finds that another has taken its download over.
     if (systemErrorCode(error) === 'ENOENT' && !(await exists(partial)))
-      return await download(request, say);
+      return await download(request, logLine);
     throw error;
   } finally {
     progress.clear();
@@ -85,7 +85,7 @@ async function fill(
   partial: string,
   request: Download,
   progress: ProgressBar,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<void> {
   const { hub, file, hash, bytes } = request;
   const named = bytes === undefined ? file : `${file} (${sizeText(bytes)})`;
@@ -93,12 +93,12 @@ async function fill(
   let furthest = done;
   let failures = 0;
   let isResumed = done > 0;
-  say(
+  logLine(
     `Fetching ${named} from ${hub.origin}${isResumed ? `, resuming after ${sizeText(done)}` : ''}`,
   );
   for (;;) {
     const isWhole =
-      (done > 0 && done === bytes) || (await receive(handle, done, request, progress, say));
+      (done > 0 && done === bytes) || (await receive(handle, done, request, progress, logLine));
     done = (await handle.stat()).size;
     if (isWhole) {
       if (hash === undefined || (await hasHash(partial, hash))) return handle.sync();
@@ -109,7 +109,7 @@ async function fill(
           `${named} arrived with another hash than ${hub.origin} gives for it. Try again, or use another mirror`,
         );
       // What an earlier process left may have been damaged by a power loss.
-      say(`${named} has the wrong hash after resuming. Fetching all of it again.`, true);
+      logLine(`${named} has the wrong hash after resuming. Fetching all of it again.`, true);
       [done, furthest, isResumed] = [0, 0, false];
       continue;
     }
@@ -121,7 +121,7 @@ async function fill(
         hub.source,
         `${problem}. Try again${hash === undefined ? '' : ': the download will resume'}`,
       );
-    say(`Trying again: ${problem}.`, true);
+    logLine(`Trying again: ${problem}.`, true);
     if (!hasAdvanced) await sleep(backoffsMs[failures - 1]);
     if (hash === undefined) done = 0;
   }
@@ -136,10 +136,10 @@ async function receive(
   from: number,
   request: Download,
   progress: ProgressBar,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<boolean> {
   const { hub, revision, file, destination } = request;
-  const { body, start, bytes: stated } = await askContent(hub, revision, file, from, say);
+  const { body, start, bytes: stated } = await askContent(hub, revision, file, from, logLine);
   const bytes = request.bytes ?? stated;
   const reader = body.getReader();
   try {

@@ -55,7 +55,7 @@ async function setUp(t: TestContext, files: Files = tiny) {
     folder: join(root, 'snapshots', commit),
     plainFolder: join(hub.environment.XDG_CACHE_HOME, 'lockstep', 'models', 'someone', 'tiny'),
     said,
-    say: (sentence: string): void => void said.push(sentence),
+    logLine: (sentence: string): void => void said.push(sentence),
     downloads: (): string[] => hub.requests.filter((line) => !line.startsWith('HEAD')),
     /** Answers the requests whose line begins with `start`, the next `times` times. */
     answer(start: string, respond: (response: ServerResponse) => unknown, times = Infinity): void {
@@ -90,8 +90,8 @@ const breakOff = (blob: string) => async (response: ServerResponse) => {
 
 describe('the cache', () => {
   test('has the layout of huggingface_hub, and each file is downloaded once', async (t) => {
-    const { hub, root, blob, commit, folder, said, say, downloads } = await setUp(t);
-    assert.equal(await fetchModel(source, say), folder);
+    const { hub, root, blob, commit, folder, said, logLine, downloads } = await setUp(t);
+    assert.equal(await fetchModel(source, logLine), folder);
     assert.deepEqual(downloads(), [
       'GET config.json',
       'GET tokenizer.json',
@@ -127,7 +127,7 @@ describe('the cache', () => {
   });
 
   test('serves when the hub is down or overloaded, without waiting, and with HF_HUB_OFFLINE', async (t) => {
-    const { hub, commit, folder, said, say, answer } = await setUp(t);
+    const { hub, commit, folder, said, logLine, answer } = await setUp(t);
     await fetchModel(source, quiet);
     for (const respond of [
       (to: ServerResponse) => to.destroy(),
@@ -136,7 +136,7 @@ describe('the cache', () => {
       hub.asAnotherProcess();
       answer('', respond);
       assert.deepEqual(
-        [await fetchModel(source, say), await pinRevision(source, say)],
+        [await fetchModel(source, logLine), await pinRevision(source, logLine)],
         [folder, `${source}@${commit}`],
       );
       assert.match(
@@ -147,7 +147,7 @@ describe('the cache', () => {
     hub.asAnotherProcess();
     process.env['HF_HUB_OFFLINE'] = '1';
     assert.equal(await fetchModel(source, assert.fail), folder);
-    await assert.rejects(fetchModel('hf:someone/other', say), {
+    await assert.rejects(fetchModel('hf:someone/other', logLine), {
       message: /config\.json is not in the cache .* Unset HF_HUB_OFFLINE\.$/,
     });
     assert.deepEqual(hub.requests, []);
@@ -333,7 +333,7 @@ describe('a download', () => {
   });
 
   test('waits after 429 as long as the hub asks, within limits', async (t) => {
-    const { hub, said, say, answer } = await setUp(t);
+    const { hub, said, logLine, answer } = await setUp(t);
     answer('HEAD', (response) => response.writeHead(429, { 'retry-after': '3600' }).end());
     await refused(
       /status 429 \(too many requests\)\. Try again later, or set HF_TOKEN: accounts have higher rate limits\.$/,
@@ -345,7 +345,7 @@ describe('a download', () => {
     ] as const) {
       hub.asAnotherProcess();
       answer('HEAD', (response) => response.writeHead(429, headers).end(), 1);
-      await pinRevision(source, say);
+      await pinRevision(source, logLine);
       assert.match(said.pop()!, new RegExp(`Trying again in ${seconds} s\\.$`));
     }
   });

@@ -4,7 +4,7 @@
  */
 import { realpath, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { exists, LockstepError, type Logger } from '@lockstep/shared';
+import { exists, LockstepError, type LogLine } from '@lockstep/shared';
 import { indexFile, weightsFile } from '../formats/published-model.ts';
 import { cacheError, openCache } from './cache.ts';
 import { askMetadata, type Hub, hubOf, type Metadata, refuseAccess } from './client.ts';
@@ -24,11 +24,11 @@ export interface Repository {
   /** Where the files are, once they are fetched. */
   readonly folder: string;
   /** Size and hash of a file, without downloading it; undefined if there is no such file. */
-  describe(file: string, say: Logger): Promise<FileFacts | undefined>;
+  describe(file: string, logLine: LogLine): Promise<FileFacts | undefined>;
   /**
    * Brings a file into `folder`, unless it is there. Resolves with false if there is no such file.
    */
-  fetch(file: string, say: Logger): Promise<boolean>;
+  fetch(file: string, logLine: LogLine): Promise<boolean>;
   /**
    * Throws the error for files that are needed and were not found. `problem` is said if the hub has
    * confirmed that.
@@ -64,13 +64,14 @@ const opened = new Map<string, Repository>();
 export async function openRepository(
   source: string,
   firstFile: string,
-  say: Logger,
+  logLine: LogLine,
   isCachedOnly = false,
 ): Promise<Repository> {
   const read = await readSettings();
   const settings = { ...read, isOffline: read.isOffline || isCachedOnly };
   const keyOf = (name: string): string => JSON.stringify([name, settings]);
-  const repository = opened.get(keyOf(source)) ?? (await open(source, firstFile, settings, say));
+  const repository =
+    opened.get(keyOf(source)) ?? (await open(source, firstFile, settings, logLine));
   for (const name of [source, repository.pinned]) opened.set(keyOf(name), repository);
   return repository;
 }
@@ -79,22 +80,22 @@ async function open(
   source: string,
   firstFile: string,
   settings: Settings,
-  sayFirst: Logger,
+  logFirst: LogLine,
 ): Promise<Repository> {
   const { name, revision } = parseSource(source);
   const hub = hubOf(source, name, settings);
   const cache = openCache({ name, revision }, settings);
   const state: State = { settings, hub, cache, revision, answers: new Map() };
-  state.commit = isCommit(revision) ? revision : await resolveCommit(state, firstFile, sayFirst);
+  state.commit = isCommit(revision) ? revision : await resolveCommit(state, firstFile, logFirst);
   const folder = cache.folderOf(state.commit);
   return {
     pinned: state.commit === undefined ? source : `hf:${name}@${state.commit}`,
     folder,
-    async describe(file, say) {
+    async describe(file, logLine) {
       const path = join(folder, file);
       const facts = (await exists(path))
         ? { bytes: (await stat(path)).size, hash: basename(await realpath(path)) }
-        : await ask(state, file, say);
+        : await ask(state, file, logLine);
       return (
         facts && {
           bytes: facts.bytes,
@@ -102,7 +103,8 @@ async function open(
         }
       );
     },
-    fetch: async (file, say) => (await exists(join(folder, file))) || fetchInto(state, file, say),
+    fetch: async (file, logLine) =>
+      (await exists(join(folder, file))) || fetchInto(state, file, logLine),
     refuseMissing: (files, problem) => refuseMissing(state, files, problem),
   };
 }
@@ -114,7 +116,7 @@ async function open(
 async function resolveCommit(
   state: State,
   firstFile: string,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<string | undefined> {
   const { settings, hub, cache, revision } = state;
   const last = await cache.lastCommit();
@@ -127,7 +129,7 @@ async function resolveCommit(
     firstFile === configFile ? await hasWeights(folder) : await exists(join(folder, firstFile));
   try {
     // Nobody should wait for an overloaded hub to confirm what is on disk.
-    const answer = await askMetadata(hub, revision, firstFile, canServe ? undefined : say);
+    const answer = await askMetadata(hub, revision, firstFile, canServe ? undefined : logLine);
     if (
       answer.status !== 'found' &&
       answer.commit === undefined &&
@@ -139,15 +141,15 @@ async function resolveCommit(
     return answer.commit;
   } catch (error) {
     if (!canServe) throw error;
-    goOffline(state, error, folder, say);
+    goOffline(state, error, folder, logLine);
     return cached;
   }
 }
 
-function goOffline(state: State, error: unknown, folder: string, say: Logger): void {
+function goOffline(state: State, error: unknown, folder: string, logLine: LogLine): void {
   if (!(error instanceof LockstepError)) throw error;
   state.failure = error;
-  say(
+  logLine(
     `Using the cached copy in ${folder}; HF_HUB_OFFLINE=1 does so without asking. ${error.message}`,
     true,
   );
@@ -157,7 +159,7 @@ function goOffline(state: State, error: unknown, folder: string, say: Logger): v
  * Asks the hub for the metadata of a file that is not cached; undefined if it has none, or is not
  * asked.
  */
-async function ask(state: State, file: string, say: Logger): Promise<Metadata | undefined> {
+async function ask(state: State, file: string, logLine: LogLine): Promise<Metadata | undefined> {
   const { settings, hub, cache, revision, commit, answers, failure } = state;
   if (
     settings.isOffline ||
@@ -167,11 +169,11 @@ async function ask(state: State, file: string, say: Logger): Promise<Metadata | 
     return undefined;
   let answer = answers.get(file);
   try {
-    answer ??= await askMetadata(hub, commit ?? revision, file, say);
+    answer ??= await askMetadata(hub, commit ?? revision, file, logLine);
   } catch (error) {
     // A model whose weights are cached does without the optional files that are not.
     if (file.endsWith('.safetensors') || !(await hasWeights(cache.folderOf(commit)))) throw error;
-    goOffline(state, error, cache.folderOf(commit), say);
+    goOffline(state, error, cache.folderOf(commit), logLine);
     return undefined;
   }
   answers.set(file, answer);
@@ -185,9 +187,9 @@ async function ask(state: State, file: string, say: Logger): Promise<Metadata | 
  * Fetches a file that is not in the model's folder, though its content may be cached. False if
  * there is no such file.
  */
-async function fetchInto(state: State, file: string, say: Logger): Promise<boolean> {
+async function fetchInto(state: State, file: string, logLine: LogLine): Promise<boolean> {
   const { hub, cache, revision, commit } = state;
-  const answer = await ask(state, file, say);
+  const answer = await ask(state, file, logLine);
   if (answer === undefined) return false;
   const path = join(cache.folderOf(commit), file);
   const hash = commit && answer.hash;
@@ -197,7 +199,7 @@ async function fetchInto(state: State, file: string, say: Logger): Promise<boole
     if (!(await exists(destination)))
       await download(
         { hub, revision: commit ?? revision, file, hash, bytes: answer.bytes, destination },
-        say,
+        logLine,
       );
     if (hash !== undefined) await cache.link(hash, path);
   } catch (error) {

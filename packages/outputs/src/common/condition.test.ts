@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { type ClassSpec, createLog, givenMnist, type Recipe } from '@lockstep/shared';
+import { type ClassSpec, createLogger, givenMnist, type Recipe } from '@lockstep/shared';
 import { readCondition } from './condition.ts';
 
-const log = createLog({ level: 'error' });
+const log = createLogger({ level: 'error' });
 const learned = (label: Partial<ClassSpec>): Recipe => {
   const given = givenMnist({ width: 8, guidance: 2, drawingSteps: 2, flip: true });
   return builtInRecipe('pictures', {

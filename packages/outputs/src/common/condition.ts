@@ -6,7 +6,7 @@ import {
   closestNames,
   conditionOf,
   LockstepError,
-  type Log,
+  type Logger,
   nameFirst,
   type Recipe,
   tokensOf,
@@ -24,7 +24,7 @@ export function readCondition(
     class: className,
     prompt,
   }: { readonly class?: string | undefined; readonly prompt?: string | undefined },
-  log: Log,
+  log: Logger,
 ): Wanted | undefined {
   const { classes: learned, captions } = conditionOf(recipe);
   // Data without classes counts as one class, which has no name.
@@ -54,7 +54,7 @@ export function readCondition(
  * Turns a --prompt into a caption's tokens. Warns of words that the model has not learned, and
  * throws `usage` if it has learned none.
  */
-function encodeCaption(prompt: string, captions: CaptionSpec, log: Log): readonly number[] {
+function encodeCaption(prompt: string, captions: CaptionSpec, log: Logger): readonly number[] {
   const words = wordsOf(prompt);
   const unknown = words.filter((word) => !captions.names.includes(word));
   const near = [

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PNG } from 'pngjs';
-import { encodeGrid, pictureShape } from './grid.ts';
+import { encodeGrid, imageShape } from './grid.ts';
 
 const options = { count: 3, shape: [2, 3], range: [-1, 1], columns: 2 } as const;
 const pictures = Float32Array.of(
@@ -122,11 +122,11 @@ test('a third dimension of three is red, green and blue', async () => {
 });
 
 test("pictures have the recipe's shape if it has colours, otherwise the data's", () => {
-  assert.deepEqual(pictureShape([784], [28, 28]), [28, 28]);
-  assert.deepEqual(pictureShape([14, 56], [28, 28]), [28, 28]);
-  assert.deepEqual(pictureShape([28, 28, 1], [28, 28]), [28, 28]);
-  assert.deepEqual(pictureShape([32, 16, 3], [32, 48]), [32, 16, 3]);
-  assert.deepEqual(pictureShape([1536], [32, 16, 3]), [32, 16, 3]);
+  assert.deepEqual(imageShape([784], [28, 28]), [28, 28]);
+  assert.deepEqual(imageShape([14, 56], [28, 28]), [28, 28]);
+  assert.deepEqual(imageShape([28, 28, 1], [28, 28]), [28, 28]);
+  assert.deepEqual(imageShape([32, 16, 3], [32, 48]), [32, 16, 3]);
+  assert.deepEqual(imageShape([1536], [32, 16, 3]), [32, 16, 3]);
 });
 
 test('the same pictures give the same bytes', async () => {
@@ -148,7 +148,7 @@ test('a large grid gives others their turn, and shows the same', async () => {
   clearInterval(counting);
   assert.ok(turns > 0);
   assert.deepEqual([width, height], [8 * 258 + 2, 8 * 258 + 2]);
-  // The last pixel of the last picture, and the first of the first.
+  // The last pixel of the last image, and the first of the first.
   assert.deepEqual(
     [at(2, 2), at(width - 3, height - 3)],
     [values[0]!, values.at(-1)!].map((value) => Math.round(((value + 1) / 2) * 255)),

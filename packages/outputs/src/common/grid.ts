@@ -1,24 +1,24 @@
 /**
  * Encodes images as one PNG: a grid on grey, with enlarged pixels. One build of zlib gives
- * equal bytes for equal pictures.
+ * equal bytes for equal images.
  */
 import { once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { elementCount } from '@lockstep/shared';
 import { PNG } from 'pngjs';
 
-/** Shape of a picture: height, width, and 3 for colours. */
-export type PictureShape = readonly [number, number] | readonly [number, number, 3];
+/** Shape of an image: height, width, and 3 for colours. */
+export type ImageShape = readonly [number, number] | readonly [number, number, 3];
 
 export interface GridOptions {
   readonly count: number;
-  readonly shape: PictureShape;
+  readonly shape: ImageShape;
   /** The pixel values of black and of white. Values outside are clamped, and NaN is black. */
   readonly range: readonly [number, number];
   readonly columns: number;
-  /** How many times each side of a picture is enlarged. Default 2. */
+  /** How many times each side of an image is enlarged. Default 2. */
   readonly scale?: number;
-  /** Width of the grey around each picture, in pixels. Default 2. */
+  /** Width of the grey around each image, in pixels. Default 2. */
   readonly gutter?: number;
 }
 
@@ -33,7 +33,7 @@ const encoding = {
   deflateStrategy: 0,
 } as const;
 /**
- * Size up to which a grid of pictures is drawn and compressed at once, which takes about ten
+ * Size up to which a grid of images is drawn and compressed at once, which takes about ten
  * milliseconds.
  */
 const smallBytes = 2 ** 19;
@@ -42,7 +42,7 @@ const smallBytes = 2 ** 19;
  * Returns the shape in which samples are drawn. If the recipe's is flat, such as [784], it is that
  * of the data, or else one row.
  */
-export function pictureShape(real: readonly number[], data: readonly number[]): PictureShape {
+export function imageShape(real: readonly number[], data: readonly number[]): ImageShape {
   return (
     asColourShape(real) ??
     asColourShape(data) ??
@@ -51,12 +51,12 @@ export function pictureShape(real: readonly number[], data: readonly number[]): 
   );
 }
 
-function asColourShape(shape: readonly number[]): PictureShape | undefined {
+function asColourShape(shape: readonly number[]): ImageShape | undefined {
   const [height, width, channels] = shape;
   return shape.length === 3 && channels === 3 ? [height!, width!, 3] : undefined;
 }
 
-function asGreyShape(shape: readonly number[]): PictureShape | undefined {
+function asGreyShape(shape: readonly number[]): ImageShape | undefined {
   const [height, width, channels = 1] = shape;
   return (shape.length === 2 || shape.length === 3) && channels === 1
     ? [height!, width!]
@@ -64,15 +64,15 @@ function asGreyShape(shape: readonly number[]): PictureShape | undefined {
 }
 
 /**
- * Encodes pictures, [count, ...shape]. Large grids are drawn in pieces and compressed on another
+ * Encodes images, [count, ...shape]. Large grids are drawn in pieces and compressed on another
  * thread, to free the event loop.
  */
-export async function encodeGrid(pictures: Float32Array, options: GridOptions): Promise<Buffer> {
+export async function encodeGrid(images: Float32Array, options: GridOptions): Promise<Buffer> {
   const { count, shape, columns, scale = 2, gutter = 2 } = options;
   const [height, width, channels = 1] = shape;
   const values = height * width * channels;
-  if (pictures.length !== count * values || count < 1 || columns < 1) {
-    throw new Error(`${pictures.length} values are not ${count} images of ${shape.join(' x ')}`);
+  if (images.length !== count * values || count < 1 || columns < 1) {
+    throw new Error(`${images.length} values are not ${count} images of ${shape.join(' x ')}`);
   }
   const rows = Math.ceil(count / columns);
   const colorType = colorTypes[channels];
@@ -90,7 +90,7 @@ export async function encodeGrid(pictures: Float32Array, options: GridOptions): 
     const left = gutter + (picture % columns) * (width * scale + gutter);
     const target = image.data.subarray((top * image.width + left) * channels);
     draw(
-      pictures.subarray(picture * values, (picture + 1) * values),
+      images.subarray(picture * values, (picture + 1) * values),
       { ...options, scale },
       target,
       image.width,
@@ -108,11 +108,11 @@ export async function encodeGrid(pictures: Float32Array, options: GridOptions): 
 }
 
 /**
- * Draws one picture into the pixels of a grid. `target` begins with the picture's first pixel, and
+ * Draws one image into the pixels of a grid. `target` begins with the image's first pixel, and
  * its rows are `stride` pixels apart.
  */
 function draw(
-  picture: Float32Array,
+  image: Float32Array,
   { shape, range, scale }: GridOptions & { scale: number },
   target: Uint8Array,
   stride: number,
@@ -123,7 +123,7 @@ function draw(
     for (let x = 0; x < width * scale; x += 1) {
       for (let channel = 0; channel < channels; channel += 1) {
         const value =
-          picture[(Math.floor(y / scale) * width + Math.floor(x / scale)) * channels + channel]!;
+          image[(Math.floor(y / scale) * width + Math.floor(x / scale)) * channels + channel]!;
         target[(y * stride + x) * channels + channel] = toPixelByte(
           (value - black) / (white - black),
         );

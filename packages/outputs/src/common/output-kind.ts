@@ -4,7 +4,7 @@
  */
 import type { ChatFacts, StoredData, PlanRequest, DatasetInfo } from '@lockstep/data';
 import type {
-  Log,
+  Logger,
   OptionTable,
   QualityScores,
   Recipe,
@@ -30,7 +30,7 @@ export interface OutputKind<
   readonly exampleFlags?: string;
   /** Whether a recipe generates this kind. */
   matches(recipe: Recipe): boolean;
-  createPreviewer(run: RunDescription, log: Log): Promise<Previewer>;
+  createPreviewer(run: RunDescription, log: Logger): Promise<Previewer>;
   /** Plans `coordinator sample`. Throws `usage` for flags that do not apply, another kind's too. */
   planSamples(context: CommandContext, flags: TypedFlags<SampleTable>): Promise<SamplingPlan>;
   /** Computes the scores of `coordinator evaluate`. Throws `usage` as `planSamples` does. */
@@ -71,7 +71,7 @@ export interface CommandContext {
   readonly model: TrainedModel;
   /** `--seed`, or its default. */
   readonly seed: number;
-  readonly log: Log;
+  readonly log: Logger;
   /** Writes to standard output, for a kind with `printsSamples`. */
   print(text: string): void;
   /** Reads another run, such as a classifier that scores this one. */

@@ -17,7 +17,7 @@ export interface Score {
 export const scoreTitle = ({ name, label }: Pick<Score, 'name' | 'label'>): string =>
   label === undefined ? name : `${name} (${label})`;
 
-export interface ReportPicture {
+export interface ReportImage {
   readonly title: string;
   readonly caption: string;
   readonly png: Buffer;
@@ -31,7 +31,7 @@ export interface ReportPage {
   readonly sections?: readonly string[];
   readonly facts: readonly (readonly [string, string])[];
   readonly scores: readonly Score[];
-  readonly pictures: readonly ReportPicture[];
+  readonly pictures: readonly ReportImage[];
 }
 
 const style = `

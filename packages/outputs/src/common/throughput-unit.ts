@@ -2,7 +2,7 @@
  * The unit in which the speed of a recipe is shown. Public fields that are called `images` count
  * samples, whatever the unit.
  */
-import { elementCount, pictureInput, type Recipe, textGenerator } from '@lockstep/shared';
+import { elementCount, imageInput, type Recipe, textGenerator } from '@lockstep/shared';
 
 export interface ThroughputUnit {
   readonly unit: 'images' | 'tokens' | 'samples';
@@ -17,9 +17,9 @@ export function throughputUnit(recipe: Pick<Recipe, 'data' | 'real' | 'generate'
       unit: 'tokens',
       perSample: Math.min(text.context, elementCount(recipe.data![text.continues]!.shape)),
     };
-  const picture = pictureInput(recipe as Recipe);
+  const image = imageInput(recipe as Recipe);
   return {
-    unit: picture === undefined || picture.spec.medium !== undefined ? 'samples' : 'images',
+    unit: image === undefined || image.spec.medium !== undefined ? 'samples' : 'images',
     perSample: 1,
   };
 }

@@ -1,15 +1,15 @@
 /**
- * Scores in the features of a classifier that Lockstep has trained, which describes pictures of the
+ * Scores in the features of a classifier that Lockstep has trained, which describes images of the
  * model and of the data.
  */
 import {
   dataInputs,
   elementCount,
   LockstepError,
-  type Log,
-  maximumPictures,
+  type Logger,
+  maximumImages,
 } from '@lockstep/shared';
-import type { PictureShape } from '../common/grid.ts';
+import type { ImageShape } from '../common/grid.ts';
 import type { CommandContext, TrainedModel } from '../common/output-kind.ts';
 import type { Score } from '../common/report.ts';
 import { classShares, inceptionScore } from '../scores/classes.ts';
@@ -40,10 +40,10 @@ export const sources = {
   inception: 'Salimans et al. 2016, Improved Techniques for Training GANs, section 4',
 } as const;
 
-/** Reads the run of --classifier. Throws `usage` if it does not classify pictures of this size. */
+/** Reads the run of --classifier. Throws `usage` if it does not classify images of this size. */
 export async function readClassifier(
   runDir: string,
-  shape: PictureShape,
+  shape: ImageShape,
   { openModel }: CommandContext,
 ): Promise<TrainedModel> {
   const classifier = await openModel(runDir);
@@ -64,11 +64,11 @@ export async function readClassifier(
   return classifier;
 }
 
-/** Scores the model's pictures with a trained classifier. */
+/** Scores the model's images with a trained classifier. */
 export async function classifierScores(
   classifier: TrainedModel,
   { samples, test, training: allTraining }: Required<ImageSets>,
-  log: Log,
+  log: Logger,
 ): Promise<{ readonly facts: ClassifierFacts; readonly scores: readonly Score[] }> {
   const describe = classifier.recipe.describe!;
   const pixels = samples.width;
@@ -76,8 +76,8 @@ export async function classifierScores(
     const width = describe.features + describe.classes;
     const bytes = Buffer.concat(sets.map(({ values }) => toBytes(values)));
     const described = new Float32Array((bytes.length / pixels) * width);
-    for (let start = 0; start * pixels < bytes.length; start += maximumPictures) {
-      const part = bytes.subarray(start * pixels, (start + maximumPictures) * pixels);
+    for (let start = 0; start * pixels < bytes.length; start += maximumImages) {
+      const part = bytes.subarray(start * pixels, (start + maximumImages) * pixels);
       const input = { call: 'describe', samples: part } as const;
       const { values } = await classifier.generate({ count: part.length / pixels, input });
       described.set(values, start * width);
@@ -109,7 +109,7 @@ export async function classifierScores(
 
 /**
  * Converts pixels from [0, 1] to bytes, as evaluations with Inception's features do by reading
- * picture files.
+ * image files.
  */
 export function toBytes(values: Float32Array): Uint8Array {
   const bytes = new Uint8Array(values.length);

@@ -1,5 +1,5 @@
 /** `coordinator sample --from`: variations of an image, and inpainting. */
-import { readPicture, readPictureSize } from '@lockstep/data';
+import { readPicture, readImageSize } from '@lockstep/data';
 import { LockstepError } from '@lockstep/shared';
 import { slugifyStem } from '../common/file-names.ts';
 import { defaultStrength, type editingFlags } from '../common/flags.ts';
@@ -69,8 +69,8 @@ async function checkProportions(
   mask: string,
   model: { readonly width: number; readonly height: number },
 ): Promise<void> {
-  const image = await readPictureSize(from);
-  const marks = await readPictureSize(mask);
+  const image = await readImageSize(from);
+  const marks = await readImageSize(mask);
   if (marks.width === model.width && marks.height === model.height) return;
   // Scaling rounds a side to whole pixels.
   const tolerance = Math.max(image.width, image.height, marks.width, marks.height);

@@ -6,8 +6,8 @@ import {
   gridColumns,
   littleEndianBytes,
   LockstepError,
-  type Log,
-  pictureInput,
+  type Logger,
+  imageInput,
   sha256InPieces,
 } from '@lockstep/shared';
 import { describeModel, type ModelDescription } from '../common/describe-model.ts';
@@ -20,7 +20,7 @@ import type {
   TrainedModel,
   TypedFlags,
 } from '../common/output-kind.ts';
-import { type ReportPicture, type Score, scoreTitle } from '../common/report.ts';
+import { type ReportImage, type Score, scoreTitle } from '../common/report.ts';
 import { asRows, type Rows } from '../scores/distances.ts';
 import { type ClassifierFacts, classifierScores, readClassifier } from './classifier-scores.ts';
 import { defaultFeatures, evaluateFlags } from './flags.ts';
@@ -113,11 +113,11 @@ function formatScore({ value, standardError, unit, ...score }: Score): string {
 /** Scales the pixels of generated images to [0, 1]. */
 function normalizePixels(
   { range: [low, high], count }: ImageLayout,
-  { values: pictures }: GenerateResult,
+  { values: images }: GenerateResult,
 ): Rows {
   return asRows(
-    pictures.map((value) => (value - low) / (high - low)),
-    pictures.length / count,
+    images.map((value) => (value - low) / (high - low)),
+    images.length / count,
   );
 }
 
@@ -164,7 +164,7 @@ async function readRealImages(
   needsTest: boolean,
 ): Promise<RealImages> {
   const { recipe, dataset, dataRequest: request } = model;
-  const input = pictureInput(recipe)!;
+  const input = imageInput(recipe)!;
   const field = fieldOf(input, dataset)!;
   const open = (split: 'train' | 'test'): Promise<Dataset> => loadDataset({ ...request, split });
   const heldOut = await open('test').catch((error: unknown) =>
@@ -181,7 +181,7 @@ function withoutTestSplit(
   error: unknown,
   { dataRequest }: TrainedModel,
   isNeeded: boolean,
-  log: Log,
+  log: Logger,
 ): undefined {
   if (!(error instanceof LockstepError) || dataRequest.holdOut !== undefined) throw error;
   const sentence = `${error.message} A run keeps the samples that it began with, so --hold-out takes a new one.`;
@@ -189,7 +189,7 @@ function withoutTestSplit(
   log.info(`${sentence} The scores that need a test split are left out.`);
 }
 
-/** Reads the first pictures of a data set, which it closes, and scales their pixels to [0, 1]. */
+/** Reads the first images of a data set, which it closes, and scales their pixels to [0, 1]. */
 function readPixels(
   dataset: Dataset,
   split: string,
@@ -245,8 +245,8 @@ function listFacts({ classifier, ...facts }: EvaluationFacts): (readonly [string
 async function drawInterpolations(
   { model, seed }: CommandContext,
   { shape, range, gridCount: count }: ImageLayout,
-): Promise<ReportPicture> {
-  const { values: pictures } = await model.generate({
+): Promise<ReportImage> {
+  const { values: images } = await model.generate({
     count,
     sampleSeed: seed,
     interpolates: true,
@@ -255,22 +255,22 @@ async function drawInterpolations(
     title: 'Interpolations in latent space',
     caption:
       'Each row goes from one point of the latent space to another in equal steps. Images that change little by little show that the model has learned more than single images.',
-    png: await encodeGrid(pictures, { count, shape, range, columns: gridColumns }),
+    png: await encodeGrid(images, { count, shape, range, columns: gridColumns }),
   };
 }
 
 const reportColumns = 16;
-const reportPictures = 128;
+const reportImages = 128;
 
 async function drawSamples(
   { shape, range, count: all }: ImageLayout,
-  { values: pictures }: GenerateResult,
+  { values: images }: GenerateResult,
   { samples, training }: ImageSets,
   neighbours: PixelScores['neighbours'],
-): Promise<ReportPicture[]> {
+): Promise<ReportImage[]> {
   const { width } = samples;
-  const count = Math.min(reportPictures, all);
-  const grid = await encodeGrid(pictures.subarray(0, count * width), {
+  const count = Math.min(reportImages, all);
+  const grid = await encodeGrid(images.subarray(0, count * width), {
     count,
     shape,
     range,

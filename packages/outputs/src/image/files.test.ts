@@ -5,9 +5,9 @@ import { imageFiles } from './files.ts';
 
 test('the file of a sample has the pixels that the model made, and no others', async () => {
   const levels = Array.from({ length: 2 * 2 * 3 * 3 }, (_, index) => index * 7);
-  const pictures = Float32Array.from(levels, (level) => level / 127.5 - 1);
+  const images = Float32Array.from(levels, (level) => level / 127.5 - 1);
   const files = new Map<string, string | Uint8Array>();
-  for await (const [name, content] of imageFiles(pictures, {
+  for await (const [name, content] of imageFiles(images, {
     count: 2,
     shape: [2, 3, 3],
     range: [-1, 1],

@@ -7,21 +7,21 @@ import type { ImageLayout } from './layout.ts';
 
 /** Yields a PNG of each image as the model made it, a grid of all, and their values for NumPy. */
 export async function* imageFiles(
-  pictures: Float32Array,
+  images: Float32Array,
   { count, shape, range, gridCount }: ImageLayout,
 ): OutputFiles {
-  const length = pictures.length / count;
+  const length = images.length / count;
   for (let index = 0; index < count; index += 1) {
-    const picture = pictures.subarray(index * length, (index + 1) * length);
+    const image = images.subarray(index * length, (index + 1) * length);
     yield [
       `${padIndex(index, count)}.png`,
-      await encodeGrid(picture, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
+      await encodeGrid(image, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
     ];
   }
   // The grid is as wide as the run's previews, if the images fit into one.
   const columns = count <= gridCount ? gridColumns : Math.ceil(Math.sqrt(count));
-  yield ['all.png', await encodeGrid(pictures, { count, shape, range, columns })];
-  yield ['samples.npy', encodeNpy(pictures, [count, ...shape])];
+  yield ['all.png', await encodeGrid(images, { count, shape, range, columns })];
+  yield ['samples.npy', encodeNpy(images, [count, ...shape])];
 }
 
 /**

@@ -1,11 +1,11 @@
 import { fieldOf } from '@lockstep/data';
-import { elementCount, gridPictures, pictureInput } from '@lockstep/shared';
-import { type PictureShape, pictureShape } from '../common/grid.ts';
+import { elementCount, gridPictures, imageInput } from '@lockstep/shared';
+import { type ImageShape, imageShape } from '../common/grid.ts';
 import type { RunDescription } from '../common/output-kind.ts';
 
 export interface ImageLayout {
   readonly count: number;
-  readonly shape: PictureShape;
+  readonly shape: ImageShape;
   /** The values of black and of white pixels. */
   readonly range: readonly [number, number];
   /** The number of images in the run's previews. */
@@ -17,19 +17,19 @@ export function imageLayout(
   { recipe, dataset }: Pick<RunDescription, 'recipe' | 'dataset'>,
   count: number,
 ): ImageLayout {
-  const input = pictureInput(recipe)!;
+  const input = imageInput(recipe)!;
   const { shape, range } = input.spec;
   const field = fieldOf(input, dataset);
   const isSame = field !== undefined && elementCount(field.shape) === elementCount(shape);
   return {
     count,
-    shape: pictureShape(shape, isSame ? field.shape : guessSquare(shape)),
+    shape: imageShape(shape, isSame ? field.shape : guessSquare(shape)),
     range,
     gridCount: gridPictures(recipe),
   };
 }
 
-/** Guesses height and width of flat pictures, such as [784], whose data is gone: a square. */
+/** Guesses height and width of flat images, such as [784], whose data is gone: a square. */
 export function guessSquare(shape: readonly number[]): readonly number[] {
   const side = Math.sqrt(elementCount(shape));
   return shape.length === 1 && Number.isInteger(side) ? [side, side] : shape;

@@ -1,11 +1,11 @@
-/** Scores that compare the pixels of a model's pictures with those of its data. */
-import type { Log } from '@lockstep/shared';
+/** Scores that compare the pixels of a model's images with those of its data. */
+import type { Logger } from '@lockstep/shared';
 import { type Rows, asRows } from '../scores/distances.ts';
 import { nearest, shareCloserToTraining } from '../scores/neighbours.ts';
 import { parzenScore } from '../scores/parzen.ts';
 import { meanPairwiseSsim, ssimWindow } from '../scores/ssim.ts';
 import type { Score } from '../common/report.ts';
-import type { PictureShape } from '../common/grid.ts';
+import type { ImageShape } from '../common/grid.ts';
 
 export interface PixelScores {
   readonly scores: readonly Score[];
@@ -13,25 +13,25 @@ export interface PixelScores {
   readonly neighbours: readonly { sample: number; training: number; distance: number }[];
 }
 
-/** Pictures to compare, with pixels in [0, 1]. */
+/** Images to compare, with pixels in [0, 1]. */
 export interface ImageSets {
-  /** Pictures that the model drew. */
+  /** Images that the model drew. */
   readonly samples: Rows;
   readonly training: Rows;
   /** Absent if the data has no test split. */
   readonly test?: Rows;
-  readonly shape: PictureShape;
+  readonly shape: ImageShape;
 }
 
-/** Number of training pictures, the last ones, that choose the width of the Parzen window. */
+/** Number of training images, the last ones, that choose the width of the Parzen window. */
 const validationRows = 1000;
-/** Number of the model's pictures that are compared with each training picture. */
+/** Number of the model's images that are compared with each training image. */
 const comparedRows = 200;
 const neighboursShown = 32;
 
 export async function pixelScores(
   { samples, training, test, shape }: ImageSets,
-  log: Log,
+  log: Logger,
 ): Promise<PixelScores> {
   const scores = test === undefined ? [] : await heldOutScores(samples, training, test, log);
   log.info(
@@ -63,7 +63,7 @@ async function heldOutScores(
   samples: Rows,
   training: Rows,
   test: Rows,
-  log: Log,
+  log: Logger,
 ): Promise<Score[]> {
   log.info(`Parzen window: ${samples.count} images and ${test.count} of the test split.`);
   const validation = asRows(

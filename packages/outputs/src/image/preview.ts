@@ -1,14 +1,14 @@
 import { fieldOf } from '@lockstep/data';
-import { gridColumns, gridPictures, type Log, pictureInput } from '@lockstep/shared';
-import { encodeGrid, pictureShape } from '../common/grid.ts';
+import { gridColumns, gridPictures, type Logger, imageInput } from '@lockstep/shared';
+import { encodeGrid, imageShape } from '../common/grid.ts';
 import type { Previewer, RunDescription } from '../common/output-kind.ts';
 import { createCopyCheck } from '../scores/copy-check.ts';
 
 /** Previews images as a grid, with a row for each class or caption. */
-export function createImagePreviewer(run: RunDescription, log: Log): Previewer {
-  const input = pictureInput(run.recipe)!;
+export function createImagePreviewer(run: RunDescription, log: Logger): Previewer {
+  const input = imageInput(run.recipe)!;
   const count = gridPictures(run.recipe);
-  const shape = pictureShape(
+  const shape = imageShape(
     input.spec.shape,
     fieldOf(input, run.dataset)?.shape ?? input.spec.shape,
   );

@@ -13,7 +13,7 @@ import {
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
-import { pictureShape } from '../common/grid.ts';
+import { imageShape } from '../common/grid.ts';
 import { digitWeights } from './digit-weights.ts';
 import { guessSquare } from './layout.ts';
 
@@ -42,7 +42,7 @@ export function createQualityFeatures(
   dataShape: readonly number[] = shape,
 ): (images: Tensor) => Tensor {
   const stored = elementCount(dataShape) === elementCount(shape) ? dataShape : shape;
-  const [height, width, channels = 1] = pictureShape(shape, guessSquare(stored));
+  const [height, width, channels = 1] = imageShape(shape, guessSquare(stored));
   const hasSize = height === side && width === side;
   const layers = kernelShapes(channels).map(hasSize && channels === 1 ? trainedLayer : randomLayer);
   const resize = (images: Tensor4D): Tensor4D => {

@@ -10,9 +10,15 @@ import {
   resnetBase,
   resnetFeatures,
 } from '@lockstep/models';
-import { type BackendChoice, type Base, type Log, type Tensor4D, type Tf } from '@lockstep/shared';
+import {
+  type BackendChoice,
+  type Base,
+  type Logger,
+  type Tensor4D,
+  type Tf,
+} from '@lockstep/shared';
 import { loadTensorFlow } from '@lockstep/tensorflow';
-import type { PictureShape } from '../common/grid.ts';
+import type { ImageShape } from '../common/grid.ts';
 import type { Score } from '../common/report.ts';
 import { type Rows, asRows } from '../scores/distances.ts';
 import { wideFrechetDistance } from '../scores/frechet.ts';
@@ -46,7 +52,7 @@ const batchSize = 20;
 /**
  * Finds or downloads a ResNet. Throws `init-invalid` if it is none, or the error of the download.
  */
-export async function readResNet(place: string, log: Log): Promise<ResNet> {
+export async function readResNet(place: string, log: Logger): Promise<ResNet> {
   const base = await describeBase(place, (sentence) => log.info(sentence));
   return {
     facts: { source: base.source ?? place, sha256: base.sha256 },
@@ -62,7 +68,7 @@ export async function resnetScores(
   { facts, weights }: ResNet,
   compared: ImageSets,
   backend: BackendChoice,
-  log: Log,
+  log: Logger,
 ): Promise<Score[]> {
   const samples = firstRows(compared.samples, mostFeatureImages);
   const training = evenlySpaced(compared.training, mostFeatureImages);
@@ -120,7 +126,7 @@ async function computeFeatures(
   tf: Tf,
   resnet: Base,
   { values, count, width }: Rows,
-  [rows, columns]: PictureShape,
+  [rows, columns]: ImageShape,
 ): Promise<Rows> {
   const parts: Float32Array[] = [];
   for (let start = 0; start < count; start += batchSize) {

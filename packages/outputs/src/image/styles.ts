@@ -45,7 +45,7 @@ export interface StylePlan {
   readonly count: number | undefined;
   /** The part of the directory's name that records these flags. */
   readonly suffix: string;
-  readonly files: (pictures: Float32Array, layout: ImageLayout) => OutputFiles;
+  readonly files: (images: Float32Array, layout: ImageLayout) => OutputFiles;
 }
 
 /** Returns undefined if none of these flags was typed. Throws `usage`. */
@@ -83,20 +83,20 @@ export function planStyles(
   };
 }
 
-async function* mixFiles(pictures: Float32Array, layout: ImageLayout): OutputFiles {
+async function* mixFiles(images: Float32Array, layout: ImageLayout): OutputFiles {
   const { count, shape, range } = layout;
   // The corner of the table is white.
-  pictures.fill(range[1], 0, pictures.length / count);
-  yield ['mix.png', await encodeGrid(pictures, { count, shape, range, columns: Math.sqrt(count) })];
+  images.fill(range[1], 0, images.length / count);
+  yield ['mix.png', await encodeGrid(images, { count, shape, range, columns: Math.sqrt(count) })];
 }
 
-async function* pathFiles(pictures: Float32Array, layout: ImageLayout): OutputFiles {
+async function* pathFiles(images: Float32Array, layout: ImageLayout): OutputFiles {
   const { count, shape, range } = layout;
   const frames: Buffer[] = [];
-  for (const frame of splitRows(pictures, count))
+  for (const frame of splitRows(images, count))
     frames.push(
       await encodeGrid(frame, { count: 1, shape, range, columns: 1, scale: 1, gutter: 0 }),
     );
   yield ['path.png', encodeAnimation(frames)];
-  yield* imageFiles(pictures, layout);
+  yield* imageFiles(images, layout);
 }

@@ -1,6 +1,12 @@
 /** Renders several samples of music, sound or video as one image, and as one file to play. */
 import type { Sample } from '@lockstep/data';
-import { gridColumns, gridPictures, type Log, type Recipe, textGenerator } from '@lockstep/shared';
+import {
+  gridColumns,
+  gridPictures,
+  type Logger,
+  type Recipe,
+  textGenerator,
+} from '@lockstep/shared';
 import { encodeGrid } from '../common/grid.ts';
 import type { Previewer, RunDescription } from '../common/output-kind.ts';
 import { createCopyCheck } from '../scores/copy-check.ts';
@@ -9,7 +15,11 @@ import type { MediaFile, RecipeMedia } from './media-output.ts';
 /** The number of token sequences in a preview. */
 const previewSequences = 4;
 
-export function createMediaPreviewer(run: RunDescription, media: RecipeMedia, log: Log): Previewer {
+export function createMediaPreviewer(
+  run: RunDescription,
+  media: RecipeMedia,
+  log: Logger,
+): Previewer {
   const request = previewRequest(run.recipe, media);
   return {
     title: 'Samples',

@@ -3,7 +3,7 @@ import { type Sample, type Start, UnusableSource } from '@lockstep/data';
 import {
   gridPictures,
   LockstepError,
-  type Log,
+  type Logger,
   maximumPrompt,
   type Recipe,
   textGenerator,
@@ -88,7 +88,7 @@ function explainUnchecked(error: unknown): string {
 async function readStart(
   { medium, format }: RecipeMedia,
   { from, mask, strength }: Flags,
-  log: Log,
+  log: Logger,
 ): Promise<Start | undefined> {
   if (from === undefined && (mask ?? strength) === undefined) return undefined;
   if (from === undefined)
@@ -159,7 +159,7 @@ function levelsRequest(
   recipe: Recipe,
   flags: Flags,
   start: Start | undefined,
-  log: Log,
+  log: Logger,
 ): MediaRequest {
   const pictureClass = readCondition(recipe, { class: flags.class }, log);
   // Without --class or --from, there are as many samples as in the run's previews.

@@ -2,11 +2,18 @@
  * A small synthesizer, since browsers do not play MIDI. It tells plucked from held notes, and three
  * kinds of drums: enough to judge a piece.
  */
-import { atUsualTempo, endOf, isPitched, type Note, type Piece, usualBpm } from '@lockstep/data';
+import {
+  atDefaultTempo,
+  endOf,
+  isPitched,
+  type Note,
+  type Piece,
+  defaultBpm,
+} from '@lockstep/data';
 import { portableCosSin } from '@lockstep/shared';
 
 export const sampleRate = 16_000;
-const samplesPerBeat = (60 * sampleRate) / usualBpm;
+const samplesPerBeat = (60 * sampleRate) / defaultBpm;
 /** Notes fade in and out, or they would click. */
 const attackSamples = 0.005 * sampleRate;
 const releaseSamples = 0.06 * sampleRate;
@@ -40,7 +47,7 @@ const wavesOf = (): Float32Array[] =>
 
 /** Plays the first `mostSeconds` of a piece, with its peak at 0.8. */
 export function synthesize(piece: Piece, mostSeconds: number): Float32Array {
-  const { notes } = atUsualTempo(piece);
+  const { notes } = atDefaultTempo(piece);
   const sound = new Float32Array(
     Math.round(Math.min(mostSeconds * sampleRate, endOf(notes) * samplesPerBeat + sampleRate / 4)),
   );

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { joinRows, pictureInput, printed, realRows, splitRows } from '@lockstep/shared';
+import { joinRows, imageInput, printed, realRows, splitRows } from '@lockstep/shared';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../../data/src/testing.ts';
 import { countCopies, createCopyCheck } from './copy-check.ts';
@@ -46,7 +46,7 @@ test('warns once, at the first grid with enough copies', async (t) => {
   for (const [step, levels] of grids.entries())
     await check(
       step,
-      joinRows(levels.map((level) => realRows(pictureInput(recipe)!.spec, grey(level)))),
+      joinRows(levels.map((level) => realRows(imageInput(recipe)!.spec, grey(level)))),
     );
   assert.equal(warnings.length, 1);
   assert.match(warnings[0]!, /begun to copy: 1 of the 4 images of step 1 /);

@@ -7,8 +7,8 @@ import { createSampleReader, type PlanRequest, loadDataset } from '@lockstep/dat
 import {
   createDistanceBlocks,
   joinRows,
-  type Log,
-  pictureInput,
+  type Logger,
+  imageInput,
   realRows,
   type Recipe,
   splitRows,
@@ -37,24 +37,24 @@ const blockRows = 32;
 /** Returns a previewer's `checkCopies`, for previews of so many images. It warns once at most. */
 export function createCopyCheck(
   { recipe, dataset, dataRequest: request }: RunDescription,
-  pictures: number,
-  log: Pick<Log, 'warn'>,
+  images: number,
+  log: Pick<Logger, 'warn'>,
 ): NonNullable<Previewer['checkCopies']> {
   let isDone = recipe.warnsOfCopies !== true || dataset.count > mostImages;
   let training: Promise<Float32Array[]> | undefined;
   const check = async (step: number, grid: Float32Array): Promise<void> => {
     if (isDone) return;
-    const generated = splitRows(grid, pictures).map((image) =>
-      makeThumbnail(image, pictureInput(recipe)!.spec.shape),
+    const generated = splitRows(grid, images).map((image) =>
+      makeThumbnail(image, imageInput(recipe)!.spec.shape),
     );
     const copies = await countCopies(
       generated,
       await (training ??= readThumbnails(recipe, request)),
     );
-    if (copies < warnedShare * pictures) return;
+    if (copies < warnedShare * images) return;
     isDone = true;
     log.warn(
-      `The model has begun to copy: ${copies} of the ${pictures} images of step ${step} are nearly the same as a training image. For images that are more its own, train on more images, or for fewer --steps.`,
+      `The model has begun to copy: ${copies} of the ${images} images of step ${step} are nearly the same as a training image. For images that are more its own, train on more images, or for fewer --steps.`,
     );
   };
   const giveUp = (error: Error): void => {
@@ -111,7 +111,7 @@ async function findNearest(
 }
 
 async function readThumbnails(recipe: Recipe, request: PlanRequest): Promise<Float32Array[]> {
-  const input = pictureInput(recipe)!;
+  const input = imageInput(recipe)!;
   const dataset = await loadDataset(request);
   try {
     const reader = createSampleReader([input], dataset);

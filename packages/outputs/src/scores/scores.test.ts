@@ -124,10 +124,10 @@ test('structural similarity is that of scikit-image', async () => {
     numbers(7, 6, 784).values.slice(index * 784, (index + 1) * 784),
   );
   const mixed = p0!.map((value, index) => value * 0.9 + p1![index]! * 0.1);
-  const pictures = [p0!, mixed, p2!, p2!.map((value) => value * 0.5), p4!, p5!];
+  const images = [p0!, mixed, p2!, p2!.map((value) => value * 0.5), p4!, p5!];
   for (const pair of [0, 1, 2])
-    close(ssim(pictures[2 * pair]!, pictures[2 * pair + 1]!, 28, 28), reference.ssim[pair]!);
-  const all = asRows(Float32Array.from(pictures.flatMap((picture) => [...picture])), 784);
+    close(ssim(images[2 * pair]!, images[2 * pair + 1]!, 28, 28), reference.ssim[pair]!);
+  const all = asRows(Float32Array.from(images.flatMap((image) => [...image])), 784);
   close(meanPairwiseSsim(all, 28, 28), reference.ssim.reduce((a, b) => a + b) / 3);
   close(ssim(p0!, p0!, 28, 28), 1);
 });

@@ -1,12 +1,12 @@
 /**
- * Structural similarity of two grey pictures: Wang, Bovik, Sheikh and Simoncelli 2004, "Image
+ * Structural similarity of two grey images: Wang, Bovik, Sheikh and Simoncelli 2004, "Image
  * quality assessment: from error visibility to structural similarity". One scale: standard
- * multi-scale SSIM needs pictures of at least 161 pixels a side.
+ * multi-scale SSIM needs images of at least 161 pixels a side.
  */
 import type { Rows } from './distances.ts';
 
 /**
- * Side of the window in which pictures are compared, in pixels. This and the other constants are
+ * Side of the window in which images are compared, in pixels. This and the other constants are
  * those of the paper.
  */
 export const ssimWindow = 11;
@@ -56,11 +56,10 @@ export function meanPairwiseSsim(
   width: number,
 ): number {
   const pairs = Math.floor(count / 2);
-  const picture = (index: number): Float32Array =>
-    values.subarray(index * size, (index + 1) * size);
+  const image = (index: number): Float32Array => values.subarray(index * size, (index + 1) * size);
   let sum = 0;
   for (let pair = 0; pair < pairs; pair += 1)
-    sum += ssim(picture(2 * pair), picture(2 * pair + 1), height, width);
+    sum += ssim(image(2 * pair), image(2 * pair + 1), height, width);
   return sum / pairs;
 }
 

@@ -1,6 +1,6 @@
 /** Rows of numbers, and synthetic tables. They are written as CSV, and drawn as a plot. */
 import { knownTableOf } from '@lockstep/data';
-import { gridPictures, type OptionTable, pictureGenerator, pictureInput } from '@lockstep/shared';
+import { gridPictures, type OptionTable, pictureGenerator, imageInput } from '@lockstep/shared';
 import { checkSampleFlags } from '../common/flags.ts';
 import type { OutputKind } from '../common/output-kind.ts';
 import { encodeRows } from './csv.ts';
@@ -14,7 +14,7 @@ export const table: OutputKind<OptionTable, typeof evaluateFlags> = {
   flags: { sample: {}, evaluate: evaluateFlags },
   matches: (recipe) =>
     pictureGenerator(recipe) !== undefined &&
-    (recipe.columns !== undefined || pictureInput(recipe) === undefined),
+    (recipe.columns !== undefined || imageInput(recipe) === undefined),
   async createPreviewer({ recipe, dataDecisions }) {
     const count = gridPictures(recipe);
     return {

@@ -328,12 +328,12 @@ function removeAll(path: string): Promise<void> {
 const waitsMs = [1000, 2000, 4000, 8000];
 
 /**
- * Repeats work on files a few times if it fails with `disk`: somebody may make room. `say` is
+ * Repeats work on files a few times if it fails with `disk`: somebody may make room. `logLine` is
  * called before each pause.
  */
 export async function persistently<T>(
   work: () => Promise<T>,
-  say: (sentence: string) => void,
+  logLine: (sentence: string) => void,
   clock: Clock = systemClock,
 ): Promise<T> {
   for (const waitMs of waitsMs) {
@@ -341,7 +341,7 @@ export async function persistently<T>(
       return await work();
     } catch (error) {
       if (!(error instanceof LockstepError) || error.code !== 'disk') throw error;
-      say(`${error.message} Trying again in ${waitMs / 1000} s.`);
+      logLine(`${error.message} Trying again in ${waitMs / 1000} s.`);
       await new Promise<void>((resolve) => clock.after(waitMs, resolve));
     }
   }

@@ -10,15 +10,15 @@ const clock = {
 };
 
 test('what a full disk refuses is tried again, and said each time', async () => {
-  const said: string[] = [];
+  const logged: string[] = [];
   let tries = 0;
   const work = async (): Promise<string> => {
     tries += 1;
     if (tries < 3) throw new LockstepError('disk', 'The disk is full.');
     return 'written';
   };
-  assert.equal(await persistently(work, (sentence) => said.push(sentence), clock), 'written');
-  assert.deepEqual(said, [
+  assert.equal(await persistently(work, (sentence) => logged.push(sentence), clock), 'written');
+  assert.deepEqual(logged, [
     'The disk is full. Trying again in 1 s.',
     'The disk is full. Trying again in 2 s.',
   ]);

@@ -1,6 +1,6 @@
 /**
  * An optimizer that also keeps the exponential moving average of the weights (Polyak & Juditsky
- * 1992; for the pictures of GANs: Yazıcı et al., "The unusual effectiveness of averaging in GAN
+ * 1992; for the images of GANs: Yazıcı et al., "The unusual effectiveness of averaging in GAN
  * training", ICLR 2019).
  *
  * Order of operations after every update, each one rounded to float32 (`f`):

@@ -9,9 +9,9 @@ const module = (path: string): string => JSON.stringify(new URL(path, import.met
 
 describe('standard output of a program', () => {
   const program = `
-    import { createLog } from ${module('./log.ts')};
+    import { createLogger } from ${module('./logger.ts')};
     import { runProgram } from ${module('./program.ts')};
-    const log = createLog({ level: 'info' });
+    const log = createLogger({ level: 'info' });
     await runProgram('test', async () => 0);
     process.stdin.once('data', async () => {
       for (let line = 0; line < 200; line += 1) {

@@ -22,7 +22,7 @@ export async function runProgram(
   record: (text: string) => void = () => {},
 ): Promise<number> {
   outliveOutput();
-  const say = (text: string): void => {
+  const logLine = (text: string): void => {
     process.stderr.write(text);
     record(text);
   };
@@ -34,10 +34,10 @@ export async function runProgram(
       const more = examined.includes(error.code)
         ? ` ${doctor()} says what this machine can train with.`
         : '';
-      say(`${name}: ${withManualPages(error.message)}${more}\n`);
+      logLine(`${name}: ${withManualPages(error.message)}${more}\n`);
       return error.exitCode;
     }
-    say(
+    logLine(
       `${name}: this is a bug in Lockstep; please report it with the lines below, and with what ${doctor()} prints.\n${stackOf(error)}\n`,
     );
     return internalErrorExitCode;

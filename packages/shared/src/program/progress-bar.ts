@@ -1,7 +1,7 @@
 /**
  * The progress of a download: a bar on a terminal, elsewhere a line in the log every few seconds.
  */
-import type { Logger } from './logger.ts';
+import type { LogLine } from './log-line.ts';
 
 export interface ProgressBar {
   /** `done` of `bytes` are on disk. */
@@ -21,7 +21,7 @@ const eraseLine = '\r\u001b[K';
  */
 export function createProgressBar(
   file: string,
-  say: Logger,
+  logLine: LogLine,
   isWanted = true,
   terminal: NodeJS.WriteStream = process.stderr,
 ): ProgressBar {
@@ -37,7 +37,7 @@ export function createProgressBar(
       if (nowMs - shownMs < (hasBar ? barEveryMs : lineEveryMs)) return;
       shownMs = nowMs;
       const text = progressText(done, bytes, ((done - first) * 1000) / (nowMs - startMs));
-      if (!hasBar) return say(`Fetching ${file}: ${text}`);
+      if (!hasBar) return logLine(`Fetching ${file}: ${text}`);
       const filled = Math.floor((barColumns * done) / (bytes ?? Infinity));
       terminal.write(
         eraseLine +

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import type { ErrorCode } from './errors.ts';
-import type { Log } from './log.ts';
+import type { Logger } from './logger.ts';
 import { system } from './system.ts';
 
 export interface Stop {
@@ -36,7 +36,7 @@ const copyWindowMs = 1000;
  * kills a process a few seconds after its console has closed, so there the program stops as after
  * SIGTERM, which Windows lacks.
  */
-export function stopSignals(log: Pick<Log, 'info' | 'warn'>): Promise<Stop> {
+export function stopSignals(log: Pick<Logger, 'info' | 'warn'>): Promise<Stop> {
   return new Promise((resolve) => {
     process.on('SIGHUP', () => {
       if (system.hasSignals)

@@ -13,7 +13,7 @@ export type Failure = Readonly<z.infer<typeof failure>>;
  * Reports a worker's last error to the coordinator that spawned it, if one did: the worker may fail
  * before it has sent a HELLO.
  */
-export async function tellParent(error: LockstepError): Promise<void> {
+export async function reportToParent(error: LockstepError): Promise<void> {
   if (!process.connected) return;
   const message: Failure = {
     ...toReason(error.structured),

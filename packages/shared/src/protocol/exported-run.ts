@@ -13,14 +13,14 @@ export interface ExportedRun {
    */
   readonly bases?: Readonly<Record<string, { readonly sha256: string; readonly from: string }>>;
   readonly step: number;
-  /** The run's random seed. With the number of a picture or text, it decides the noise. */
+  /** The run's random seed. With the number of an image or text, it decides the noise. */
   readonly seed: number;
   readonly weightsSha256: Readonly<Record<string, string>>;
   /** Path of each network's model.json: that of the average of its weights, if there is one. */
   readonly networks: Readonly<Record<string, string>>;
-  /** The format of the pictures that the recipe's `generate` draws, if it has it. */
+  /** The format of the images that the recipe's `generate` draws, if it has it. */
   readonly pictures?: {
-    /** Height and width of a picture; then 3 if it has colours. */
+    /** Height and width of an image; then 3 if it has colours. */
     readonly shape: readonly number[];
     /** The numbers that stand for black and for white. */
     readonly range: readonly [number, number];

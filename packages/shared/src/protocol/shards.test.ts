@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { builtInRecipe, recipeNames } from '../../../models/src/families/index.ts';
-import { shardSizes, shardStarts, usualShardCount } from './shards.ts';
+import { shardSizes, shardStarts, defaultShardCount } from './shards.ts';
 
 const cuts = fc.tuple(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 1, max: 200 }));
 
@@ -39,8 +39,8 @@ test('500 samples in 6 shards', () => {
 
 test('a run that does not say its shards has one for each 64 samples, from 4 to 64, and a sample for each', () => {
   const batches = [1, 3, 4, 64, 128, 256, 319, 320, 1024, 4096, 1e6];
-  assert.deepEqual(batches.map(usualShardCount), [1, 3, 4, 4, 4, 4, 4, 5, 16, 64, 64]);
+  assert.deepEqual(batches.map(defaultShardCount), [1, 3, 4, 4, 4, 4, 4, 5, 16, 64, 64]);
   // Recipes for differential privacy have large batches.
   for (const recipe of recipeNames.filter((name) => !['small-classifier', 'table'].includes(name)))
-    assert.equal(usualShardCount(builtInRecipe(recipe).batchSize), 4, recipe);
+    assert.equal(defaultShardCount(builtInRecipe(recipe).batchSize), 4, recipe);
 });

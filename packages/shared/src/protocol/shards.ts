@@ -5,17 +5,17 @@
 import { childrenOf, cover, shardsUnder, type TreeNode } from '../numbers/tensor/tree.ts';
 
 /** Samples in a shard, unless the run says otherwise: fewer do not keep a GPU busy. */
-export const usualShardSamples = 64;
+export const defaultShardSamples = 64;
 /**
  * Shards of a small batch, and of a recipe's batch for GPUs: each further one costs a single GPU
  * the launches of all its kernels.
  */
-export const fewestUsualShards = 4;
-const maxUsualShards = 64;
+export const minDefaultShards = 4;
+const maxDefaultShards = 64;
 
-export function usualShardCount(batchSize: number): number {
-  const full = Math.floor(batchSize / usualShardSamples);
-  return Math.min(batchSize, Math.max(fewestUsualShards, Math.min(maxUsualShards, full)));
+export function defaultShardCount(batchSize: number): number {
+  const full = Math.floor(batchSize / defaultShardSamples);
+  return Math.min(batchSize, Math.max(minDefaultShards, Math.min(maxDefaultShards, full)));
 }
 
 /** Samples in each shard: as equal as can be, the larger ones first. */

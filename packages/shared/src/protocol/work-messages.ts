@@ -1,5 +1,5 @@
 /**
- * WORK, START and RESULT: the messages of every training step. Evaluations and pictures are ordered
+ * WORK, START and RESULT: the messages of every training step. Evaluations and images are ordered
  * and answered with them, too.
  */
 import { z } from 'zod';
@@ -21,8 +21,8 @@ import {
 } from './message-fields.ts';
 import { maximumShards } from './run-settings.ts';
 
-/** Most pictures in one answer: half a gigabyte with the largest pictures in use. */
-export const maximumPictures = 2 ** 16;
+/** Most images in one answer: half a gigabyte with the largest images in use. */
+export const maximumImages = 2 ** 16;
 /** Most tokens of one generated text. */
 export const maximumWritten = 2 ** 16;
 
@@ -87,22 +87,22 @@ export const work = z.object({
   shards: listOf(count, maximumShards),
   /** The number of samples in the batch of a `gradient`, if it is not the run's batch size. */
   batchSize: whole.max(2 ** 21).exactOptional(),
-  /** How many pictures to draw, texts to write or samples to describe, for `generate`. */
-  pictures: count.max(maximumPictures),
+  /** How many images to draw, texts to write or samples to describe, for `generate`. */
+  pictures: count.max(maximumImages),
   /** The samples of the data's split that the shards are cut from, for `evaluate`. */
   rows: z
     .object({ start: count, count: whole.max(2 ** 20) })
     .readonly()
     .exactOptional(),
-  /** Number of a set of pictures, for `generate`: each set has noise of its own. Absent: 0. */
+  /** Number of a set of images, for `generate`: each set has noise of its own. Absent: 0. */
   pictureSet: count.exactOptional(),
   /**
-   * For the task `generate`: the class of all pictures, or the words of their caption. Absent: each
+   * For the task `generate`: the class of all images, or the words of their caption. Absent: each
    * row of a grid has its own.
    */
   pictureClass: z.union([count, listOf(count, mostWords)]).exactOptional(),
   /**
-   * Whether the pictures in each row of a grid change gradually from the first to the last, for
+   * Whether the images in each row of a grid change gradually from the first to the last, for
    * `generate`.
    */
   interpolates: flag,
@@ -203,7 +203,7 @@ export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
 
 /**
  * RESULT, a worker's answer to WORK. The payload of a `gradient` holds one sum of gradients for
- * each of `nodes`; of a `generate`, the pictures; of an `evaluate`, nothing, or for `quality` the
+ * each of `nodes`; of a `generate`, the images; of an `evaluate`, nothing, or for `quality` the
  * features of each of `outcomes`. That of a `return` is empty: it follows the last MODEL.
  */
 export const result = z.object({

@@ -27,18 +27,18 @@ export const augmentationDice = augmentationNoiseSize;
  */
 export function augment(
   tf: Tf,
-  pictures: Tensor,
+  images: Tensor,
   dice: Tensor,
   { flip = false, shift = 0, zoom = 0, colour = 0 }: Augmentation,
   [black, white]: readonly [number, number] = [0, 1],
 ): Tensor {
-  const [count, height, width, channels] = pictures.shape as [number, number, number, number];
+  const [count, height, width, channels] = images.shape as [number, number, number, number];
   /**
    * One of the random numbers `dice` of each image, scaled to the range from -1 to 1: [n, 1, 1].
    */
   const die = (index: number): Tensor =>
     tf.reshape(tf.sub(tf.mul(tf.slice(dice, [0, index], [-1, 1]), 2), 1), [-1, 1, 1]);
-  let changed = pictures;
+  let changed = images;
   if (flip || shift > 0 || zoom > 0) {
     const scale = tf.add(tf.mul(die(3), zoom), 1);
     const mirrored = flip

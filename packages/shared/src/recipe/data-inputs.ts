@@ -47,9 +47,7 @@ export function dataInputsOf(recipe: Recipe, { inputs }: Pick<Phase, 'inputs'>):
 }
 
 /** The field of images that a recipe reads: `real`, or the first field with a range. */
-export function pictureInput(
-  recipe: Recipe,
-): (DataInput & { readonly spec: RealSpec }) | undefined {
+export function imageInput(recipe: Recipe): (DataInput & { readonly spec: RealSpec }) | undefined {
   return dataInputs(recipe).find(
     (input): input is DataInput & { readonly spec: RealSpec } => 'range' in input.spec,
   );
@@ -62,7 +60,7 @@ export function pictureInput(
 export function sampleInput(recipe: Recipe): Pick<DataInput, 'name' | 'spec'> | undefined {
   if (recipe.columns !== undefined)
     return { name: 'row', spec: { shape: [recipe.columns.length], dtype: 'float32' } };
-  return pictureInput(recipe) ?? dataInputs(recipe).find(({ dtype }) => dtype === 'float32');
+  return imageInput(recipe) ?? dataInputs(recipe).find(({ dtype }) => dtype === 'float32');
 }
 
 /** The bytes of one field among the samples of a WORK message. */

@@ -2,7 +2,7 @@
  * The evaluation `quality`, which any recipe that generates images can have without declaring it.
  * For each of some training images, a worker generates one, and returns the features of both.
  */
-import { pictureInput } from './data-inputs.ts';
+import { imageInput } from './data-inputs.ts';
 import { judgedMetric } from './metric-order.ts';
 import { type EvaluationSpec, pictureGenerator, type Recipe } from './recipe.ts';
 
@@ -18,7 +18,7 @@ export const mostQualityImages = 50_000;
 
 /** Whether a recipe generates images, and has left the name of this evaluation free. */
 export function canScoreQuality(recipe: Recipe): boolean {
-  const input = pictureInput(recipe);
+  const input = imageInput(recipe);
   return (
     pictureGenerator(recipe) !== undefined &&
     input !== undefined &&
@@ -37,7 +37,7 @@ export function qualityIndex({ evaluations = [] }: Pick<Recipe, 'evaluations'>):
 export function qualityInputs(recipe: Recipe): Pick<EvaluationSpec, 'inputs'> {
   const { conditionedOn, inputs } = recipe;
   const condition = conditionedOn === undefined ? [] : [conditionedOn];
-  return { inputs: [pictureInput(recipe)!.name, ...condition, ...Object.keys(inputs)] };
+  return { inputs: [imageInput(recipe)!.name, ...condition, ...Object.keys(inputs)] };
 }
 
 /** The name of an evaluation of a run, by its index. */

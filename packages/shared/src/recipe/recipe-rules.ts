@@ -7,7 +7,7 @@ import { fewestQualityImages, mostQualityImages } from './quality.ts';
 import { LockstepError } from '../program/errors.ts';
 import { maximumBases } from './base.ts';
 import { mostWords } from './captions.ts';
-import { maximumStandardized, pictureInput, realName, sampleInput } from './data-inputs.ts';
+import { maximumStandardized, imageInput, realName, sampleInput } from './data-inputs.ts';
 import { optimizer } from './optimizers.ts';
 import { type RecipeArguments, type Recipe, stepName, textGenerator } from './recipe.ts';
 
@@ -459,13 +459,10 @@ function checkImageFields(recipe: Fields, fail: (field: string, problem: string)
     if (
       recipe[field] &&
       (typeof recipe.generate !== 'function' ||
-        pictureInput(recipe as unknown as Recipe) === undefined)
+        imageInput(recipe as unknown as Recipe) === undefined)
     )
       fail(field, 'is for recipes that generate images');
-  if (
-    recipe.edit !== undefined &&
-    pictureInput(recipe as unknown as Recipe)!.spec.shape.length !== 3
-  )
+  if (recipe.edit !== undefined && imageInput(recipe as unknown as Recipe)!.spec.shape.length !== 3)
     fail('edit', 'needs images of the shape [height, width, channels]');
   for (const input of recipe.styles?.inputs ?? [])
     if (!Object.hasOwn(recipe.inputs, input))

@@ -16,7 +16,7 @@ const tileGradient: GradientOf =
   });
 
 /**
- * Gradient of enlarging pictures by whole factors (`upSampling2d`). TensorFlow's own does not
+ * Gradient of enlarging images by whole factors (`upSampling2d`). TensorFlow's own does not
  * repeat its bits on GPUs.
  */
 const resizeGradient: GradientOf = (tf, stock) => (dy, saved, attributes) => {

@@ -5,11 +5,11 @@ import { useArithmetic } from './use-arithmetic.ts';
 
 test('a program gets a tf with which model.fit trains convolutions', async () => {
   const tf = await loadTensorFlow({ backend: 'wasm' });
-  const pictures = tf.tensor4d(
+  const images = tf.tensor4d(
     Float32Array.from({ length: 64 * 36 }, (_, index) => Math.sin(index * index)),
     [64, 6, 6, 1],
   );
-  const brightness = pictures.mean([1, 2, 3]).greater(0).toFloat();
+  const brightness = images.mean([1, 2, 3]).greater(0).toFloat();
   const model = tf.sequential({
     layers: [
       tf.layers.conv2d({ filters: 8, kernelSize: 3, activation: 'relu', inputShape: [6, 6, 1] }),
@@ -22,7 +22,7 @@ test('a program gets a tf with which model.fit trains convolutions', async () =>
     loss: 'binaryCrossentropy',
     metrics: ['accuracy'],
   });
-  const { history } = await model.fit(pictures, brightness, {
+  const { history } = await model.fit(images, brightness, {
     batchSize: 32,
     epochs: 15,
     verbose: 0,

@@ -19,7 +19,7 @@ export interface Trial {
 }
 
 const child = fileURLToPath(new URL(`train-one-step${extname(import.meta.url)}`, import.meta.url));
-const usualMinutes = 5;
+const defaultMinutes = 5;
 const compilingMinutes = 60;
 /** Windows' exit code for what is SIGILL elsewhere. */
 const STATUS_ILLEGAL_INSTRUCTION = 0xc000001d;
@@ -28,17 +28,17 @@ export async function tryInstallation(
   kind: NativeKind,
   { directory, libraries }: Installation,
   { compiled, environment }: Needs,
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<Trial> {
-  say('Training one step with it');
+  logLine('Training one step with it');
   if (compiled !== undefined)
-    say(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`);
+    logLine(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`);
   let passed = 0;
   const timer =
     compiled === undefined
       ? undefined
-      : setInterval(() => say(`Still compiling after ${(passed += 1)} min`), 60_000);
-  const minutes = compiled === undefined ? usualMinutes : compilingMinutes;
+      : setInterval(() => logLine(`Still compiling after ${(passed += 1)} min`), 60_000);
+  const minutes = compiled === undefined ? defaultMinutes : compilingMinutes;
   const train = (gpus: NodeJS.ProcessEnv): Promise<Outcome> =>
     run(process.execPath, [child, kind, directory, ...libraries], {
       timeoutMs: minutes * 60_000,

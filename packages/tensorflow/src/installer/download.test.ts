@@ -79,7 +79,7 @@ async function setUp(
       directory,
       sources,
       signal,
-      say: (line) => void lines.push(line),
+      logLine: (line) => void lines.push(line),
       waitsMs: [0, 0],
     });
     assert.deepEqual(await readFile(join(directory, file)), content);

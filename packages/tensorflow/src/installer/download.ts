@@ -15,7 +15,7 @@ import { PassingFailure, shown, type Sources } from './sources.ts';
 export interface Downloads {
   readonly directory: string;
   readonly sources: Sources;
-  readonly say: (line: string) => void;
+  readonly logLine: (line: string) => void;
   readonly signal: AbortSignal;
   /** Pauses between attempts that bring nothing new. */
   readonly waitsMs?: readonly number[];
@@ -23,7 +23,7 @@ export interface Downloads {
 
 type OnProgress = (doneBytes: number) => void;
 
-const usualWaitsMs = [500, 2000, 5000];
+const defaultWaitsMs = [500, 2000, 5000];
 
 /** The bytes of a wheel that earlier attempts have left. */
 export async function downloadedBytes(directory: string, { file }: Wheel): Promise<number> {
@@ -35,16 +35,16 @@ export async function downloadWheels(
   wheels: readonly Wheel[],
   downloads: Downloads,
 ): Promise<void> {
-  const bar = createProgressBar('TensorFlow', downloads.say);
-  const say = (line: string): void => {
+  const bar = createProgressBar('TensorFlow', downloads.logLine);
+  const logLine = (line: string): void => {
     bar.clear();
-    downloads.say(line);
+    downloads.logLine(line);
   };
   await mkdir(downloads.directory, { recursive: true });
   try {
     for (const [index, wheel] of wheels.entries()) {
       const before = totalBytes(wheels.slice(0, index));
-      await downloadWheel(wheel, { ...downloads, say }, (done) =>
+      await downloadWheel(wheel, { ...downloads, logLine }, (done) =>
         bar.update(before + done, totalBytes(wheels)),
       );
     }
@@ -74,13 +74,13 @@ async function downloadWheel(
       `The downloaded ${wheel.file} is not the file that was pinned (its SHA-256 differs); check the mirror or the proxy.`,
     );
   // A power loss may have damaged what was there.
-  downloads.say(`${wheel.file} has the wrong hash after resuming; downloading all of it again`);
+  downloads.logLine(`${wheel.file} has the wrong hash after resuming; downloading all of it again`);
   await downloadWheel(wheel, downloads, onProgress);
 }
 
 /** Gives up after several attempts in a row that come no further than earlier ones. */
 async function fill(wheel: Wheel, downloads: Downloads, onProgress: OnProgress): Promise<void> {
-  const { directory, say, signal, waitsMs = usualWaitsMs } = downloads;
+  const { directory, logLine, signal, waitsMs = defaultWaitsMs } = downloads;
   let furthest = await downloadedBytes(directory, wheel);
   for (let failures = 0; furthest < wheel.bytes; failures += 1) {
     try {
@@ -90,7 +90,7 @@ async function fill(wheel: Wheel, downloads: Downloads, onProgress: OnProgress):
       const done = await downloadedBytes(directory, wheel);
       if (done > furthest) [furthest, failures] = [done, 0];
       if (!(error instanceof PassingFailure) || failures === waitsMs.length) throw error;
-      say(`Trying again: ${wheel.name} did not arrive`);
+      logLine(`Trying again: ${wheel.name} did not arrive`);
       await sleep(waitsMs[failures], undefined, { signal });
     }
   }
@@ -102,7 +102,7 @@ async function fill(wheel: Wheel, downloads: Downloads, onProgress: OnProgress):
  */
 async function receive(
   wheel: Wheel,
-  { directory, sources, say }: Downloads,
+  { directory, sources, logLine }: Downloads,
   onProgress: OnProgress,
 ): Promise<void> {
   const path = join(directory, wheel.file);
@@ -110,7 +110,7 @@ async function receive(
   const { start, pieces } = await sources.open(address, await downloadedBytes(directory, wheel));
   const from = address.protocol === 'file:' ? shown(new URL('.', address)) : address.origin;
   const resuming = start === 0 ? '' : `, resuming after ${sizeText(start)}`;
-  say(
+  logLine(
     `Downloading ${wheel.name} ${wheel.version} (${sizeText(wheel.bytes)}) from ${from}${resuming}`,
   );
   await appendFile(path, '');

@@ -28,7 +28,7 @@ export interface Request {
 }
 
 export interface Context {
-  readonly say: (line: string) => void;
+  readonly logLine: (line: string) => void;
   readonly signal: AbortSignal;
 }
 
@@ -44,14 +44,14 @@ interface Plan {
 
 export async function install(request: Request, context: Context): Promise<void> {
   const { kind, force } = request;
-  const { say, signal } = context;
+  const { logLine, signal } = context;
   const { needs, wheels, isMetBy, obtain } = await makePlan(request, context);
   const place = join(storeDirectory(), kind);
   await exclusively(kind, async () => {
-    const wasIncomplete = await supplyPackages(kind, say);
+    const wasIncomplete = await supplyPackages(kind, logLine);
     const current = force ? undefined : await wholeRecord(kind);
     if (current !== undefined && isMetBy(current))
-      return say(
+      return logLine(
         `${wasIncomplete ? 'Done' : 'Nothing to do'}: ${place} is TensorFlow ${current.tensorflow}.`,
       );
     const record = await replaceFolder(
@@ -59,7 +59,7 @@ export async function install(request: Request, context: Context): Promise<void>
       async (directory): Promise<TensorFlowRecord & Trial> => {
         const libraries = await obtain(directory);
         signal.throwIfAborted();
-        const trial = await tryInstallation(kind, { directory, libraries }, needs, say);
+        const trial = await tryInstallation(kind, { directory, libraries }, needs, logLine);
         const files = await describeFiles(directory, [...libraries, ...cudaFiles(directory)]);
         return {
           ...trial,
@@ -69,12 +69,12 @@ export async function install(request: Request, context: Context): Promise<void>
         };
       },
     );
-    say(`Done: ${place} is TensorFlow ${record.tensorflow}.`);
+    logLine(`Done: ${place} is TensorFlow ${record.tensorflow}.`);
     if (kind === 'cuda' && !record.gpu)
-      say(
+      logLine(
         `No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`,
       );
-    say(`New runs take it by themselves, as --backend ${kind}.`);
+    logLine(`New runs take it by themselves, as --backend ${kind}.`);
   });
 }
 
@@ -86,10 +86,10 @@ async function makePlan({ kind, libtensorflow }: Request, context: Context): Pro
   }
   const pin = pinFor(kind);
   const needs = await chooseWheels(pin.wheels);
-  if (needs.outdated !== undefined) context.say(needs.outdated);
+  if (needs.outdated !== undefined) context.logLine(needs.outdated);
   const other = needs.wheels.find((wheel) => !pin.wheels.includes(wheel));
   if (other !== undefined)
-    context.say(`${needs.older} needs an older cuDNN than other GPUs: taking ${other.version}`);
+    context.logLine(`${needs.older} needs an older cuDNN than other GPUs: taking ${other.version}`);
   const wheels = needs.wheels.map(({ name, version }) => ({ name, version }));
   return {
     needs,
@@ -112,17 +112,17 @@ async function obtainPinned(
   pin: Pin,
   downloads: string,
   directory: string,
-  { say, signal }: Context,
+  { logLine, signal }: Context,
 ): Promise<string[]> {
   const left = await Promise.all(pin.wheels.map((wheel) => downloadedBytes(downloads, wheel)));
   await checkSpace(left.reduce((needed, bytes) => needed - bytes, pin.diskBytes));
   await downloadWheels(pin.wheels, {
     directory: downloads,
     sources: await openSources(process.env, signal),
-    say,
+    logLine,
     signal,
   });
-  say('Unpacking');
+  logLine('Unpacking');
   for (const { file } of pin.wheels) {
     await unpackWheel(join(downloads, file), pin.libraries, directory, signal);
     await rm(join(downloads, file));

@@ -6,7 +6,7 @@ import { Failure, sentenceFor } from './failure.ts';
 import { install } from './install.ts';
 import { killChildren } from './process.ts';
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+const logLine = (line: string): void => void process.stdout.write(`${line}\n`);
 
 const stopped = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
@@ -22,7 +22,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 }
 
 try {
-  await install(await readArguments(process.argv.slice(2)), { say, signal: stopped.signal });
+  await install(await readArguments(process.argv.slice(2)), { logLine, signal: stopped.signal });
 } catch (thrown) {
   const error: unknown = stopped.signal.aborted ? stopped.signal.reason : thrown;
   process.stderr.write(`lockstep-native: ${sentenceFor(error)}\n`);

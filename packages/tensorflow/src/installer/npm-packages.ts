@@ -42,10 +42,10 @@ const downloadMinutes = 10;
 /** Returns whether there was something to do. */
 export async function supplyPackages(
   kind: NativeKind,
-  say: (line: string) => void,
+  logLine: (line: string) => void,
 ): Promise<boolean> {
   if (findPackage(kind) !== undefined) return false;
-  say(`npm has left out ${tfjsNodePackages[kind]}; downloading its JavaScript`);
+  logLine(`npm has left out ${tfjsNodePackages[kind]}; downloading its JavaScript`);
   const names = [tfjsNodePackages[kind], 'google-protobuf', 'progress'] as const;
   const make = async (directory: string) => {
     await pack(names, directory);

@@ -1,5 +1,5 @@
 /**
- * Convolutions of pictures with channels last. TF.js lacks the gradient of the filter, computes
+ * Convolutions of images with channels last. TF.js lacks the gradient of the filter, computes
  * that of the input by a scalar loop at a tenth of the speed, and lets XNNPACK pack the filter anew
  * after each update of the weights.
  */
@@ -29,7 +29,7 @@ const fewestChannels = 8;
 const patchElementsForward = 2 ** 16;
 /**
  * Most numbers in patches that the input's gradient computes at a time: 4 MiB, or those of one
- * picture.
+ * image.
  */
 const patchElementsBackward = 2 ** 20;
 
@@ -141,12 +141,12 @@ function repairInputGradient(tf: Tf): void {
       const result = host.allocate(geometry.inShape);
       host.view(result).fill(0);
       const weights = matrixAt(host.address(filter), patch, outChannels, true);
-      const picturesAtOnce = Math.max(
+      const imagesAtOnce = Math.max(
         1,
         Math.floor(patchElementsBackward / Math.max(1, pixels * patch)),
       );
-      for (let first = 0; first < batchSize; first += picturesAtOnce) {
-        const count = Math.min(picturesAtOnce, batchSize - first) * pixels;
+      for (let first = 0; first < batchSize; first += imagesAtOnce) {
+        const count = Math.min(imagesAtOnce, batchSize - first) * pixels;
         const patches = host.allocate([count, patch]);
         const changes = matrixAt(
           host.address(dy) + first * pixels * outChannels * 4,

@@ -169,7 +169,7 @@ function visit(
   geometry: Geometry,
   each: (input: number, output: number, tap: number) => void,
 ): void {
-  // A picture is a space with a depth of 1.
+  // An image is a space with a depth of 1.
   const flat = { inDepth: 1, outDepth: 1, filterDepth: 1, strideDepth: 1, dilationDepth: 1 };
   const info = { ...flat, ...geometry, padInfo: { front: 0, ...geometry.padInfo } };
   const { batchSize, inDepth, inHeight, inWidth, filterHeight, filterWidth, padInfo } = info;

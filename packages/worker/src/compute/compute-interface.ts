@@ -81,7 +81,7 @@ export interface Compute {
    */
   workAhead?(job: Pick<GradientJob, 'round' | 'shards'>): void;
   /**
-   * Generates pictures, or tokens of texts. As far as whole grids go, the first ones of a set have
+   * Generates images, or tokens of texts. As far as whole grids go, the first ones of a set have
    * equal bits, however many follow.
    */
   generate(job: GenerateJob): Promise<Float32Array>;

@@ -207,15 +207,15 @@ test('weights have versions and must have the right length', async () => {
 
 test('pictures come from fixed noise: the same in every round, different for another seed, and a prefix if fewer are asked for', async () => {
   const compute = await ready();
-  const pictures = await compute.generate({ count: 6 });
-  assert.equal(pictures.length, 6 * 4);
+  const images = await compute.generate({ count: 6 });
+  assert.equal(images.length, 6 * 4);
   await compute.gradient({ phase: 1, round: 4, shards: [0], samples: new Uint8Array() });
-  assert.deepEqual(await compute.generate({ count: 6 }), pictures);
-  assert.deepEqual(await compute.generate({ count: 2 }), pictures.slice(0, 8));
+  assert.deepEqual(await compute.generate({ count: 6 }), images);
+  assert.deepEqual(await compute.generate({ count: 2 }), images.slice(0, 8));
   const other = await ready({ seed: 8 });
   for (const [network, manifest] of Object.entries(other.manifests))
     other.setWeights(network, 0, initialFlat(manifest, 7, streams.initialWeights));
-  assert.notDeepEqual(await other.generate({ count: 6 }), pictures);
+  assert.notDeepEqual(await other.generate({ count: 6 }), images);
 });
 
 test('tensors stay constant over 40 steps of weights, both phases and pictures; dispose leaves none', async () => {
@@ -405,10 +405,10 @@ test('rows of an interpolated grid begin and end with the pictures of the plain 
   const compute = await ready();
   const plain = await compute.generate({ count: 64 });
   const led = await compute.generate({ count: 64, interpolates: true });
-  for (const picture of [0, 7, 8, 63])
+  for (const image of [0, 7, 8, 63])
     assert.deepEqual(
-      led.subarray(picture * 4, picture * 4 + 4),
-      plain.subarray(picture * 4, picture * 4 + 4),
+      led.subarray(image * 4, image * 4 + 4),
+      plain.subarray(image * 4, image * 4 + 4),
     );
   assert.notDeepEqual(led.subarray(4, 8), plain.subarray(4, 8));
   compute.dispose();

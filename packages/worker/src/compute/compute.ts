@@ -1,5 +1,5 @@
 /**
- * A worker's computations: gradients of shards, pictures, and metrics of evaluations. A pure
+ * A worker's computations: gradients of shards, images, and metrics of evaluations. A pure
  * function of (weights, samples, noise key).
  */
 import type { Recipe } from '@lockstep/shared';
@@ -36,7 +36,7 @@ import { createClipping, microBatchSize } from './privacy/clipping.ts';
 import { gpuReplicas } from './replica/gpu-replicas.ts';
 import { createDataRows, createDeclaredInputs, cutSamples, drawInputs } from './rows.ts';
 import { ascending, createGradient } from './shard-gradients.ts';
-import { styledPictures } from './generation/styled-pictures.ts';
+import { styledImages } from './generation/styled-images.ts';
 import type { ComputeOptions, ComputeContext } from './compute-context.ts';
 import type { Compute, EvaluatedShard, LocalCompute } from './compute-interface.ts';
 
@@ -127,7 +127,7 @@ function generatorOf(context: ComputeContext): Compute['generate'] {
     styling === undefined
       ? generate(job)
       : context.held.run('generate', job.averages, (weights) =>
-          styledPictures(context, weights, job, styling),
+          styledImages(context, weights, job, styling),
         );
 }
 

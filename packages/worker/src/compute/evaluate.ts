@@ -2,7 +2,7 @@
  * The functions of a recipe as functions of plain arrays. They throw `recipe-invalid` for unusable
  * results.
  */
-import { pictureInput, realRows, type Recipe } from '@lockstep/shared';
+import { imageInput, realRows, type Recipe } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createInference } from './inference.ts';
 import { createPhases } from './phases.ts';
@@ -88,7 +88,7 @@ function createSampling(
   const { tf, recipe } = model;
   return {
     /**
-     * Generates pictures [count, ...shape of `sampleInput`], with values in the range of that
+     * Generates images [count, ...shape of `sampleInput`], with values in the range of that
      * input. Only for a recipe that draws.
      */
     async generate(count: number, weights: WeightsByNetwork, rows: Rows): Promise<Float32Array> {
@@ -101,7 +101,7 @@ function createSampling(
       return samples!;
     },
     /**
-     * Generates pictures from a given one. `bytes`: its pixels, then a 0 or 1 for each of them.
+     * Generates images from a given one. `bytes`: its pixels, then a 0 or 1 for each of them.
      * Only for a recipe with `edit`.
      */
     async edit(
@@ -111,7 +111,7 @@ function createSampling(
       bytes: Uint8Array,
       strength: number,
     ): Promise<Float32Array> {
-      const { spec, rowBytes } = pictureInput(recipe)!;
+      const { spec, rowBytes } = imageInput(recipe)!;
       const [height, width] = spec.shape as [number, number];
       const marks = bytes.subarray(rowBytes, rowBytes + height * width);
       const source = () => ({

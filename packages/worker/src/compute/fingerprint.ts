@@ -119,8 +119,7 @@ async function fingerprintOf(
         if (drawsInInference() === drawsBefore) dependent.push(what);
       }
     }
-    if (pictureGenerator(recipe) !== undefined)
-      hash.update(await digestOfPictures(context, weights));
+    if (pictureGenerator(recipe) !== undefined) hash.update(await digestOfImages(context, weights));
     if (isThorough && textGenerator(recipe) !== undefined)
       hash.update(await twice(context, 'generate', () => digestOfLogits(context, weights)));
     const remarks = [
@@ -316,15 +315,15 @@ function coversGrid({ run: { arithmetic = 1 }, device }: ComputeContext): boolea
   return arithmetic < 5 || device !== undefined;
 }
 
-function digestOfPictures(context: ComputeContext, weights: WeightsByNetwork): Promise<string> {
+function digestOfImages(context: ComputeContext, weights: WeightsByNetwork): Promise<string> {
   const { recipe, evaluator } = context;
-  const digestOf = (pictures: number): Promise<string> =>
+  const digestOf = (images: number): Promise<string> =>
     twice(context, 'generate', async () => {
       const rows = {
-        ...fixedRows(recipe, Object.keys(recipe.inputs), pictures),
-        ...conditionRows(recipe, 0, pictures),
+        ...fixedRows(recipe, Object.keys(recipe.inputs), images),
+        ...conditionRows(recipe, 0, images),
       };
-      return digest([['pictures', await evaluator.generate(pictures, weights, rows)]]);
+      return digest([['pictures', await evaluator.generate(images, weights, rows)]]);
     });
   const ofGrid = (): Promise<string> => digestOf(gridPictures(recipe));
   // A recipe may need as many rows as it gets in the run.

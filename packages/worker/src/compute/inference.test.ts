@@ -16,7 +16,7 @@ const guided = defineRecipe({
     const { tf, networks, z } = context as unknown as Context;
     const first = networks['generator']!(z);
     const second = networks['generator']!(tf.neg(z));
-    const slope = tf.grad((pictures) => tf.sum(networks['discriminator']!(pictures)))(first);
+    const slope = tf.grad((images) => tf.sum(networks['discriminator']!(images)))(first);
     return tf.add(tf.sub(first, second), slope);
   },
 });

@@ -6,7 +6,7 @@ import {
   free,
   type Loan,
   LockstepError,
-  type Log,
+  type Logger,
   notRounded,
   splitFence,
   stackOf,
@@ -36,9 +36,9 @@ export interface JobsOptions {
    */
   readonly answerMemory?: (sum: number, length: number, room: number) => Float32Array | undefined;
   readonly clock: Clock;
-  readonly log: Log;
+  readonly log: Logger;
   readonly observer: Observer;
-  readonly tell: (event: Event) => void;
+  readonly emit: (event: Event) => void;
 }
 
 /** The objects that the worker has built for a run. */
@@ -86,11 +86,11 @@ async function takePart(
   }
 }
 
-type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'tell' | 'answerMemory'> & PreparedRun;
+type Tools = Pick<JobsOptions, 'clock' | 'observer' | 'emit' | 'answerMemory'> & PreparedRun;
 
 export function createJobs(given: JobsOptions) {
   const { createCompute, openMesh, beginTransfer, dataSha256, log, ...options } = given;
-  const { clock, tell } = options;
+  const { clock, emit } = options;
   let current: PreparedRun | undefined;
   let mesh: Mesh | undefined;
   let loan: ActiveLoan | undefined;
@@ -123,7 +123,7 @@ export function createJobs(given: JobsOptions) {
           ...(sha256 && { dataSha256: sha256 }),
         };
         if (run.isMesh) mesh ??= await openMesh(run);
-        tell({
+        emit({
           type: 'prepared',
           run,
           built: run.isMesh ? { ...built, contact: mesh!.contact } : built,
@@ -159,7 +159,7 @@ export function createJobs(given: JobsOptions) {
       const own = (loan = createLoan(order, clock));
       const transfer = (lending = beginTransfer(splitFence(order).fence, order.loan));
       enqueue(async () =>
-        tell(await takePart(own, order, transfer, current!, { ...options, mesh })),
+        emit(await takePart(own, order, transfer, current!, { ...options, mesh })),
       );
     },
     takeRound: (round: RoundOrder): void => loan?.take(round),
@@ -173,12 +173,12 @@ export function createJobs(given: JobsOptions) {
 }
 
 /** Creates the function that runs jobs one after the other, and reports their failures. */
-function createQueue({ log, tell }: Pick<JobsOptions, 'log' | 'tell'>) {
+function createQueue({ log, emit }: Pick<JobsOptions, 'log' | 'emit'>) {
   let queue: Promise<void> = Promise.resolve();
   return (job: () => Promise<void>, run?: Run): void => {
     queue = queue.then(job).catch((error: unknown) => {
       if (!(error instanceof LockstepError)) log.error(stackOf(error));
-      tell({ ...failure(error), ...(run === undefined ? {} : { run }) });
+      emit({ ...failure(error), ...(run === undefined ? {} : { run }) });
     });
   };
 }
@@ -218,7 +218,7 @@ function failure(error: unknown): Extract<Event, { type: 'failed' }> {
 
 /** Carries out one WORK: sets its weights, computes and answers. */
 async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise<void> {
-  const { compute, weights, clock, observer, tell } = tools;
+  const { compute, weights, clock, observer, emit } = tools;
   const { workId, task, sends, versions, timed, tensors } = order;
   const { fence } = splitFence(order);
   const origin = originOf(order);
@@ -226,12 +226,12 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
     (tensors.states[network]?.length ?? 0) === (compute.manifests[network]?.state?.length ?? 0);
   // The WORK that brought the frozen weights may have been damaged, or dropped for a newer one.
   if (sends.some((network) => !isWhole(network) && tools.frozenFrom.get(network) !== origin))
-    return tell({ type: 'need', ...fence, workId, networks: sends });
+    return emit({ type: 'need', ...fence, workId, networks: sends });
   const lacking = Object.keys(versions).filter(
     (network) => compute.lacks?.(network) === true && !sends.includes(network),
   );
   if (lacking.length > 0)
-    return tell({ type: 'need', ...fence, workId, networks: [...sends, ...lacking] });
+    return emit({ type: 'need', ...fence, workId, networks: [...sends, ...lacking] });
   const startMs = clock.nowMs();
   for (const [index, network] of sends.entries())
     weights.set(network, versions[network]!, tensors.weights[index]!, tensors.states[network]);
@@ -262,7 +262,7 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
     computeSeconds,
     room: compute.longestGradient,
   } as const;
-  tell({
+  emit({
     ...result,
     nodes: [],
     outcomes: [],
@@ -276,13 +276,13 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
 type AnswerContent = Partial<Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded'>>;
 
 /** Returns the function that tells the coordinator of each further percent of a WORK. */
-function progressTeller({ tell }: Tools, order: Order): (share: number) => Promise<void> {
+function progressReporter({ emit }: Tools, order: Order): (share: number) => Promise<void> {
   let told = 0;
   return async (share) => {
     const percent = Math.floor(100 * share);
     if (percent <= told) return;
     told = percent;
-    tell({ type: 'progress', ...splitFence(order).fence, percent });
+    emit({ type: 'progress', ...splitFence(order).fence, percent });
     // Lets the process send the message.
     await setImmediate();
   };
@@ -326,11 +326,11 @@ async function computed(
   const { pictures: count, call, ...request } = job;
   if (call === 'edit')
     return { flats: [await compute.generate({ ...request, count, samples, averages })] };
-  const onProgress = tools.run.generatesOnly ? progressTeller(tools, order) : undefined;
+  const onProgress = tools.run.generatesOnly ? progressReporter(tools, order) : undefined;
   if (call === 'describe')
     return { flats: [await compute.describe({ samples, count, averages, onProgress })] };
   const onToken = (token: number, index: number): void =>
-    tools.tell({ type: 'token', ...splitFence(order).fence, index, token });
+    tools.emit({ type: 'token', ...splitFence(order).fence, index, token });
   return {
     flats: [
       await compute.generate({

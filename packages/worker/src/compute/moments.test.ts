@@ -175,17 +175,10 @@ test('gradients and moments are those of TF.js, and inference uses the state', a
       .find(({ originalName }) => originalName === name)!
       .write(tf.tensor(state.subarray(offset, offset + shape[0]!)));
   }
-  const pictures = inputRows(
-    { shape: [4], distribution: 'normal' },
-    seed,
-    streams.samples,
-    0,
-    0,
-    7,
-  );
+  const images = inputRows({ shape: [4], distribution: 'normal' }, seed, streams.samples, 0, 0, 7);
   assertClose(
     await compute.generate({ count: 7 }),
-    (model.predict(tf.tensor(pictures, [7, 4])) as Tensor).dataSync<'float32'>(),
+    (model.predict(tf.tensor(images, [7, 4])) as Tensor).dataSync<'float32'>(),
   );
 });
 

@@ -7,7 +7,7 @@ import {
   createIdStream,
   dataInputsOf,
   LockstepError,
-  type Log,
+  type Logger,
   type Recipe,
   type RunSettings,
   sampleBlocks,
@@ -76,7 +76,7 @@ export async function openOwnData(
   own: OwnRequest,
   { dataSpec, recipe: { given } }: Pick<Run, 'dataSpec' | 'recipe'>,
   recipe: Recipe,
-  log: Log,
+  log: Logger,
 ): Promise<OwnData> {
   const target = given?.target?.column;
   const table = {
@@ -86,7 +86,7 @@ export async function openOwnData(
   };
   const stored = dataSpec === undefined ? own.stored : readSpec(dataSpec);
   const request = { ...own, split: 'train', recipe, table, stored } as const;
-  const dataset = await loadDataset(request, { say: log.info });
+  const dataset = await loadDataset(request, { logLine: log.info });
   return { dataset, sha256: sha256ToCompare(dataset, cachedSha256(dataset, false, log.info)) };
 }
 

@@ -4,7 +4,7 @@ import {
   elementCount,
   LockstepError,
   pictureGenerator,
-  pictureInput,
+  imageInput,
   realName,
   sampleInput,
   stepName,
@@ -182,7 +182,7 @@ export function runGenerate(
     found.size === elementCount(wanted) &&
     found.dtype === 'float32';
   if (fits) return found;
-  const what = pictureInput(recipe) === undefined ? 'numbers' : 'images';
+  const what = imageInput(recipe) === undefined ? 'numbers' : 'images';
   throw new LockstepError(
     'recipe-invalid',
     `Recipe '${recipe.name}': ${source === undefined ? 'generate' : 'edit'} must return float32 ${what} of shape [${wanted.join(', ')}], not ${describeTensor(tf, found)}.`,

@@ -31,10 +31,10 @@ export interface Sums {
   readonly length: number;
   readonly rounded: Rounded;
   /**
-   * Returns a slice of a sum in the host's memory: where it lies, or in the memory that `box`
+   * Returns a slice of a sum in the host's memory: where it lies, or in the memory that `buffer`
    * gives.
    */
-  read(index: number, bounds: Bounds, box: () => Float32Array): Float32Array;
+  read(index: number, bounds: Bounds, buffer: () => Float32Array): Float32Array;
   /**
    * Adds the others' slices, which stay as they are, and its own. Keeps that slice of the total,
    * and copies it to `into`.
@@ -77,7 +77,7 @@ export async function allReduce(
   sums: Sums,
   { round, shardCount, outcomes: own, nowMs }: Round,
 ): Promise<AllReduceResult> {
-  const { size, place, others } = group;
+  const { size, rank, others } = group;
   const { nodes } = sums;
   const { segments, boundsOf, sliceAt } = createSlicing(group, sums);
   const outcomes = [...own];
@@ -89,7 +89,7 @@ export async function allReduce(
     const slices = others.map((member) => {
       const bounds = boundsOf(member, segment);
       return nodes.map((_, index) =>
-        sliceAt(bounds, `sum ${index}`, (box) => sums.read(index, bounds, box)),
+        sliceAt(bounds, `sum ${index}`, (buffer) => sums.read(index, bounds, buffer)),
       );
     });
     await sums.copied();
@@ -101,7 +101,7 @@ export async function allReduce(
   };
 
   const reduce = async (segment: number): Promise<number> => {
-    const bounds = boundsOf(place, segment);
+    const bounds = boundsOf(rank, segment);
     const turn = { round, stage: 'scatter', segment } as const;
     const received = await Promise.all(
       others.map(async (member) => {
@@ -119,7 +119,7 @@ export async function allReduce(
     )
       throw new MissingSlices([]);
     if (segment === 0) outcomes.push(...received.flatMap((each) => each.outcomes));
-    const total = sliceAt(bounds, 'total', (box) => box());
+    const total = sliceAt(bounds, 'total', (buffer) => buffer());
     const startMs = nowMs();
     sums.reduce(bounds, parts, total.flat);
     reduceMs += nowMs() - startMs;
@@ -169,12 +169,12 @@ function createSlicing(group: Group, sums: Sums) {
   const sliceAt = (
     bounds: Bounds,
     name: string,
-    fill: (box: () => Float32Array) => Float32Array,
+    fill: (buffer: () => Float32Array) => Float32Array,
   ): Slice => {
     const key = `${name} ${bounds.start} to ${bounds.end} of ${length}`;
     return {
       key,
-      flat: fill(() => group.box(key, bounds.end - bounds.start)),
+      flat: fill(() => group.buffer(key, bounds.end - bounds.start)),
       rounded: roundedInSlice(bounds, sums.rounded),
     };
   };

@@ -17,16 +17,16 @@ import {
   type Rounded,
   type Slices,
 } from '@lockstep/shared';
-import type { Boxes } from './boxes.ts';
+import type { Buffers } from './buffers.ts';
 import { type Inbox, MissingSlices } from './inbox.ts';
 import type { Links } from './links.ts';
 
 /** Which of a round's messages one is. */
 export type Turn = Pick<Slices, 'round' | 'stage' | 'segment'>;
-type Said = Partial<Pick<Slices, 'nodes' | 'outcomes' | 'region' | 'isAccepted'>>;
+type SliceFields = Partial<Pick<Slices, 'nodes' | 'outcomes' | 'region' | 'isAccepted'>>;
 
 /**
- * An array to send, and the name of the box that it lies in, or is copied to. It must not change
+ * An array to send, and the name of the buffer that it lies in, or is copied to. It must not change
  * before its receivers have it.
  */
 export interface Slice {
@@ -42,15 +42,15 @@ export interface Group {
    * This worker's index, and the others' from its right neighbour on: if all began with the same
    * one, only that link would be busy.
    */
-  readonly place: number;
+  readonly rank: number;
   readonly others: readonly number[];
   readonly segmentBytes: number;
-  readonly box: Boxes['box'];
+  readonly buffer: Buffers['buffer'];
   /** Returns the bytes of the messages, without those of tensors in shared memory. */
   send(
     members: readonly number[],
     turn: Turn,
-    said: Said,
+    fields: SliceFields,
     slices: readonly Slice[],
   ): Promise<number>;
   /**
@@ -70,15 +70,15 @@ export interface Group {
   all(work: readonly Promise<unknown>[]): Promise<void>;
   /**
    * Runs the exchange of a round, and ends it with `MissingSlices` once nothing has arrived for
-   * `patienceMs`.
+   * `timeoutMs`.
    */
-  within<T>(round: number, patienceMs: number, exchange: () => Promise<T>): Promise<T>;
+  within<T>(round: number, timeoutMs: number, exchange: () => Promise<T>): Promise<T>;
 }
 
-interface Means {
+interface GroupResources {
   readonly links: Links;
   readonly inbox: Inbox;
-  readonly boxes: Boxes;
+  readonly buffers: Buffers;
   readonly clock: Clock;
 }
 
@@ -88,19 +88,19 @@ interface Means {
  */
 type Carriers = Readonly<Record<'outward' | 'inward', Map<number, Carrier>>>;
 
-export function createGroup(loan: Loan, means: Means) {
-  const { inbox, boxes, clock } = means;
+export function createGroup(loan: Loan, resources: GroupResources) {
+  const { inbox, buffers, clock } = resources;
   const { peer, members, segmentBytes } = loan;
-  const place = members.findIndex((member) => member.peer === peer);
-  const others = members.slice(1).map((_, index) => (place + 1 + index) % members.length);
+  const rank = members.findIndex((member) => member.peer === peer);
+  const others = members.slice(1).map((_, index) => (rank + 1 + index) % members.length);
   const carriers: Carriers = { outward: new Map(), inward: new Map() };
   const group: Group = {
     size: members.length,
-    place,
+    rank,
     others,
     segmentBytes,
-    box: boxes.box,
-    ...createPost(loan, means, carriers),
+    buffer: buffers.buffer,
+    ...createPost(loan, resources, carriers),
     async all(work) {
       try {
         await Promise.all(work);
@@ -110,16 +110,16 @@ export function createGroup(loan: Loan, means: Means) {
         throw error;
       }
     },
-    async within(round, patienceMs, exchange) {
+    async within(round, timeoutMs, exchange) {
       inbox.forgetBefore(round);
       let arrivals = inbox.arrivals();
       const check = (): void => {
         if (arrivals === inbox.arrivals() && inbox.absent().length > 0)
           return inbox.fail(inbox.absent());
         arrivals = inbox.arrivals();
-        timer = clock.after(patienceMs, check);
+        timer = clock.after(timeoutMs, check);
       };
-      let timer = clock.after(patienceMs, check);
+      let timer = clock.after(timeoutMs, check);
       try {
         return await exchange();
       } finally {
@@ -138,13 +138,13 @@ export function createGroup(loan: Loan, means: Means) {
       stage,
       segment: 0,
     })) as [Turn, Turn];
-    const region = loan.sharesMemory && boxes.region;
+    const region = loan.sharesMemory && buffers.region;
     await group.send(others, offer, region ? { region: region.offer } : {}, []);
     const meet = async (member: number): Promise<void> => {
       const offered = (await group.receive(member, offer, 0)).region;
-      const reader = region && offered ? boxes.open(members[member]!.peer, offered) : undefined;
+      const reader = region && offered ? buffers.open(members[member]!.peer, offered) : undefined;
       await group.send([member], accept, reader === undefined ? {} : { isAccepted: true }, []);
-      const carrier = carrierBetween(boxes.region, reader);
+      const carrier = carrierBetween(buffers.region, reader);
       carriers.inward.set(member, carrier);
       if ((await group.receive(member, accept, 0)).isAccepted)
         carriers.outward.set(member, carrier);
@@ -156,7 +156,7 @@ export function createGroup(loan: Loan, means: Means) {
 
 function createPost(
   loan: Loan,
-  { links, inbox, boxes, clock }: Means,
+  { links, inbox, buffers, clock }: GroupResources,
   { outward, inward }: Carriers,
 ): Pick<Group, 'send' | 'receive'> {
   const { runId, term, peer, members } = loan;
@@ -176,12 +176,12 @@ function createPost(
     key,
     version: NaN,
     rounded,
-    // Checksums are remembered by view, and a box has other numbers in each round.
+    // Checksums are remembered by view, and a buffer has other numbers in each round.
     live: carrier === inlineCarrier ? flat.subarray() : flat,
-    allocate: (length) => boxes.box(`packed ${key}`, length),
+    allocate: (length) => buffers.buffer(`packed ${key}`, length),
   });
   return {
-    async send(receivers, turn, said, slices) {
+    async send(receivers, turn, fields, slices) {
       const packed = new Map<string, readonly Uint8Array[]>();
       let bytes = 0;
       for (const member of receivers) {
@@ -190,7 +190,7 @@ function createPost(
           const { payload, frames } = await paused(
             carrier.pack(slices.map((slice) => keyed(slice, carrier))),
           );
-          packed.set(carrier.name, encode({ ...fixed, ...turn, ...said, payload }, frames));
+          packed.set(carrier.name, encode({ ...fixed, ...turn, ...fields, payload }, frames));
         }
         const frames = packed.get(carrier.name)!;
         bytes += frames.reduce((sum, { byteLength }) => sum + byteLength, 0);
@@ -206,7 +206,7 @@ function createPost(
       const memory = {
         take: () =>
           into ??
-          boxes.box(`from ${member}: ${stage} ${segment} ${length} ${(index += 1)}`, length),
+          buffers.buffer(`from ${member}: ${stage} ${segment} ${length} ${(index += 1)}`, length),
         give() {},
       };
       const carrier = inward.get(member) ?? inlineCarrier;

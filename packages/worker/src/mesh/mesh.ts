@@ -3,7 +3,7 @@
  * members of each (`group.ts`).
  */
 import type { Clock, Loan } from '@lockstep/shared';
-import { type Boxes, createBoxes } from './boxes.ts';
+import { type Buffers, createBuffers } from './buffers.ts';
 import { createGroup, type Group } from './group.ts';
 import { createInbox } from './inbox.ts';
 import { createLinks } from './links.ts';
@@ -28,7 +28,7 @@ export function createMesh(listener: MeshListener, clock: Clock, mayShare = true
    * Slices have other lengths among other members. With the same ones, loan after loan uses the
    * same memory.
    */
-  let kept: { readonly members: string; readonly boxes: Boxes } | undefined;
+  let kept: { readonly members: string; readonly buffers: Buffers } | undefined;
   return {
     contact: listener.contact,
     /** Meets the other members of a loan. Rejects with `MissingSlices`. */
@@ -39,10 +39,10 @@ export function createMesh(listener: MeshListener, clock: Clock, mayShare = true
       inbox.begin(loan);
       const members = loan.members.map(({ peer }) => peer).join();
       if (kept?.members !== members) {
-        kept?.boxes.close();
-        kept = { members, boxes: createBoxes(mayShare) };
+        kept?.buffers.close();
+        kept = { members, buffers: createBuffers(mayShare) };
       }
-      const { group, greet } = createGroup(loan, { links, inbox, boxes: kept.boxes, clock });
+      const { group, greet } = createGroup(loan, { links, inbox, buffers: kept.buffers, clock });
       // Sooner than those give up who wait for this worker, and cannot say why.
       const unreachable = clock.after(Math.min(connectTimeoutMs, loan.timeoutMs / 2), () => {
         const missing = others.filter(({ peer }) => !links.reaches(peer));
@@ -61,7 +61,7 @@ export function createMesh(listener: MeshListener, clock: Clock, mayShare = true
       inbox.fail([]);
       await links.close();
       await listener.server.close(0);
-      kept?.boxes.close();
+      kept?.buffers.close();
     },
   };
 }

@@ -118,8 +118,8 @@ function normalizeByOps(
 ): Tensor | undefined {
   const { axis, epsilon, gamma, beta, movingMean, movingVariance } = layer;
   const { rank, dtype, shape } = input;
-  const isPictures = rank === 4 && (axis === -1 || axis === 3) && dtype === 'float32';
-  if (!isPictures || tf.getKernel('FusedBatchNormV3', tf.getBackend()) === undefined)
+  const isImages = rank === 4 && (axis === -1 || axis === 3) && dtype === 'float32';
+  if (!isImages || tf.getKernel('FusedBatchNormV3', tf.getBackend()) === undefined)
     return undefined;
   const channels = shape[3]!;
   const rows = input.size / channels;

@@ -50,12 +50,12 @@ async function kernelsFor(of: 'weights' | 'pictures'): Promise<Record<string, nu
 }
 
 test('no gradient of a convolution is computed that nobody asks for', async () => {
-  // Of the pictures, none; of the weights, none but these.
+  // Of the images, none; of the weights, none but these.
   const ofWeights = await kernelsFor('weights');
   assert.deepEqual([ofWeights['Conv2DBackpropInput'], ofWeights['Conv2DBackpropFilter']], [1, 2]);
-  const ofPictures = await kernelsFor('pictures');
+  const ofImages = await kernelsFor('pictures');
   assert.deepEqual(
-    [ofPictures['Conv2DBackpropInput'], ofPictures['Conv2DBackpropFilter']],
+    [ofImages['Conv2DBackpropInput'], ofImages['Conv2DBackpropFilter']],
     [2, undefined],
   );
 });

@@ -1,5 +1,5 @@
 /** How a process of a team answers the requests of its worker, with a backend of its own. */
-import { atOnce, createLog, free, type RunSettings, systemClock } from '@lockstep/shared';
+import { atOnce, createLogger, free, type RunSettings, systemClock } from '@lockstep/shared';
 import { type Backend, backendFor, loadBackend } from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { LocalCompute } from '../compute/compute-interface.ts';
@@ -22,7 +22,7 @@ export function createAnswering(
   load: typeof loadBackend = loadBackend,
 ): (question: TeamRequest) => Promise<Answers[TeamRequest['ask']]> {
   const sharing = createSharing();
-  const { warn } = createLog({ level: 'warn' });
+  const { warn } = createLogger({ level: 'warn' });
   // On this host alone, as for a coordinator that is no network's.
   const openMesh = async (peer: string): Promise<Mesh> =>
     createMesh(await openListener('', peer, undefined), systemClock);

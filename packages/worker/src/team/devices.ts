@@ -6,7 +6,7 @@ import {
   DriverError,
   type Gpu,
   LockstepError,
-  type Log,
+  type Logger,
   runsOn,
   visibleGpus,
 } from '@lockstep/shared';
@@ -39,7 +39,7 @@ export async function processesFor(
 export async function findDevices(
   { backend, processes }: { readonly backend: BackendChoice; readonly processes: number },
   environment: NodeJS.ProcessEnv,
-  log: Log,
+  log: Logger,
 ): Promise<Devices> {
   const found = await gpusFor(backend, environment, log);
   const indices = Array.from({ length: processes }, (_, index) => String(index));
@@ -57,7 +57,7 @@ export async function findDevices(
 async function gpusFor(
   backend: BackendChoice,
   environment: NodeJS.ProcessEnv,
-  log: Log,
+  log: Logger,
 ): Promise<readonly Gpu[] | undefined> {
   if (backend !== 'auto')
     return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment) : undefined;

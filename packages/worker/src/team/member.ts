@@ -10,7 +10,7 @@ import {
   errorTable,
   type KeyedFlat,
   LockstepError,
-  type Log,
+  type Logger,
   type Manifest,
   movedLength,
   type RegionOffer,
@@ -77,7 +77,7 @@ export interface MemberOptions {
   readonly recipeFile: string | undefined;
   readonly start: () => TeamProcess;
   readonly carriers: Carriers;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 /** One life of a process, which may hold a replica of the model. */

@@ -100,7 +100,7 @@ export interface Answers {
   readonly prepare: ComputeFacts;
   /**
    * Answer to a job: one array for each node of the summation tree, or a single one with all
-   * pictures or descriptions.
+   * images or descriptions.
    */
   readonly compute: Omit<GradientAnswer, 'flats'> & Tensors;
   readonly borrow: { readonly contact: Contact };

@@ -1,5 +1,5 @@
 /** Opens the backend of a worker: in its own process, or in a team of processes. */
-import { findLauncher, type Log, type Recipe, systemClock } from '@lockstep/shared';
+import { findLauncher, type Logger, type Recipe, systemClock } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
@@ -29,7 +29,7 @@ export interface WorkerBackend {
  * Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or
  * `data-invalid`.
  */
-export async function openComputing(given: Options, log: Log): Promise<WorkerBackend> {
+export async function openComputing(given: Options, log: Logger): Promise<WorkerBackend> {
   const processes =
     given.processes === 0 ? await processesFor(given.backend, process.env) : given.processes;
   const {
@@ -82,7 +82,7 @@ async function openHere(options: Options) {
   return { loaded: { backend: name, device, remark, skipped }, createCompute: create };
 }
 
-async function openWithTeam(options: Options, log: Log) {
+async function openWithTeam(options: Options, log: Logger) {
   const devices = await findDevices(options, process.env, log);
   const launcher = await findLauncher();
   const start = () => startTeamProcess(launcher);

@@ -7,11 +7,11 @@ import type { Compute } from '../compute/compute-interface.ts';
 import { checksumOfReplica, createReplica } from '../compute/replica/create-replica.ts';
 import type { Replica, ReplicaRound } from '../compute/replica/replica.ts';
 import { allReduce, type Sums } from '../mesh/all-reduce.ts';
-import { type Boxes, createBoxes } from '../mesh/boxes.ts';
+import { type Buffers, createBuffers } from '../mesh/buffers.ts';
 import { MissingSlices } from '../mesh/inbox.ts';
 import type { Group } from '../mesh/group.ts';
 import type { Mesh } from '../mesh/mesh.ts';
-import { createPatience } from '../mesh/patience.ts';
+import { createExchangeTimeout } from '../mesh/exchange-timeout.ts';
 import { tensorsOf } from '../wire/inbound.ts';
 import type { MemorySharing } from '../wire/sharing.ts';
 import { type Answers, flatsOf, type ReplicaQuestion, type Tensors } from './messages.ts';
@@ -31,7 +31,7 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
   let round: ReplicaRound | undefined;
   const exchange = createExchange(openMesh, clock);
   /** Into these a GPU downloads sums that the worker adds. */
-  const boxes = createBoxes(false);
+  const buffers = createBuffers(false);
 
   function endRound(isSending: boolean): void {
     round?.close(isSending);
@@ -60,7 +60,7 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
       isBroken: false,
       ...(copiedBytes && { copied: copiedBytes }),
     };
-    if (!addsUp) return { ...answer, ...packed(sharing, 'sum', await onHost(sums!, boxes)) };
+    if (!addsUp) return { ...answer, ...packed(sharing, 'sum', await onHost(sums!, buffers)) };
     if (!exchange.hasGroup()) return { ...answer, ...packed(sharing, 'sum', []) };
     const reduced = await exchange.reduce(
       sums!,
@@ -115,14 +115,14 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
 function createExchange(openMesh: ReplicaMeans['openMesh'], clock: Clock) {
   let mesh: Mesh | undefined;
   let group: Group | undefined;
-  let patience = createPatience(0);
+  let exchangeTimeout = createExchangeTimeout(0);
   return {
     /** Opens the port, once. Returns how the other processes reach it. */
     open: async (peer: string) => (mesh ??= await openMesh(peer)).contact,
     /** Connects to the other members, if there are any. Resolves with false if that fails. */
     async join(loan: RequestOfKind<'resume'>['loan']): Promise<boolean> {
       const isAlone = loan.members.length <= 1;
-      patience = createPatience(loan.timeoutMs);
+      exchangeTimeout = createExchangeTimeout(loan.timeoutMs);
       group = isAlone ? undefined : await mesh!.join(loan).catch(undefinedIfMissing);
       return isAlone || group !== undefined;
     },
@@ -131,20 +131,20 @@ function createExchange(openMesh: ReplicaMeans['openMesh'], clock: Clock) {
     async reduce(sums: Sums, own: Omit<Parameters<typeof allReduce>[2], 'nowMs'>, startMs: number) {
       const round = { ...own, nowMs: clock.nowMs };
       const reduced = await group!
-        .within(round.round, patience.after(clock.nowMs() - startMs), () =>
+        .within(round.round, exchangeTimeout.after(clock.nowMs() - startMs), () =>
           allReduce(group!, sums, round),
         )
         .catch(undefinedIfMissing);
-      patience.note(clock.nowMs() - startMs);
+      exchangeTimeout.note(clock.nowMs() - startMs);
       return { outcomes: [...(reduced?.outcomes ?? [])], isBroken: reduced === undefined };
     },
   };
 }
 
-async function onHost(sums: Sums, boxes: Boxes): Promise<Float32Array[]> {
+async function onHost(sums: Sums, buffers: Buffers): Promise<Float32Array[]> {
   const whole = { start: 0, end: sums.length };
   const flats = sums.nodes.map((_, index) =>
-    sums.read(index, whole, () => boxes.box(`${index} of ${whole.end}`, whole.end)),
+    sums.read(index, whole, () => buffers.buffer(`${index} of ${whole.end}`, whole.end)),
   );
   await sums.copied();
   return flats;

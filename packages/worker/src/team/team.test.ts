@@ -11,7 +11,7 @@ import {
   type Clock,
   initialFlat,
   LockstepError,
-  type Log,
+  type Logger,
   printed,
   streams,
   systemClock,
@@ -65,8 +65,8 @@ function play(
   change: (answer: NonNullable<Answer>, index: number) => Answer = (answer) => answer,
 ) {
   const said: string[] = [];
-  const say = (sentence: UserMessage | string): void => void said.push(printed(sentence));
-  const log: Log = { debug: say, info: say, warn: say, error: say };
+  const logLine = (sentence: UserMessage | string): void => void said.push(printed(sentence));
+  const log: Logger = { debug: logLine, info: logLine, warn: logLine, error: logLine };
   let started = 0;
   const start = (): TeamProcess => {
     const index = started;

@@ -14,7 +14,7 @@ import {
   createTreeSum,
   evaluationShards,
   LockstepError,
-  type Log,
+  type Logger,
   notRounded,
   type ShardOutcome,
   type Threads,
@@ -35,7 +35,7 @@ export interface TeamOptions extends Devices {
   readonly recipeFile: string | undefined;
   readonly start: () => TeamProcess;
   readonly clock: Clock;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 /** Starts the processes of a team, each of which loads its backend. */
@@ -238,7 +238,7 @@ function sumOf(
  * their shares differ little.
  */
 const hangingFactor = 10;
-const minPatienceMs = 60_000;
+const minTimeoutMs = 60_000;
 
 /**
  * Asks several processes at once. The answer of one that has ended, or hangs and is ended, is
@@ -251,16 +251,16 @@ async function together<Process extends Pick<Member, 'kill'>, Answer>(
 ): Promise<(Answer | undefined)[]> {
   const startMs = clock.nowMs();
   const busy = new Set(processes);
-  let patience: Timer | undefined;
+  let timeout: Timer | undefined;
   const askOne = async (process: Process, index: number): Promise<Answer | undefined> => {
     const answer = await ask(process, index).catch(undefinedIfEnded);
     busy.delete(process);
-    const patienceMs = Math.max(minPatienceMs, hangingFactor * (clock.nowMs() - startMs));
+    const timeoutMs = Math.max(minTimeoutMs, hangingFactor * (clock.nowMs() - startMs));
     if (answer !== undefined)
-      patience ??= clock.after(patienceMs, () => busy.forEach((each) => each.kill()));
+      timeout ??= clock.after(timeoutMs, () => busy.forEach((each) => each.kill()));
     return answer;
   };
-  return Promise.all(processes.map(askOne)).finally(() => patience?.cancel());
+  return Promise.all(processes.map(askOne)).finally(() => timeout?.cancel());
 }
 
 /**

@@ -6,10 +6,10 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   commandFor,
-  createLog,
+  createLogger,
   filePath,
   LockstepError,
-  type Log,
+  type Logger,
   type OptionTable,
   readOptions,
   real,
@@ -76,7 +76,7 @@ const stepTimeoutMs = 120_000;
 
 export async function chaos(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, chaosTable, usage);
-  const log = createLog({ level: 'info' });
+  const log = createLogger({ level: 'info' });
   const { path, run } = await findRun(options.runDir);
   const stopping = new AbortController();
   const stop = stopping.signal;
@@ -131,7 +131,7 @@ async function findRun(runDir: string | undefined): Promise<{ path: string; run:
 async function disturb(
   run: LiveRun,
   options: ValuesOf<typeof chaosTable>,
-  log: Log,
+  log: Logger,
   stop: AbortSignal,
 ): Promise<void> {
   const { seed, killEvery, stopEvery, delayEvery, duration } = options;

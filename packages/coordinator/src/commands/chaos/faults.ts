@@ -56,7 +56,7 @@ export function drawFaults({ seed, durationMs, everyMs }: Rates): Fault[] {
   return faults.toSorted((a, b) => a.atMs - b.atMs);
 }
 
-export function createFaultInjector(run: LiveRun, say: (sentence: string) => void) {
+export function createFaultInjector(run: LiveRun, logLine: (sentence: string) => void) {
   const injected = { kill: 0, stop: 0, delay: 0 };
   const stopped = new Map<ProcessIdentity, NodeJS.Timeout>();
   const isStopped = (pid: number): boolean => [...stopped.keys()].some((each) => each.pid === pid);
@@ -76,7 +76,7 @@ export function createFaultInjector(run: LiveRun, say: (sentence: string) => voi
       if (worker === undefined || !(await signalProcess(worker, isKill ? 'SIGKILL' : 'SIGSTOP')))
         return;
       injected[kind] += 1;
-      say(
+      logLine(
         `${kind} ${worker.name} (process ${worker.pid})${isKill ? '' : ` for ${(forMs / 1000).toFixed(1)} s`}`,
       );
       const timer = isKill ? undefined : setTimeout(() => void release(worker), forMs);

@@ -31,12 +31,12 @@ const flags = [
  */
 export async function verify(
   directory: string,
-  say: (sentence: string) => void,
+  logLine: (sentence: string) => void,
 ): Promise<RunOutcome['weightsSha256']> {
   const disturbed = await summaryOf(directory);
   const temporary = await mkdtemp(join(tmpdir(), 'lockstep-chaos-'));
   try {
-    say(`Training ${disturbed.steps} steps again, undisturbed.`);
+    logLine(`Training ${disturbed.steps} steps again, undisturbed.`);
     const again = join(temporary, 'run');
     const run = [
       '--config',

@@ -28,7 +28,7 @@ interface Trial {
   readonly environment: NodeJS.ProcessEnv;
   readonly gpus: FoundGpus;
   readonly builds: Readonly<Partial<Record<string, NativeBuild | undefined>>>;
-  readonly say: (sentence: string) => void;
+  readonly logLine: (sentence: string) => void;
   readonly check?: typeof checkBackend;
 }
 
@@ -79,7 +79,7 @@ function librariesOf(build: NativeBuild | undefined, loaded = build?.tensorflow)
 
 async function tryOnGpus(
   name: BackendName,
-  { environment, gpus, builds, say, check = checkBackend }: Trial,
+  { environment, gpus, builds, logLine, check = checkBackend }: Trial,
 ): Promise<Finding[]> {
   const subject = `backend ${name}`;
   const { visible, installed } = gpus;
@@ -88,7 +88,7 @@ async function tryOnGpus(
     return [{ subject, state: 'optional', found: 'Needs an NVIDIA GPU that is visible.' }];
   const compiles = visible.some((gpu) => compilesFirst(gpu, installed));
   if (compiles)
-    say(
+    logLine(
       'TensorFlow has no machine code for a GPU of this machine. The driver compiles it now, once, which may take half an hour.',
     );
   const timeoutMs = compiles ? compilingTimeoutMs : trainingTimeoutMs;

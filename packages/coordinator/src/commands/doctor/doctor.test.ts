@@ -44,14 +44,14 @@ async function machine(cards: readonly Card[], driver = '575.57.08'): Promise<No
       instances === undefined ? '[N/A]' : 'Enabled',
       ...(isOld ? [] : [computeCapability]),
     ].join(', ');
-  const say = (lines: readonly string[]): string =>
+  const logLine = (lines: readonly string[]): string =>
     lines.map((line) => `echo '${line}'`).join('; ');
   const isOld = Number.parseInt(driver, 10) < 510;
   const refusal = `echo 'Field "compute_cap" is not a valid field to query.'; exit 2`;
   const cases = [
-    `-L) ${say(list)};;`,
-    `*compute_cap*) ${isOld ? refusal : say(cards.map((card, gpu) => row(card, gpu, false)))};;`,
-    `*) ${say(cards.map((card, gpu) => row(card, gpu, true)))};;`,
+    `-L) ${logLine(list)};;`,
+    `*compute_cap*) ${isOld ? refusal : logLine(cards.map((card, gpu) => row(card, gpu, false)))};;`,
+    `*) ${logLine(cards.map((card, gpu) => row(card, gpu, true)))};;`,
   ];
   await writeFile(
     join(folder, 'nvidia-smi'),
@@ -162,7 +162,7 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
       environment,
       gpus,
       builds: { cuda: build },
-      say: (sentence) => said.push(sentence),
+      logLine: (sentence) => said.push(sentence),
       check,
     });
     return { working: found.working, lines: found.findings.map(describeFinding), said };

@@ -36,7 +36,7 @@ export async function doctor(argv: readonly string[]): Promise<number> {
     environment,
     gpus,
     builds,
-    say: (sentence) => console.error(sentence),
+    logLine: (sentence) => console.error(sentence),
   });
   report(findings);
   const canTrain = working.length > 0;

@@ -9,17 +9,17 @@ import { imageLayout } from '@lockstep/outputs';
 import {
   type BaseSpec,
   choice,
-  createLog,
+  createLogger,
   exists,
   type ExportedRun,
   filePath,
   hashWith,
   LockstepError,
-  type Log,
+  type Logger,
   onDisk,
   type OptionTable,
   pictureGenerator,
-  pictureInput,
+  imageInput,
   readOptions,
   shellWord,
   system,
@@ -104,7 +104,7 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
       'usage',
       'coordinator export needs a directory that is new or empty: add --to DIR.',
     );
-  const log = createLog({ level: logLevel });
+  const log = createLogger({ level: logLevel });
   const directory = resolve(to);
   await checkEmpty(directory);
   if (dtype === 'q8_0' && asked !== 'gguf')
@@ -124,7 +124,7 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
   return 0;
 }
 
-async function exportForTfjs(directory: string, run: TrainedRun, log: Log): Promise<void> {
+async function exportForTfjs(directory: string, run: TrainedRun, log: Logger): Promise<void> {
   const exportsIn = (place: string): readonly Export[] =>
     exportsOf({ modelPath: join(place, 'model') }, trainedNetworks(run.checkpoint));
   const exported = exportsIn(directory);
@@ -224,13 +224,13 @@ async function describe(run: TrainedRun, exported: readonly Export[]): Promise<E
     seed: prepared.plan.run.seed,
     weightsSha256: (await hashesOf(trainedNetworks(checkpoint))).weightsSha256,
     networks: Object.fromEntries(checkpoint.networks.map(({ name }) => [name, fileOf(name)])),
-    ...picturesOf(run),
+    ...imagesOf(run),
   };
 }
 
-function picturesOf(run: TrainedRun): Pick<ExportedRun, 'pictures'> {
+function imagesOf(run: TrainedRun): Pick<ExportedRun, 'pictures'> {
   const { recipe } = run.prepared;
-  if (pictureGenerator(recipe) === undefined || pictureInput(recipe) === undefined) return {};
+  if (pictureGenerator(recipe) === undefined || imageInput(recipe) === undefined) return {};
   const { shape, range } = imageLayout(run.prepared, 1);
   return { pictures: { shape, range } };
 }

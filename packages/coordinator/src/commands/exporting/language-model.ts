@@ -26,8 +26,8 @@ import {
 import {
   type BaseSpec,
   LockstepError,
-  type Log,
   type Logger,
+  type LogLine,
   shellWord,
   writeFileAtomically,
 } from '@lockstep/shared';
@@ -90,17 +90,18 @@ interface ExportRequest {
 export async function exportLanguageModel(
   run: TrainedRun,
   { directory, format, dtype }: ExportRequest,
-  log: Log,
+  log: Logger,
 ): Promise<void> {
-  const say: Logger = (sentence, isWarning) => log[isWarning === true ? 'warn' : 'info'](sentence);
+  const logLine: LogLine = (sentence, isWarning) =>
+    log[isWarning === true ? 'warn' : 'info'](sentence);
   const { filesOf, usage } = formats[format];
   const model = await fineTunedOf(run, format, basename(directory));
-  const { weightsName, weights, texts, multimodalBase } = await filesOf(model, dtype, say);
+  const { weightsName, weights, texts, multimodalBase } = await filesOf(model, dtype, logLine);
   const path = join(directory, weightsName);
   const bytes = await fillDirectory(directory, async (staging) => {
     for (const [name, text] of Object.entries(texts))
       await writeFileAtomically(join(staging, name), text);
-    return writeTensorFile(join(staging, weightsName), weights, say);
+    return writeTensorFile(join(staging, weightsName), weights, logLine);
   });
   const types = [
     ...new Set(

@@ -121,15 +121,15 @@ export async function inspect(argv: readonly string[]): Promise<number> {
       `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`,
     );
   const about = origin.base && readRunMetadata(origin.base.file);
-  const say = (sentence: string): void => print(sentence);
+  const logLine = (sentence: string): void => print(sentence);
   const resolved = resolveOptions(commandLine, origin.base);
-  for (const warning of origin.warnings ?? []) say(warning);
-  const source = await resolveInitFrom(resolved, origin.base, say);
-  const options = about === undefined ? await inheritOptions(resolved, source, say) : resolved;
-  const context = { devices: await kindOfThisMachine(), stored: about, source, log: say };
+  for (const warning of origin.warnings ?? []) logLine(warning);
+  const source = await resolveInitFrom(resolved, origin.base, logLine);
+  const options = about === undefined ? await inheritOptions(resolved, source, logLine) : resolved;
+  const context = { devices: await kindOfThisMachine(), stored: about, source, log: logLine };
   const { model, located } = await planModel(options, context);
   const { request, tokenizer } = located;
-  const dataset = await loadDataset(request, { say });
+  const dataset = await loadDataset(request, { logLine });
   try {
     printRecipe(model, about);
     print(`\n${dataset.source}`);

@@ -1,5 +1,5 @@
 /** Some samples of a data set as a recipe reads them, in words and as a grid. */
-import { encodeGrid, pictureShape } from '@lockstep/outputs';
+import { encodeGrid, imageShape } from '@lockstep/outputs';
 import { byteTokenizer, type DataInput, LockstepError, type Tokenizer } from '@lockstep/shared';
 import {
   createSampleReader,
@@ -92,11 +92,11 @@ function inWords(
 
 /** The images of the samples as a PNG file. Throws `usage` if there are none. */
 export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
-  const pictures = columns.find(({ input }) => 'range' in input.spec);
-  if (pictures === undefined || ids.length === 0)
+  const images = columns.find(({ input }) => 'range' in input.spec);
+  if (images === undefined || ids.length === 0)
     throw new LockstepError('usage', '--out is for samples with images. Drop it.');
-  const shape = pictureShape(pictures.input.spec.shape, pictures.field.shape);
-  return encodeGrid(Float32Array.from(pictures.rows.flat()), {
+  const shape = imageShape(images.input.spec.shape, images.field.shape);
+  return encodeGrid(Float32Array.from(images.rows.flat()), {
     count: ids.length,
     shape,
     range: [0, 255],

@@ -41,7 +41,7 @@ export type MeasuredCosts = z.infer<typeof fileSchema>;
  * Processor times of this project's test machine: medians of three runs of `npm run bench --
  * kernels --threads 1,2 --constants FILE`.
  */
-export const usualCosts: MeasuredCosts = {
+export const defaultCosts: MeasuredCosts = {
   machine: 'AMD EPYC, 2 cores',
   date: '2026-12-26',
   secondsPerByte: [{ threads: 1, added: 0.21e-9, updated: 0.69e-9, message: 0.84e-9 }],

@@ -5,7 +5,7 @@ import {
   gpuBytesPerSecond,
   type MeasuredCosts,
   stagedSecondsPerByte,
-  usualCosts,
+  defaultCosts,
 } from './costs.ts';
 
 export interface Cluster {
@@ -103,7 +103,7 @@ function quantities(cluster: Cluster, { isHostOneWorker }: Arrangement) {
     phases = 0,
     wire = 'float32',
     threads = 1,
-    costs = usualCosts,
+    costs = defaultCosts,
   } = cluster;
   const hostWorkers = isHostOneWorker ? 1 : cluster.gpus;
   return {

@@ -7,12 +7,12 @@ import {
   real,
   threadsBeside,
   truth,
-  usualShardSamples,
+  defaultShardSamples,
   whole,
   wireFormats,
   readOptions,
 } from '@lockstep/shared';
-import { readCosts, usualCosts } from './costs.ts';
+import { readCosts, defaultCosts } from './costs.ts';
 import { describePlan } from './describe.ts';
 
 /** Assumed number of CPU cores for each GPU of a host. Most hosts have more. */
@@ -37,7 +37,7 @@ const planTable = {
     check: truth,
   },
   samples: {
-    default: usualShardSamples,
+    default: defaultShardSamples,
     describe: 'Samples in that share',
     check: whole(1, 2 ** 20),
   },
@@ -91,8 +91,8 @@ export async function plan(argv: readonly string[]): Promise<number> {
   );
   const linkBitsPerSecond =
     Number(link.slice(0, -2)) * unitBits[link.slice(-2) as keyof typeof unitBits];
-  const costs = constants === undefined ? usualCosts : await readCosts(constants);
-  const usualThreads =
+  const costs = constants === undefined ? defaultCosts : await readCosts(constants);
+  const defaultThreads =
     constants === undefined
       ? threadsBeside(0, coresPerGpu * options.gpus)
       : costs.secondsPerByte.at(-1)!.threads;
@@ -100,7 +100,7 @@ export async function plan(argv: readonly string[]): Promise<number> {
     ...options,
     linkBitsPerSecond,
     computeSeconds: stepMs / 1000,
-    threads: threads ?? usualThreads,
+    threads: threads ?? defaultThreads,
     costs,
   };
   console.log(describePlan(cluster, samples));

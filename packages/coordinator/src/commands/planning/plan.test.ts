@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
-import { costsWith, readCosts, usualCosts } from './costs.ts';
+import { costsWith, readCosts, defaultCosts } from './costs.ts';
 import { describePlan } from './describe.ts';
 import { type Cluster, estimate } from './estimate.ts';
 
@@ -12,7 +12,7 @@ import { type Cluster, estimate } from './estimate.ts';
  * Round figures for tests of the formulas, which stay when the usual constants are measured again.
  */
 const costs = {
-  ...usualCosts,
+  ...defaultCosts,
   secondsPerByte: [{ threads: 1, added: 0.25e-9, updated: 0.5e-9, message: 0.7e-9 }],
 };
 const cluster = {
@@ -131,7 +131,7 @@ test('with copies to the GPU, the plan for gpt2 is within a fifth of the step th
     parameters: 123.75e6,
     computeSeconds: 0.03,
     gpuCopies: true,
-    costs: usualCosts,
+    costs: defaultCosts,
   };
   assert.ok(Math.abs(arranged('star', false, gpt2).stepSeconds / 1.426 - 1) < 0.2);
 });
@@ -150,7 +150,7 @@ test('between two workers on a fast link a star is quicker than a mesh, as measu
     linkBitsPerSecond: 1e9,
     phases: 2,
     wire: 'fp8-int8',
-    costs: usualCosts,
+    costs: defaultCosts,
   } as const;
   assert.ok(
     arranged('star', false, small).stepSeconds < arranged('mesh', false, small).stepSeconds,

@@ -3,10 +3,10 @@ import { realpath } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { csvLine } from '@lockstep/outputs';
 import {
-  createLog,
+  createLogger,
   filePath,
   LockstepError,
-  type Log,
+  type Logger,
   makeDirectory,
   type OptionTable,
   readOptions,
@@ -72,7 +72,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
       'coordinator predict needs rows or images to answer for: add --data PATH.',
     );
   // Standard output is for the answers alone.
-  const log = createLog({ level: logLevel, destination: process.stderr });
+  const log = createLogger({ level: logLevel, destination: process.stderr });
   const task = await readTask(request, (sentence) => log.info(sentence));
   const table = await task.source.open(data, sheet);
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
@@ -102,7 +102,7 @@ async function* answersAsCsv(
   task: Task,
   model: BatchPredictor,
   table: NewSamples,
-  log: Log,
+  log: Logger,
 ): AsyncGenerator<string> {
   const separator =
     table.separator === undefined || table.separator === ' ' ? ',' : table.separator;

@@ -9,7 +9,7 @@ import {
   LockstepError,
   type NumberSpec,
   type Recipe,
-  type Logger,
+  type LogLine,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
@@ -95,8 +95,8 @@ export interface Task {
 const batchNumbers = 2 ** 17;
 
 /** Reads a run, but not its data. Throws `usage` if its model predicts nothing. */
-export async function readTask(request: TrainedRunRequest, say: Logger): Promise<Task> {
-  const run = await readTrainedRun({ ...request, ignoresData: true }, say);
+export async function readTask(request: TrainedRunRequest, logLine: LogLine): Promise<Task> {
+  const run = await readTrainedRun({ ...request, ignoresData: true }, logLine);
   const { recipe } = run.prepared;
   const { dataDecisions, run: settings } = run.prepared.plan;
   const { name, target, inputs: names, output } = predictionOf(recipe);

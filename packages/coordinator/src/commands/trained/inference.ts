@@ -46,7 +46,7 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
       const samples = run.options.qualityImages!;
       // What there is to say of the data was said when the run was read.
       const reading = { request: plan.request, recipe, seed, batchSize, recompute: false };
-      const alone = await openHeldOut([], { ...reading, say: () => {} }, samples);
+      const alone = await openHeldOut([], { ...reading, logLine: () => {} }, samples);
       // The evaluations before it are not opened.
       const source: EvaluationRequest['source'] = {
         ...alone,

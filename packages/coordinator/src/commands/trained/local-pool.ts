@@ -10,7 +10,7 @@ import {
   fromReason,
   listen,
   LockstepError,
-  type Log,
+  type Logger,
   type LogLevel,
   qualityIndex,
   ready,
@@ -34,7 +34,7 @@ import type { TrainedRun } from './trained-run.ts';
 
 export interface LocalPoolOptions {
   readonly backend: Options['backend'];
-  readonly log: Log;
+  readonly log: Logger;
   readonly logLevel: LogLevel;
   /** Called with the backend of each worker that joins, such as `wasm`. */
   readonly onJoin: (backend: string) => void;
@@ -93,7 +93,7 @@ async function host(
       workers: planLocalWorkers({ ...spawning, endpoint: transport.endpoint }, devices),
       launcher,
       logDirectory,
-      say: log.warn,
+      logLine: log.warn,
       gaveUp: runtime.spawnGaveUp,
       clock: systemClock,
     });

@@ -1,4 +1,4 @@
-import type { Clock, Log } from '@lockstep/shared';
+import type { Clock, Logger } from '@lockstep/shared';
 import { formatDuration } from '../../reporting/progress-line.ts';
 
 const intervalMs = 5000;
@@ -9,7 +9,7 @@ const intervalMs = 5000;
  */
 export function createProgressLog(
   count: number,
-  log: Pick<Log, 'info'>,
+  log: Pick<Logger, 'info'>,
   clock: Pick<Clock, 'nowMs'>,
 ): (percent: number) => void {
   let first: { readonly percent: number; readonly atMs: number } | undefined;

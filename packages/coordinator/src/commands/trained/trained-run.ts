@@ -53,7 +53,7 @@ const withoutEvaluations = {
 
 export async function readTrainedRun(
   request: TrainedRunRequest,
-  say: (sentence: string) => void,
+  logLine: (sentence: string) => void,
 ): Promise<TrainedRun> {
   const { runDir, step, recipe, data, readsData = false, ignoresData = false } = request;
   const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
@@ -67,14 +67,14 @@ export async function readTrainedRun(
       `${runDir ?? 'The directory runs/'} holds no run: give the directory of one with --run-dir${meant}.`,
     );
   }
-  if (origin.choice !== undefined) say(origin.choice);
+  if (origin.choice !== undefined) logLine(origin.choice);
   const path = resolve(origin.resumes);
   const options = resolveOptions(commandLine, origin.base);
   const directory = join(path, 'checkpoints');
   const { checkpoint, path: from } =
     step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
   const better = step === undefined ? await betterStep(path, checkpoint.cursor.step) : undefined;
-  if (better !== undefined) say(`${better.sentence} --step ${better.step} takes that one.`);
+  if (better !== undefined) logLine(`${better.sentence} --step ${better.step} takes that one.`);
   const open = readsData
     ? undefined
     : ({ request }: OpenDataOptions) =>
@@ -82,9 +82,9 @@ export async function readTrainedRun(
   const context = {
     devices: 'cpu',
     stored: readRunMetadata(origin.base!.file),
-    source: await resolveInitFrom(options, origin.base, say),
+    source: await resolveInitFrom(options, origin.base, logLine),
     open,
-    log: say,
+    log: logLine,
   } as const;
   const prepared = await planRun({ ...options, ...withoutEvaluations }, context);
   await prepared.dataset.close();

@@ -11,7 +11,7 @@ import {
   backendChoices,
   checkGiven,
   choice,
-  createLog,
+  createLogger,
   defaultsOf,
   errorTable,
   filePath,
@@ -106,7 +106,7 @@ export async function withTrained(
 ): Promise<number> {
   const { seed, backend, logLevel, to, mayPrint = false } = options;
   let output: NodeJS.WriteStream = mayPrint ? process.stderr : process.stdout;
-  const log = createLog({
+  const log = createLogger({
     level: logLevel,
     destination: { write: (line) => output.write(line), isTTY: output.isTTY },
   });

@@ -4,7 +4,7 @@
  */
 import { resolve } from 'node:path';
 import {
-  createLog,
+  createLogger,
   filePath,
   listOf,
   LockstepError,
@@ -58,7 +58,7 @@ export async function watch(argv: readonly string[]): Promise<number> {
         'usage',
         `--run-dir ${path} holds no run: give the directory of one.`,
       );
-  const log = createLog({ level: 'info' });
+  const log = createLogger({ level: 'info' });
   const runs = paths.map((path) => createRunView(path));
   const warn = (sentence: string): void => log.warn(sentence);
   const feed = createLiveFeed(runs, warn);

@@ -4,11 +4,11 @@
  */
 
 /** Longest wait for the last scrape. The Prometheus of deploy/ comes every two seconds. */
-const usualPatienceMs = 6_000;
+const defaultTimeoutMs = 6_000;
 
 export type LastScrape = ReturnType<typeof createLastScrape>;
 
-export function createLastScrape(patienceMs: number = usualPatienceMs) {
+export function createLastScrape(timeoutMs: number = defaultTimeoutMs) {
   let isScraped = false;
   let end: (() => void) | undefined;
   return {
@@ -29,7 +29,7 @@ export function createLastScrape(patienceMs: number = usualPatienceMs) {
       let timer: NodeJS.Timeout | undefined;
       await new Promise<void>((resolve) => {
         end = resolve;
-        timer = setTimeout(resolve, patienceMs);
+        timer = setTimeout(resolve, timeoutMs);
       });
       clearTimeout(timer);
     },

@@ -17,7 +17,7 @@ const updateEveryMs = 1_000;
  */
 const maximumWaitingBytes = 4 * 1024 * 1024;
 /**
- * Longest time that the server, when it ends, waits for live pages to fetch their last pictures
+ * Longest time that the server, when it ends, waits for live pages to fetch their last images
  * from a busy machine.
  */
 const fetchingMs = 3_000;
@@ -82,7 +82,7 @@ export function createLiveFeed(runs: readonly RunView[], warn: (sentence: string
       return true;
     },
     /**
-     * Tells live pages that the server ends. Resolves when every page has fetched its last pictures
+     * Tells live pages that the server ends. Resolves when every page has fetched its last images
      * and left, or after some seconds.
      */
     async end(): Promise<void> {

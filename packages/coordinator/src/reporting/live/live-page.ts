@@ -3,7 +3,7 @@
  * from the run's files.
  */
 import { type ThroughputUnit, throughputUnit } from '@lockstep/outputs';
-import type { Log, Recipe } from '@lockstep/shared';
+import type { Logger, Recipe } from '@lockstep/shared';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import { type Rate, sinkOf } from '../fact.ts';
 import type { Status, WorkerStatus } from '../status.ts';
@@ -19,7 +19,7 @@ export interface LivePageOptions {
   readonly recipe: Recipe;
   readonly status: () => Status;
   readonly workerTimes: () => Pick<WorkerTimes, 'means'> | undefined;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 export function createLivePage({ directory, recipe, status, workerTimes, log }: LivePageOptions) {

@@ -47,7 +47,7 @@ export interface Head {
   readonly name: string;
   readonly runId: string;
   readonly recipe: string;
-  /** Name of the class in each row of a grid of pictures, for a model that draws classes. */
+  /** Name of the class in each row of a grid of images, for a model that draws classes. */
   readonly rows?: readonly string[] | undefined;
   /** The ending of the file to play beside each grid, if there is one, and its MIME type. */
   readonly preview?: string | undefined;
@@ -98,7 +98,7 @@ export interface RunParts {
   readonly speed: Curves;
   readonly events: readonly EventRow[];
   /**
-   * Steps after which the run saved pictures that the model drew; `texts`: steps with texts that it
+   * Steps after which the run saved images that the model drew; `texts`: steps with texts that it
    * wrote.
    */
   readonly grids: readonly number[];
@@ -113,7 +113,7 @@ export interface RunMessage extends Partial<RunParts> {
   readonly run: number;
   readonly count: number;
   /**
-   * Whether the server ends: the page then fetches the pictures that it lacks, and closes the
+   * Whether the server ends: the page then fetches the images that it lacks, and closes the
    * stream.
    */
   readonly isLast?: true;

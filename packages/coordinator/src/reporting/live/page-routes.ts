@@ -1,4 +1,4 @@
-/** Routes of the live page: the page itself, its events, pictures and texts. */
+/** Routes of the live page: the page itself, its events, images and texts. */
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { playableTypes } from '@lockstep/outputs';
@@ -76,7 +76,7 @@ const kinds = {
 } as const;
 
 /**
- * Answers a request for a picture or text that the model made. Only file names of the expected form
+ * Answers a request for an image or text that the model made. Only file names of the expected form
  * are looked up on the disk.
  */
 async function sample(

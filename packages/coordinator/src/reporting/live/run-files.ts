@@ -12,7 +12,7 @@ import { createTail } from './tail.ts';
 type Line = Readonly<Record<string, unknown>>;
 
 /**
- * Folders of a run that may have its grids of pictures. Runs of 0.1.0 have them in samples/, beside
+ * Folders of a run that may have its grids of images. Runs of 0.1.0 have them in samples/, beside
  * sets of `coordinator sample`.
  */
 export const gridFolders = ['grids', 'samples'] as const;

@@ -4,7 +4,7 @@
  */
 import type { RunMessage } from '../live/messages.ts';
 import { createCharts } from './charts.ts';
-import { createPictures } from './pictures.ts';
+import { createImages } from './images.ts';
 import { type Run, takeMessage } from './runs.ts';
 import { createStallWatch, drawSummary } from './summary.ts';
 
@@ -13,7 +13,7 @@ const stallCheckMs = 1_000;
 
 const runs: (Run | undefined)[] = [];
 const charts = createCharts();
-const pictures = createPictures();
+const pictures = createImages();
 const watchForStalls = createStallWatch();
 let isConnected = false;
 let waitMs = retryMs.first;
@@ -57,7 +57,7 @@ function connect(): void {
     waitMs = retryMs.first;
     const message = JSON.parse(data as string) as RunMessage;
     takeMessage(runs, message);
-    // A hidden page draws nothing, and the coordinator may be gone when it is shown: so pictures
+    // A hidden page draws nothing, and the coordinator may be gone when it is shown: so images
     // are fetched here.
     const fetched = pictures.fetch(knownRuns());
     if (message.isLast === true) void fetched.then(leave);

@@ -1,10 +1,10 @@
 /**
  * Writes a run for TensorBoard: the numbers of losses.jsonl and evaluations as scalars, and
- * pictures or texts. Each coordinator of the run writes a file of its own, with its number in the
+ * images or texts. Each coordinator of the run writes a file of its own, with its number in the
  * name: TensorBoard reads the files in the order of their names.
  */
 import { join } from 'node:path';
-import type { Log } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import { createExpendableFile } from '../../storage/disk/expendable-file.ts';
 import { type RunSink, sinkOf } from '../fact.ts';
 import { createEncoder, type SummaryValue } from './record.ts';
@@ -18,7 +18,7 @@ export interface TensorBoardOptions {
    * hold of later steps.
    */
   readonly step: number;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 export function createTensorBoardWriter({

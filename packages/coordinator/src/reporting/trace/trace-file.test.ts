@@ -2,18 +2,18 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { type Clock, type Log, printed, systemClock } from '@lockstep/shared';
+import { type Clock, type Logger, printed, systemClock } from '@lockstep/shared';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { createTraceFile } from './trace-file.ts';
 
 test('a trace stops at its bound, and says so once, in the log and in the file', async (t) => {
   const path = join(scratchDirectory(t), 'trace.json');
-  const told: string[] = [];
-  const log: Log = {
+  const logged: string[] = [];
+  const log: Logger = {
     debug: assert.fail,
     info: assert.fail,
     error: assert.fail,
-    warn: (sentence) => told.push(printed(sentence)),
+    warn: (sentence) => logged.push(printed(sentence)),
   };
   const file = createTraceFile(path, { clock: systemClock, log, maximumEvents: 20 });
   for (let ms = 0; ms < 100; ms += 1)
@@ -26,13 +26,18 @@ test('a trace stops at its bound, and says so once, in the log and in the file',
     ...Array.from({ length: 20 }, (_, index) => `span ${index}`),
     'trace-full',
   ]);
-  assert.equal(told.length, 1);
-  assert.match(told[0]!, /full \(20 events\)/);
+  assert.equal(logged.length, 1);
+  assert.match(logged[0]!, /full \(20 events\)/);
 });
 
 test('events are written while the run goes on, and many of them at once', async (t) => {
   const path = join(scratchDirectory(t), 'trace.json');
-  const log: Log = { debug: assert.fail, info: assert.fail, error: assert.fail, warn: assert.fail };
+  const log: Logger = {
+    debug: assert.fail,
+    info: assert.fail,
+    error: assert.fail,
+    warn: assert.fail,
+  };
   const due = new Set<() => void>();
   const clock: Clock = {
     nowMs: () => 0,

@@ -2,7 +2,7 @@
  * A file of spans on lanes, in the JSON array format of Chrome's trace viewer and Perfetto. They
  * also read one without an end.
  */
-import type { Clock, Log, Timer } from '@lockstep/shared';
+import type { Clock, Logger, Timer } from '@lockstep/shared';
 import { createExpendableFile } from '../../storage/disk/expendable-file.ts';
 
 /** A row of the timeline. Viewers show a process as a group of lanes, and a thread as a lane. */
@@ -16,7 +16,7 @@ export type TraceFile = ReturnType<typeof createTraceFile>;
 
 export interface TraceFileOptions {
   readonly clock: Clock;
-  readonly log: Log;
+  readonly log: Logger;
   readonly maximumEvents?: number;
 }
 

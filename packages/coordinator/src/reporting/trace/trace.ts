@@ -3,7 +3,7 @@
  * clock. docs/guides/monitoring.md explains the lanes.
  */
 import { join } from 'node:path';
-import type { Clock, Log, PeerId } from '@lockstep/shared';
+import type { Clock, Logger, PeerId } from '@lockstep/shared';
 import type { Effect } from '../../training/core/events.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import type { Trace } from '../../training/observers.ts';
@@ -15,7 +15,7 @@ export interface TraceOptions {
   readonly plan: Plan;
   readonly directory: string;
   readonly clock: Clock;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 /**

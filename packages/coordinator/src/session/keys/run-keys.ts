@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import {
   type ClientKeys,
   createKeyPair,
-  type Log,
+  type Logger,
   nameFirst,
   readAuthorizedWorkers,
   readCoordinatorKey,
@@ -31,7 +31,7 @@ export type RunKeys = Awaited<ReturnType<typeof openRunKeys>>;
  */
 const lookEveryMs = 1000;
 
-export async function openRunKeys(directory: string, log: Log) {
+export async function openRunKeys(directory: string, log: Logger) {
   const files = keyFilesIn(directory);
   const { publicKey, secretKey } = await readCoordinatorKey(files.coordinator);
   const spawned: ClientKeys = { ...createKeyPair(), serverKey: publicKey };

@@ -80,7 +80,7 @@ export async function whyNot(
 export async function chooseBackend(
   { backend, spawn }: Pick<Options, 'backend' | 'spawn'>,
   known: { readonly checkpoint: string | undefined; readonly config: string | undefined },
-  say: (sentence: string) => void,
+  logLine: (sentence: string) => void,
   check: (backend: string, environment: NodeJS.ProcessEnv) => Promise<string | undefined> = whyNot,
 ): Promise<Options['backend']> {
   if (backend !== 'auto' || !spawn) return backend;
@@ -91,7 +91,7 @@ export async function chooseBackend(
   if (known.checkpoint !== undefined) return named;
   const reason = await check(named, process.env);
   if (reason === undefined) return named;
-  say(
+  logLine(
     `The run was started with --backend ${named}, which does not work here, so another one is chosen: ${reason}`,
   );
   return 'auto';

@@ -27,17 +27,17 @@ test('auto is the backend of the checkpoint, unchecked; otherwise that of the co
     await chooseBackend(auto, { checkpoint: undefined, config: undefined }, silent, works()),
     'auto',
   );
-  const told: string[] = [];
+  const logged: string[] = [];
   assert.equal(
     await chooseBackend(
       auto,
       { checkpoint: undefined, config: 'cuda' },
-      (text) => told.push(text),
+      (text) => logged.push(text),
       works('wasm'),
     ),
     'auto',
   );
-  assert.deepEqual(told, [
+  assert.deepEqual(logged, [
     'The run was started with --backend cuda, which does not work here, so another one is chosen: It is not installed.',
   ]);
   assert.equal(

@@ -3,7 +3,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
-import { LockstepError, type Log, printed, type UserMessage } from '@lockstep/shared';
+import { LockstepError, type Logger, printed, type UserMessage } from '@lockstep/shared';
 import { gpusForWorkers, gpusOfOneModel } from './gpus.ts';
 
 const folder = await mkdtemp(join(tmpdir(), 'lockstep-gpus-'));
@@ -22,9 +22,14 @@ async function gpusOf(
   await writeFile(join(folder, 'nvidia-smi'), `#!/bin/sh\n${script}\n`);
   await chmod(join(folder, 'nvidia-smi'), 0o755);
   const said: string[] = [];
-  const say = (level: string) => (sentence: UserMessage | string) =>
+  const logLine = (level: string) => (sentence: UserMessage | string) =>
     void said.push(`${level}: ${printed(sentence)}`);
-  const log: Log = { debug: () => {}, info: say('info'), warn: say('warn'), error: say('error') };
+  const log: Logger = {
+    debug: () => {},
+    info: logLine('info'),
+    warn: logLine('warn'),
+    error: logLine('error'),
+  };
   const gpus = await gpusForWorkers({ backend, workers }, { PATH: folder }, log, async () => fault);
   return { count: gpus.length, said };
 }
@@ -79,12 +84,12 @@ describe(
         uuid: `GPU-${index}`,
         name,
       }));
-      const said: string[] = [];
-      const log = { info: (sentence: string) => void said.push(sentence) } as Log;
+      const logged: string[] = [];
+      const log = { info: (sentence: string) => void logged.push(sentence) } as Logger;
       assert.deepEqual(gpusOfOneModel(named, log), named.slice(1));
-      assert.match(said.join('\n'), /^Only the GPUs named L4 are used/);
+      assert.match(logged.join('\n'), /^Only the GPUs named L4 are used/);
       for (const equal of [named.slice(1), []]) assert.deepEqual(gpusOfOneModel(equal, log), equal);
-      assert.equal(said.length, 1);
+      assert.equal(logged.length, 1);
     });
 
     test('other backends do not ask the driver', async () => {

@@ -1,7 +1,7 @@
 import {
   DriverError,
   type Gpu,
-  type Log,
+  type Logger,
   type UserMessage,
   msg,
   option,
@@ -20,7 +20,7 @@ const levels = { missing: 'debug', broken: 'warn', slow: 'warn' } as const;
 export async function gpusForWorkers(
   { backend, workers }: Pick<Options, 'backend' | 'workers'>,
   environment: NodeJS.ProcessEnv,
-  log: Log,
+  log: Logger,
   check: (backend: 'cuda', environment: NodeJS.ProcessEnv) => Promise<string | undefined> = whyNot,
 ): Promise<readonly Gpu[]> {
   if (backend !== 'auto') return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment) : [];
@@ -38,7 +38,7 @@ export async function gpusForWorkers(
  * The largest group of GPUs with the same name: others would compute other bits, and their workers
  * would be refused.
  */
-export function gpusOfOneModel(gpus: readonly Gpu[], log: Log): readonly Gpu[] {
+export function gpusOfOneModel(gpus: readonly Gpu[], log: Logger): readonly Gpu[] {
   const models = [...new Set(gpus.map(({ name }) => name))].map((model) =>
     gpus.filter(({ name }) => name === model),
   );
@@ -50,7 +50,7 @@ export function gpusOfOneModel(gpus: readonly Gpu[], log: Log): readonly Gpu[] {
   return largest;
 }
 
-async function gpusIfListed(environment: NodeJS.ProcessEnv, log: Log): Promise<readonly Gpu[]> {
+async function gpusIfListed(environment: NodeJS.ProcessEnv, log: Logger): Promise<readonly Gpu[]> {
   try {
     return await visibleGpus(environment);
   } catch (error) {

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
-import { elementCount, type Log, sizeText, visibleGpus } from '@lockstep/shared';
+import { elementCount, type Logger, sizeText, visibleGpus } from '@lockstep/shared';
 import {
   downloadBytes,
   isNativeInstalled,
@@ -36,7 +36,7 @@ export interface NativeOffer {
 }
 
 interface OfferOptions {
-  readonly log: Pick<Log, 'info' | 'warn'>;
+  readonly log: Pick<Logger, 'info' | 'warn'>;
   /** Absent without a terminal. */
   readonly confirm?: Confirm | undefined;
   readonly stop: Promise<unknown>;

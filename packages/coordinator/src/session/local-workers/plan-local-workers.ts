@@ -11,7 +11,7 @@ import {
   describeGpus,
   type Gpu,
   LockstepError,
-  type Log,
+  type Logger,
   manualPage,
   type UserMessage,
   msg,
@@ -57,15 +57,15 @@ export interface LocalWorkerOptions extends Pick<
 }
 
 /**
- * Decides how many workers to start, on which GPUs or CPU cores. `usualWorkers`: their number
+ * Decides how many workers to start, on which GPUs or CPU cores. `defaultWorkers`: their number
  * without --workers and NVIDIA GPUs. `known`: what `gpusForWorkers` has found, if it was asked
  * already.
  */
 export async function findDevices(
   options: Pick<Options, 'backend' | 'workers' | 'allowMixedNumerics'>,
   environment: NodeJS.ProcessEnv,
-  log: Log,
-  usualWorkers = 1,
+  log: Logger,
+  defaultWorkers = 1,
   known?: readonly Gpu[],
 ): Promise<Devices> {
   const found = known ?? (await gpusForWorkers(options, environment, log));
@@ -73,7 +73,7 @@ export async function findDevices(
     options.workers === undefined && !options.allowMixedNumerics
       ? gpusOfOneModel(found, log)
       : found;
-  const workers = options.workers ?? (gpus.length || usualWorkers);
+  const workers = options.workers ?? (gpus.length || defaultWorkers);
   return {
     workers,
     gpus,

@@ -34,7 +34,7 @@ function supervised(count = 1) {
     clock,
   };
   const workers = startLocalWorkers(
-    { ...options, say: (sentence) => said.push(printed(sentence)) },
+    { ...options, logLine: (sentence) => said.push(printed(sentence)) },
     (_worker, _launcher, _log, _say, ended) => {
       const pid = 100 + lives.length;
       const life = { pid, end: ended };

@@ -10,7 +10,7 @@ import {
   errorTable,
   type Failure,
   fromReason,
-  type Log,
+  type Logger,
   type UserMessage,
   msg,
   option,
@@ -28,7 +28,7 @@ export interface SpawnOptions {
    */
   readonly launcher: readonly string[];
   readonly logDirectory: string;
-  readonly say: Log['warn'];
+  readonly logLine: Logger['warn'];
   /**
    * Called when every worker has ended and none will be started again. `failure` is how the last
    * one ended.
@@ -75,7 +75,7 @@ const preparingMs = 120_000;
 const silenceMs = 5_000;
 
 export function startLocalWorkers(options: SpawnOptions, startProcess = startWorkerProcess) {
-  const { workers, clock, say, logDirectory } = options;
+  const { workers, clock, logLine, logDirectory } = options;
   const host = hostname();
   let left = workers.length;
   const supervised = workers.map((worker) => {
@@ -97,7 +97,7 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
       if (left === 0) return options.gaveUp(failure);
       // Whoever stops all processes at once, as Slurm does, needs no warning of each.
       if (!wasStopped)
-        say(msg`Worker ${name} ended (${end.how}) and is not started again. ${reason}`);
+        logLine(msg`Worker ${name} ended (${end.how}) and is not started again. ${reason}`);
       options.gaveUpOne?.(failure);
     });
   });
@@ -139,7 +139,7 @@ function memoryAdvice(workers: number): UserMessage {
 function supervise(
   worker: LocalWorker,
   logPath: string,
-  { clock, say, launcher, workers, isInBackground }: SpawnOptions,
+  { clock, logLine, launcher, workers, isInBackground }: SpawnOptions,
   startProcess: typeof startWorkerProcess,
   giveUp: (end: End) => void,
 ) {
@@ -158,7 +158,7 @@ function supervise(
   function start(): void {
     isReady = false;
     isFruitful = false;
-    process = startProcess(worker, launcher, logPath, say, ended);
+    process = startProcess(worker, launcher, logPath, logLine, ended);
     if (isInBackground === true) process.unref();
     awaitConnection();
   }
@@ -166,7 +166,7 @@ function supervise(
   function awaitConnection(): void {
     const silentMs = isReady ? silenceMs : preparingMs;
     timer = clock.after(silentMs, () => {
-      say(`Worker ${name} has not said anything for ${silentMs / 1000} s; killing it.`);
+      logLine(`Worker ${name} has not said anything for ${silentMs / 1000} s; killing it.`);
       process?.kill();
     });
   }
@@ -181,7 +181,7 @@ function supervise(
     ends = [...ends.filter((endMs) => endMs > clock.nowMs() - rememberedMs), clock.nowMs()];
     const backoffMs = Math.min(maximumBackoffMs, firstBackoffMs * 2 ** (ends.length - 1));
     const advice = end.lackedMemory === true ? msg` ${memoryAdvice(workers.length)}` : '';
-    say(
+    logLine(
       msg`Worker ${name} ended (${end.how}); starting it again in ${backoffMs / 1000} s.${advice}`,
     );
     timer = clock.after(backoffMs, start);

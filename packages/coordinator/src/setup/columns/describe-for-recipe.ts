@@ -8,7 +8,7 @@ import {
   maximumStandardized,
   type Needs,
   type RecipeArguments,
-  type Logger,
+  type LogLine,
   type Settings,
 } from '@lockstep/shared';
 import { type Dataset, type Field, givenData } from '@lockstep/data';
@@ -34,10 +34,10 @@ interface DescribeOptions extends Pick<Options, 'epsilon' | 'delta'> {
   /** The test split, whose captions grids show. */
   readonly heldOut: Dataset | undefined;
   readonly secret: Secret | undefined;
-  readonly log: Logger;
+  readonly log: LogLine;
 }
 
-const usualBins = 32;
+const defaultBins = 32;
 /** The most characters of a description, which travels in the header of a message. */
 const maximumCharacters = 58_000;
 
@@ -51,7 +51,7 @@ export function describeForRecipe(
   const all = columnFields(dataset);
   if (all.length === 0 || (epsilon === undefined && !generates))
     return { given: givenData(dataset, heldOut) };
-  const bins = Number((hasCounts ? settings['bins'] : undefined) ?? usualBins);
+  const bins = Number((hasCounts ? settings['bins'] : undefined) ?? defaultBins);
   if (!Number.isInteger(bins) || bins < 1)
     throw new LockstepError('usage', `--set bins is a whole number above 0, not ${bins}.`);
   const several = generates
@@ -61,7 +61,7 @@ export function describeForRecipe(
     log(`The recipe does not generate ${namesOf(several)}: each holds several numbers.`, true);
   const wanted = {
     fields: all,
-    bins: hasCounts ? binsThatFit(all, bins) : usualBins,
+    bins: hasCounts ? binsThatFit(all, bins) : defaultBins,
     isDayEnough: hasCounts,
   };
   if (epsilon !== undefined) return describePrivately(dataset, wanted, { ...options, epsilon });

@@ -19,7 +19,7 @@ import {
   type RunBase,
   type RunBases,
   runBasesSchema,
-  type Logger,
+  type LogLine,
   sizeText,
 } from '@lockstep/shared';
 import { copyNameOf } from '../../storage/mirror/mirror.ts';
@@ -42,10 +42,13 @@ const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] =>
  * @example
  * (await givenBase(source, say))?.config['model_type']; // 'llama'
  */
-export async function givenBase(source: InitSource, say: Logger): Promise<GivenBase | undefined> {
+export async function givenBase(
+  source: InitSource,
+  logLine: LogLine,
+): Promise<GivenBase | undefined> {
   if (source.kind === 'run')
     return givenSchema.safeParse((await aboutRun(source.directory))['given']).data?.base;
-  return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.place, say);
+  return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.place, logLine);
 }
 
 /** Reads a run's metadata from its config.json, unchecked. */
@@ -101,7 +104,7 @@ export function firstNamedBase(sources: BaseSources): string | undefined {
 export async function findBases(
   sources: BaseSources,
   stored: RunBases | undefined,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<RunBases | undefined> {
   const specs = specsOf(sources);
   if (specs.length === 0) return undefined;
@@ -121,10 +124,10 @@ export async function findBases(
         before,
         named?.name === name ? place : undefined,
         place,
-        say,
+        logLine,
       );
     else if (place !== undefined)
-      say(sentenceOn(name, place, (bases[name] = await describeBase(place, say))));
+      logLine(sentenceOn(name, place, (bases[name] = await describeBase(place, logLine))));
     else
       throw new LockstepError(
         'usage',
@@ -177,7 +180,7 @@ async function findAgain(
   base: RunBase,
   named: string | undefined,
   place: string | undefined,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<RunBase> {
   const refuse = (problem: string): never => {
     const advice = `Restore it, or tell the run where it is now: ${commandFor('coordinator')} --resume --run-dir RUN --init-from ${name}=PLACE`;
@@ -187,7 +190,7 @@ async function findAgain(
     );
   };
   const at = async (where: string): Promise<RunBase> => {
-    const found = await describeBase(where, say);
+    const found = await describeBase(where, logLine);
     return found.sha256 === base.sha256
       ? { ...base, ...found }
       : refuse(`is not the model at ${where} (${found.sha256.slice(0, 12)})`);
@@ -198,7 +201,7 @@ async function findAgain(
     return at(named);
   const files: BaseFile[] = [];
   for (const file of base.files) {
-    const path = await findBaseFile(file, say);
+    const path = await findBaseFile(file, logLine);
     if (path !== undefined) files.push({ ...file, path });
     else if (base.source !== undefined) return at(base.source);
     else if (await exists(file.path))

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Manifest } from '@lockstep/shared';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
-import { takeWeights } from './given-weights.ts';
+import { takeWeights } from './initial-weights.ts';
 import { readInitFrom } from './testing.ts';
 import { float32, writeSafetensors } from '../../../../models/src/formats/testing.ts';
 

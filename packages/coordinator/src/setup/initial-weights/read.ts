@@ -11,7 +11,7 @@ import {
   free,
   isDirectory,
   type Layout,
-  type Logger,
+  type LogLine,
   shellWord,
   squaredNorm,
 } from '@lockstep/shared';
@@ -30,7 +30,7 @@ import {
 } from '@lockstep/models';
 import { latestCheckpoint, readCheckpoint } from '../../storage/checkpoint/read.ts';
 import { betterStep } from '../../storage/run/better-step.ts';
-import type { GivenWeights } from './given-weights.ts';
+import type { InitialWeights } from './initial-weights.ts';
 import { type InitSource, localPath } from './source.ts';
 
 /**
@@ -42,12 +42,12 @@ import { type InitSource, localPath } from './source.ts';
 export async function readWeights(
   source: InitSource,
   networks: readonly string[],
-  say: Logger,
+  logLine: LogLine,
   withOptimizer = false,
   basePaths: readonly string[] = [],
-): Promise<GivenWeights> {
+): Promise<InitialWeights> {
   const { kind, name, pinnedPlace: place } = source;
-  const path = await localPath(source, say);
+  const path = await localPath(source, logLine);
   await stat(path).catch(() => missing(path));
   if (kind === 'run' && name !== undefined)
     invalid(
@@ -61,7 +61,7 @@ export async function readWeights(
     );
   const found =
     kind === 'run'
-      ? await readRun(source.directory, path, withOptimizer, say)
+      ? await readRun(source.directory, path, withOptimizer, logLine)
       : await readModel(source, path, networks, basePaths);
   for (const [network, weights] of found.networks)
     for (const { name, values } of weights)
@@ -78,7 +78,7 @@ async function missing(path: string): Promise<never> {
   return invalid(path, `there is no such file or directory${hint}`);
 }
 
-type UnhashedWeights = Omit<GivenWeights, 'sha256'>;
+type UnhashedWeights = Omit<InitialWeights, 'sha256'>;
 
 /**
  * Reads the weights of the run at `path`.
@@ -89,7 +89,7 @@ async function readRun(
   path: string,
   chosen: string,
   withOptimizer: boolean,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<UnhashedWeights> {
   const { latest, skipped } =
     chosen === path
@@ -103,7 +103,7 @@ async function readRun(
   const { networks, cursor } = latest.checkpoint;
   const better = chosen === path ? await betterStep(path, cursor.step) : undefined;
   if (better !== undefined)
-    say(`${better.sentence} --init-from ${shellWord(better.path)} takes that one.`, true);
+    logLine(`${better.sentence} --init-from ${shellWord(better.path)} takes that one.`, true);
   const weightsOf = ({ parameters }: Layout, flat: Float32Array): NamedWeight[] =>
     parameters.map(({ name, shape, offset }) => ({
       name,

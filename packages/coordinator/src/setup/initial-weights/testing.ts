@@ -1,6 +1,6 @@
 /** For tests that read weights without a run. */
-import type { Logger } from '@lockstep/shared';
-import type { GivenWeights } from './given-weights.ts';
+import type { LogLine } from '@lockstep/shared';
+import type { InitialWeights } from './initial-weights.ts';
 import { readWeights } from './read.ts';
 import { resolveInitFrom } from './source.ts';
 
@@ -8,8 +8,8 @@ import { resolveInitFrom } from './source.ts';
 export async function readInitFrom(
   initFrom: string,
   networks: readonly string[],
-  log: Logger,
-): Promise<GivenWeights> {
+  log: LogLine,
+): Promise<InitialWeights> {
   const source = await resolveInitFrom({ initFrom }, undefined, log);
   return readWeights(source!, networks, log);
 }

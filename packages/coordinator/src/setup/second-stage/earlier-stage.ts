@@ -10,11 +10,11 @@ import {
   flagOf,
   LockstepError,
   type Needs,
-  type Logger,
+  type LogLine,
   type Settings,
   shellWord,
 } from '@lockstep/shared';
-import { usualRecipes } from '@lockstep/models';
+import { defaultRecipes } from '@lockstep/models';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
 import { readRunConfig } from '../../storage/run/run-directory.ts';
@@ -104,19 +104,19 @@ const readingOptions = [
 export async function inheritOptions(
   options: Options,
   source: InitSource | undefined,
-  say: Logger,
+  logLine: LogLine,
 ): Promise<Options> {
   if (source === undefined) return options;
   const earlier = (await readEarlierRun(source))?.options;
   if (earlier === undefined) return options;
   if (earlier.epsilon !== undefined && options.epsilon === undefined)
-    say(
+    logLine(
       `The run ${source.text} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
       true,
     );
   // No recipe and no data mean MNIST, if the earlier recipe is a default for it.
   const isForMnist =
-    earlier.recipe === usualRecipes.mnist || earlier.recipe === usualRecipes.denseMnist;
+    earlier.recipe === defaultRecipes.mnist || earlier.recipe === defaultRecipes.denseMnist;
   const takesData = options.recipe === undefined && options.data === undefined && !isForMnist;
   const isSamePlace =
     takesData || (options.data !== undefined && resolve(options.data) === earlier.data);
@@ -140,7 +140,7 @@ export async function inheritOptions(
     );
   }
   const inherited = Object.fromEntries(taken.map((name) => [name, earlier[name]!]));
-  if (taken.length > 0) say(describeInherited(source, inherited));
+  if (taken.length > 0) logLine(describeInherited(source, inherited));
   return { ...options, ...inherited };
 }
 

@@ -6,7 +6,7 @@ import {
   checkBaseConfig,
   type LoadedRecipe,
   type RecipeDefinition,
-  usualRecipes,
+  defaultRecipes,
 } from '@lockstep/models';
 import {
   type GivenBase,
@@ -83,7 +83,7 @@ function checkFlagsApply(
   if (target !== undefined && !needs.target)
     throw new LockstepError(
       'usage',
-      `--target is for recipes that predict a column, and '${recipe.name}' does not. Drop it, or give --recipe ${usualRecipes.table}.`,
+      `--target is for recipes that predict a column, and '${recipe.name}' does not. Drop it, or give --recipe ${defaultRecipes.table}.`,
     );
 }
 

@@ -1,7 +1,7 @@
 /** Opens the training split, and chooses the batch, which may grow with the number of samples. */
 import { sentenceOf, UnfitDataError } from '@lockstep/data';
 import { copyAdvice } from '@lockstep/models';
-import { largestBatch, LockstepError, type Logger } from '@lockstep/shared';
+import { largestBatch, LockstepError, type LogLine } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
@@ -36,7 +36,7 @@ export async function openTrainingData(
     recipe,
     seed: flags.seed,
     recompute: flags.verifyData,
-    say: withoutRepeats(log),
+    logLine: withoutRepeats(log),
   };
   // A batch that is wrong for any data is refused before the data is read, which may take long.
   let batch = checkedBatch();
@@ -78,7 +78,7 @@ function withAdvice(
 /**
  * Drops repeated sentences: evaluations may read the training data as well, and report the same.
  */
-function withoutRepeats(log: Logger): Logger {
+function withoutRepeats(log: LogLine): LogLine {
   const said = new Set<string>();
   return (sentence, isWarning) => {
     if (!said.has(sentence)) log(sentence, isWarning);

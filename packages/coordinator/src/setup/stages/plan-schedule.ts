@@ -8,7 +8,7 @@ import {
   spansRun,
   updatedNetworks,
 } from '@lockstep/shared';
-import { type Options, usualGrids } from '../../options/option-table.ts';
+import { type Options, defaultPreviews } from '../../options/option-table.ts';
 import { imagesPerStep } from '../../training/core/cursor.ts';
 import type { PlannedPhase } from '../../training/core/plan.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
@@ -18,7 +18,7 @@ import type { ConfiguredModel, PlanContext, Schedule, TrainingData } from '../pl
 type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps'>;
 
 /** The images of `quality` for a recipe that names no number: it may be slow to generate. */
-const usualQualityImages = 512;
+const defaultQualityImages = 512;
 /**
  * By default, `quality` is evaluated after at least this much training, so that it takes a few
  * percent of the time. A run with less than ten times as much is not evaluated by default.
@@ -62,7 +62,7 @@ export function planSchedule(
  * whether it is new, and long enough to have it by default.
  */
 function countQualityImages(flags: Flags, recipe: Recipe, samples: number, suits: boolean): number {
-  const { qualityImages = recipe.qualityImages ?? usualQualityImages, epsilon } = flags;
+  const { qualityImages = recipe.qualityImages ?? defaultQualityImages, epsilon } = flags;
   const isAsked = asksForQuality(recipe, flags);
   const isDefault =
     suits && recipe.qualityImages !== undefined && epsilon === undefined && canScoreQuality(recipe);
@@ -85,7 +85,7 @@ function defaultInterval(
   epochSteps: number,
   totalSteps: number,
 ): number | undefined {
-  if (chats?.hasTestSplit === true) return Math.min(epochSteps, usualGrids.gridEverySteps);
+  if (chats?.hasTestSplit === true) return Math.min(epochSteps, defaultPreviews.gridEverySteps);
   return hasTestSplit === true ? Math.max(100, Math.ceil(totalSteps / 10)) : undefined;
 }
 

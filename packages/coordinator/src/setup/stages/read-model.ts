@@ -1,5 +1,5 @@
 /** Makes the recipe of a stored run with the arguments in its config.json. It decides nothing. */
-import { openRecipe, recipeNames, usualRecipes } from '@lockstep/models';
+import { openRecipe, recipeNames, defaultRecipes } from '@lockstep/models';
 import { LockstepError } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { ConfiguredModel, ResolvedDataFlags } from '../plan.ts';
@@ -10,7 +10,7 @@ export async function readModel(
   { recipe, set, pictureSize, target, columns }: ResolvedDataFlags & Pick<Options, 'recipe'>,
   { given, bases }: RunMetadata,
 ): Promise<ConfiguredModel> {
-  const definition = await openRecipe(recipe ?? usualRecipes.denseMnist);
+  const definition = await openRecipe(recipe ?? defaultRecipes.denseMnist);
   // A built-in recipe may have gained settings since the run began. A file with more is another.
   const isFile = recipe !== undefined && !recipeNames.includes(recipe.toLowerCase());
   const unknown = Object.keys(definition.settings ?? {}).find(

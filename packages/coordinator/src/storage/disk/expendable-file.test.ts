@@ -37,32 +37,32 @@ test('a disk that has no room costs bytes and one sentence, and what comes later
   if (disk === undefined) return;
   const ballast = join(disk, 'ballast');
   writeFileSync(ballast, Buffer.alloc(48 * 1024));
-  const told: string[] = [];
+  const logged: string[] = [];
   const file = createExpendableFile(join(disk, 'file'), {
     beginning: () => Buffer.from('begin '),
-    lost: (reason) => told.push(reason),
+    lost: (reason) => logged.push(reason),
   });
   // More than there is room for.
   file.append(Buffer.alloc(256 * 1024, 'x'));
-  while (told.length === 0) await new Promise(setImmediate);
+  while (logged.length === 0) await new Promise(setImmediate);
   rmSync(ballast);
   file.append(Buffer.from('whole'));
   await file.close();
-  assert.equal(told.length, 1);
-  assert.match(told[0]!, /ENOSPC/);
+  assert.equal(logged.length, 1);
+  assert.match(logged[0]!, /ENOSPC/);
   assert.equal(readFileSync(join(disk, 'file'), 'utf8'), 'begin whole');
 });
 
 test('a disk that does not answer costs no more memory than is allowed', async (t) => {
-  const told: string[] = [];
+  const logged: string[] = [];
   const path = join(scratchDirectory(t), 'file');
   const file = createExpendableFile(path, {
     beginning: nothing,
-    lost: (reason) => told.push(reason),
+    lost: (reason) => logged.push(reason),
     maximumWaitingBytes: 1000,
   });
   for (let index = 0; index < 100; index += 1) file.append(Buffer.alloc(100, 'x'));
   await file.close();
   assert.equal(readFileSync(path).length, 1000);
-  assert.deepEqual(told, ['the disk is too slow']);
+  assert.deepEqual(logged, ['the disk is too slow']);
 });

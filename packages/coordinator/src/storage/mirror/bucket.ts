@@ -31,7 +31,7 @@ export interface Bucket {
  * How much of a file is uploaded in one request: held in memory, since the client cannot repeat a
  * stream, and hashed in one go.
  */
-const usualPartBytes = 16 * 1024 * 1024;
+const defaultPartBytes = 16 * 1024 * 1024;
 const maximumParts = 10_000;
 /**
  * The version of @aws-sdk/client-s3 to install, which fixes those of all that it loads. Newer ones
@@ -45,7 +45,7 @@ const maximumAttempts = 6;
  * How long a connection to the store may carry no byte. A slow upload is not silent, however long
  * it takes.
  */
-const usualSilenceMs = 20_000;
+const defaultSilenceMs = 20_000;
 /** How often a request is tried that gets no answer. */
 const maximumSilences = 2;
 
@@ -59,8 +59,8 @@ export class NoAnswer extends Error {
 
 export async function openBucket(
   url: string,
-  partBytes = usualPartBytes,
-  silenceMs = usualSilenceMs,
+  partBytes = defaultPartBytes,
+  silenceMs = defaultSilenceMs,
 ): Promise<Bucket> {
   const [, bucketName = '', path = ''] = /^s3:\/\/([^/]+)\/?(.*?)\/*$/.exec(url) ?? [];
   const prefix = path === '' ? '' : `${path}/`;

@@ -4,7 +4,7 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
-import { type Log, printed } from '@lockstep/shared';
+import { type Logger, printed } from '@lockstep/shared';
 import type { CheckpointStore } from '../checkpoint/store.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { withOwnCopies } from '../../setup/initial-weights/bases.ts';
@@ -36,7 +36,7 @@ function memoryBucket(): Bucket & {
   };
 }
 
-const silent = { info() {}, warn() {} } as unknown as Log;
+const silent = { info() {}, warn() {} } as unknown as Logger;
 
 test('the newest checkpoint is there before an older one is removed, and what has not changed is not copied again', async (t) => {
   const directory = scratchDirectory(t);

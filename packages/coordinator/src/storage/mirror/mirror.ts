@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 import {
   type BaseFile,
   LockstepError,
-  type Log,
+  type Logger,
   persistently,
   type RunBases,
 } from '@lockstep/shared';
@@ -32,7 +32,7 @@ export function copyNameOf({ sha256 }: BaseFile): string {
 export async function openMirror(
   url: string,
   { runId, directory }: MirroredRun,
-  log: Log,
+  log: Logger,
   bases?: RunBases,
 ) {
   const bucket = await openBucket(url);
@@ -58,7 +58,7 @@ async function runIdIn(bucket: Bucket): Promise<string | undefined> {
   }
 }
 
-export function createMirror(directory: string, bucket: Bucket, log: Log, bases: RunBases = {}) {
+export function createMirror(directory: string, bucket: Bucket, log: Logger, bases: RunBases = {}) {
   // A base from the hub can be fetched there again, by its revision.
   const files = Object.values(bases).flatMap((base) =>
     base.source === undefined ? base.files : [],

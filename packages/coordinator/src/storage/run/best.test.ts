@@ -13,14 +13,14 @@ const line = (step: number, metrics: Record<string, number>, evaluation = 'test'
 
 function judged(metric: string, values: readonly number[], patience?: number, name = 'accuracy') {
   const said: string[] = [];
-  const say = (sentence: UserMessage | string): void => void said.push(printed(sentence));
+  const logLine = (sentence: UserMessage | string): void => void said.push(printed(sentence));
   const options = {
     metric,
     patience,
     totalSteps: 99,
     lastEvaluation: 'test',
     better: () => {},
-    log: { info: say, warn: say },
+    log: { info: logLine, warn: logLine },
   };
   const lines = values.map((value, index) => line(index + 1, { [name]: value }));
   const best = createBest(options, []);

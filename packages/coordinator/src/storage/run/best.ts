@@ -2,7 +2,7 @@
  * Keeps track of the best evaluation of a run (`--keep-best`), and ends the run when no later one
  * is better (`--patience`).
  */
-import { judgedMetric, judgedValue, type Log } from '@lockstep/shared';
+import { judgedMetric, judgedValue, type Logger } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Verdict } from '../../training/core/events.ts';
 import type { BestEvaluation } from './summary.ts';
@@ -28,7 +28,7 @@ export interface BestOptions {
    */
   readonly lastEvaluation: string;
   readonly better: (found: BestEvaluation) => void;
-  readonly log: Pick<Log, 'info' | 'warn'>;
+  readonly log: Pick<Logger, 'info' | 'warn'>;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { LockstepError, type Log, type Manifest, type Recipe } from '@lockstep/shared';
+import { LockstepError, type Logger, type Manifest, type Recipe } from '@lockstep/shared';
 import { imagesPerStep } from '../../training/core/cursor.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import { epsilonAfter } from '../../training/privacy/spent.ts';
@@ -62,7 +62,7 @@ export interface FinishedRun {
   readonly networks: readonly TrainedNetwork[];
   readonly best: Best | undefined;
   readonly watch?: CollapseWatch | undefined;
-  readonly log: Log;
+  readonly log: Logger;
 }
 
 export async function resultsOf(
@@ -97,7 +97,11 @@ export async function resultsOf(
  * The model of the best evaluation, from its checkpoint. Undefined if there is none or, with a
  * warning, if it cannot be used.
  */
-async function readBestModel(best: Best | undefined, { checkpointsPath }: RunDirectory, log: Log) {
+async function readBestModel(
+  best: Best | undefined,
+  { checkpointsPath }: RunDirectory,
+  log: Logger,
+) {
   const found = best?.found();
   if (found === undefined) return undefined;
   try {
@@ -149,10 +153,10 @@ export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<Wei
   };
 }
 
-export function tellResults(
+export function logResults(
   { steps, weightsSha256, stateSha256 = {}, averageSha256 = {}, best, privacy }: Summary,
   directory: RunDirectory,
-  log: Log,
+  log: Logger,
 ): void {
   for (const [what, hashes] of Object.entries({
     Weights: weightsSha256,

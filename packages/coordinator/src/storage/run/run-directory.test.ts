@@ -213,14 +213,14 @@ describe('resuming', () => {
       const path = await runWith(t, losses);
       const aside = join(path, 'losses.before-step-000004.jsonl');
       for (const [round, kept] of [aside, aside.replace('.jsonl', '-2.jsonl')].entries()) {
-        const told: string[] = [];
+        const logged: string[] = [];
         if (round > 0) writeFileSync(join(path, 'losses.jsonl'), losses);
-        const run = await resumeRunDirectory(path, 3, { warn: (text) => told.push(text) });
+        const run = await resumeRunDirectory(path, 3, { warn: (text) => logged.push(text) });
         run.appendLoss({ step: 4, images: 4 * 128 });
         await run.close();
-        assert.equal(told.length, 1);
-        assert.match(told[0]!, sentence);
-        assert.ok(told[0]!.includes(kept), told[0]);
+        assert.equal(logged.length, 1);
+        assert.match(logged[0]!, sentence);
+        assert.ok(logged[0]!.includes(kept), logged[0]);
         assert.equal(readFileSync(kept, 'utf8'), losses, 'nothing is lost');
         assert.equal(readFileSync(join(path, 'losses.jsonl'), 'utf8'), lines(4));
       }
@@ -231,10 +231,10 @@ describe('resuming', () => {
     for (const losses of ['', undefined]) {
       const path = await runWith(t, '');
       if (losses === undefined) rmSync(join(path, 'losses.jsonl'));
-      const told: string[] = [];
-      await (await resumeRunDirectory(path, 3, { warn: (text) => told.push(text) })).close();
+      const logged: string[] = [];
+      await (await resumeRunDirectory(path, 3, { warn: (text) => logged.push(text) })).close();
       assert.match(
-        told.join(),
+        logged.join(),
         /losses\.jsonl is missing or empty, but the checkpoint is of step 3\. It begins again with step 4; the weights are not affected\.$/,
       );
       assert.deepEqual(readdirSync(path), [

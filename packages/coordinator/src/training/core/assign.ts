@@ -122,7 +122,7 @@ function answerTimeoutMs({ plan, task }: State): number {
 }
 
 /**
- * A number for each phase, for pictures, for each evaluation and for returns, by which the usual
+ * A number for each phase, for images, for each evaluation and for returns, by which the usual
  * times of workers are kept.
  */
 function paceKind({ plan, cursor, evaluation, task }: State): number {

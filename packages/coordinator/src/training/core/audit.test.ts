@@ -263,7 +263,7 @@ describe('audits', () => {
         fc.integer({ min: 1, max: 4 }),
         order,
         lies,
-        (count, shardCount, choices, said) => {
+        (count, shardCount, choices, logged) => {
           const state = audited(['a', 'b', 'c', 'd'].slice(0, count), { run: run({ shardCount }) });
           for (const [index, choice] of choices.entries()) {
             const owing = [...state.workers.values()].filter(
@@ -271,7 +271,7 @@ describe('audits', () => {
             );
             if (owing.length === 0) break;
             const { peer } = owing[choice % owing.length]!;
-            const hash = peer === 'a' ? said[index]! : 'right';
+            const hash = peer === 'a' ? logged[index]! : 'right';
             const effects = answer(state, peer, hash);
             assert.ok(!kinds(effects).includes('accept') || hash === 'right');
             assert.ok(refusals(effects).every(({ peer: refused }) => refused === 'a'));

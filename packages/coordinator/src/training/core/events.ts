@@ -263,7 +263,7 @@ export type Effect =
    */
   | { readonly do: 'initialise'; readonly manifests: Payload }
   /**
-   * Prepare for a training round, a batch of an evaluation, a grid of pictures or a return, which
+   * Prepare for a training round, a batch of an evaluation, a grid of images or a return, which
    * begins. `isLent`: in replicas.
    */
   | {

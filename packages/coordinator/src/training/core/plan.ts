@@ -51,12 +51,12 @@ export interface Plan {
   readonly checkpointEverySteps: number;
   /** After how much time each checkpoint is written. Undefined: only by steps. */
   readonly checkpointEveryMs: number | undefined;
-  /** After how many steps each grid of pictures is drawn. 0: only at the end. */
+  /** After how many steps each grid of images is drawn. 0: only at the end. */
   readonly gridEverySteps: number;
-  /** Further steps with a grid of pictures, before the first that `gridEverySteps` gives. */
+  /** Further steps with a grid of images, before the first that `gridEverySteps` gives. */
   readonly earlyGrids?: readonly number[];
   /**
-   * Number of pictures in a grid, or of texts in their place; 0 for a recipe that makes neither.
+   * Number of images in a grid, or of texts in their place; 0 for a recipe that makes neither.
    */
   readonly gridSamples: number;
   /** How the texts of a preview are written, for a recipe that generates tokens. */

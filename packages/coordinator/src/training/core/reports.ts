@@ -12,7 +12,7 @@ export type Report =
       readonly do: 'measure';
       readonly worker: string;
       readonly task: Result['task'];
-      /** Index of the recipe's phase. Pictures and evaluations have numbers after the phases. */
+      /** Index of the recipe's phase. Images and evaluations have numbers after the phases. */
       readonly phase: number;
       readonly shards: number;
       readonly answerSeconds: number;

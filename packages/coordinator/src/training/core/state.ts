@@ -173,7 +173,7 @@ export interface Worker extends Omit<Hello, 'type' | 'region'> {
 export type ShardState = 'waiting' | 'assigned' | 'answered' | 'done';
 
 /**
- * Work that is shared out: the shards of a round or of an evaluation's batch, a grid of pictures,
+ * Work that is shared out: the shards of a round or of an evaluation's batch, a grid of images,
  * or the return of a replica.
  */
 export interface Task {
@@ -280,7 +280,7 @@ export class State {
   readonly joinedAfterStep = new Map<string, number>();
 
   /**
-   * The batch of an evaluation to compute before the next grid of pictures and the next training
+   * The batch of an evaluation to compute before the next grid of images and the next training
    * round.
    */
   evaluation: EvaluationBatch | undefined;

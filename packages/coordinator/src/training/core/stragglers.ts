@@ -33,7 +33,7 @@ export interface WorkerLateness {
 
 type Seconds = Readonly<Record<StragglerCause, number>>;
 
-interface Usual {
+interface Baseline {
   readonly computeSecondsPerShard: number;
   readonly linkSeconds: number;
   /**
@@ -84,10 +84,10 @@ export type Stragglers = ReturnType<typeof createStragglers>;
 
 export function createStragglers() {
   /** The usual times of workers in the last round of each phase, by the phase's index. */
-  const usuals = new Map<number, Usual>();
+  const usuals = new Map<number, Baseline>();
   const histories = new Map<string, History>();
 
-  function take(answer: AnswerTiming, usual: Usual): void {
+  function take(answer: AnswerTiming, usual: Baseline): void {
     const history = histories.get(answer.worker) ?? { answers: [], rounds: [], cause: undefined };
     histories.set(answer.worker, history);
     const observation = { excess: excessOf(answer, usual), threshold: usual.threshold };
@@ -170,7 +170,7 @@ function causeOf(
   return standingOut.toSorted((a, b) => excess(b) - excess(a))[0];
 }
 
-function usualOf(answers: readonly AnswerTiming[]): Usual {
+function usualOf(answers: readonly AnswerTiming[]): Baseline {
   const usual = {
     computeSecondsPerShard: median(
       answers.map(({ computeSeconds, shards }) => computeSeconds / shards),
@@ -187,7 +187,7 @@ function usualOf(answers: readonly AnswerTiming[]): Usual {
   return { ...usual, threshold: { compute: thresholdOf('compute'), link: thresholdOf('link') } };
 }
 
-function excessOf(answer: AnswerTiming, usual: Omit<Usual, 'threshold'>): Seconds {
+function excessOf(answer: AnswerTiming, usual: Omit<Baseline, 'threshold'>): Seconds {
   const { computeSeconds, shards } = answer;
   return {
     compute: computeSeconds - usual.computeSecondsPerShard * shards,

@@ -9,7 +9,7 @@ import {
   checkValues,
   createIdStream,
   createSampleReader,
-  darkPictures,
+  darkImages,
   type PlanRequest,
   loadDataset,
   UnfitDataError,
@@ -55,8 +55,8 @@ export type ThreadAnswer =
     };
 
 const { request, recipe, inputs, seed, batchSize, memories } = workerData as ThreadData;
-const say = (answer: ThreadAnswer): void => parentPort!.postMessage(answer);
-const flawed = (says: string): void => say({ says, kind: 'flaw' });
+const logLine = (answer: ThreadAnswer): void => parentPort!.postMessage(answer);
+const flawed = (says: string): void => logLine({ says, kind: 'flaw' });
 const opening = loadDataset(request).then((dataset) => ({
   dataset,
   stream: createIdStream(seed, dataset.count),
@@ -84,12 +84,12 @@ async function carryOut(asked: ThreadRequest): Promise<string | undefined> {
     );
     return undefined;
   }
-  const sha256 = cachedSha256(dataset, asked.recompute, (says) => say({ says }));
+  const sha256 = cachedSha256(dataset, asked.recompute, (says) => logLine({ says }));
   const remarks = checkValues(recipe, inputs.flat(), dataset, flawed);
   // A test split may lack classes.
-  if (request.split === 'train') for (const says of remarks) say({ says, kind: 'warning' });
-  const warning = darkPictures(inputs.flat(), dataset);
-  if (warning !== undefined) say({ says: warning, kind: 'warning' });
+  if (request.split === 'train') for (const says of remarks) logLine({ says, kind: 'warning' });
+  const warning = darkImages(inputs.flat(), dataset);
+  if (warning !== undefined) logLine({ says: warning, kind: 'warning' });
   return sha256;
 }
 
@@ -98,10 +98,10 @@ parentPort!.on('message', (asked: ThreadRequest) => {
   queue = queue.then(async () => {
     try {
       const sha256 = await carryOut(asked);
-      say(sha256 === undefined ? { done: true } : { done: true, sha256 });
+      logLine(sha256 === undefined ? { done: true } : { done: true, sha256 });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      say(
+      logLine(
         error instanceof LockstepError
           ? { done: false, code: error.code, isUnfit: error instanceof UnfitDataError, reason }
           : { done: false, reason },

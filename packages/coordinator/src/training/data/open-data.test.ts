@@ -67,7 +67,7 @@ const recipe = (classes: number): Recipe =>
     phases: [{ inputs: ['image', 'label'] }],
   }) as unknown as Recipe;
 
-function reading(said: string[], classes = 8, recompute = false): OpenDataOptions & ReadOptions {
+function reading(logged: string[], classes = 8, recompute = false): OpenDataOptions & ReadOptions {
   const request = { path: join(directory, 'data'), split: 'train' } as const;
   return {
     request,
@@ -76,13 +76,13 @@ function reading(said: string[], classes = 8, recompute = false): OpenDataOption
     batchSize,
     batchSizeFor: () => batchSize,
     recompute,
-    say: (sentence) => said.push(sentence),
+    logLine: (sentence) => logged.push(sentence),
   };
 }
 
 test('batches are the samples that the stream names, and the SHA-256 is computed once, until a file changes', async () => {
-  const said: string[] = [];
-  const data = await openData(reading(said));
+  const logged: string[] = [];
+  const data = await openData(reading(logged));
   const hash = createHash('sha256');
   const zeros = new Uint8Array(rowBytes - 2);
   hash.update(header([count, 1024, 1024]));
@@ -94,7 +94,7 @@ test('batches are the samples that the stream names, and the SHA-256 is computed
       .update(Buffer.alloc(count, 7))
       .digest('hex'),
   );
-  assert.deepEqual(said, [
+  assert.deepEqual(logged, [
     `Reading all of the data once, for its SHA-256: IDX files in ${join(directory, 'data')}.`,
   ]);
 
@@ -238,15 +238,15 @@ test('what is not finite is warned of before training, and remembered for the en
     data: { x: { shape: [2], dtype: 'float32' } },
     phases: [{ inputs: ['x'] }],
   } as unknown as Recipe;
-  const said: unknown[] = [];
+  const logged: unknown[] = [];
   const data = await openData({
     ...reading([]),
     request,
     recipe: floats,
-    say: (...what) => said.push(what),
+    logLine: (...what) => logged.push(what),
   });
   const sentence = `${join(request.path, 'x.npy')}, field 'x': sample 1 holds NaN.`;
-  assert.deepEqual([said, data.flaw()], [[[sentence, true]], sentence]);
+  assert.deepEqual([logged, data.flaw()], [[[sentence, true]], sentence]);
 });
 
 test('large batches of data in memory are read ahead too, unless workers can keep it, and hold the same samples', async (t) => {

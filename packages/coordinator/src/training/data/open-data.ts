@@ -9,14 +9,14 @@ import {
   LockstepError,
   type Recipe,
   sha256,
-  type Logger,
+  type LogLine,
 } from '@lockstep/shared';
 import {
   batchBytes,
   type ChatFacts,
   checkFields,
   checkValues,
-  darkPictures,
+  darkImages,
   type PlanRequest,
   type Dataset,
   type DatasetInfo,
@@ -66,7 +66,7 @@ export interface ReadOptions {
   readonly batchSize: number;
   /** Whether a SHA-256 that is known from an earlier run is computed again. */
   readonly recompute: boolean;
-  readonly say: Logger;
+  readonly logLine: LogLine;
 }
 
 /** Only the open data tells how many samples it has, and so how large a batch it is enough for. */
@@ -159,13 +159,13 @@ const leastReadAheadBytes = 2 ** 20;
  * open then.
  */
 export async function openData({ batchSizeFor, ...opening }: OpenDataOptions): Promise<OpenData> {
-  const { request, recipe, recompute, say } = opening;
-  const dataset = await loadDataset(request, { recompute, say });
+  const { request, recipe, recompute, logLine } = opening;
+  const dataset = await loadDataset(request, { recompute, logLine });
   try {
     const reading = { ...opening, batchSize: batchSizeFor(dataset.count) };
     for (const decision of dataset.decisions ?? [])
-      if (decision.isObvious !== true) say(sentenceOf(decision), decision.isWarning);
-    for (const note of dataset.notes ?? []) say(note);
+      if (decision.isObvious !== true) logLine(sentenceOf(decision), decision.isWarning);
+    for (const note of dataset.notes ?? []) logLine(note);
     checkFields(recipe, dataset);
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
     const fileMarks = await fileMarksOf(dataset.paths);
@@ -221,15 +221,15 @@ export async function openFields(
 function openResident(
   dataset: Dataset,
   inputs: readonly (readonly DataInput[])[],
-  { recipe, seed, batchSize, say }: ReadOptions,
+  { recipe, seed, batchSize, logLine }: ReadOptions,
 ): OpenData {
-  const { flaw, hear } = listener(say);
+  const { flaw, hear } = listener(logLine);
   for (const remark of checkValues(recipe.name, inputs.flat(), dataset, (sentence) =>
     hear(sentence, 'flaw'),
   ))
-    say(remark, true);
-  const warning = darkPictures(inputs.flat(), dataset);
-  if (warning !== undefined) say(warning, true);
+    logLine(remark, true);
+  const warning = darkImages(inputs.flat(), dataset);
+  if (warning !== undefined) logLine(warning, true);
   return {
     ...infoOf(dataset, dataset.computeSha256(), inputs.flat()),
     flaw,
@@ -243,7 +243,7 @@ async function openInThread(
   inputs: readonly (readonly DataInput[])[],
   reading: ReadOptions,
 ): Promise<OpenData> {
-  const { flaw, hear } = listener(reading.say);
+  const { flaw, hear } = listener(reading.logLine);
   const { thread, memories, sha256 } = await readInThread(reading, inputs, slotCount, hear);
   const read = async (
     phase: number,
@@ -301,7 +301,7 @@ export async function readInThread(
  * Passes warnings and other sentences about the data on to people; of flaws, which may be many,
  * only the first.
  */
-function listener(say: Logger): {
+function listener(logLine: LogLine): {
   readonly flaw: () => string | undefined;
   readonly hear: LogListener;
 } {
@@ -309,8 +309,8 @@ function listener(say: Logger): {
   return {
     flaw: () => flaw,
     hear(sentence, kind) {
-      if (kind !== 'flaw') return say(sentence, kind === 'warning');
-      if (flaw === undefined) say(sentence, true);
+      if (kind !== 'flaw') return logLine(sentence, kind === 'warning');
+      if (flaw === undefined) logLine(sentence, true);
       flaw ??= sentence;
     },
   };

@@ -189,7 +189,7 @@ function* resultEvent(
       fetches.begin(from, result, lengthsOf(payload).map(take));
     return undefined;
   }
-  // In shared memory, gradients are summed where they lie. Pictures are copied, since their grid is
+  // In shared memory, gradients are summed where they lie. Images are copied, since their grid is
   // drawn later.
   const isCopied = task === 'generate' || (payload.carrier === 'inline' && isSummed);
   const flats = yield* fetched === undefined

@@ -1,7 +1,7 @@
 /** BMP, decoded by bmp-ts. */
-import type { PictureFormat } from './format.ts';
+import type { ImageFormat } from './format.ts';
 
-export const bmp: PictureFormat = {
+export const bmp: ImageFormat = {
   ending: 'bmp',
   signature: /^BM/,
   header(bytes) {

@@ -5,14 +5,14 @@
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 
-export interface Picture {
+export interface RasterImage {
   readonly width: number;
   readonly height: number;
   /** The pixels, in four bytes each: red, green, blue and alpha. */
   readonly rgba: Uint8Array | Uint8ClampedArray;
 }
 
-export interface PictureHeader {
+export interface ImageHeader {
   /** Width of the upright image, in pixels. */
   readonly width: number;
   readonly height: number;
@@ -22,9 +22,9 @@ export interface PictureHeader {
 }
 
 /** Decodes a file to upright pixels. Throws an Error that says what is wrong with it. */
-export type Decode = (bytes: Buffer, header: PictureHeader) => Picture;
+export type Decode = (bytes: Buffer, header: ImageHeader) => RasterImage;
 
-export interface PictureFormat {
+export interface ImageFormat {
   /** The usual ending of its files' names. */
   readonly ending: string;
   /** Matches the first 32 bytes of a file, as Latin-1. */
@@ -33,7 +33,7 @@ export interface PictureFormat {
    * Reads the header from the start of a file. Undefined, or a RangeError, if it is longer. Another
    * Error says why the file is refused.
    */
-  header(bytes: Buffer): PictureHeader | undefined;
+  header(bytes: Buffer): ImageHeader | undefined;
   /** Whether a file has several frames, judged by its start. Absent for formats that have none. */
   isAnimated?(start: Buffer): boolean;
   /**
@@ -50,7 +50,7 @@ export type ImageData =
   | null
   | undefined;
 
-export function pictureOf(decoded: ImageData): Picture {
+export function imageOf(decoded: ImageData): RasterImage {
   if (decoded === null || decoded === undefined) throw new Error('it cannot be decoded');
   return { width: decoded.width, height: decoded.height, rgba: decoded.data };
 }

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { refused } from '../../testing.ts';
-import { createDecoder, wholeHeader } from '../pictures.ts';
+import { createDecoder, wholeHeader } from '../images.ts';
 
 const folder = new URL('../../../../../test/fixtures/data/formats/', import.meta.url);
 const files = new Map(

@@ -1,7 +1,7 @@
 /** GIF, decoded by omggif. Of an animation, the first frame is read. */
-import type { PictureFormat } from './format.ts';
+import type { ImageFormat } from './format.ts';
 
-export const gif: PictureFormat = {
+export const gif: ImageFormat = {
   ending: 'gif',
   signature: /^GIF8[79]a/,
   header: (bytes) => ({

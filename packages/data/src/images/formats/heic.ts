@@ -3,7 +3,7 @@
  * dependency, and loaded as it is published.
  */
 import { refuseData } from '../../common/refuse-data.ts';
-import { loadCodec, type Picture, type PictureFormat } from './format.ts';
+import { loadCodec, type RasterImage, type ImageFormat } from './format.ts';
 import { endsWithBox, heifHeader } from './heif-header.ts';
 
 /** Functions of libheif return this in place of their result if they fail. */
@@ -12,7 +12,7 @@ interface Failure {
   readonly message?: string;
 }
 
-interface Channel extends Pick<Picture, 'width' | 'height'> {
+interface Channel extends Pick<RasterImage, 'width' | 'height'> {
   readonly stride: number;
   readonly data: Uint8Array;
 }
@@ -34,7 +34,7 @@ interface Libheif {
   heif_image_release(image: object): void;
 }
 
-export const heic: PictureFormat = {
+export const heic: ImageFormat = {
   ending: 'heic',
   signature: /^.{4}ftyp(hei[cxms]|hev[cxms]|m[is]f1)/s,
   header: heifHeader,
@@ -51,7 +51,7 @@ export const heic: PictureFormat = {
   },
 };
 
-function decode(libheif: Libheif, bytes: Uint8Array): Picture {
+function decode(libheif: Libheif, bytes: Uint8Array): RasterImage {
   const checked = <Result extends Failure>(result: Result): Result => {
     if (result.code === undefined || result.code === libheif.heif_error_code.heif_error_Ok)
       return result;

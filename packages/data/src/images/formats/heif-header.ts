@@ -2,7 +2,7 @@
  * The header of AVIF and HEIC files, which share the container HEIF (ISO/IEC 23008-12): the
  * properties of their primary image.
  */
-import type { PictureHeader } from './format.ts';
+import type { ImageHeader } from './format.ts';
 import { uprightSize } from './orientation.ts';
 
 type Box = readonly [name: string, content: Buffer];
@@ -17,7 +17,7 @@ const orientations = [
   [2, 7, 4, 5],
 ] as const;
 
-export function heifHeader(bytes: Buffer): PictureHeader | undefined {
+export function heifHeader(bytes: Buffer): ImageHeader | undefined {
   const properties = propertiesOf(bytes);
   const size = properties.get('ispe');
   const crop = properties.get('clap');

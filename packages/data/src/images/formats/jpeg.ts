@@ -2,9 +2,9 @@
 import {
   type ImageData,
   loadCodec,
-  type PictureFormat,
-  type PictureHeader,
-  pictureOf,
+  type ImageFormat,
+  type ImageHeader,
+  imageOf,
 } from './format.ts';
 import { exifOrientation, uprightSize } from './orientation.ts';
 
@@ -15,7 +15,7 @@ import { exifOrientation, uprightSize } from './orientation.ts';
 const harmless =
   /extraneous bytes before marker|unknown JFIF revision|Invalid SOS parameters|Unknown Adobe color transform/;
 
-export const jpeg: PictureFormat = {
+export const jpeg: ImageFormat = {
   ending: 'jpg',
   signature: /^\xff\xd8/,
   header: (bytes) => frameOf(bytes)?.header,
@@ -37,7 +37,7 @@ export const jpeg: PictureFormat = {
       if (complaint !== undefined && harmless.test(complaint))
         complaint = hasEnd(bytes) ? undefined : 'Premature end of JPEG file';
       if (complaint !== undefined) throw new Error(complaint);
-      return pictureOf(decoded);
+      return imageOf(decoded);
     };
   },
 };
@@ -54,7 +54,7 @@ const hasEnd = (bytes: Buffer): boolean =>
  */
 function frameOf(
   bytes: Buffer,
-): { readonly header: PictureHeader; readonly offset: number } | undefined {
+): { readonly header: ImageHeader; readonly offset: number } | undefined {
   let orientation = 1;
   for (let at = 2; at + 10 <= bytes.length;) {
     const marker = bytes[at + 1]!;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { refused } from '../../testing.ts';
-import { createDecoder, wholeHeader } from '../pictures.ts';
+import { createDecoder, wholeHeader } from '../images.ts';
 import { netpbm } from './netpbm.ts';
 
 const decode = await createDecoder([netpbm]);

@@ -1,7 +1,7 @@
 /** PBM, PGM and PPM, binary and plain: a header in ASCII, and the pixels row by row. */
-import type { Picture, PictureFormat } from './format.ts';
+import type { RasterImage, ImageFormat } from './format.ts';
 
-export const netpbm: PictureFormat = {
+export const netpbm: ImageFormat = {
   ending: 'pnm',
   signature: /^P[1-6]\s+(#|\d+\s)/,
   header(bytes) {
@@ -51,7 +51,7 @@ function layoutOf(bytes: Buffer): Layout {
   };
 }
 
-function decode(bytes: Buffer): Picture {
+function decode(bytes: Buffer): RasterImage {
   const layout = layoutOf(bytes);
   const { width, height, channels, isBitmap, maximum } = layout;
   const sampleAt = layout.isPlain ? plainSamples(bytes, layout) : binarySamples(bytes, layout);

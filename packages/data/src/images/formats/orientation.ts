@@ -2,7 +2,7 @@
  * The eight orientations of EXIF: phones store pixels as the sensor has them, and say how to turn
  * them.
  */
-import type { Picture } from './format.ts';
+import type { RasterImage } from './format.ts';
 
 /**
  * The orientation in EXIF data: tag 0x0112 of the first directory of its TIFF header (Exif 2.32,
@@ -33,10 +33,10 @@ export const uprightSize = (
   width: number,
   height: number,
   orientation: number,
-): Pick<Picture, 'width' | 'height'> =>
+): Pick<RasterImage, 'width' | 'height'> =>
   orientation > 4 ? { width: height, height: width } : { width, height };
 
-export function turnUpright(stored: Picture, orientation: number): Picture {
+export function turnUpright(stored: RasterImage, orientation: number): RasterImage {
   if (orientation === 1) return stored;
   const { width, height } = uprightSize(stored.width, stored.height, orientation);
   const fromRight = [2, 3, 7, 8].includes(orientation);

@@ -3,9 +3,9 @@
  * the first frame.
  */
 import { crc32 } from 'node:zlib';
-import type { PictureFormat } from './format.ts';
+import type { ImageFormat } from './format.ts';
 
-export const png: PictureFormat = {
+export const png: ImageFormat = {
   ending: 'png',
   // oxlint-disable-next-line no-control-regex -- the signature has control characters.
   signature: /^\x89PNG\r\n\x1a\n/,

@@ -2,10 +2,10 @@
 import {
   type ImageData,
   loadCodec,
-  type Picture,
-  type PictureFormat,
-  type PictureHeader,
-  pictureOf,
+  type RasterImage,
+  type ImageFormat,
+  type ImageHeader,
+  imageOf,
 } from './format.ts';
 import { exifOrientation, turnUpright, uprightSize } from './orientation.ts';
 
@@ -14,7 +14,7 @@ const hasAlpha = 0x10;
 const hasExif = 0x08;
 const hasFrames = 0x02;
 
-export const webp: PictureFormat = {
+export const webp: ImageFormat = {
   ending: 'webp',
   signature: /^RIFF.{4}WEBP/s,
   header,
@@ -25,7 +25,7 @@ export const webp: PictureFormat = {
     const codec = await loadCodec<{ decode(bytes: Uint8Array): ImageData }>(
       '@jsquash/webp/codec/dec/webp_dec',
     );
-    const decode = (bytes: Buffer): Picture => pictureOf(codec.decode(bytes));
+    const decode = (bytes: Buffer): RasterImage => imageOf(codec.decode(bytes));
     return (bytes, { orientation }) => {
       const frame = chunkOf(bytes, 'ANMF');
       return turnUpright(
@@ -36,7 +36,7 @@ export const webp: PictureFormat = {
   },
 };
 
-function header(bytes: Buffer): PictureHeader | undefined {
+function header(bytes: Buffer): ImageHeader | undefined {
   const kind = bytes.toString('latin1', 12, 16);
   const plain = { isGrey: false, orientation: 1 };
   if (kind === 'VP8 ')
@@ -85,7 +85,7 @@ export function asFile(frame: Buffer): Buffer {
 }
 
 /** Puts the pixels of a frame, which may be smaller than the animation, in their place. */
-function onCanvas(bytes: Buffer, frame: Buffer, part: Picture): Picture {
+function onCanvas(bytes: Buffer, frame: Buffer, part: RasterImage): RasterImage {
   const width = bytes.readUIntLE(24, 3) + 1;
   const height = bytes.readUIntLE(27, 3) + 1;
   const left = 2 * frame.readUIntLE(0, 3);

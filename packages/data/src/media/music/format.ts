@@ -1,6 +1,6 @@
 /** Which tokens a run has for music, and what each stands for. */
 import type { MediumFormat } from '@lockstep/shared';
-import { usualBpm } from './piece.ts';
+import { defaultBpm } from './piece.ts';
 
 /** Tokens without a value. `end` also fills a window behind a short piece. */
 export const marks = { end: 0, start: 1, bar: 2 } as const;
@@ -37,7 +37,7 @@ export interface MusicFormat extends MediumFormat {
   readonly transpositions: number;
   /**
    * Whether time is counted in the beats and bars of the files. If not, a step is
-   * `performedStepMs`, at `usualBpm`.
+   * `performedStepMs`, at `defaultBpm`.
    */
   readonly hasGrid: boolean;
   readonly stepsPerBeat: number;
@@ -98,7 +98,7 @@ export function formatOf({
   tempo,
 }: Choices): MusicFormat {
   const hasGrid = grid !== undefined;
-  const stepsPerBeat = grid ?? 60_000 / usualBpm / performedStepMs;
+  const stepsPerBeat = grid ?? 60_000 / defaultBpm / performedStepMs;
   // Players shade their notes more finely than scores do.
   const velocityStep = hasGrid ? 16 : 8;
   const values: Record<TokenKind, readonly number[]> = {
@@ -128,7 +128,7 @@ export function formatOf({
       length: 1,
       velocity: velocity.usual,
       instrument: instruments[0] ?? 0,
-      tempo: hasGrid ? tempo.usual : usualBpm,
+      tempo: hasGrid ? tempo.usual : defaultBpm,
     },
   };
 }

@@ -4,7 +4,7 @@
  */
 import { type MidiEvent, parseMidi } from 'midi-file';
 import { type Remark, UnusableSource } from '../medium.ts';
-import { usualBpm } from './piece.ts';
+import { defaultBpm } from './piece.ts';
 
 export interface TimedEvent {
   readonly beat: number;
@@ -23,7 +23,7 @@ const mostTracks = 1024;
 
 /**
  * Each track ends with an `endOfTrack`. In a file that is timed in SMPTE frames, beats are those of
- * `usualBpm`. Throws `UnusableSource`.
+ * `defaultBpm`. Throws `UnusableSource`.
  */
 export function midiEvents(file: Buffer, remark: Remark): TimedEvent[] {
   const at = file.subarray(0, longestWrapper).indexOf('MThd');
@@ -35,7 +35,7 @@ export function midiEvents(file: Buffer, remark: Remark): TimedEvent[] {
   const isInFrames = division >= 0x8000;
   const frames = 256 - (division >> 8);
   const ticksPerBeat = isInFrames
-    ? ((frames === 29 ? 30_000 / 1001 : frames) * (division & 0xff) * 60) / usualBpm
+    ? ((frames === 29 ? 30_000 / 1001 : frames) * (division & 0xff) * 60) / defaultBpm
     : division;
   if (ticksPerBeat === 0) throw new UnusableSource('its header gives no unit of time');
   const { tracks, isWhole } = tracksOf(file.subarray(at));

@@ -5,7 +5,7 @@ import { marks, type MusicFormat, vocabularyOf } from './format.ts';
 export const music: Medium<MusicFormat> = {
   kind: 'music',
   nouns: { source: 'MIDI file', sample: 'piece' },
-  usualRecipe: 'music',
+  defaultRecipe: 'music',
   settings: { context: 256, grid: 'auto', transpositions: 12 },
   reads: (name) => /\.(midi?|kar|rmi|smf)$/i.test(name),
   signatures: { mid: /^(MThd|RIFF.{4}RMID)/s },

@@ -6,7 +6,7 @@
  */
 export const drums = 128;
 /** The tempo of a MIDI file that states none, and of music that is timed in seconds. */
-export const usualBpm = 120;
+export const defaultBpm = 120;
 
 /** Times are in beats, which are quarter notes, as in MIDI. */
 export interface Note {
@@ -49,13 +49,13 @@ export function changeAt(changes: readonly Change[], beat: number): number {
 }
 
 /**
- * Returns a piece that sounds the same at the constant tempo `usualBpm`, so that its beats are half
+ * Returns a piece that sounds the same at the constant tempo `defaultBpm`, so that its beats are half
  * seconds.
  */
-export function atUsualTempo({ notes, tempos }: Piece): Piece {
+export function atDefaultTempo({ notes, tempos }: Piece): Piece {
   const starts = [0];
   const since = (index: number, beat: number): number =>
-    starts[index]! + ((beat - tempos[index]!.start) * usualBpm) / tempos[index]!.value;
+    starts[index]! + ((beat - tempos[index]!.start) * defaultBpm) / tempos[index]!.value;
   for (let index = 1; index < tempos.length; index += 1)
     starts.push(since(index - 1, tempos[index]!.start));
   const moved = (beat: number): number => since(changeAt(tempos, beat), beat);
@@ -65,7 +65,7 @@ export function atUsualTempo({ notes, tempos }: Piece): Piece {
       start: moved(note.start),
       length: moved(note.start + note.length) - moved(note.start),
     })),
-    tempos: [{ start: 0, value: usualBpm }],
+    tempos: [{ start: 0, value: defaultBpm }],
     meters: [{ start: 0, value: 4 }],
   };
 }

@@ -2,7 +2,7 @@
 import type { MidiEvent } from 'midi-file';
 import { EmptySource, type Remark } from '../medium.ts';
 import { midiEvents, type TimedEvent } from './midi-events.ts';
-import { type Change, drums, type Note, type Piece, usualBpm } from './piece.ts';
+import { type Change, drums, type Note, type Piece, defaultBpm } from './piece.ts';
 
 interface SoundingNote extends Omit<Note, 'length'> {
   length: number;
@@ -63,7 +63,7 @@ export function readMidi(file: Buffer, remark: Remark): Piece {
   for (const predicate of remarks) remark(predicate);
   return {
     notes,
-    tempos: changesOf(events, usualBpm, bpmOf),
+    tempos: changesOf(events, defaultBpm, bpmOf),
     meters: changesOf(events, 4, beatsPerBarOf),
   };
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { marks, type MusicFormat, vocabularyOf } from './format.ts';
-import { atUsualTempo, drums, isPitched, type Note, type Piece } from './piece.ts';
+import { atDefaultTempo, drums, isPitched, type Note, type Piece } from './piece.ts';
 import { readMidi } from './read-midi.ts';
 import { formatWith, note, pieceOf } from './testing.ts';
 import { pieceOfTokens, tokensOfPiece } from './tokens.ts';
@@ -63,7 +63,7 @@ test('file, tokens, file: each note stays within half a step, a 16th of its leng
       const found = learned(piece, format);
       const halfStep = 0.5 / format.stepsPerBeat + 1e-4;
       assert.equal(found.notes.length, notes.length);
-      for (const wanted of (format.hasGrid ? piece : atUsualTempo(piece)).notes) {
+      for (const wanted of (format.hasGrid ? piece : atDefaultTempo(piece)).notes) {
         const { start, length, velocity } = found.notes.find(
           (each) => nameOf(each) === nameOf(wanted),
         )!;

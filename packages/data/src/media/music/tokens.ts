@@ -15,7 +15,7 @@ import {
   tokenKinds,
 } from './format.ts';
 import {
-  atUsualTempo,
+  atDefaultTempo,
   type Change,
   changeAt,
   drums,
@@ -54,7 +54,7 @@ const mostTokens = 4e6;
 export function tokensOfPiece(piece: Piece, format: MusicFormat, remark: Remark): number[] {
   const remarks = new Set<string>();
   const notes = quantized(
-    format.hasGrid ? piece : atUsualTempo(piece),
+    format.hasGrid ? piece : atDefaultTempo(piece),
     format,
     (predicate) => void remarks.add(predicate),
   );

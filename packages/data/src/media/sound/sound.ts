@@ -8,7 +8,7 @@ const needsConversion = (name: string): boolean =>
 export const sound: Medium<SoundFormat> = {
   kind: 'sound',
   nouns: { source: 'recording', sample: 'sound' },
-  usualRecipe: 'sound',
+  defaultRecipe: 'sound',
   settings: { seconds: 0, rate: 0 },
   reads: (name) => /\.(wave?|flac|mp3|ogg|oga|opus)$/i.test(name) || needsConversion(name),
   needsConversion,

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { GifReader, GifWriter } from 'omggif';
 import { video } from '../../../../outputs/src/video/index.ts';
-import { isAnimated } from '../../images/pictures.ts';
+import { isAnimated } from '../../images/images.ts';
 import { UnusableSource } from '../medium.ts';
 import { paste } from './animation.ts';
 import { fixture, format, meanError, read, scene, times } from './testing.ts';

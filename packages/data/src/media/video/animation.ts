@@ -2,9 +2,9 @@
  * Plays an animation as browsers do. GIF, WebP and APNG all paint patches on a canvas, and say what
  * becomes of each after it was shown.
  */
-import type { Picture } from '../../images/formats/format.ts';
+import type { RasterImage } from '../../images/formats/format.ts';
 import { turnUpright } from '../../images/formats/orientation.ts';
-import { type FileHeader, layOverWhite, storedHeader } from '../../images/pictures.ts';
+import { type FileHeader, layOverWhite, storedHeader } from '../../images/images.ts';
 import { UnusableSource } from '../medium.ts';
 import { decoding, everyStep, type Footage, median } from './footage.ts';
 import type { Extent } from './format.ts';
@@ -19,7 +19,7 @@ export interface Patch extends Extent {
    */
   readonly disposal: 'keep' | 'clear' | 'restore';
   /** Paints the patch on the canvas. Throws an Error that says what is wrong with the file. */
-  paint(canvas: Picture): void;
+  paint(canvas: RasterImage): void;
 }
 
 /**
@@ -75,7 +75,7 @@ export function animationOf(header: FileHeader, patches: readonly Patch[]): Foot
 }
 
 /** Pauses whenever the canvas shows the next frame. */
-function* painted(canvas: Picture, patches: readonly Patch[]): Generator<void> {
+function* painted(canvas: RasterImage, patches: readonly Patch[]): Generator<void> {
   for (const patch of patches) {
     const before = patch.disposal === 'restore' ? canvas.rgba.slice() : undefined;
     patch.paint(canvas);
@@ -96,8 +96,8 @@ function* painted(canvas: Picture, patches: readonly Patch[]): Generator<void> {
  * are not multiplied by their alpha.
  */
 export function paste(
-  { rgba, width }: Picture,
-  part: Picture,
+  { rgba, width }: RasterImage,
+  part: RasterImage,
   left: number,
   top: number,
   isBlended: boolean,

@@ -5,7 +5,7 @@ import { LockstepError } from '@lockstep/shared';
 import { InterruptedSource, type Remark, UnusableSource } from '../medium.ts';
 
 /** How long a program may be silent. It has a frame to deliver several times a second. */
-const usualPatienceMs = 60_000;
+const defaultTimeoutMs = 60_000;
 const mostComplaintLength = 1000;
 
 /**
@@ -33,7 +33,7 @@ export async function* outputOf(
   program: string,
   args: readonly string[],
   remark: Remark,
-  patienceMs = usualPatienceMs,
+  timeoutMs = defaultTimeoutMs,
 ): AsyncGenerator<Buffer> {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], windowsHide: true });
   const ended = new Promise<Error | number | null>(
@@ -44,7 +44,7 @@ export async function* outputOf(
   child.stderr
     .setEncoding('utf8')
     .on('data', (text: string) => (complaints = (complaints + text).slice(0, mostComplaintLength)));
-  const deadline = setTimeout(() => (isLate = child.kill('SIGKILL')), patienceMs);
+  const deadline = setTimeout(() => (isLate = child.kill('SIGKILL')), timeoutMs);
   try {
     for await (const chunk of child.stdout) {
       yield chunk as Buffer;
@@ -53,7 +53,7 @@ export async function* outputOf(
     const result = await ended;
     if (result instanceof Error) throw missing(program, result);
     if (isLate)
-      throw new InterruptedSource(`${program} gave nothing of it for ${patienceMs / 1000} s`);
+      throw new InterruptedSource(`${program} gave nothing of it for ${timeoutMs / 1000} s`);
     if (result === null) throw new InterruptedSource(`${program} was ended by ${child.signalCode}`);
     if (result !== 0)
       throw new UnusableSource(

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { EmptySource, type Remark, UnusableSource } from '../medium.ts';
 import { inputOf, outputOf } from './ffmpeg.ts';
 import type { Footage } from './footage.ts';
-import { picturesIn } from './yuv.ts';
+import { imagesIn } from './yuv.ts';
 
 /** The first stream of video that is no cover. */
 const firstVideo = 'V:0';
@@ -78,7 +78,7 @@ export async function openFilm(path: string, remark: Remark): Promise<Footage> {
           ' ',
         ),
       ];
-      return picturesIn(outputOf('ffmpeg', args, remark), {
+      return imagesIn(outputOf('ffmpeg', args, remark), {
         size,
         least,
         colourSpace: stream.color_space,

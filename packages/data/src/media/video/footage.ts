@@ -2,7 +2,7 @@
  * One interface for animations, films, rows of sprite sheets and folders of frames, and the way
  * from their frames to those of clips.
  */
-import type { Picture } from '../../images/formats/format.ts';
+import type { RasterImage } from '../../images/formats/format.ts';
 import { scaleInto } from '../../images/resize.ts';
 import { InterruptedSource, UnusableSource } from '../medium.ts';
 import { type Extent, frameBytes, type VideoFormat } from './format.ts';
@@ -22,7 +22,7 @@ export interface Footage extends Extent {
    * Every `step`-th frame, upright and opaque. They may be scaled down, to no less than `least`.
    * Throws `UnusableSource`.
    */
-  frames(step: number, least: Extent): AsyncIterable<Picture> | Iterable<Picture>;
+  frames(step: number, least: Extent): AsyncIterable<RasterImage> | Iterable<RasterImage>;
 }
 
 /**
@@ -44,17 +44,17 @@ export async function* scaledFrames(
   format: VideoFormat,
   step = stepOf(footage, format),
 ): AsyncGenerator<Uint8Array> {
-  for await (const picture of footage.frames(step, format)) yield scaled(picture, format);
+  for await (const image of footage.frames(step, format)) yield scaled(image, format);
 }
 
 /** For one channel, `picture` becomes grey. */
-export function scaled(picture: Picture, format: VideoFormat): Uint8Array {
+export function scaled(image: RasterImage, format: VideoFormat): Uint8Array {
   const levels = new Uint8Array(frameBytes(format));
-  scaleInto(picture, [format.height, format.width, format.channels], true, levels);
+  scaleInto(image, [format.height, format.width, format.channels], true, levels);
   return levels;
 }
 
-export function hasColour({ rgba }: Picture): boolean {
+export function hasColour({ rgba }: RasterImage): boolean {
   for (let at = 0; at < rgba.length; at += 4)
     if (rgba[at] !== rgba[at + 1] || rgba[at] !== rgba[at + 2]) return true;
   return false;

@@ -86,10 +86,10 @@ async function lookAt(
   const step = stepOf(footage, { fps, frames });
   const small: Uint8Array[] = [];
   let isGrey = true;
-  for await (const picture of footage.frames(step, { width: smallSide, height: smallSide })) {
-    isGrey &&= !hasColour(picture);
+  for await (const image of footage.frames(step, { width: smallSide, height: smallSide })) {
+    isGrey &&= !hasColour(image);
     small.push(new Uint8Array(3 * smallSide * smallSide));
-    scaleInto(picture, [smallSide, smallSide, 3], false, small.at(-1)!);
+    scaleInto(image, [smallSide, smallSide, 3], false, small.at(-1)!);
     if (small.length === frames) break;
   }
   const { width, height, frameMs = 1000 / fps } = footage;

@@ -4,8 +4,8 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import type { Decode, Picture, PictureFormat } from '../../images/formats/format.ts';
-import { type FileHeader, isAnimated, layOverWhite, wholeHeader } from '../../images/pictures.ts';
+import type { Decode, RasterImage, ImageFormat } from '../../images/formats/format.ts';
+import { type FileHeader, isAnimated, layOverWhite, wholeHeader } from '../../images/images.ts';
 import { InterruptedSource, type Remark, type Source, UnusableSource } from '../medium.ts';
 import { animationOf } from './animation.ts';
 import { openFilm } from './film.ts';
@@ -18,7 +18,7 @@ import { animationsIn, cellOf } from './sheet.ts';
 /** An animation is held in memory as it is stored. */
 const mostBytes = 2 ** 28;
 
-const decoders = new Map<PictureFormat, Promise<Decode>>();
+const decoders = new Map<ImageFormat, Promise<Decode>>();
 
 interface ImageFile {
   readonly bytes: Buffer;
@@ -37,14 +37,15 @@ async function openImage(path: string): Promise<ImageFile> {
   return { bytes, header, decode: await decoders.get(header.format)! };
 }
 
-function stillOf({ bytes, header, decode }: ImageFile): Picture {
-  const picture = decoding(() => decode(bytes, header));
-  layOverWhite(picture.rgba);
-  return picture;
+function stillOf({ bytes, header, decode }: ImageFile): RasterImage {
+  const image = decoding(() => decode(bytes, header));
+  layOverWhite(image.rgba);
+  return image;
 }
 
 /** Reads an image, upright and on white. Throws `UnusableSource`. */
-export const readStill = async (path: string): Promise<Picture> => stillOf(await openImage(path));
+export const readStill = async (path: string): Promise<RasterImage> =>
+  stillOf(await openImage(path));
 
 /**
  * Opens a film, an animation, or a still image, which `ofStill` makes footage of. Throws
@@ -53,7 +54,7 @@ export const readStill = async (path: string): Promise<Picture> => stillOf(await
 export async function openFile(
   path: string,
   remark: Remark,
-  ofStill: (picture: Picture) => Footage[],
+  ofStill: (picture: RasterImage) => Footage[],
 ): Promise<Footage[]> {
   if (isFilm(path)) return [await openFilm(path, remark)];
   const image = await openImage(path);
@@ -63,8 +64,8 @@ export async function openFile(
   return [animationOf(image.header, patches)];
 }
 
-export const oneFrame = (picture: Picture): Footage[] => [
-  { width: picture.width, height: picture.height, length: 1, frames: () => [picture] },
+export const oneFrame = (image: RasterImage): Footage[] => [
+  { width: image.width, height: image.height, length: 1, frames: () => [image] },
 ];
 
 /**
@@ -90,7 +91,7 @@ export async function* footageOf(
 }
 
 async function framesIn(paths: readonly string[]): Promise<Footage> {
-  const read = (path: string): Promise<Picture> =>
+  const read = (path: string): Promise<RasterImage> =>
     readStill(path).catch((cause: unknown) => {
       throw cause instanceof UnusableSource && !(cause instanceof InterruptedSource)
         ? new UnusableSource(`its frame ${basename(path)}: ${cause.message}`, { cause })

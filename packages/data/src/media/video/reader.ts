@@ -36,10 +36,10 @@ async function* clipsOf(
   const step = stepOf(footage, format);
   const recent: Uint8Array[] = [];
   let count = 0;
-  for await (const picture of footage.frames(step, format)) {
-    if (format.channels === 1 && footage.isGrey !== true && hasColour(picture))
+  for await (const image of footage.frames(step, format)) {
+    if (format.channels === 1 && footage.isGrey !== true && hasColour(image))
       remark('have colours, and are read in grey like the others');
-    if (recent.push(scaled(picture, format)) > frames) recent.shift();
+    if (recent.push(scaled(image, format)) > frames) recent.shift();
     if ((count += 1) >= frames && (count - frames) % hop === 0) yield Buffer.concat(recent);
   }
   if (count < 2) return remark('have frames that stand alone, which are left out');

@@ -2,7 +2,7 @@
  * Sprite sheets: each row is an animation, without the empty cells at its end. A sheet of one
  * column is one animation.
  */
-import type { Picture } from '../../images/formats/format.ts';
+import type { RasterImage } from '../../images/formats/format.ts';
 import { UnusableSource } from '../medium.ts';
 import { everyStep, type Footage } from './footage.ts';
 import type { Extent } from './format.ts';
@@ -17,7 +17,7 @@ const leastFrames = 3;
 /** Whether a rectangle has a pixel of another colour than the sheet's first. */
 type HasInk = (left: number, top: number, width: number, height: number) => boolean;
 
-function inkOf({ rgba, width: stride }: Picture): HasInk {
+function inkOf({ rgba, width: stride }: RasterImage): HasInk {
   return (left, top, width, height) => {
     for (let y = top; y < top + height; y += 1)
       for (let at = 4 * (y * stride + left); at < 4 * (y * stride + left + width); at += 4)
@@ -31,7 +31,7 @@ function inkOf({ rgba, width: stride }: Picture): HasInk {
  * The cell of the finest grid whose lines cut no sprite. Undefined if that has too few frames to be
  * a sheet.
  */
-export function cellOf(sheet: Picture): Extent | undefined {
+export function cellOf(sheet: RasterImage): Extent | undefined {
   const hasInk = inkOf(sheet);
   const cell = {
     width: periodOf(Array.from({ length: sheet.width }, (_, x) => hasInk(x, 0, 1, sheet.height))),
@@ -57,7 +57,7 @@ function periodOf(inked: readonly boolean[]): number {
 
 /** The corners of the frames of each animation. */
 function runsOf(
-  sheet: Picture,
+  sheet: RasterImage,
   { width, height }: Extent,
 ): (readonly [left: number, top: number])[][] {
   const hasInk = inkOf(sheet);
@@ -72,13 +72,13 @@ function runsOf(
 }
 
 /** The animations of a sheet. Throws `UnusableSource`. */
-export function animationsIn(sheet: Picture, cell: Extent): Footage[] {
+export function animationsIn(sheet: RasterImage, cell: Extent): Footage[] {
   const { width, height } = cell;
   if (sheet.width % width !== 0 || sheet.height % height !== 0)
     throw new UnusableSource(
       `its ${sheet.width} x ${sheet.height} pixels are no whole number of cells of ${width} x ${height} (--set cell)`,
     );
-  const frameAt = ([left, top]: readonly [number, number]): Picture => {
+  const frameAt = ([left, top]: readonly [number, number]): RasterImage => {
     const rgba = new Uint8Array(4 * width * height);
     for (
       let y = 0, from = 4 * (top * sheet.width + left);

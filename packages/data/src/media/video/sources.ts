@@ -1,7 +1,7 @@
 /** Finds the videos among the files of a folder. */
 import { dirname } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
-import { isAnyPicture } from '../../common/file-kinds.ts';
+import { isAnyImage } from '../../common/file-kinds.ts';
 import {
   baseOf,
   bytesOf,
@@ -12,7 +12,7 @@ import {
   withoutEnding,
 } from '../../common/file-list.ts';
 import { readStart } from '../../images/headers.ts';
-import { isAnimated } from '../../images/pictures.ts';
+import { isAnimated } from '../../images/images.ts';
 import { areThumbnails, belongingTo } from '../../layouts/belongings.ts';
 import type { Conventions } from '../../layouts/spec.ts';
 import { type Source, UnusableSource } from '../medium.ts';
@@ -34,7 +34,7 @@ export async function sourcesAmong(
   isAsked: boolean,
   { knowsMediaLayouts }: Conventions,
 ): Promise<readonly Source[]> {
-  const images = files.filter(({ name }) => isAnyPicture(name) || mayBeAnimated(name));
+  const images = files.filter(({ name }) => isAnyImage(name) || mayBeAnimated(name));
   const candidates = files.filter(({ name }) => mayBeAnimated(name));
   // Each ending is judged by itself, so that the thumbnails of animations are not taken with them.
   const byEnding = [
@@ -91,10 +91,10 @@ function hasFrames({ path }: ListedFile): boolean {
 
 async function areSheets(stills: readonly ListedFile[]): Promise<boolean> {
   for (const { path } of evenlySpaced(stills, mostDecoded)) {
-    const picture = await readStill(path).catch((error: unknown) => {
+    const image = await readStill(path).catch((error: unknown) => {
       if (!(error instanceof UnusableSource)) throw error;
     });
-    if (picture === undefined || cellOf(picture) === undefined) return false;
+    if (image === undefined || cellOf(image) === undefined) return false;
   }
   return true;
 }

@@ -6,7 +6,7 @@ import { isFilm, mayBeAnimated } from './names.ts';
 export const video: Medium<VideoFormat> = {
   kind: 'video',
   nouns: { source: 'video', sample: 'clip' },
-  usualRecipe: 'video',
+  defaultRecipe: 'video',
   settings: { frames: 8, side: 32, fps: 10, cell: 'auto', follow: 'auto' },
   reads: (name) => isFilm(name) || mayBeAnimated(name),
   signatures: {

@@ -2,7 +2,7 @@
  * Reads a YUV4MPEG2 stream of 8-bit 4:2:0 as RGB images. Sums are whole numbers and the rest is
  * plain float64, so bits are equal everywhere.
  */
-import type { Picture } from '../../images/formats/format.ts';
+import type { RasterImage } from '../../images/formats/format.ts';
 import { UnusableSource } from '../medium.ts';
 import type { Extent } from './format.ts';
 
@@ -38,10 +38,10 @@ interface Layout extends Extent {
 }
 
 /** Holds one frame at a time. Throws `UnusableSource`. */
-export async function* picturesIn(
+export async function* imagesIn(
   stream: AsyncIterable<Buffer>,
   conversion: Conversion,
-): AsyncGenerator<Picture> {
+): AsyncGenerator<RasterImage> {
   let header = '';
   let filled = 0;
   let layout: Layout | undefined;
@@ -80,7 +80,7 @@ function layoutOf(header: string): Layout {
 function converted(
   { width, height, isFullRange, frame }: Layout,
   { size, least, colourSpace }: Conversion,
-): Picture {
+): RasterImage {
   const factor = Math.max(
     1,
     Math.floor(Math.min(size.width / least.width, size.height / least.height) / oversampling),

@@ -35,7 +35,7 @@ const gpuBatchSize = 64;
  * Steps of a run, unless there are so many images that each would be read less than `fewestEpochs`
  * times.
  */
-const usualSteps = 1800;
+const defaultSteps = 1800;
 const fewestEpochs = 10;
 const defaults = {
   /**
@@ -94,7 +94,7 @@ function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>
     tf.clipByValue(networks.synthesis(coarse, fine, noise), ...range);
   // Half an image more, so that rounding loses no step.
   const epochsFor = (batch: number): number =>
-    Math.max(fewestEpochs, (usualSteps * batch + 0.5) / samples);
+    Math.max(fewestEpochs, (defaultSteps * batch + 0.5) / samples);
   return defineRecipe({
     name: 'stylegan',
     batchSize,

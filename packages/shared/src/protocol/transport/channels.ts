@@ -292,7 +292,7 @@ export function connectWithKey(
 }
 
 /** How long the channel for tensors may take to connect before the user is warned. */
-const patienceMs = 10_000;
+const timeoutMs = 10_000;
 
 /**
  * Connects to the channel for tensors that the server has offered. `lost` is called if it was open
@@ -309,7 +309,7 @@ function connectSecond(
   const hint = `Open that port, or drop --encrypt control. Until then tensors are encrypted, which takes longer.`;
   const timer = setTimeout(
     () => warn(`The channel for tensors at ${address} cannot be reached. ${hint}`),
-    patienceMs,
+    timeoutMs,
   ).unref();
   const session = createSession('client', offer, (frames) => transport.send(frames), deliver);
   const down = (): void => void (session.isOpen() && lost());

@@ -182,7 +182,7 @@ function countBools(tf: Tf): void {
 }
 
 /**
- * Adds kernels for batch normalization of pictures by their own statistics, in place of some thirty
+ * Adds kernels for batch normalization of images by their own statistics, in place of some thirty
  * passes over the data. The worker's `networks/batch-normalization.ts` calls these kernels. Inputs
  * and outputs have TensorFlow's names; `none` is empty, in place of the averages that training does
  * not read. Returns the function that removes them.

@@ -31,7 +31,7 @@ import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
 import { dataRows, drawInputs } from '../rows.ts';
 
 /**
- * Creates the function that generates pictures. The recipe's `generate` gets whole grids, one at a
+ * Creates the function that generates images. The recipe's `generate` gets whole grids, one at a
  * time: no more memory than in training.
  */
 export function createGenerate({
@@ -84,7 +84,7 @@ export function createGenerate({
 }
 
 /**
- * Makes each row of a grid go from its first picture to its last in equal steps, in place. A
+ * Makes each row of a grid go from its first image to its last in equal steps, in place. A
  * straight line between two normal vectors would pass through shorter ones than are ever drawn:
  * weights whose squares add up to 1 keep every vector normal.
  */

@@ -1,6 +1,6 @@
 /** A worker's part of the evaluation `quality`: it generates images, and computes features. */
 import { loadQualityFeatures } from '@lockstep/outputs';
-import { free, pictureInput, type Tensor } from '@lockstep/shared';
+import { free, imageInput, type Tensor } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe-functions.ts';
 import type { Rows } from '../tensors.ts';
@@ -23,7 +23,7 @@ export function createFeaturesOf({
 }: ComputeContext): FeaturesOf {
   let network: ((images: Tensor) => Tensor) | undefined;
   return async (weights, count, rows) => {
-    const { name, spec } = pictureInput(recipe)!;
+    const { name, spec } = imageInput(recipe)!;
     network ??= (await loadQualityFeatures()).createQualityFeatures(
       tf,
       spec,

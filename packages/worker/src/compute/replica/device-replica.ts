@@ -230,8 +230,8 @@ function sumsOnDevice(
     nodes,
     length: flats[0]!.length,
     rounded,
-    read(index, bounds, box) {
-      const into = box();
+    read(index, bounds, buffer) {
+      const into = buffer();
       gpu.download(into, slice(index, bounds));
       return into;
     },

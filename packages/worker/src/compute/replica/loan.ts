@@ -18,7 +18,7 @@ import { allReduce, type AllReduceResult } from '../../mesh/all-reduce.ts';
 import { MissingSlices } from '../../mesh/inbox.ts';
 import type { Group } from '../../mesh/group.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
-import { createPatience } from '../../mesh/patience.ts';
+import { createExchangeTimeout } from '../../mesh/exchange-timeout.ts';
 import type { Observer } from '../../metrics/observer.ts';
 import { type Replica, type ReplicaRound, ReplicasDiffer } from './replica.ts';
 
@@ -27,7 +27,7 @@ export interface LoanTools {
   readonly mesh: Mesh | undefined;
   readonly clock: Clock;
   readonly observer: Observer;
-  readonly tell: (event: Event) => void;
+  readonly emit: (event: Event) => void;
   /**
    * Moves the replica to the host if an error says that its GPU is full, and says whether it did.
    */
@@ -67,7 +67,7 @@ export function createLoan(order: Loan, clock: Clock) {
   }
 
   async function trainUntilEnded(replica: Replica, tools: LoanTools): Promise<never> {
-    const patience = createPatience(order.timeoutMs);
+    const exchangeTimeout = createExchangeTimeout(order.timeoutMs);
     let group: Group | undefined;
     for (let idleSinceMs = clock.nowMs(); ; idleSinceMs = clock.nowMs()) {
       const next = await nextRound();
@@ -75,11 +75,11 @@ export function createLoan(order: Loan, clock: Clock) {
       // Not sooner: a round is handed out when every member has the model.
       if (order.members.length > 1) group ??= await tools.mesh!.join(order);
       const startMs = clock.nowMs();
-      const more = { replica, group, order, patience: patience.after, idleMs };
+      const more = { replica, group, order, exchangeTimeout: exchangeTimeout.after, idleMs };
       const report = await trainRound(next, { ...tools, ...more });
       round += 1;
-      patience.note(clock.nowMs() - startMs);
-      tools.tell(report as RoundReport);
+      exchangeTimeout.note(clock.nowMs() - startMs);
+      tools.emit(report as RoundReport);
       if (next.isLast) throw new LoanEnded('complete');
     }
   }
@@ -118,7 +118,7 @@ interface RoundTools extends LoanTools {
   readonly group: Group | undefined;
   readonly order: Loan;
   /** How long to wait for other members, after computing for so long. */
-  readonly patience: (computeMs: number) => number;
+  readonly exchangeTimeout: (computeMs: number) => number;
   readonly idleMs: number;
 }
 
@@ -207,12 +207,12 @@ async function trainRound(
 function addUp(
   { sums, outcomes }: ReplicaRound,
   round: number,
-  { group, run, clock, patience }: RoundTools,
+  { group, run, clock, exchangeTimeout }: RoundTools,
   computeMs: number,
 ): Promise<AllReduceResult> {
   if (group === undefined)
     return Promise.resolve({ outcomes, reduceMs: 0, sentBytes: 0, waitedMs: [] });
   const exchange = (): Promise<AllReduceResult> =>
     allReduce(group, sums!, { round, shardCount: run.shardCount, outcomes, nowMs: clock.nowMs });
-  return group.within(round, patience(computeMs), exchange);
+  return group.within(round, exchangeTimeout(computeMs), exchange);
 }

@@ -9,7 +9,7 @@ import { sizeText } from '@lockstep/models';
 import {
   exists,
   LockstepError,
-  type Log,
+  type Logger,
   makeDirectory,
   onDisk,
   shellWord,
@@ -33,7 +33,11 @@ import { type ExportedFunction, functionsOf } from './functions.ts';
 import { tensorsOf } from './inputs.ts';
 import { programsFor } from './programs.ts';
 
-export async function exportForOnnx(directory: string, run: TrainedRun, log: Log): Promise<void> {
+export async function exportForOnnx(
+  directory: string,
+  run: TrainedRun,
+  log: Logger,
+): Promise<void> {
   const tf = await loadTensorFlow({ backend: 'wasm' });
   useArithmetic(tf, run.prepared.plan.run.arithmetic ?? 1);
   const loaded = await loadNetworks(tf, run);

@@ -10,7 +10,7 @@ import {
   type LayersModel,
   type NumberSpec,
   pictureGenerator,
-  pictureInput,
+  imageInput,
   realName,
   sampleInput,
   type Tensor,
@@ -128,7 +128,7 @@ function sampler({ tf, run, call }: Source): ExportedFunction {
   const outputsOf = (): Output[] => {
     if (recipe.columns !== undefined) return columnOutputs(recipe.columns);
     return [
-      pictureInput(recipe) === undefined
+      imageInput(recipe) === undefined
         ? plainOutput(name, spec.shape)
         : imageOutput(fieldName(name), imageLayout(run.prepared, 1)),
     ];

@@ -27,13 +27,13 @@ test('vectors become unit vectors at right angles', () => {
 
 test('the main directions are the singular vectors of what pictures do, the strongest first', () => {
   const ways = orthonormal(latent.normals(8));
-  // A picture of three values, each along an axis of its own: the axes, by strength, are what must
+  // An image of three values, each along an axis of its own: the axes, by strength, are what must
   // be found.
   const axes = [5, 2, 7];
   const strengths = [1, 9, 3];
-  const picture = (vector: Float32Array): Float32Array =>
+  const image = (vector: Float32Array): Float32Array =>
     Float32Array.from(axes, (axis, at) => vector[axis]! * strengths[at]!);
-  const found = mainDirections(ways, ways.map(picture), 3);
+  const found = mainDirections(ways, ways.map(image), 3);
   for (const [at, axis] of [2, 7, 5].entries()) near(Math.abs(found[at]![axis]!), 1);
   for (const direction of found) near(dot(direction, direction), 1);
 });

@@ -1,5 +1,5 @@
 /**
- * Directions of latent space in which a picture changes most: the first right singular vectors of
+ * Directions of latent space in which an image changes most: the first right singular vectors of
  * its change per standard deviation, within the space of some probes. After Ramesh, Choi & LeCun,
  * "A spectral regularizer for unsupervised disentanglement" (2018), but with differences over one
  * standard deviation, about as far as a slider moves, instead of derivatives.
@@ -23,8 +23,8 @@ export function orthonormal(vectors: readonly Float32Array[]): Float32Array[] {
 }
 
 /**
- * Finds the directions of latent space in which a picture changes most: at most `count` unit
- * vectors, the strongest first. `changes`: how the picture changes along each of the orthonormal
+ * Finds the directions of latent space in which an image changes most: at most `count` unit
+ * vectors, the strongest first. `changes`: how the image changes along each of the orthonormal
  * `probes`.
  */
 export function mainDirections(
@@ -32,7 +32,7 @@ export function mainDirections(
   changes: readonly Float32Array[],
   count: number,
 ): Float32Array[] {
-  // A little is added to the diagonal: where the picture does not change, any direction is as good.
+  // A little is added to the diagonal: where the image does not change, any direction is as good.
   const gram = changes.map((one, row) =>
     Float32Array.from(changes, (other, column) =>
       row === column ? dot(one, one) * (1 + 1e-6) + 1e-30 : dot(one, other),

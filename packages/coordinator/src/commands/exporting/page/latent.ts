@@ -1,4 +1,4 @@
-/** Latent space: all declared inputs of one picture, as one vector. */
+/** Latent space: all declared inputs of one image, as one vector. */
 import { elementCount, inputRows, type Recipe, splitRows, streams } from '@lockstep/shared';
 
 export type Latent = ReturnType<typeof latentOf>;
@@ -13,17 +13,17 @@ export function latentOf({ inputs, styles }: Pick<Recipe, 'inputs' | 'styles'>, 
     parts.push({ name, start: length, end: (length += elementCount(shape)) });
   const moving = parts.filter(({ name }) => styles?.inputs.includes(name) ?? true);
   return {
-    /** The number of dimensions in which a picture can be moved. */
+    /** The number of dimensions in which an image can be moved. */
     length: moving.reduce((sum, { start, end }) => sum + end - start, 0),
     /**
-     * Returns the latent vector of a picture, by default the first, that
+     * Returns the latent vector of an image, by default the first, that
      * `coordinator sample --seed number` draws.
      */
-    vectorOf(number: number, picture = 0): Float32Array<ArrayBuffer> {
+    vectorOf(number: number, image = 0): Float32Array<ArrayBuffer> {
       const vector = new Float32Array(length);
       parts.forEach(({ name, start }, index) =>
         vector.set(
-          inputRows(inputs[name]!, seed, streams.samples + index, number, picture, 1),
+          inputRows(inputs[name]!, seed, streams.samples + index, number, image, 1),
           start,
         ),
       );

@@ -123,7 +123,7 @@ function drawWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, lat
       ? Array<Float32Array>(Number(wanted) * gridColumns).fill(vectors[0]!)
       : [];
     const portion = hasClasses ? gridColumns : vectors.length;
-    const pictures: Float32Array[] = [];
+    const images: Float32Array[] = [];
     for (let start = 0; start < vectors.length; start += portion) {
       const rows = latent.rowsOf([...before, ...vectors.slice(start, start + portion)]);
       const count = before.length + Math.min(portion, vectors.length - start);
@@ -141,8 +141,8 @@ function drawWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, lat
       });
       const length = values.length / count;
       for (let row = before.length; row < count; row += 1)
-        pictures.push(values.slice(row * length, (row + 1) * length));
+        images.push(values.slice(row * length, (row + 1) * length));
     }
-    return pictures;
+    return images;
   };
 }

@@ -1,5 +1,5 @@
 /**
- * The page beside an exported model: it draws pictures, with sliders that move through latent
+ * The page beside an exported model: it draws images, with sliders that move through latent
  * space, writes texts (`writing.ts`), or plays (`playing.ts`).
  */
 import { generatedMedium } from '@lockstep/data';
@@ -22,13 +22,13 @@ import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
 import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
-import { showPicture } from './picture.ts';
+import { showImage } from './picture.ts';
 import { showPlaying } from './playing.ts';
 import { showStyleControls } from './styles.ts';
 import { showWriting } from './writing.ts';
 
 const sliders = 6;
-/** How far a slider moves a picture's latent vector to each side, in standard deviations. */
+/** How far a slider moves an image's latent vector to each side, in standard deviations. */
 const farthest = 3;
 const step = 0.1;
 const probes = 32;
@@ -105,7 +105,7 @@ function showControls(
   recipe: Recipe,
   latent: Latent,
   model: Model,
-  pictures: NonNullable<ExportedRun['pictures']>,
+  images: NonNullable<ExportedRun['pictures']>,
 ): void {
   const seed = byId('seed') as HTMLInputElement;
   const label = byId('class') as HTMLSelectElement;
@@ -114,7 +114,7 @@ function showControls(
   const canvas = byId('picture') as HTMLCanvasElement;
   let vector = latent.vectorOf(0);
   /**
-   * Directions of latent space along which sliders move the current picture; computed when one is
+   * Directions of latent space along which sliders move the current image; computed when one is
    * first moved.
    */
   let directions: readonly Float32Array[] | undefined;
@@ -137,10 +137,10 @@ function showControls(
     const isMoved = amounts.some((amount) => amount !== 0);
     if (isMoved) directions ??= findDirections(model, latent, vector, wanted());
     const shown = isMoved ? latent.moved(vector, combination(directions!, amounts)) : vector;
-    const picture =
+    const image =
       model.drawStyled?.(shown, wanted(), styles!(seed.valueAsNumber)) ??
       model.draw([shown], wanted())[0]!;
-    showPicture(canvas, picture, pictures);
+    showImage(canvas, image, images);
     const ofClass =
       captions === undefined
         ? label.length === 0
@@ -221,7 +221,7 @@ function findDirections(
     [vector, ...ways.map((way) => latent.moved(vector, way))],
     wanted,
   );
-  const changes = there.map((picture) => combination([picture, here!], [1, -1]));
+  const changes = there.map((image) => combination([image, here!], [1, -1]));
   return mainDirections(ways, changes, sliders);
 }
 

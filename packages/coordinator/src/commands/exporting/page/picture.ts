@@ -1,10 +1,10 @@
 import type { ExportedRun } from '@lockstep/shared';
 
 /**
- * Draws a picture on the page. Like in the PNGs of a run, values are scaled linearly between black
+ * Draws an image on the page. Like in the PNGs of a run, values are scaled linearly between black
  * and white, and clamped.
  */
-export function showPicture(
+export function showImage(
   canvas: HTMLCanvasElement,
   values: ArrayLike<number>,
   { shape, range }: NonNullable<ExportedRun['pictures']>,

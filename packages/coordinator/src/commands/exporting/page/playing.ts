@@ -4,7 +4,7 @@ import { playableTypes, type RecipeMedia } from '@lockstep/outputs';
 import { conditionOf, type ExportedRun, type Recipe, textGenerator } from '@lockstep/shared';
 import { latentOf } from './latent.ts';
 import { classesOf, loadModel } from './model.ts';
-import { showPicture } from './picture.ts';
+import { showImage } from './picture.ts';
 import { loadWriter } from './writer.ts';
 
 const byId = (id: string): HTMLElement => document.getElementById(id)!;
@@ -124,7 +124,7 @@ async function present(
     textContent: `Save ${name}.${file.ending}`,
   });
   const { shape, levels } = output.draw(sample, format);
-  showPicture(byId('media-drawing') as HTMLCanvasElement, levels, { shape, range: [0, 255] });
+  showImage(byId('media-drawing') as HTMLCanvasElement, levels, { shape, range: [0, 255] });
   const player = Object.assign(byId(isSound ? 'media-sound' : 'media-animation'), {
     src: addresses[1],
     hidden: false,

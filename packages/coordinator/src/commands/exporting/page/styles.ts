@@ -1,5 +1,5 @@
 /**
- * The page's controls for a recipe with `styles`: truncation, styles of a second picture, and the
+ * The page's controls for a recipe with `styles`: truncation, styles of a second image, and the
  * path to it as an animation.
  */
 import {
@@ -32,7 +32,7 @@ export interface StyleChoice {
 const frameMs = 50;
 
 /**
- * Creates the function that generates one picture as `coordinator sample` does with `--truncation`,
+ * Creates the function that generates one image as `coordinator sample` does with `--truncation`,
  * `--mix` and `--path`.
  */
 export function drawStyledWith(
@@ -88,7 +88,7 @@ export function drawStyledWith(
 
 /**
  * Shows the controls, which call `changed`. Returns the function that reads them, given the seed of
- * the picture.
+ * the image.
  */
 export function showStyleControls(
   latent: Latent,

@@ -2,7 +2,7 @@
 import { dataInputs, type DataSpecs } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 
-export interface PictureSize {
+export interface ImageSize {
   readonly width: number;
   readonly height: number;
   /** Whether images are cropped to the proportions of this size; otherwise they are stretched. */
@@ -32,7 +32,7 @@ export interface Part extends Extent {
 export function sizeGiven(
   pictureSize: string | undefined,
   recipe: DataSpecs | undefined,
-): PictureSize | undefined {
+): ImageSize | undefined {
   const inRecipe = recipe && sizeInRecipe(recipe);
   if (pictureSize === undefined) return inRecipe;
   const [width, height] = pictureSize.split('x').map(Number);
@@ -45,7 +45,7 @@ export function sizeGiven(
 }
 
 /** The size of the images that a recipe reads; undefined if it has fields of several shapes. */
-export function sizeInRecipe(recipe: DataSpecs): PictureSize | undefined {
+export function sizeInRecipe(recipe: DataSpecs): ImageSize | undefined {
   const [input, ...others] = dataInputs(recipe).filter(
     ({ dtype, spec }) => dtype === 'uint8' && spec.shape.length > 0,
   );
@@ -64,14 +64,14 @@ export function sizeInRecipe(recipe: DataSpecs): PictureSize | undefined {
     return channels && { width: side, height: side, isCropped: true, channels };
   }
   const [height, width, channels = 1] = shape;
-  const isPicture = shape.length <= 3 && (channels === 1 || channels === 3);
-  return isPicture ? { width: width!, height: height!, isCropped: true, channels } : undefined;
+  const isImage = shape.length <= 3 && (channels === 1 || channels === 3);
+  return isImage ? { width: width!, height: height!, isCropped: true, channels } : undefined;
 }
 
 /** The size that all images have. Throws `data-invalid` if they differ. */
-export function commonSize(pictures: readonly (Extent & { readonly path: string })[]): PictureSize {
-  const { width, height, path } = pictures[0]!;
-  const other = pictures.find((each) => each.width !== width || each.height !== height);
+export function commonSize(images: readonly (Extent & { readonly path: string })[]): ImageSize {
+  const { width, height, path } = images[0]!;
+  const other = images.find((each) => each.width !== width || each.height !== height);
   if (other === undefined) return { width, height, isCropped: false };
   refuseData(
     `${other.path} has ${other.width} x ${other.height} pixels, but ${path} has ${width} x ${height}. Give one size: --picture-size 64 crops the middle of each to a square of 64 x 64, and --picture-size WIDTHxHEIGHT scales all of it, by averaging areas.`,
@@ -82,16 +82,16 @@ export function commonSize(pictures: readonly (Extent & { readonly path: string 
  * Finds the part of an image that is scaled: its middle if images are cropped, otherwise the whole
  * image.
  */
-export function partOf(picture: Extent, { width, height, isCropped }: PictureSize): Part {
-  if (!isCropped) return { ...picture, top: 0, left: 0 };
-  const scale = Math.min(picture.width / width, picture.height / height);
+export function partOf(image: Extent, { width, height, isCropped }: ImageSize): Part {
+  if (!isCropped) return { ...image, top: 0, left: 0 };
+  const scale = Math.min(image.width / width, image.height / height);
   const part = {
     width: Math.max(1, Math.round(width * scale)),
     height: Math.max(1, Math.round(height * scale)),
   };
   return {
     ...part,
-    top: Math.floor((picture.height - part.height) / 2),
-    left: Math.floor((picture.width - part.width) / 2),
+    top: Math.floor((image.height - part.height) / 2),
+    left: Math.floor((image.width - part.width) / 2),
   };
 }

@@ -12,15 +12,15 @@ import {
   type RegionReader,
 } from '@lockstep/shared';
 
-export type Boxes = ReturnType<typeof createBoxes>;
+export type Buffers = ReturnType<typeof createBuffers>;
 
 /**
  * Creates the buffers that slices are sent from, in shared memory if possible. `mayShare`: false
  * where members are no processes of their own.
  */
-export function createBoxes(mayShare: boolean) {
+export function createBuffers(mayShare: boolean) {
   const region = mayShare ? createRegion() : undefined;
-  const boxes = new Map<string, Float32Array>();
+  const buffers = new Map<string, Float32Array>();
   const readers = new Map<
     PeerId,
     { readonly token: string; readonly reader: RegionReader | undefined }
@@ -28,16 +28,17 @@ export function createBoxes(mayShare: boolean) {
   return {
     region,
     /** The memory of this name. Its content is that of its last use. */
-    box(key: string, length: number): Float32Array {
-      let box = boxes.get(key);
-      if (box?.length !== length)
-        boxes.set(
+    buffer(key: string, length: number): Float32Array {
+      let buffer = buffers.get(key);
+      if (buffer?.length !== length)
+        buffers.set(
           key,
-          (box = (region && atOnce(region.reserve(key, length))?.flat) ?? new Float32Array(length)),
+          (buffer =
+            (region && atOnce(region.reserve(key, length))?.flat) ?? new Float32Array(length)),
         );
-      return box;
+      return buffer;
     },
-    /** Opens another member's boxes. Undefined if it is on another host, or is another user. */
+    /** Opens another member's buffers. Undefined if it is on another host, or is another user. */
     open(peer: PeerId, offer: RegionOffer): RegionReader | undefined {
       if (readers.get(peer)?.token !== offer.token) {
         readers.get(peer)?.reader?.close();

@@ -1,5 +1,5 @@
 /** The built-in recipe for each task, which a run without `--recipe` gets. */
-export const usualRecipes = {
+export const defaultRecipes = {
   /** MNIST, and images of its size. */
   mnist: 'conv-gan',
   /**

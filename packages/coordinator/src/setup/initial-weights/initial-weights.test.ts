@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { atOnce, createOptimizer, type Manifest, type Parameter } from '@lockstep/shared';
 import type { NamedWeight } from '@lockstep/models';
-import { type GivenWeights, takeWeights } from './given-weights.ts';
+import { type InitialWeights, takeWeights } from './initial-weights.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
 
@@ -33,7 +33,7 @@ const weight = (name: string, ...values: number[]): NamedWeight => ({
   shape: [values.length],
   values: Float32Array.from(values),
 });
-const given = (networks: Readonly<Record<string, readonly NamedWeight[]>>): GivenWeights => ({
+const given = (networks: Readonly<Record<string, readonly NamedWeight[]>>): InitialWeights => ({
   place: 'old',
   sha256: '',
   networks: new Map(Object.entries(networks)),

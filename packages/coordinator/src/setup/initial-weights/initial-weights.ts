@@ -19,14 +19,14 @@ import { type Axis, copyByNames, describeNew, placementOf } from './axes.ts';
 
 const maximumNamed = 24;
 
-export interface GivenOptimizer {
+export interface InitialOptimizer {
   readonly kind: string;
   /** The optimizer's state for each weight, by name of the slot (`m` and `v` of Adam). */
   readonly slots: Readonly<Record<string, readonly NamedWeight[]>>;
   readonly scalars: Readonly<Record<string, number>>;
 }
 
-export interface GivenWeights {
+export interface InitialWeights {
   readonly place: string;
   /** Hash of every name, shape and value: equal hashes give equal runs. */
   readonly sha256: string;
@@ -34,7 +34,7 @@ export interface GivenWeights {
   readonly architecture?: Architecture;
   readonly axes?: readonly Axis[] | undefined;
   /** The state of each network's optimizer, by the network's name; only with --init-optimizer. */
-  readonly optimizers?: ReadonlyMap<string, GivenOptimizer>;
+  readonly optimizers?: ReadonlyMap<string, InitialOptimizer>;
 }
 
 /**
@@ -42,7 +42,7 @@ export interface GivenWeights {
  * no name is the same.
  */
 export function takeWeights(
-  { place, networks, architecture, axes, optimizers }: GivenWeights,
+  { place, networks, architecture, axes, optimizers }: InitialWeights,
   manifests: Manifests,
 ) {
   const refuse = (problem: string): never => {

@@ -4,7 +4,7 @@
  */
 import { avif } from './formats/avif.ts';
 import { bmp } from './formats/bmp.ts';
-import type { Decode, Picture, PictureFormat, PictureHeader } from './formats/format.ts';
+import type { Decode, RasterImage, ImageFormat, ImageHeader } from './formats/format.ts';
 import { gif } from './formats/gif.ts';
 import { heic } from './formats/heic.ts';
 import { jpeg } from './formats/jpeg.ts';
@@ -15,7 +15,7 @@ import { webp } from './formats/webp.ts';
 import { UnusableFile } from '../common/unusable-files.ts';
 
 /** AVIF comes before HEIC, since its files may have HEIF's general signature too. */
-const formats: readonly PictureFormat[] = [png, jpeg, webp, avif, heic, gif, bmp, netpbm];
+const formats: readonly ImageFormat[] = [png, jpeg, webp, avif, heic, gif, bmp, netpbm];
 
 /**
  * The most pixels of an image, more than the 108 million of some phones. Decoding takes up to 16
@@ -23,12 +23,12 @@ const formats: readonly PictureFormat[] = [png, jpeg, webp, avif, heic, gif, bmp
  */
 const maximumPixels = 2 ** 27;
 
-export interface FileHeader extends PictureHeader {
-  readonly format: PictureFormat;
+export interface FileHeader extends ImageHeader {
+  readonly format: ImageFormat;
 }
 
 /** The header of an image that is not turned upright. */
-export function storedHeader<Header extends PictureHeader>(header: Header): Header {
+export function storedHeader<Header extends ImageHeader>(header: Header): Header {
   // Exchanging the sides again undoes it.
   return {
     ...header,
@@ -38,13 +38,13 @@ export function storedHeader<Header extends PictureHeader>(header: Header): Head
 }
 
 /** The format that has this usual ending. */
-export const formatWithEnding = (ending: string): PictureFormat =>
+export const formatWithEnding = (ending: string): ImageFormat =>
   formats.find((format) => format.ending === ending)!;
 
 const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-export function formatOf(bytes: Uint8Array): PictureFormat | undefined {
+export function formatOf(bytes: Uint8Array): ImageFormat | undefined {
   const start = asBuffer(bytes).toString('latin1', 0, 32);
   return formats.find(({ signature }) => signature.test(start));
 }
@@ -57,10 +57,10 @@ export const isAnimated = (start: Uint8Array): boolean =>
  * Reads the header of an image from the first bytes of its file. Undefined if the header is longer.
  * Throws `data-invalid`.
  */
-export function pictureHeader(path: string, bytes: Uint8Array): FileHeader | undefined {
+export function imageHeader(path: string, bytes: Uint8Array): FileHeader | undefined {
   const format = formatOf(bytes);
   if (format === undefined) throw new UnusableFile(path, whatElse(asBuffer(bytes)));
-  let header: PictureHeader | undefined;
+  let header: ImageHeader | undefined;
   try {
     header = format.header(asBuffer(bytes));
   } catch (cause) {
@@ -81,7 +81,7 @@ export function pictureHeader(path: string, bytes: Uint8Array): FileHeader | und
 
 /** Reads the header of an image from its whole file. Throws `data-invalid`. */
 export function wholeHeader(path: string, bytes: Uint8Array): FileHeader {
-  const header = pictureHeader(path, bytes);
+  const header = imageHeader(path, bytes);
   if (header === undefined) throw new UnusableFile(path, 'its header is truncated or damaged');
   return header;
 }
@@ -96,22 +96,22 @@ function whatElse(bytes: Buffer): string {
   return 'it is not PNG, JPEG, WebP, AVIF, HEIC, GIF, BMP, PGM, PPM or PBM';
 }
 
-export interface DecodedPicture extends Picture {
+export interface DecodedImage extends RasterImage {
   /** Whether the image was rotated, or laid over white. */
   readonly isAdjusted: boolean;
 }
 
 /** Decodes the bytes of a file. Throws `data-invalid`, naming `path`. */
-export type DecodePicture = (path: string, bytes: Uint8Array) => DecodedPicture;
+export type DecodeImage = (path: string, bytes: Uint8Array) => DecodedImage;
 
 /**
  * Loads the decoders of some formats. `asStored`: images are neither turned nor laid over white.
  */
 export async function createDecoder(
-  needed: Iterable<PictureFormat>,
+  needed: Iterable<ImageFormat>,
   asStored = false,
-): Promise<DecodePicture> {
-  const decoders = new Map<PictureFormat, Decode>();
+): Promise<DecodeImage> {
+  const decoders = new Map<ImageFormat, Decode>();
   for (const format of new Set(needed)) decoders.set(format, await format.load());
   return (path, bytes) => {
     const header = wholeHeader(path, bytes);
@@ -120,8 +120,8 @@ export async function createDecoder(
       throw new UnusableFile(path, 'it has changed its format since the data was opened');
     try {
       if (asStored) return { ...decode(asBuffer(bytes), storedHeader(header)), isAdjusted: false };
-      const picture = decode(asBuffer(bytes), header);
-      return { ...picture, isAdjusted: layOverWhite(picture.rgba) || header.orientation > 1 };
+      const image = decode(asBuffer(bytes), header);
+      return { ...image, isAdjusted: layOverWhite(image.rgba) || header.orientation > 1 };
     } catch (cause) {
       throw new UnusableFile(path, (cause as Error).message, cause);
     }
@@ -129,7 +129,7 @@ export async function createDecoder(
 }
 
 /** Puts the image on a white background, in place. Returns whether any pixel has changed. */
-export function layOverWhite(rgba: Picture['rgba']): boolean {
+export function layOverWhite(rgba: RasterImage['rgba']): boolean {
   let isChanged = false;
   for (let pixel = 0; pixel < rgba.length; pixel += 4) {
     const alpha = rgba[pixel + 3]!;

@@ -4,8 +4,8 @@
  */
 import { readFile } from 'node:fs/promises';
 import { elementCount, LockstepError, realRows } from '@lockstep/shared';
-import type { PictureFormat } from './formats/format.ts';
-import { createDecoder, type DecodePicture, wholeHeader } from './pictures.ts';
+import type { ImageFormat } from './formats/format.ts';
+import { createDecoder, type DecodeImage, wholeHeader } from './images.ts';
 import { scaleInto } from './resize.ts';
 import { unreadable } from '../common/refuse-data.ts';
 
@@ -27,7 +27,7 @@ export interface PictureSpec {
   readonly isCropped?: boolean;
 }
 
-const decoders = new Map<PictureFormat, Promise<DecodePicture>>();
+const decoders = new Map<ImageFormat, Promise<DecodeImage>>();
 
 /**
  * Reads the file of an image as the input of a network: its pixels, row by row. Throws
@@ -70,9 +70,9 @@ export async function readPicture(
  * `data-invalid`.
  *
  * @example
- * const { width, height } = await readPictureSize('photo.jpg');
+ * const { width, height } = await readImageSize('photo.jpg');
  */
-export async function readPictureSize(
+export async function readImageSize(
   path: string,
 ): Promise<{ readonly width: number; readonly height: number }> {
   const { width, height } = wholeHeader(

@@ -1,4 +1,4 @@
-/** In which size pictures of a folder are read, and which part of them. */
+/** In which size images of a folder are read, and which part of them. */
 import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ import { PNG } from 'pngjs';
 import { loadDataset } from '../plan-data.ts';
 import { writeFiles } from '../testing.ts';
 import { sizeChosen } from './infer-images.ts';
-import { partOf, sizeInRecipe } from './picture-size.ts';
+import { partOf, sizeInRecipe } from './image-size.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'lockstep-sizes-'));
 after(() => rm(directory, { recursive: true }));
@@ -87,7 +87,7 @@ test('pictures of several sizes are cropped, and what was chosen can be asked fo
   await writeFiles(path, { 'a.png': flag(96, 32), 'b.png': flag(300, 100) });
   const request = { path, split: 'train' } as const;
   await assert.rejects(loadDataset(request), /Give one size: --picture-size 64 crops/);
-  const dataset = await loadDataset({ ...request, largestPicture: 32 });
+  const dataset = await loadDataset({ ...request, largestImage: 32 });
   assert.equal(dataset.pictureSize, '32');
   assert.deepEqual(dataset.fields[0]!.shape, [32, 32, 3]);
   assert.match(

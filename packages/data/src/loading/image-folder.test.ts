@@ -1,4 +1,4 @@
-/** Which files of a folder are pictures, which of its folders are classes, and which are splits. */
+/** Which files of a folder are images, which of its folders are classes, and which are splits. */
 import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** Pictures have the same bits on every machine, and what is not whole is refused. */
+/** Images have the same bits on every machine, and what is not whole is refused. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -11,7 +11,7 @@ import { loadDataset } from '../plan-data.ts';
 import { refused } from '../testing.ts';
 import { jpeg } from './formats/jpeg.ts';
 import { png as pngFormat } from './formats/png.ts';
-import { createDecoder, pictureHeader } from './pictures.ts';
+import { createDecoder, imageHeader } from './images.ts';
 import { resizeInto } from './resize.ts';
 import fc from 'fast-check';
 
@@ -37,7 +37,7 @@ const pixels = {
 for (const [name, sha256] of Object.entries(pixels)) {
   test(`${name} is decoded to its bits`, async () => {
     const bytes = await readFile(join(fixtures, name));
-    const header = pictureHeader(name, bytes)!;
+    const header = imageHeader(name, bytes)!;
     assert.deepEqual(
       [header.width, header.height, header.isGrey, header.orientation],
       [6, 4, name === 'grey.jpg', 1],
@@ -99,7 +99,7 @@ test('a JPEG of which decoders only warn is read, and refused if it is cut as we
   };
   for (const [what, changed] of Object.entries(warnedOf)) {
     assert.notDeepEqual(changed, bytes);
-    assert.equal(pictureHeader(what, changed)!.width, 6);
+    assert.equal(imageHeader(what, changed)!.width, 6);
     assert.deepEqual(decode(what, changed).rgba, rgba, what);
   }
   const cut = warnedOf['another version of JFIF']!.subarray(0, end - 20);
@@ -113,10 +113,10 @@ test('photos of 108 million pixels are read, and larger ones refused with a way 
   const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
   const size = bytes.indexOf(Buffer.of(0xff, 0xc0)) + 5;
   bytes.writeUInt32BE(9000 * 2 ** 16 + 12_000, size);
-  assert.equal(pictureHeader('phone.jpg', bytes)!.width, 12_000);
+  assert.equal(imageHeader('phone.jpg', bytes)!.width, 12_000);
   bytes.writeUInt32BE(12_240 * 2 ** 16 + 16_320, size);
   assert.throws(
-    () => pictureHeader('phone.jpg', bytes),
+    () => imageHeader('phone.jpg', bytes),
     refused(/it has 200 million pixels, and up to 134 are read; .* -resize 4096x4096/),
   );
 });
@@ -182,9 +182,9 @@ test('photos are read upright, as EXIF has it', async () => {
   for (const [index, [x, y]] of places.entries()) {
     for (const isLittle of [false, true]) {
       const turned = withBytes(bytes, 2, orientation(index + 1, isLittle));
-      const { width, height, orientation: said } = pictureHeader('turned.jpg', turned)!;
+      const { width, height, orientation: logged } = imageHeader('turned.jpg', turned)!;
       const shown = decode('turned.jpg', turned);
-      assert.deepEqual([width, height, said], [shown.width, shown.height, index + 1]);
+      assert.deepEqual([width, height, logged], [shown.width, shown.height, index + 1]);
       assert.deepEqual([width, height], index < 4 ? [6, 4] : [4, 6]);
       assert.equal(pixels(shown, x, y), pixels(stored, 1, 0), `orientation ${index + 1}`);
       assert.equal(shown.isAdjusted, index > 0);
@@ -290,8 +290,8 @@ test('scaling keeps a picture of its own size, a plain colour, and the mean of w
           [...rgba].filter((_, index) => index % 4 < 3),
         );
         const plain = new Uint8Array(toWidth * toHeight);
-        const picture = { width, height, rgba: new Uint8Array(width * height * 4).fill(level) };
-        resizeInto(picture, { top: 0, left: 0, width, height }, [toHeight, toWidth, 1], plain);
+        const image = { width, height, rgba: new Uint8Array(width * height * 4).fill(level) };
+        resizeInto(image, { top: 0, left: 0, width, height }, [toHeight, toWidth, 1], plain);
         assert.ok(plain.every((value) => value === level));
       },
     ),

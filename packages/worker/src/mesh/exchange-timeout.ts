@@ -15,7 +15,7 @@ const roundsRemembered = 16;
  * Creates the timeout of a round's exchange, which follows the durations of recent rounds.
  * `timeoutMs`: the longest wait beyond the member's own computing, and that of the first round.
  */
-export function createPatience(timeoutMs: number) {
+export function createExchangeTimeout(timeoutMs: number) {
   const recentMs: number[] = [];
   return {
     /** The time to wait in a round for which this member has computed so long. */

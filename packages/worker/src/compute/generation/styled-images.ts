@@ -36,7 +36,7 @@ interface Source {
  * Returns images [count, ...shape]. Source number i has the random inputs of image i of the set, as
  * without styling.
  */
-export async function styledPictures(
+export async function styledImages(
   context: ComputeContext,
   weights: WeightsByNetwork,
   job: GenerateJob,

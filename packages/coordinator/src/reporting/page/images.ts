@@ -1,5 +1,5 @@
 /**
- * The pictures or texts of each run, and the slider through their steps. It follows the newest
+ * The images or texts of each run, and the slider through their steps. It follows the newest
  * until somebody moves it.
  */
 import { byId, copyOf, element, keepChildren, setText } from './elements.ts';
@@ -7,10 +7,10 @@ import { formatCount } from './format.ts';
 import type { Run } from './runs.ts';
 
 const playEveryMs = 200;
-/** Most pictures or texts that are fetched ahead for each run, since the coordinator may end. */
+/** Most images or texts that are fetched ahead for each run, since the coordinator may end. */
 const maximumAhead = 300;
 
-export function createPictures() {
+export function createImages() {
   const slider = byId('step') as HTMLInputElement;
   let runs: readonly Run[] = [];
   let figures: readonly HTMLElement[] = [];
@@ -24,7 +24,7 @@ export function createPictures() {
     slider.setAttribute('aria-valuetext', `step ${step}`);
     runs.forEach((run, index) => showRun(figures[index]!, run, index, step, runs.length === 1));
   }
-  /** Moves the slider and shows the pictures of its step. Returns whether there are later steps. */
+  /** Moves the slider and shows the images of its step. Returns whether there are later steps. */
   function move(to: number): boolean {
     slider.valueAsNumber = to;
     follows = slider.value === slider.max;
@@ -63,7 +63,7 @@ export function createPictures() {
 }
 
 /**
- * Whether the run's model writes texts instead of drawing pictures. Before the first text, the unit
+ * Whether the run's model writes texts instead of drawing images. Before the first text, the unit
  * of the run's speed shows that.
  */
 const writes = ({ head, texts, grids }: Run): boolean =>
@@ -85,7 +85,7 @@ function addressOf(
   return `${folder}/${index}/step-${String(step).padStart(6, '0')}.${type}?${encodeURIComponent(run.head.runId)}`;
 }
 
-/** Shows the run's newest picture or text up to `step`. */
+/** Shows the run's newest image or text up to `step`. */
 function showRun(
   figure: HTMLElement,
   run: Run,
@@ -96,10 +96,10 @@ function showRun(
   const newest = stepsOf(run).findLast((each) => each <= step);
   figure.hidden = newest === undefined;
   if (newest === undefined) return;
-  const picture = figure.querySelector('img')!;
+  const image = figure.querySelector('img')!;
   const text = figure.querySelector('pre')!;
   const isText = writes(run);
-  picture.hidden = isText;
+  image.hidden = isText;
   text.hidden = !isText;
   const address = addressOf(index, run, newest);
   const rows = isText ? [] : (run.head.rows ?? []);
@@ -111,10 +111,10 @@ function showRun(
     },
   );
   if (isText) void showText(text, address);
-  else if (picture.getAttribute('src') !== address) picture.src = address;
+  else if (image.getAttribute('src') !== address) image.src = address;
   const sound = playableEnding(run, 'audio');
   showSound(figure.querySelector('audio')!, sound && addressOf(index, run, newest, sound));
-  picture.alt = `${run.head.preview === undefined ? 'Images' : 'Samples'} that ${run.head.name} generates after step ${newest}`;
+  image.alt = `${run.head.preview === undefined ? 'Images' : 'Samples'} that ${run.head.name} generates after step ${newest}`;
   setText(
     figure.querySelector('figcaption')!,
     isAlone ? '' : `${run.head.name}, step ${formatCount(newest)}`,
@@ -180,7 +180,7 @@ function createPlayer(begin: () => void, advance: () => boolean): () => void {
 }
 
 /**
- * Fetches pictures and texts ahead for the browser's cache, the newest first. Resolves when all are
+ * Fetches images and texts ahead for the browser's cache, the newest first. Resolves when all are
  * there, or have failed.
  */
 function createPreload(): (runs: readonly Run[]) => Promise<void> {

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { realRows } from '@lockstep/shared';
 import { fieldBytes } from '../common/dataset.ts';
 import { loadDataset } from '../plan-data.ts';
-import { readPicture } from './read-picture.ts';
+import { readPicture } from './read-image.ts';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
 

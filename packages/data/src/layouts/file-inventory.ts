@@ -7,7 +7,7 @@ import type { SampleKind } from './sample-kind.ts';
 import type { Conventions } from './spec.ts';
 import type { Samples } from './splits.ts';
 
-export interface Survey {
+export interface FileInventory {
   readonly list: FileList;
   /** The samples of all splits, with the annotations that name any. */
   readonly all: Samples;
@@ -21,7 +21,7 @@ export async function surveyOf(
   candidates: readonly ListedFile[],
   kind: SampleKind,
   conventions: Conventions,
-): Promise<Survey> {
+): Promise<FileInventory> {
   const companions = conventions.skipsCompanions
     ? findCompanions(candidates, kind, conventions)
     : new Map<string, ListedFile[]>();

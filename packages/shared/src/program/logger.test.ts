@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { createLog, maximumLineLength } from './log.ts';
-import type { LogLevel } from './log.ts';
+import { createLogger, maximumLineLength } from './logger.ts';
+import type { LogLevel } from './logger.ts';
 
 function recorder(options: { level?: LogLevel; name?: string; isTTY?: boolean } = {}) {
   const lines: string[] = [];
   const { level = 'info', name, isTTY } = options;
-  const log = createLog({
+  const log = createLogger({
     level,
     ...(name === undefined ? {} : { name }),
     destination: { write: (text) => lines.push(text), isTTY },

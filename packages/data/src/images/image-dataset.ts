@@ -20,8 +20,8 @@ import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample
 import { withCaptions } from './caption-field.ts';
 import { type HeaderSummary, readHeaders, readWhole, summarizeHeaders } from './headers.ts';
 import { withLabels } from './label-field.ts';
-import { commonSize } from './picture-size.ts';
-import { createDecoder, type DecodePicture, formatWithEnding } from './pictures.ts';
+import { commonSize } from './image-size.ts';
+import { createDecoder, type DecodeImage, formatWithEnding } from './images.ts';
 import { scaleInto } from './resize.ts';
 import type { ImagesSpec } from './spec.ts';
 
@@ -55,7 +55,7 @@ const decoding = 'reading 2';
 const adjusted = 'upright, on white\n';
 
 /** Opens a split. The training split decides the words of captions, and the colours. */
-export async function openPictures(
+export async function openImages(
   spec: ImagesSpec,
   set: SampleSet,
   { train, trainingHeaders }: ImageSets,
@@ -68,7 +68,7 @@ export async function openPictures(
   const { image, isCropped, variant, notes } = scalingOf(spec, headers, isGrey);
   const decode = await createDecoder(headers.formats.map(formatWithEnding), !spec.adjustsPixels);
   const read = createImageReader(set, image, isCropped, decode);
-  const pictures: Dataset = {
+  const images: Dataset = {
     source: `images in ${directory}${classes === undefined ? '' : ` (${classes.length} classes: ${shortList(classes)})`}`,
     decisions: describeUnusable(spec.unusable, 'image'),
     notes: [...set.notes, ...onAnimations(headers.animated, files.length), ...notes],
@@ -84,8 +84,8 @@ export async function openPictures(
       ...variant,
       ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
     ].join('\n'),
-    computeSha256: (say) =>
-      hashPictures(set, image, [image.shape.join(), ...variant].join(' '), read, say),
+    computeSha256: (logLine) =>
+      hashImages(set, image, [image.shape.join(), ...variant].join(' '), read, logLine),
     read(name, ids, out) {
       checkedField({ fields: [image], count: files.length }, name, ids, out);
       const bytes = fieldBytes(image);
@@ -93,7 +93,7 @@ export async function openPictures(
     },
     close() {},
   };
-  const labelled = withLabels(pictures, set);
+  const labelled = withLabels(images, set);
   return readsCaptions ? withCaptions(labelled, set, train) : labelled;
 }
 
@@ -141,12 +141,12 @@ const progressMs = 10_000;
  * Computes the SHA-256 of the images. Also decodes all of them, so that damage deep within a file
  * is found before the training.
  */
-function hashPictures(
+function hashImages(
   set: SampleSet,
   image: Field,
   variant: string,
   read: ReadImage,
-  say?: (sentence: string) => void,
+  logLine?: (sentence: string) => void,
 ): string {
   const hash = createHash('sha256').update(`${variant}\n`);
   const out = new Uint8Array(fieldBytes(image));
@@ -158,7 +158,9 @@ function hashPictures(
     if (collecting(problems, () => read(id, out)) === true) hash.update(adjusted);
     if (performance.now() - toldAt < progressMs) return;
     toldAt = performance.now();
-    say?.(`Read ${(id + 1).toLocaleString('en')} of ${files.length.toLocaleString('en')} images.`);
+    logLine?.(
+      `Read ${(id + 1).toLocaleString('en')} of ${files.length.toLocaleString('en')} images.`,
+    );
   });
   refuseUnusable(problems, set, 'image');
   return hash.digest('hex');
@@ -174,7 +176,7 @@ function createImageReader(
   { files }: SampleSet,
   image: Field,
   isCropped: boolean,
-  decode: DecodePicture,
+  decode: DecodeImage,
 ): ReadImage {
   // Decoded images are kept if all of them fit into memory.
   const fitsMemory = files.length * fieldBytes(image) <= maximumResidentBytes;

@@ -48,14 +48,14 @@ const aliases: Readonly<Record<string, string>> = {
   rejected_messages: 'rejected',
 };
 
-/** The field in which `usualRecord` lists the rejected answers of a record that has several. */
+/** The field in which `canonicalRecord` lists the rejected answers of a record that has several. */
 export const severalRejected = 'rejected answers';
 
 const objectOf = (value: unknown): Json => (isObject(value) ? presentIn(value) : {});
 const listOf = (value: unknown): unknown[] => [value ?? []].flat();
 
 /** `record`: with names in lower case, and with its empty fields. */
-export function usualRecord(given: Json): Json {
+export function canonicalRecord(given: Json): Json {
   // OpenAI's preferences have the chat in `input`, and Vertex AI's batches in `request`.
   const holder = ['input', 'request'].find((name) =>
     ['messages', 'contents'].some((inner) => inner in objectOf(given[name])),
@@ -72,7 +72,7 @@ export function usualRecord(given: Json): Json {
   );
   for (const name of [...conversationNames, 'history']) {
     const turns = parsedCell(record[name]);
-    if (Array.isArray(turns)) record[name] = usualMessages(turns, tools);
+    if (Array.isArray(turns)) record[name] = canonicalMessages(turns, tools);
   }
   if (areSeveralAnswers(record['rejected'], record['chosen']))
     record[severalRejected] = record['rejected'].map((each) => usualField(each ?? '', tools));
@@ -81,7 +81,7 @@ export function usualRecord(given: Json): Json {
   // xLAM's answers are calls.
   const calls = listOf(parsedCell(record['answers']));
   if (calls.length > 0 && calls.every(isCall))
-    record['answer'] ??= usualMessages([{ role: 'assistant', tool_calls: calls }], tools);
+    record['answer'] ??= canonicalMessages([{ role: 'assistant', tool_calls: calls }], tools);
   // An answer that is null is still to be written. Where there is another, or a text, the column
   // belongs to other rows.
   const answers = answerNames.filter((name) => name in record);
@@ -129,7 +129,7 @@ function areSeveralAnswers(rejected: unknown, chosen: unknown): rejected is unkn
  */
 function usualField(value: unknown, tools: readonly Json[]): unknown {
   const items = listOf(parsedCell(value));
-  if (items.length > 0 && items.every(isMessage)) return usualMessages(items, tools);
+  if (items.length > 0 && items.every(isMessage)) return canonicalMessages(items, tools);
   if (typeof value === 'string') return turnsOfTranscript(value) ?? value;
   return isObject(value) || (Array.isArray(value) && !value.some(isTextPart))
     ? jsonText(value)
@@ -192,7 +192,7 @@ function withoutGaps(schema: unknown): unknown {
  * A call with its arguments as an object, and without the nulls that Arrow adds for the arguments
  * of other tools.
  */
-function usualCall(call: unknown, tools: readonly Json[]): unknown {
+function canonicalCall(call: unknown, tools: readonly Json[]): unknown {
   const outer = objectOf(parsedCell(call));
   const inner = objectOf(outer['function'] ?? outer);
   const { name } = inner;
@@ -299,7 +299,7 @@ function roleOf(turn: unknown): string | undefined {
  * One message, or several: the results of tools, which providers put into the user's message, each
  * become one.
  */
-function usualMessage(turn: Json, tools: readonly Json[]): Json[] {
+function canonicalMessage(turn: Json, tools: readonly Json[]): Json[] {
   const {
     role: given,
     from,
@@ -342,7 +342,7 @@ function usualMessage(turn: Json, tools: readonly Json[]): Json[] {
     content:
       ofGemini !== undefined && !hasParts ? typed(ofGemini) : (text ?? (isAnswer ? '' : undefined)),
     ...(thought === '' ? {} : { reasoning_content: thought }),
-    ...(calls.length === 0 ? {} : { tool_calls: calls.map((call) => usualCall(call, tools)) }),
+    ...(calls.length === 0 ? {} : { tool_calls: calls.map((call) => canonicalCall(call, tools)) }),
   };
   return results.length > 0 && text === '' ? results : [...results, message];
 }
@@ -350,7 +350,7 @@ function usualMessage(turn: Json, tools: readonly Json[]): Json[] {
 const typed = (parts: unknown): Json[] =>
   listOf(parts).map((part) => ({ type: Object.keys(objectOf(part))[0], ...objectOf(part) }));
 
-function usualMessages(turns: readonly unknown[], tools: readonly Json[]): unknown[] {
+function canonicalMessages(turns: readonly unknown[], tools: readonly Json[]): unknown[] {
   const messages: unknown[] = [];
   /**
    * Whether the last message is a thought or a call that stood by itself, and belongs to one answer
@@ -361,7 +361,7 @@ function usualMessages(turns: readonly unknown[], tools: readonly Json[]): unkno
     const role = roleOf(turn);
     const isTranslated = role !== undefined || isMessage(turn);
     const standsAlone = isTranslated && (role === undefined || callRoles.test(role));
-    for (const message of isTranslated ? usualMessage(turn as Json, tools) : [turn]) {
+    for (const message of isTranslated ? canonicalMessage(turn as Json, tools) : [turn]) {
       const last = objectOf(messages.at(-1));
       const next = objectOf(message);
       const joins =
