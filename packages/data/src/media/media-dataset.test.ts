@@ -155,7 +155,11 @@ test('the format follows the settings, reaches the recipe in its field, and is t
   ]);
 });
 
-test('files are decoded once, and again if they change or the cache is damaged', async () => {
+test('files are decoded once, and again if they change or the cache is damaged', async (t) => {
+  // Other test files of this process name caches of their own.
+  const other = process.env['XDG_CACHE_HOME'];
+  process.env['XDG_CACHE_HOME'] = join(root, 'cache');
+  t.after(() => void (process.env['XDG_CACHE_HOME'] = other));
   const path = await folder(many(2, '', 50));
   const decodes = async () => {
     const before = decoded;
