@@ -176,7 +176,13 @@ test('a server that closes while a client still sends, over a link that is slow 
   await until('more from the client', async () => proxy.passedBytes('up') > heard + 1000);
   proxy.cut();
   await closing;
-  await server(t, transport.endpoint);
+  // ZeroMQ closes the listening socket in a thread of its own.
+  await until('a free address', () =>
+    server(t, transport.endpoint).then(
+      () => true,
+      () => false,
+    ),
+  );
   // With ZeroMQ's own way to linger, its next heartbeat on that connection ended the process:
   // `Assertion failed: !_io_error`.
   await untilHeartbeat(t, transport.endpoint);
