@@ -8,6 +8,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetchModel } from '@lockstep/models';
+import { plainLogger } from '@lockstep/shared';
 import { backendFault, build, serve, type Serving, temporaryDirectory } from './coordinator.ts';
 import { backendArgs, type BackendChoice, type Options } from './options.ts';
 import { memoryBytes, processorSeconds } from './process-usage.ts';
@@ -36,7 +37,7 @@ interface Sample {
 export async function lora(options: Options, logLine: (line: string) => void): Promise<Report> {
   await build();
   const { python } = options;
-  const model = await fetchModel(smolLm, logLine);
+  const model = await fetchModel(smolLm, plainLogger(logLine));
   const steps = Math.min(mostSteps, options.steps);
   const pyTorch = await findPyTorch(python);
   const versions = await run(python, [

@@ -21,6 +21,7 @@ import {
   type Recipe,
   sampleInput,
   sequence,
+  silentLogger,
   textGenerator,
   uniform,
 } from '@lockstep/shared';
@@ -86,7 +87,7 @@ async function openContext(
       ? await addSeries(t)
       : ['--recipe', name, ...argsFor(name), '--hold-out', '0.5'];
   const flags = resolveOptions(await parseCommandLine([...args, '--steps', '1']), undefined);
-  const prepared = await planRun(flags, { devices: 'cpu', log: () => {} });
+  const prepared = await planRun(flags, { devices: 'cpu', log: silentLogger });
   await prepared.close();
   const printed: string[] = [];
   const context: CommandContext = {

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import type { TestContext } from 'node:test';
 import { describeBase, resnetBase, resnetFeatures } from '@lockstep/models';
-import type { Base, Tensor } from '@lockstep/shared';
+import { type Base, silentLogger, type Tensor } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import {
   type TinyResNet,
@@ -39,7 +39,10 @@ function assertClose(
 
 export async function checkResNet(t: TestContext, { tf }: Backend): Promise<void> {
   for (const { options, shapes, sums } of cases) {
-    const files = await describeBase(await writeTinyResNet(scratchDirectory(t), options), () => {});
+    const files = await describeBase(
+      await writeTinyResNet(scratchDirectory(t), options),
+      silentLogger,
+    );
     const network = (await openBases(tf, { resnet: files }, { resnet: resnetBase() }))['resnet']!;
     const resnet = network.withWeights(network.frozen!) as unknown as Base;
     tf.tidy(() => {

@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { checkFields, loadDataset } from '@lockstep/data';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { planModel } from '../../packages/coordinator/src/setup/plan-run.ts';
@@ -26,7 +26,7 @@ async function opened(
   needsTestSplit = false,
 ): Promise<{ outcome: string; log: string }> {
   const options = resolveOptions(await parseCommandLine(args), undefined);
-  const { model, located } = await planModel(options, { devices: 'cpu', log: () => {} });
+  const { model, located } = await planModel(options, { devices: 'cpu', log: silentLogger });
   const { request } = located;
   const dataset = await loadDataset(request);
   checkFields(model.recipe, dataset);

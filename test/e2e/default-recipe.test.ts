@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import type { DeviceKind } from '@lockstep/shared';
+import { type DeviceKind, silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import {
   type Base,
@@ -21,7 +21,7 @@ import { trainHere } from './here.ts';
 /** Plans a new run. Returns its size, and its config.json. */
 async function plan(args: string[], devices: DeviceKind, base?: Base) {
   const options = resolveOptions(await parseCommandLine(args), base);
-  const prepared = await planRun(options, { devices, log: () => {} });
+  const prepared = await planRun(options, { devices, log: silentLogger });
   await prepared.close();
   JSON.stringify(prepared.plan, (key, value: unknown) => {
     const isPlain =

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { silentLogger } from '@lockstep/shared';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { type Finished, root, temporaryDirectory } from './harness.ts';
 import { trainHere } from './here.ts';
@@ -109,7 +110,7 @@ test('a rate that follows an evaluation falls at the same steps in a run that wa
 
   const used = await readTrainedRun(
     { runDir: directory, step: undefined, recipe: undefined },
-    () => {},
+    silentLogger,
   );
   await used.prepared.close();
   assert.equal(used.checkpoint.cursor.step, 8, 'whoever uses the run evaluates nothing');

@@ -8,7 +8,7 @@ import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { createSampleReader, knownChatsOf, loadDataset } from '@lockstep/data';
-import { dataInputs, type RecipeArguments } from '@lockstep/shared';
+import { dataInputs, type RecipeArguments, silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { resolveInitFrom } from '../../packages/coordinator/src/setup/initial-weights/source.ts';
@@ -31,9 +31,9 @@ async function prepared(args: readonly string[]): Promise<PreparedRun> {
   const flags = resolveOptions(await parseCommandLine(args), undefined);
   const found = await planRun(flags, {
     devices: 'cpu',
-    source: await resolveInitFrom(flags, undefined, () => {}),
+    source: await resolveInitFrom(flags, undefined, silentLogger),
     secret,
-    log: () => {},
+    log: silentLogger,
   });
   await found.close();
   return found;

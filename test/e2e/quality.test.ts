@@ -4,6 +4,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { PNG } from 'pngjs';
+import { silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
@@ -126,7 +127,7 @@ test('which runs have the scores', async (t) => {
     const typed = await parseCommandLine([...flags.split(' '), '--data', data]);
     const prepared = await planRun(resolveOptions(typed, undefined), {
       devices: 'cpu',
-      log: () => {},
+      log: silentLogger,
     });
     await prepared.close();
     const { qualityImages, evaluates, evaluateEvery } = prepared.plan;

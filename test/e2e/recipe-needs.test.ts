@@ -7,6 +7,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { copyOf, recipeNames } from '@lockstep/models';
+import { silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { resolveInitFrom } from '../../packages/coordinator/src/setup/initial-weights/source.ts';
@@ -25,8 +26,8 @@ async function setUp(t: TestContext) {
   };
   const choose = async (recipe: string, args: readonly string[]) => {
     const flags = resolveOptions(await parseCommandLine(['--recipe', recipe, ...args]), undefined);
-    const source = await resolveInitFrom(flags, undefined, () => {});
-    return (await planModel(flags, { devices: 'cpu', source, log: () => {} })).model;
+    const source = await resolveInitFrom(flags, undefined, silentLogger);
+    return (await planModel(flags, { devices: 'cpu', source, log: silentLogger })).model;
   };
   return {
     argsOf,

@@ -11,6 +11,7 @@ import { test, type TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { type DataPlan, loadDataset } from '@lockstep/data';
+import { silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { buildConfigFile } from '../../packages/coordinator/src/setup/config-file.ts';
@@ -90,7 +91,7 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
       ]),
       undefined,
     );
-    const prepared = await planRun(options, { devices: 'cpu', log: () => {} });
+    const prepared = await planRun(options, { devices: 'cpu', log: silentLogger });
     await prepared.close();
     assert.ok(listed.includes(''));
     assert.deepEqual(listed, [...new Set(listed)]);
@@ -136,7 +137,7 @@ for (const [kind, [files, ...flags]] of Object.entries(kinds))
     const small = ['--batch-size', '2', '--shards', '1', '--steps', '1'];
     const typed = await parseCommandLine(['--data', data, ...small, ...flags]);
     const options = resolveOptions(typed, undefined);
-    const context = { devices: 'cpu', log: () => {} } as const;
+    const context = { devices: 'cpu', log: silentLogger } as const;
     const [begun, atFirst] = await guessesIn(() => planRun(options, context));
     await begun.close();
     assert.ok(atFirst.includes('inferSpec'), 'a new run is seen to guess');

@@ -9,6 +9,7 @@ import { test, type TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { copyOf, openRecipe } from '@lockstep/models';
+import { silentLogger } from '@lockstep/shared';
 import {
   loadPredictor,
   type Prediction,
@@ -66,7 +67,7 @@ const givenOf = async ({ directory }: Finished) =>
   (
     await readTrainedRun(
       { runDir: directory, step: undefined, recipe: undefined, ignoresData: true },
-      () => {},
+      silentLogger,
     )
   ).prepared.plan.run.recipe.given!;
 

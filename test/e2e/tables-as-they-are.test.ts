@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { silentLogger } from '@lockstep/shared';
 import {
   loadPredictor,
   readTask,
@@ -252,7 +253,7 @@ test('a price stays positive far from the training rows, and new dates are read 
 
   const { source } = await readTask(
     { runDir: directory, step: undefined, recipe: undefined },
-    () => {},
+    silentLogger,
   );
   const { values: expected } = await source.of({ sold: '2021-11-02', age: 1 }, 'a row');
   const forms: [dates: string[], isGuessed: boolean][] = [

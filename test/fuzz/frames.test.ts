@@ -129,11 +129,11 @@ function createCoordinator() {
     } else if (effect.do === 'checkpoint') handle({ type: 'checkpoint-settled' });
     else if (effect.do === 'settle') carriers.settle(effect.peer, effect.carrier);
     else if (effect.do === 'welcome')
-      logLine({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) });
-    else if (effect.do === 'send') logLine(effect.message);
+      deliver({ ...effect.message, region: carriers.greet(effect.message.peer, effect.region) });
+    else if (effect.do === 'send') deliver(effect.message);
   }
 
-  function logLine(message: Draft<ToWorker>): void {
+  function deliver(message: Draft<ToWorker>): void {
     const [header] = encode(message);
     assert.ok(
       header!.byteLength < 5 * maximumSentence,
@@ -312,17 +312,17 @@ describe('hostile frames', () => {
     const growth = memory() - before;
     assert.ok(growth < maxGrowthBytes, `${growth} bytes more than at the beginning`);
     const members = ['honest', 'early'];
-    const logLine = (peer: string): void => {
+    const sendFrom = (peer: string): void => {
       const { message, frames } = slicesOf(fence(peer), count, 0);
       events.message(peer, encode(message, frames));
     };
-    logLine('early');
+    sendFrom('early');
     inbox.begin({ runId, term: 1, loan: count });
     const expected = members.map((peer) =>
       inbox.expect({ peer, round: 0, stage: 'scatter', segment: 0 }),
     );
     assert.deepEqual(inbox.absent(), ['honest']);
-    logLine('honest');
+    sendFrom('honest');
     assert.deepEqual(
       (await Promise.all(expected)).map(({ message }) => message.peer),
       members,

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { parseTokenizer } from '@lockstep/shared';
+import { parseTokenizer, plainLogger } from '@lockstep/shared';
 import { scratchDirectory } from '../../packages/shared/src/disk/testing.ts';
 import { fetchTokenizer } from '../../packages/models/src/hub/hugging-face.ts';
 import { root } from '../e2e/harness.ts';
@@ -33,7 +33,10 @@ test(
     const reference = JSON.parse(
       await readFile(join(root, 'test/fixtures/distilgpt2.json'), 'utf8'),
     ) as Reference;
-    const tokenizer = await fetchTokenizer(source, (sentence) => t.diagnostic(sentence));
+    const tokenizer = await fetchTokenizer(
+      source,
+      plainLogger((sentence) => t.diagnostic(sentence)),
+    );
     assert.deepEqual(
       (await parseTokenizer(await readFile(tokenizer, 'utf8'), tokenizer)).encode(reference.text),
       reference.tokens,

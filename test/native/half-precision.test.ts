@@ -13,6 +13,7 @@ import {
   type Recipe,
   sampleBlocks,
   sampleBytes,
+  silentLogger,
 } from '@lockstep/shared';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import {
@@ -37,7 +38,9 @@ const length = 24;
 async function gradients(t: TestContext, settings: object, factor = 1) {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
-  const bases = { base: await describeBase(await writeTinyLlama(join(folder, 'model')), () => {}) };
+  const bases = {
+    base: await describeBase(await writeTinyLlama(join(folder, 'model')), silentLogger),
+  };
   const given = givenMnist({ lora: true, recompute: 'false', ...settings });
   const data = { ...given.data, tokens: { shape: [length], dtype: 'int32' } } as const;
   const plain = builtInRecipe('llama', { ...given, data, base: { config: tinyConfig } });

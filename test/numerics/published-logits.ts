@@ -2,7 +2,7 @@
  * Computes the logits of a text recipe for some tokens, with published weights as `--init-from`
  * takes them, without a run.
  */
-import type { Recipe } from '@lockstep/shared';
+import { type Recipe, silentLogger } from '@lockstep/shared';
 import { takeWeights } from '../../packages/coordinator/src/setup/initial-weights/initial-weights.ts';
 import { readInitFrom } from '../../packages/coordinator/src/setup/initial-weights/testing.ts';
 import { createLogits } from '../../packages/worker/src/compute/generation/generate.ts';
@@ -23,7 +23,7 @@ export async function logitsFrom(
 ): Promise<PublishedLogits> {
   const backend = await wasm();
   const networks = await buildNetworks(backend.tf, recipe);
-  const given = await readInitFrom(source, Object.keys(networks), () => {});
+  const given = await readInitFrom(source, Object.keys(networks), silentLogger);
   const { sentence, fill } = takeWeights(given, manifestsOf(networks));
   const weights = Object.entries(networks).map(([name, { manifest, split }]) => {
     const flat = new Float32Array(manifest.length);

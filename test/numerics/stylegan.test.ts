@@ -10,6 +10,7 @@ import {
   initialFlat,
   modulatedConv2d,
   newestArithmetic,
+  silentLogger,
   splitRows,
   streams,
 } from '@lockstep/shared';
@@ -35,7 +36,7 @@ function recipeFor(shape: number[], classes = 1, settings = {}) {
 
 async function computeFor(t: TestContext, shape: number[], classes = 1, settings = {}) {
   const bases = {
-    resnet: await describeBase(await writeTinyResNet(await temporaryDirectory(t)), () => {}),
+    resnet: await describeBase(await writeTinyResNet(await temporaryDirectory(t)), silentLogger),
   };
   const run = { seed, batchSize, shardCount: 1, arithmetic: newestArithmetic, bases };
   const compute = await createCompute({

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { copyOf, recipeNames } from '@lockstep/models';
-import { createLogger, sequence, uniform } from '@lockstep/shared';
+import { createLogger, sequence, silentLogger, uniform } from '@lockstep/shared';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { exportForOnnx } from '../../packages/coordinator/src/commands/exporting/onnx/export-onnx.ts';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
@@ -54,7 +54,7 @@ async function exported(t: TestContext, runDir: string): Promise<string> {
  * all that comes before them.
  */
 async function exportedWithNoise(t: TestContext, runDir: string): Promise<string> {
-  const run = await readTrainedRun({ runDir, step: undefined, recipe: undefined }, () => {});
+  const run = await readTrainedRun({ runDir, step: undefined, recipe: undefined }, silentLogger);
   const bits = sequence(1, 0, 0, 0);
   for (const { weights, average } of trainedNetworks(run.checkpoint))
     for (const flat of [weights, average])

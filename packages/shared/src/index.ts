@@ -181,7 +181,14 @@ export { createProgressBar, type ProgressBar, sizeText } from './program/progres
 export { loadKoffi } from './program/koffi.ts';
 export { findLauncher } from './program/launcher.ts';
 export type { Logger, LogDestination, LogLevel } from './program/logger.ts';
-export { bothLoggers, createLogger, logLevels } from './program/logger.ts';
+export {
+  bothLoggers,
+  createLogger,
+  loggerFrom,
+  logLevels,
+  plainLogger,
+  silentLogger,
+} from './program/logger.ts';
 export type { Draft } from './protocol/codec.ts';
 export {
   decode,
@@ -552,8 +559,8 @@ export {
   writeFileAtomically,
 } from './disk/files.ts';
 export { explain, objectIn, valueIn } from './disk/json.ts';
-export type { LogLine } from './program/log-line.ts';
 export { invalidRecipe } from './recipe/invalid-recipe.ts';
 export type { ProgressMessage, TokenMessage } from './protocol/messages.ts';
 export type { DecodeSpec } from './recipe/recipe.ts';
 export { maximumPrompt } from './text/texts.ts';
+export { type DownloadFailure, type DownloadPart, resumeDownload } from './disk/download.ts';

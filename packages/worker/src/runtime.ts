@@ -163,9 +163,7 @@ async function withBases(run: Run, { read }: BasePieces, log: Logger): Promise<R
   if (run.bases === undefined) return run;
   return {
     ...run,
-    bases: await obtainBases(run.bases, read, (sentence, isWarning) =>
-      log[isWarning === true ? 'warn' : 'info'](sentence),
-    ),
+    bases: await obtainBases(run.bases, read, log),
   };
 }
 

@@ -5,13 +5,14 @@
  */
 import { join } from 'node:path';
 import { builtInRecipe, describeBase } from '@lockstep/models';
-import type {
-  Execution,
-  Phase,
-  Precision,
-  Recipe,
-  RecipeFunction,
-  Settings,
+import {
+  type Execution,
+  type Phase,
+  type Precision,
+  type Recipe,
+  type RecipeFunction,
+  type Settings,
+  silentLogger,
 } from '@lockstep/shared';
 import {
   dataInputsOf,
@@ -71,7 +72,7 @@ async function exercise(
   const write = base === 'resnet' ? writeTinyResNet : writeTinyLlama;
   const tiny = base && (await write(join(process.env['STAND_IN_DIRECTORY']!, base)));
   const bases =
-    tiny === undefined ? {} : { bases: { [base!]: await describeBase(tiny, () => {}) } };
+    tiny === undefined ? {} : { bases: { [base!]: await describeBase(tiny, silentLogger) } };
   const compute = await createCompute({
     backend: backendFor({ ...run, execution, precision }, backend),
     recipe,

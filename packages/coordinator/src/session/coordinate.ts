@@ -2,7 +2,7 @@
  * One run from its options to its end, for `main.ts` and `train`. What can be refused is refused
  * before workers can connect.
  */
-import { LockstepError, type Logger, qualityName, readToken, type LogLine } from '@lockstep/shared';
+import { LockstepError, type Logger, qualityName, readToken, silentLogger } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
@@ -61,19 +61,17 @@ export interface SessionResult {
  */
 export async function coordinate(asked: Coordination): Promise<SessionResult | undefined> {
   const { commandLine, origin, log, script } = asked;
-  const logLine: LogLine = (sentence, isWarning) =>
-    log[isWarning === true ? 'warn' : 'info'](sentence);
   if (origin.choice !== undefined) log.info(origin.choice);
   for (const warning of origin.warnings ?? []) log.warn(warning);
   const resumed = origin.resumes === undefined ? undefined : origin.base;
   // The hub may take long to answer.
   const source = await Promise.race([
-    resolveInitFrom(asked.resolved, resumed, logLine),
+    resolveInitFrom(asked.resolved, resumed, log),
     asked.stop.then(() => 'stopped' as const),
   ]);
   if (source === 'stopped') return undefined;
   const resolved =
-    resumed === undefined ? await inheritOptions(asked.resolved, source, logLine) : asked.resolved;
+    resumed === undefined ? await inheritOptions(asked.resolved, source, log) : asked.resolved;
   const coordination = { ...asked, resolved };
   if (commandLine.resume && origin.resumes === undefined) log.warn(await describeMissing(resolved));
   const about = resumed && readRunMetadata(resumed.file);
@@ -87,8 +85,8 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
     source,
     secret,
     open: script && (async () => dataOfScript(script)),
-    log: logLine,
-  }).then((prepared) => (about === undefined ? withDownload(prepared, source, logLine) : prepared));
+    log,
+  }).then((prepared) => (about === undefined ? withDownload(prepared, source, log) : prepared));
   // It may take minutes to read the data and to download a model.
   const prepared = await Promise.race([preparing, coordination.stop.then(() => undefined)]);
   if (prepared === undefined) {
@@ -111,10 +109,10 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
 async function withDownload(
   prepared: PreparedRun,
   source: InitSource | undefined,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<PreparedRun> {
   try {
-    if (source !== undefined) await localPath(source, logLine);
+    if (source !== undefined) await localPath(source, log);
     return prepared;
   } catch (error) {
     await prepared.close();
@@ -170,7 +168,12 @@ async function trainIn(
       log.info(error.message);
       await coordination.earlyHealth?.openAt({ ...resolved, ...error.addresses });
       // What there is to say of the data was said.
-      const other = await planRun(resolved, { devices: error.kind, source, secret, log: () => {} });
+      const other = await planRun(resolved, {
+        devices: error.kind,
+        source,
+        secret,
+        log: silentLogger,
+      });
       try {
         await run.replan(other);
         const again = { ...coordination, resolved: { ...resolved, ...error.addresses } };

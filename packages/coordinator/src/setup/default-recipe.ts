@@ -6,8 +6,9 @@ import {
   elementCount,
   type GivenBase,
   LockstepError,
+  type Logger,
   maximumFields,
-  type LogLine,
+  silentLogger,
 } from '@lockstep/shared';
 import { isLlamaFamily, isRemote, defaultRecipes } from '@lockstep/models';
 import { type Dataset, describeData } from '@lockstep/data';
@@ -21,11 +22,11 @@ export async function chooseDefaultRecipe(
   source: InitSource | undefined,
   base: GivenBase | undefined,
   split: TrainingSplit,
-  log: LogLine,
+  log: Logger,
 ): Promise<string> {
   const { data } = options;
   const chosen = (name: string, why: string): string => {
-    log(`${why}: training the recipe ${name} (--recipe takes another).`);
+    log.info(`${why}: training the recipe ${name} (--recipe takes another).`);
     return name;
   };
   if (isLlamaFamily(base?.config))
@@ -64,7 +65,7 @@ export async function chooseDefaultRecipe(
 async function startsDense(source: InitSource | undefined): Promise<boolean> {
   if (source === undefined || isRemote(source.place)) return false;
   // Weights that cannot be read are refused later, in the terms of the chosen recipe.
-  const given = await readWeights(source, [source.name ?? ''], () => {}).catch(() => undefined);
+  const given = await readWeights(source, [source.name ?? ''], silentLogger).catch(() => undefined);
   return (
     given !== undefined &&
     [...given.networks.values()].flat().every(({ shape }) => shape.length <= 2)

@@ -9,7 +9,7 @@ import {
   LockstepError,
   type MemoryNeed,
   runsOn,
-  type LogLine,
+  type Logger,
   type ShardShape,
   sizeText,
   system,
@@ -38,7 +38,7 @@ export async function fitToMemory(
   asked: RecipeArguments,
   rows: number,
   options: MemoryFlags,
-  log: LogLine,
+  log: Logger,
 ): Promise<Fit> {
   const budget = await budgetFor(options);
   const recomputeSetting =
@@ -64,9 +64,9 @@ export async function fitToMemory(
   ];
   const memory = `${sizeText(need.bytes(fit.given, fitted))} of ${shard.isOnGpu === true ? "its GPU's " : ''}memory`;
   const how = savings.length === 0 ? '' : `, with ${savings.join(', and ')}`;
-  log(`${need.summary?.(fit.given) ?? ''} A worker will need about ${memory}${how}.`.trim());
+  log.info(`${need.summary?.(fit.given) ?? ''} A worker will need about ${memory}${how}.`.trim());
   if (budget === wasmBudget && options.backend === 'auto')
-    log(`This will be slow on wasm, and several times faster with ${budget.advice}.`, true);
+    log.warn(`This will be slow on wasm, and several times faster with ${budget.advice}.`);
   return fit;
 }
 

@@ -7,7 +7,6 @@ import {
   LockstepError,
   type Logger,
   makeDirectory,
-  type LogLine,
   systemClock,
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
@@ -313,15 +312,13 @@ async function weightsOf({
     baseNamedBy({ ...prepared.plan, recipe: prepared.recipe, source }) !== undefined
   )
     return undefined;
-  const logLine: LogLine = (sentence, isWarning) =>
-    log[isWarning === true ? 'warn' : 'info'](sentence);
   const basePaths = Object.values(prepared.plan.run.bases ?? {}).flatMap(({ files }) =>
     files.map(({ path }) => path),
   );
   const weights = await readWeights(
     source,
     Object.keys(prepared.recipe.networks),
-    logLine,
+    log,
     initOptimizer,
     basePaths,
   );

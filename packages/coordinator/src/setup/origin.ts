@@ -11,6 +11,7 @@ import {
   flagOf,
   LockstepError,
   shellWord,
+  silentLogger,
   tokenizerName,
 } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
@@ -100,8 +101,8 @@ function withOwnTokenizer(path: string, file: ConfigFile): Base {
 async function checkTokenizer({ typed }: CommandLine, { file }: Base): Promise<string[]> {
   if (typed.tokenizer === undefined || typeof file.tokenizer !== 'string') return [];
   const place = optionTable.tokenizer.check(flagOf('tokenizer'), typed.tokenizer);
-  const own = await loadTokenizer(file.tokenizer, () => {});
-  const named = await loadTokenizer(place, () => {}).catch((error: unknown) => {
+  const own = await loadTokenizer(file.tokenizer, silentLogger);
+  const named = await loadTokenizer(place, silentLogger).catch((error: unknown) => {
     if (error instanceof LockstepError) return undefined;
     throw error;
   });

@@ -59,7 +59,7 @@ export async function planModel(
   flags: Options,
   context: PlanContext,
 ): Promise<{ readonly model: ConfiguredModel; readonly located: LocatedData }> {
-  const listings = createListings(context.log);
+  const listings = createListings(context.log.info);
   const model = await (context.stored === undefined
     ? planNewModel(flags, listings, context)
     : readModel(flags, context.stored));

@@ -11,7 +11,7 @@ import type { LoadedRecipe, RecipeDefinition } from '@lockstep/models';
 import type {
   DeviceKind,
   GivenBase,
-  LogLine,
+  Logger,
   Needs,
   Precision,
   Recipe,
@@ -41,7 +41,7 @@ export interface PlanContext {
   readonly secret?: Secret | undefined;
   /** A replacement for `openData`, for commands that read no samples. */
   readonly open?: typeof openData | undefined;
-  readonly log: LogLine;
+  readonly log: Logger;
 }
 
 /** The settings of the model or run that `--init-from` names. */

@@ -3,7 +3,7 @@ import { totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
 import { readTokenizer, type StoredTokenizer } from '@lockstep/data';
 import { fetchConfig, fetchTokenizer, ggufAt, isRemote, unpackTokenizer } from '@lockstep/models';
-import { exists, isDirectory, type LogLine, tokenizerName } from '@lockstep/shared';
+import { exists, isDirectory, type Logger, tokenizerName } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { locateModel, type ModelLocation } from './initial-weights/source.ts';
 
@@ -11,17 +11,17 @@ import { locateModel, type ModelLocation } from './initial-weights/source.ts';
 export async function findTokenizer(
   { tokenizer }: Pick<Options, 'tokenizer'>,
   model: ModelLocation | undefined,
-  log: LogLine,
+  log: Logger,
 ): Promise<StoredTokenizer | undefined> {
   if (tokenizer !== undefined) return loadTokenizer(tokenizer, log);
   const beside = model && (await tokenizerBeside(model, log));
   if (beside === undefined) return undefined;
-  log(`Text becomes tokens by ${beside}, which came with the weights of --init-from.`);
+  log.info(`Text becomes tokens by ${beside}, which came with the weights of --init-from.`);
   return readTokenizer(beside);
 }
 
 /** Reads the tokenizer at a path or at `hf:OWNER/NAME`. */
-export async function loadTokenizer(place: string, log: LogLine): Promise<StoredTokenizer> {
+export async function loadTokenizer(place: string, log: Logger): Promise<StoredTokenizer> {
   return readTokenizer(isRemote(place) ? await fetchTokenizer(place, log) : place);
 }
 
@@ -29,7 +29,7 @@ export async function loadTokenizer(place: string, log: LogLine): Promise<Stored
  * Finds the tokenizer.json beside the weights or in their GGUF file, if there is one: they were
  * trained on its tokens.
  */
-async function tokenizerBeside(model: ModelLocation, log: LogLine): Promise<string | undefined> {
+async function tokenizerBeside(model: ModelLocation, log: Logger): Promise<string | undefined> {
   // A run has its tokenizer, and may have got an export into its directory.
   if (model.kind === 'run') return tokenizerIn(model.directory);
   if (model.kind === 'adapter')

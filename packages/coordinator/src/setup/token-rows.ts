@@ -1,7 +1,7 @@
 /** Finds tokens of a chat template that a base has never trained, so that a recipe trains them. */
 import { chatFormatOf, type StoredTokenizer } from '@lockstep/data';
 import { untrainedTokens } from '@lockstep/models';
-import type { LogLine, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
+import type { Logger, Needs, RecipeArguments, RunBases } from '@lockstep/shared';
 import { type BaseSources, findBases } from './initial-weights/bases.ts';
 
 export interface TokenRows {
@@ -17,7 +17,7 @@ export async function planTokenRows(
   { packedRows, untrainedTokens: setting }: Needs,
   sources: BaseSources,
   tokenizer: StoredTokenizer | undefined,
-  log: LogLine,
+  log: Logger,
 ): Promise<TokenRows> {
   if (packedRows === undefined || given?.base === undefined || tokenizer === undefined) return {};
   const value = setting === undefined ? 'none' : given.settings[setting];
@@ -40,13 +40,12 @@ export async function planTokenRows(
       setting === undefined
         ? `give adaptLlama the option tokens: '${ids.join()}'`
         : `leave out --set ${setting}=none`;
-    log(
+    log.warn(
       `${problem} The model may not learn to stop. Take the model whose name ends in -Instruct, or ${advice}.`,
-      true,
     );
     return { bases };
   }
-  log(
+  log.info(
     `${problem} Their rows are trained too, so that the model learns to stop (--set ${setting}=none).`,
   );
   const settings = { ...given.settings, [setting!]: ids.join() };

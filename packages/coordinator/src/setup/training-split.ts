@@ -5,7 +5,7 @@ import {
   type DeviceKind,
   LockstepError,
   type Needs,
-  type LogLine,
+  type Logger,
   type Settings,
 } from '@lockstep/shared';
 import {
@@ -58,7 +58,7 @@ export interface TrainingSplit {
 export function createTrainingSplit(
   listings: Listings,
   devices: DeviceKind,
-  log: LogLine,
+  log: Logger,
 ): TrainingSplit {
   let dataset: Dataset | undefined;
   let spec: DatasetSpec | undefined;
@@ -85,7 +85,7 @@ export function createTrainingSplit(
     if (dataset !== undefined) return dataset;
     const plan = await planData(request, listings);
     spec = plan.spec;
-    return (dataset = await loadDataset(plan, { logLine: log }));
+    return (dataset = await loadDataset(plan, { logLine: log.info }));
   };
   const close = (): void => {
     dataset?.close();
@@ -108,7 +108,7 @@ export function createTrainingSplit(
       const choices = before === undefined ? {} : tableOptionsAsIn(before, first, spec!, sized);
       const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
       if (Object.keys(choices).length === 0) return { dataset: first, filledIn };
-      log(describeInherited(before!, choices));
+      log.info(describeInherited(before!, choices));
       close();
       return { dataset: await open({ ...flags, ...filledIn }, needs), filledIn };
     },

@@ -1,5 +1,4 @@
 /** Infers the spec of chats from their training split: the size of rows, and the groups. */
-import type { LogLine } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
 import { inferFormats } from '../text/infer-text.ts';
@@ -31,7 +30,7 @@ const privateLength = 512;
 export async function inferChats(
   files: TextFiles,
   request: DataRequest,
-  logLine?: LogLine,
+  logLine?: (sentence: string) => void,
   rules: ChatRules = newRules,
   isIndependent = request.isPrivate === true,
 ): Promise<ChatsSpec> {

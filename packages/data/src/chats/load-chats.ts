@@ -1,5 +1,4 @@
 /** Loads the chats of a split and fits them into rows. Inferring and opening both begin so. */
-import type { LogLine } from '@lockstep/shared';
 import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
@@ -24,7 +23,7 @@ export async function loadChats(
   },
   files: TextFiles,
   options: Omit<ReadOptions, 'isIndependent'>,
-  logLine?: LogLine,
+  logLine?: (sentence: string) => void,
 ): Promise<LoadedChats> {
   const { rules, hasPairs, groupBy } = spec;
   const source = files.source.replace(/^(the text( in)?|\d+ texts in) /, '');

@@ -1,6 +1,5 @@
 /** Reads files of chats and of plain text, and turns them into tokens. */
 import { stat } from 'node:fs/promises';
-import type { LogLine } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
 import { hasRecords } from '../common/file-kinds.ts';
 import { readText } from '../common/text-reader.ts';
@@ -68,7 +67,7 @@ export async function readExamples(
   files: readonly TextFile[],
   tokenizer: string,
   reading: FileReading,
-  logLine?: LogLine,
+  logLine?: (sentence: string) => void,
 ): Promise<Examples> {
   const stored = await readTokenizer(tokenizer);
   const stamps = await Promise.all(
@@ -86,7 +85,7 @@ async function tokenized(
   files: readonly TextFile[],
   format: ChatFormat,
   reading: FileReading,
-  logLine?: LogLine,
+  logLine?: (sentence: string) => void,
 ): Promise<Examples> {
   const chats: Chat[] = [];
   const texts: Int32Array[] = [];

@@ -3,7 +3,6 @@
  * however many guesses and readers look at it.
  */
 import { resolve } from 'node:path';
-import type { LogLine } from '@lockstep/shared';
 import { type FileList, listFiles } from './file-list.ts';
 import { readFolder, type ReadFolder } from './folder.ts';
 
@@ -14,10 +13,10 @@ export interface Listings {
   /** Returns what `make` returned when it was first called with this key, which is JSON. */
   readonly once: <T>(key: readonly unknown[], make: () => T) => T;
   /** Gets a sentence before work that takes long, such as unpacking. */
-  readonly logLine: LogLine | undefined;
+  readonly logLine: ((sentence: string) => void) | undefined;
 }
 
-export function createListings(logLine?: LogLine): Listings {
+export function createListings(logLine?: (sentence: string) => void): Listings {
   const known = new Map<string, unknown>();
   const once = <T>(key: readonly unknown[], make: () => T): T => {
     const text = JSON.stringify(key);

@@ -1,5 +1,4 @@
 /** Makes the spec of texts or chats from what a former release has stored, and its rules. */
-import type { LogLine } from '@lockstep/shared';
 import { z } from 'zod';
 import { inferChats } from '../chats/infer-chats.ts';
 import { type ChatRules, rulesSchema } from '../chats/rules.ts';
@@ -44,7 +43,7 @@ export async function upgradeChats(
   run: FormerRun,
   files: TextFiles,
   request: DataRequest,
-  logLine?: LogLine,
+  logLine?: (sentence: string) => void,
 ): Promise<ChatsSpec> {
   const asStored = { ...request, groupBy: formerGroupBy(run, request) };
   const spec = await inferChats(files, asStored, logLine, chatRulesOf(run), wasIndependent(run));

@@ -3,7 +3,7 @@
  * them in any order. The file has the records, then their index as JSON, then the length of that.
  */
 import { join } from 'node:path';
-import { type LogLine, type MediumFormat, sha256 } from '@lockstep/shared';
+import { type MediumFormat, sha256 } from '@lockstep/shared';
 import { cacheFolder } from '../common/cache.ts';
 import { type CacheWriter, createWriter, openCached } from '../common/cached-file.ts';
 import { type DataFile, partOf, residentFile } from '../common/data-file.ts';
@@ -44,7 +44,7 @@ export interface Decoding {
   readonly noun: string;
   /** Whether to decode again what the cache has. */
   readonly recompute?: boolean | undefined;
-  readonly logLine?: LogLine | undefined;
+  readonly logLine?: ((sentence: string) => void) | undefined;
 }
 
 /** Time between sentences on the progress. */

@@ -12,7 +12,7 @@ import {
   makeDirectory,
   portablePath,
   type RunBase,
-  type LogLine,
+  type Logger,
   sha256,
   withFile,
   writeFileAtomically,
@@ -42,11 +42,8 @@ const announcedBytes = 2 ** 28;
  * @example
  * (await readBaseConfig('hf:HuggingFaceTB/SmolLM2-135M', say))?.config['model_type']; // 'llama'
  */
-export async function readBaseConfig(
-  place: string,
-  logLine: LogLine,
-): Promise<GivenBase | undefined> {
-  const local = isRemote(place) ? await fetchConfig(place, logLine) : place;
+export async function readBaseConfig(place: string, log: Logger): Promise<GivenBase | undefined> {
+  const local = isRemote(place) ? await fetchConfig(place, log) : place;
   const gguf = await ggufAt(local);
   if (gguf !== undefined) return (await openGguf(gguf)).given;
   if (!isPublishedModel(local) && !(await isDirectory(local))) return undefined;
@@ -77,10 +74,10 @@ export function checkBaseConfig(place: string, { config }: GivenBase): void {
  * @example
  * const { sha256, files } = await describeBase('./my-model', say);
  */
-export async function describeBase(place: string, logLine: LogLine): Promise<RunBase> {
-  const source = isRemote(place) ? await pinRevision(place, logLine) : undefined;
+export async function describeBase(place: string, log: Logger): Promise<RunBase> {
+  const source = isRemote(place) ? await pinRevision(place, log) : undefined;
   const entry = await entryOf(
-    resolve(source === undefined ? place : await fetchModel(source, logLine)),
+    resolve(source === undefined ? place : await fetchModel(source, log)),
   );
   const paths = await filesOf(entry);
   await tensorsOfBase(paths);
@@ -90,7 +87,7 @@ export async function describeBase(place: string, logLine: LogLine): Promise<Run
     files.push({
       name,
       bytes: (await stat(path)).size,
-      sha256: await sha256OfFile(path, logLine),
+      sha256: await sha256OfFile(path, log),
       path,
     });
   }
@@ -156,16 +153,12 @@ export function cachedBaseFile(file: Pick<BaseFile, 'sha256'>): string {
 }
 
 /** Whether a path holds exactly this file of a base. */
-export async function holdsBaseFile(
-  path: string,
-  file: BaseFile,
-  logLine: LogLine,
-): Promise<boolean> {
+export async function holdsBaseFile(path: string, file: BaseFile, log: Logger): Promise<boolean> {
   const facts = await stat(path).catch(() => undefined);
   return (
     facts?.isFile() === true &&
     facts.size === file.bytes &&
-    (await sha256OfFile(path, logLine).catch(() => undefined)) === file.sha256
+    (await sha256OfFile(path, log).catch(() => undefined)) === file.sha256
   );
 }
 
@@ -176,11 +169,11 @@ export async function holdsBaseFile(
  * @example
  * const path = (await findBaseFile(file, say)) ?? (await download(file));
  */
-export async function findBaseFile(file: BaseFile, logLine: LogLine): Promise<string | undefined> {
+export async function findBaseFile(file: BaseFile, log: Logger): Promise<string | undefined> {
   // The path may come from another machine, which must not learn the hashes of other files.
   const last = file.path.endsWith('.safetensors') || (await isGguf(file.path)) ? [file.path] : [];
   for (const path of [...last, cachedBaseFile(file)])
-    if (await holdsBaseFile(path, file, logLine)) return path;
+    if (await holdsBaseFile(path, file, log)) return path;
   return undefined;
 }
 
@@ -188,7 +181,7 @@ export async function findBaseFile(file: BaseFile, logLine: LogLine): Promise<st
  * The SHA-256 of a file. It is kept in the user's cache until the file changes, so the processes of
  * a machine read a base once for it.
  */
-async function sha256OfFile(path: string, logLine: LogLine): Promise<string> {
+async function sha256OfFile(path: string, log: Logger): Promise<string> {
   const { dev, ino, size, mtimeNs, ctimeNs } = await stat(path, { bigint: true });
   const note = join(
     cacheFolderOfUser(),
@@ -198,7 +191,7 @@ async function sha256OfFile(path: string, logLine: LogLine): Promise<string> {
   );
   const known = await readFile(note, 'utf8').catch(() => '');
   if (/^[0-9a-f]{64}$/.test(known)) return known;
-  if (size > announcedBytes) logLine(`Reading all of ${path} once, for its SHA-256.`);
+  if (size > announcedBytes) log.info(`Reading all of ${path} once, for its SHA-256.`);
   const hash = createHash('sha256');
   const piece = Buffer.allocUnsafe(2 ** 20);
   await withFile(path, 'r', async (file) => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { type RunBases, sha256 } from '@lockstep/shared';
+import { type RunBases, sha256, silentLogger } from '@lockstep/shared';
 import { scratchDirectory } from '../../../shared/src/disk/testing.ts';
 import { startMockHub } from '../hub/testing.ts';
 import { cachedBaseFile } from './base-files.ts';
@@ -39,7 +39,7 @@ async function obtain(base: Partial<RunBases[string]> = {}, bytes = content) {
   const bases = await obtainBases(
     { base: { sha256: file.sha256, files: [file], ...base } },
     read,
-    () => {},
+    silentLogger,
   );
   return { path: bases['base']!.files[0]!.path, starts };
 }

@@ -12,7 +12,7 @@ import {
   renamePatiently,
   type RunBase,
   type RunBases,
-  type LogLine,
+  type Logger,
   sizeText,
   writeAt,
 } from '@lockstep/shared';
@@ -39,36 +39,32 @@ const stalledMs = 2000;
 export async function obtainBases(
   bases: RunBases,
   read: ReadPiece,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<RunBases> {
   const obtained: Record<string, RunBase> = {};
   for (const [name, base] of Object.entries(bases)) {
     let { source } = base;
     const files: BaseFile[] = [];
     for (const file of base.files) {
-      let path = await findBaseFile(file, logLine);
-      if (path === undefined && source !== undefined) path = await fromHub(source, file, logLine);
+      let path = await findBaseFile(file, log);
+      if (path === undefined && source !== undefined) path = await fromHub(source, file, log);
       // A hub that failed once is not waited for again.
       if (path === undefined) source = undefined;
-      files.push({ ...file, path: path ?? (await receive(file, read, logLine)) });
+      files.push({ ...file, path: path ?? (await receive(file, read, log)) });
     }
     obtained[name] = { ...base, files };
   }
   return obtained;
 }
 
-async function fromHub(
-  source: string,
-  file: BaseFile,
-  logLine: LogLine,
-): Promise<string | undefined> {
+async function fromHub(source: string, file: BaseFile, log: Logger): Promise<string | undefined> {
   try {
-    const path = await fetchFile(source, file.name, logLine);
-    if (await holdsBaseFile(path, file, logLine)) return path;
-    logLine(`${path} is not the file that the run has.`, true);
+    const path = await fetchFile(source, file.name, log);
+    if (await holdsBaseFile(path, file, log)) return path;
+    log.warn(`${path} is not the file that the run has.`);
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;
-    logLine(error.message, true);
+    log.warn(error.message);
   }
   return undefined;
 }
@@ -77,10 +73,10 @@ async function fromHub(
  * Fetches a file into the cache, and checks its hash. Goes on where a process that was killed has
  * stopped.
  */
-async function receive(file: BaseFile, read: ReadPiece, logLine: LogLine): Promise<string> {
+async function receive(file: BaseFile, read: ReadPiece, log: Logger): Promise<string> {
   const path = cachedBaseFile(file);
   const partial = `${path}.partial`;
-  logLine(
+  log.info(
     `Fetching ${file.name} of the base (${sizeText(file.bytes)}) from the coordinator, into ${dirname(path)}.`,
   );
   try {
@@ -88,7 +84,7 @@ async function receive(file: BaseFile, read: ReadPiece, logLine: LogLine): Promi
     await fill(partial, file, read);
     // ENOENT: another process has renamed it.
     await ignoring(renamePatiently(partial, path), 'ENOENT');
-    if (await holdsBaseFile(path, file, logLine)) return path;
+    if (await holdsBaseFile(path, file, log)) return path;
     await rm(path, { force: true });
   } catch (error) {
     const known = diskError(error, path);

@@ -2,7 +2,7 @@
  * A model's chat template in the language of Ollama, which is Go's: for each part of a message, the
  * text that stands before it. Pure.
  */
-import type { LogLine } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import {
   type Fact,
   type Gap,
@@ -33,7 +33,7 @@ type Tags = readonly [start: string, end: string];
  */
 export function goTemplate(
   { render, callsTools, thoughtTags }: ChatTemplate,
-  logLine: LogLine,
+  log: Logger,
 ): string | undefined {
   const thinks = thoughtTags !== undefined;
   const probed = (withSystem: boolean, withTools: boolean): Gaps | undefined => {
@@ -56,23 +56,20 @@ export function goTemplate(
   };
   const plain = probed(false, false);
   if (plain === undefined) {
-    logLine(
+    log.warn(
       "The Modelfile has no TEMPLATE, since the model's own writes turns in several ways. For Ollama, add one there.",
-      true,
     );
     return undefined;
   }
   const withSystem = probed(true, false);
   if (withSystem === undefined)
-    logLine(
+    log.warn(
       "The model's template has no fixed place for a system prompt, so Ollama will leave it out.",
-      true,
     );
   const withTools = callsTools ? probed(withSystem !== undefined, true) : undefined;
   if (callsTools && withTools === undefined)
-    logLine(
+    log.warn(
       "The model's template does not write tools and their calls as JSON, so Ollama will refuse tools. Use llama-server for them.",
-      true,
     );
   return written(withTools ?? withSystem ?? plain, thoughtTags);
 }

@@ -7,7 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { gguf } from '@huggingface/gguf';
-import { elementCount, type Manifest } from '@lockstep/shared';
+import { elementCount, type Manifest, plainLogger, silentLogger } from '@lockstep/shared';
 import { scratchDirectory } from '../../../shared/src/disk/testing.ts';
 import { type Adapter, adapterWeights } from '../families/llama/adapter.ts';
 import { parseLlamaConfig } from '../families/llama/config.ts';
@@ -74,7 +74,7 @@ async function tiny(
 
 async function write(t: TestContext, { weightsName, weights }: ModelFiles): Promise<string> {
   const path = join(scratchDirectory(t), weightsName);
-  await writeTensorFile(path, weights, () => {});
+  await writeTensorFile(path, weights, silentLogger);
   return path;
 }
 
@@ -153,7 +153,7 @@ test("GGUF pairs neighbouring rows of Llama's keys, and leaves those of Qwen", a
     const { model, base } = await tiny(t, { model_type: type, sliding_window: 64 });
     const { metadata, infoOf, valuesOf } = await parsed(
       t,
-      await ggufFiles(model, 'float32', assert.fail),
+      await ggufFiles(model, 'float32', plainLogger(assert.fail)),
     );
     const keys = base.get('model.layers.1.self_attn.k_proj.weight')!;
     const wanted = rows.flatMap((row) => [...keys.subarray(32 * row, 32 * (row + 1))]);
@@ -172,7 +172,11 @@ test("GGUF pairs neighbouring rows of Llama's keys, and leaves those of Qwen", a
 test('GGUF of 8 bits has float32 for norms, and float16 for rows that are no whole blocks', async (t) => {
   const { metadata, infoOf } = await parsed(
     t,
-    await ggufFiles((await tiny(t, { intermediate_size: 40 })).model, 'q8_0', assert.fail),
+    await ggufFiles(
+      (await tiny(t, { intermediate_size: 40 })).model,
+      'q8_0',
+      plainLogger(assert.fail),
+    ),
   );
   const types = ['ffn_up', 'ffn_norm', 'ffn_down'].map(
     (name) => infoOf(`blk.0.${name}.weight`).dtype,
@@ -194,7 +198,7 @@ test('the first token is added by the tool or by the template, never by both', a
     const files = await ggufFiles(
       { ...model, tokenizer: { ...model.tokenizer, ...tokenizer } },
       undefined,
-      assert.fail,
+      plainLogger(assert.fail),
     );
     const { metadata } = await parsed(t, files);
     assert.deepEqual(
@@ -209,7 +213,7 @@ test('the first token is added by the tool or by the template, never by both', a
 
 test('what llama.cpp would compute otherwise is refused, and so is a number that does not fit: no file is left', async (t) => {
   const unusual = await tiny(t, { rope_scaling: { rope_type: 'yarn', factor: 2, beta_fast: 8 } });
-  await assert.rejects(ggufFiles(unusual.model, undefined, assert.fail), {
+  await assert.rejects(ggufFiles(unusual.model, undefined, plainLogger(assert.fail)), {
     code: 'usage',
     message: /GGUF for YaRN with another beta_fast/,
   });
@@ -224,12 +228,11 @@ test('what llama.cpp would compute otherwise is refused, and so is a number that
     const { weights } = await ggufFiles(
       (await tiny(t, {}, lora, trained)).model,
       undefined,
-      assert.fail,
+      plainLogger(assert.fail),
     );
-    await assert.rejects(
-      writeTensorFile(join(folder, 'model.gguf'), weights, () => {}),
-      { message },
-    );
+    await assert.rejects(writeTensorFile(join(folder, 'model.gguf'), weights, silentLogger), {
+      message,
+    });
     assert.deepEqual(readdirSync(folder), []);
   }
 });

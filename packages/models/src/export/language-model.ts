@@ -8,7 +8,7 @@ import {
   elementCount,
   LockstepError,
   type Manifest,
-  type LogLine,
+  type Logger,
   tokenizerName,
 } from '@lockstep/shared';
 import {
@@ -209,7 +209,7 @@ export async function transformersFiles(model: FineTuned, wanted?: Dtype): Promi
 export async function ggufFiles(
   model: FineTuned,
   dtype: Dtype | undefined,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<ModelFiles> {
   const { config, merged } = await openBase(model);
   const { tokenizer, chat } = model;
@@ -247,7 +247,7 @@ export async function ggufFiles(
     texts: {
       Modelfile: modelfileOf(
         { ggufName: weightsName, chat: withoutBos, systemPrompt: model.systemPrompt, stops },
-        logLine,
+        log,
       ),
     },
   };

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { plainLogger } from '@lockstep/shared';
 import { modelfileOf } from './modelfile.ts';
 import type { RenderPrompt } from './template-gaps.ts';
 
@@ -16,7 +17,7 @@ function written(
   const chat = render && { render, callsTools: false, thoughtTags: undefined, ...habits };
   const text = modelfileOf(
     { ggufName: 'model.gguf', chat, systemPrompt, stops: ['<end>'] },
-    (sentence) => warnings.push(sentence),
+    plainLogger((sentence) => warnings.push(sentence)),
   );
   return { text, warnings: warnings.join() };
 }

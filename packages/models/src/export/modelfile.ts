@@ -1,5 +1,5 @@
 /** The Modelfile of Ollama. Pure. */
-import type { LogLine } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import { type ChatTemplate, goTemplate } from './go-template.ts';
 
 interface Model {
@@ -12,18 +12,14 @@ interface Model {
   readonly stops: readonly string[];
 }
 
-export function modelfileOf(
-  { ggufName, chat, systemPrompt, stops }: Model,
-  logLine: LogLine,
-): string {
+export function modelfileOf({ ggufName, chat, systemPrompt, stops }: Model, log: Logger): string {
   // A Modelfile has no way to escape quotes.
   const isQuotable = systemPrompt !== undefined && !/"""|"$/.test(systemPrompt);
   if (systemPrompt !== undefined && !isQuotable)
-    logLine(
+    log.warn(
       'The quotes of the system prompt cannot stand in a Modelfile: send it with each chat.',
-      true,
     );
-  const template = chat === undefined ? '{{ .Prompt }}' : goTemplate(chat, logLine);
+  const template = chat === undefined ? '{{ .Prompt }}' : goTemplate(chat, log);
   const lines = [
     `FROM ./${ggufName}`,
     ...(template === undefined ? [] : [`TEMPLATE """${template}"""`]),

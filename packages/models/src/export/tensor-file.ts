@@ -5,7 +5,7 @@ import {
   elementCount,
   LockstepError,
   onDisk,
-  type LogLine,
+  type Logger,
   temporaryPrefix,
   withFile,
   writeAt,
@@ -47,7 +47,7 @@ export function roundUp(bytes: number, alignment: number): number {
 export async function writeTensorFile(
   path: string,
   { header, tensors, offsets }: TensorFile,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<number> {
   const temporary = join(dirname(path), `${temporaryPrefix}${basename(path)}`);
   const size = header.length + offsets.at(-1)!;
@@ -65,7 +65,7 @@ export async function writeTensorFile(
         }
         if (performance.now() - toldMs < progressEveryMs) continue;
         toldMs = performance.now();
-        logLine(`Written ${Math.floor((100 * position) / size)} % of ${basename(path)}.`);
+        log.info(`Written ${Math.floor((100 * position) / size)} % of ${basename(path)}.`);
       }
       // Gaps between tensors and after the last one read as zeros.
       await file.truncate(size);

@@ -3,7 +3,7 @@
  * for each way to fail.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { failureReason, type Network, openNetwork, type LogLine } from '@lockstep/shared';
+import { failureReason, type Network, openNetwork, type Logger } from '@lockstep/shared';
 import type { Headers, Response } from 'undici';
 import type { Settings } from './settings.ts';
 import { cannotFetch, isCommit } from './source.ts';
@@ -100,14 +100,14 @@ function adviceOn(hub: Hub, reason: string): string {
 }
 
 /**
- * Sends a request, and repeats it while the server is overloaded. `logLine` announces each pause;
+ * Sends a request, and repeats it while the server is overloaded. `log` announces each pause;
  * without it there are none.
  */
 async function request(
   hub: Hub,
   address: string,
   asked: Request,
-  logLine: LogLine | undefined,
+  log: Logger | undefined,
 ): Promise<Response> {
   for (let attempt = 0; ; attempt += 1) {
     let response = await send(hub, address, asked, hub.token?.value);
@@ -124,9 +124,9 @@ async function request(
       status === 429 && hub.token === undefined
         ? ', or set HF_TOKEN: accounts have higher rate limits'
         : '';
-    if (logLine === undefined || attempt === backoffsMs.length || waitMs > maximumWaitMs)
+    if (log === undefined || attempt === backoffsMs.length || waitMs > maximumWaitMs)
       cannotFetch(hub.source, `${answerOf(hub, response)}. Try again later${advice}`);
-    logLine(`${answerOf(hub, response)}. Trying again in ${Math.ceil(waitMs / 1000)} s.`, true);
+    log.warn(`${answerOf(hub, response)}. Trying again in ${Math.ceil(waitMs / 1000)} s.`);
     await sleep(waitMs);
   }
 }
@@ -178,14 +178,14 @@ export async function askMetadata(
   hub: Hub,
   revision: string,
   file: string,
-  logLine: LogLine | undefined,
+  log: Logger | undefined,
 ): Promise<Metadata> {
   let address = addressOf(hub, revision, file);
   const seen: Headers[] = [];
   while (seen.length <= maximumRedirects) {
-    let response = await request(hub, address, { method: 'HEAD', isMetadata: true }, logLine);
+    let response = await request(hub, address, { method: 'HEAD', isMetadata: true }, log);
     if ([405, 501].includes(response.status))
-      response = await request(hub, address, { method: 'GET', isMetadata: true }, logLine);
+      response = await request(hub, address, { method: 'GET', isMetadata: true }, log);
     await response.body?.cancel();
     const { status, headers } = response;
     seen.push(headers);
@@ -224,14 +224,14 @@ export async function askContent(
   revision: string,
   file: string,
   start: number,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<Content> {
   const headers = start === 0 ? {} : { range: `bytes=${start}-` };
   const response = await request(
     hub,
     addressOf(hub, revision, file),
     { method: 'GET', headers, isMetadata: false },
-    logLine,
+    log,
   );
   const isPart =
     response.status === 206 &&
@@ -247,7 +247,7 @@ export async function askContent(
   }
   await response.body?.cancel();
   return start > 0 && [206, 416].includes(response.status)
-    ? askContent(hub, revision, file, 0, logLine)
+    ? askContent(hub, revision, file, 0, log)
     : refuseAnswer(hub, response, revision, file);
 }
 

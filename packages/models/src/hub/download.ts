@@ -1,25 +1,26 @@
 /**
- * Downloads one file: resumes after a broken connection or a killed process, checks its hash, and
- * puts it in place only when whole.
+ * Downloads one file of the hub into a partial file, which one process holds at a time, and puts it
+ * in place only when whole.
  */
 import { type FileHandle, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   createProgressBar,
+  type DownloadFailure,
+  type DownloadPart,
   exists,
   LockstepError,
   makeDirectory,
   type ProgressBar,
   renamePatiently,
-  type LogLine,
+  type Logger,
+  resumeDownload,
   sizeText,
   syncDirectory,
   systemErrorCode,
   withFile,
-  writeAt,
 } from '@lockstep/shared';
-import { askContent, backoffsMs, type Hub } from './client.ts';
+import { askContent, backoffsMs, type Content, type Hub } from './client.ts';
 import { hasHash } from './file-hash.ts';
 import { claimPartial, releasePartial } from './partial-file.ts';
 import { isSet } from './settings.ts';
@@ -30,10 +31,7 @@ export interface Download {
   readonly revision: string;
   /** The name of the file in the model's repository. */
   readonly file: string;
-  /**
-   * Without a hash nothing would show that two parts belong to the same file, so such a download
-   * never resumes.
-   */
+  /** Without a hash, the download never resumes. */
   readonly hash: string | undefined;
   readonly bytes: number | undefined;
   readonly destination: string;
@@ -42,23 +40,20 @@ export interface Download {
 /** The most that is downloaded of a file whose length the server does not say. */
 const maximumUnknownBytes = 2 ** 26;
 
-/** Throws `init-invalid`, or errors of the operating system. */
-export async function download(request: Download, logLine: LogLine): Promise<void> {
+/** The connection ended before the file did. */
+class BrokenConnection extends Error {}
+
+/** Downloads the file. Throws `init-invalid`, or errors of the operating system. */
+export async function download(request: Download, log: Logger): Promise<void> {
   const { file, hash, bytes, destination } = request;
-  const progress = createProgressBar(file, logLine, !isSet('HF_HUB_DISABLE_PROGRESS_BARS'));
-  const logAboveBar: LogLine = (sentence, isWarning) => {
-    progress.clear();
-    logLine(sentence, isWarning);
-  };
+  const progress = createProgressBar(file, log, !isSet('HF_HUB_DISABLE_PROGRESS_BARS'));
   await makeDirectory(dirname(destination));
   const partial = await claimPartial(destination, (done) => progress.update(done, bytes)).finally(
     progress.clear,
   );
   if (partial === undefined) return;
   try {
-    await withFile(partial, 'r+', (handle) =>
-      fill(handle, partial, request, progress, logAboveBar),
-    );
+    await withFile(partial, 'r+', (handle) => fill(handle, partial, request, progress));
     await renamePatiently(partial, destination);
     await syncDirectory(dirname(destination));
   } catch (error) {
@@ -69,81 +64,76 @@ export async function download(request: Download, logLine: LogLine): Promise<voi
     );
     // A process that was suspended for long finds that another has taken its download over.
     if (systemErrorCode(error) === 'ENOENT' && !(await exists(partial)))
-      return await download(request, logLine);
+      return await download(request, log);
     throw error;
   } finally {
     progress.clear();
   }
 }
 
-/**
- * Brings the whole file into `handle`. Gives up after several attempts in a row that come no
- * further than earlier ones.
- */
+const nameOf = ({ file, bytes }: Download): string =>
+  bytes === undefined ? file : `${file} (${sizeText(bytes)})`;
+
+/** Brings the whole file into `handle`. */
 async function fill(
   handle: FileHandle,
   partial: string,
   request: Download,
-  progress: ProgressBar,
-  logLine: LogLine,
+  { log, update }: ProgressBar,
 ): Promise<void> {
-  const { hub, file, hash, bytes } = request;
-  const named = bytes === undefined ? file : `${file} (${sizeText(bytes)})`;
-  let done = hash === undefined ? 0 : (await handle.stat()).size;
-  let furthest = done;
-  let failures = 0;
-  let isResumed = done > 0;
-  logLine(
-    `Fetching ${named} from ${hub.origin}${isResumed ? `, resuming after ${sizeText(done)}` : ''}`,
+  const { hub, revision, file, hash } = request;
+  const name = nameOf(request);
+  const done = hash === undefined ? 0 : (await handle.stat()).size;
+  log.info(
+    `Fetching ${name} from ${hub.origin}${done > 0 ? `, resuming after ${sizeText(done)}` : ''}`,
   );
-  for (;;) {
-    const isWhole =
-      (done > 0 && done === bytes) || (await receive(handle, done, request, progress, logLine));
-    done = (await handle.stat()).size;
-    if (isWhole) {
-      if (hash === undefined || (await hasHash(partial, hash))) return handle.sync();
-      await handle.truncate(0);
-      if (!isResumed)
-        cannotFetch(
-          hub.source,
-          `${named} arrived with another hash than ${hub.origin} gives for it. Try again, or use another mirror`,
-        );
-      // What an earlier process left may have been damaged by a power loss.
-      logLine(`${named} has the wrong hash after resuming. Fetching all of it again.`, true);
-      [done, furthest, isResumed] = [0, 0, false];
-      continue;
-    }
-    const problem = `the connection to ${hub.origin} ended after ${sizeText(done)} of ${named}`;
-    const hasAdvanced = hash !== undefined && done > furthest;
-    [furthest, failures] = hasAdvanced ? [done, 0] : [furthest, failures + 1];
-    if (failures === backoffsMs.length - 1)
-      cannotFetch(
-        hub.source,
-        `${problem}. Try again${hash === undefined ? '' : ': the download will resume'}`,
-      );
-    logLine(`Trying again: ${problem}.`, true);
-    if (!hasAdvanced) await sleep(backoffsMs[failures - 1]);
-    if (hash === undefined) done = 0;
-  }
+  let { bytes } = request;
+  const isIntact = await resumeDownload(handle, {
+    bytes,
+    async open(start): Promise<DownloadPart> {
+      const content = await askContent(hub, revision, file, start, log);
+      bytes = request.bytes ?? content.bytes;
+      return { start: content.start, pieces: piecesOf({ ...content, bytes }, request) };
+    },
+    verify: hash === undefined ? undefined : () => hasHash(partial, hash),
+    retryAfterMs: (failure) => retryAfterMs(failure, request, log),
+    onProgress: (doneBytes) => update(doneBytes, bytes),
+    onRestart: () =>
+      log.warn(`${name} has the wrong hash after resuming. Fetching all of it again.`),
+  });
+  if (!isIntact)
+    cannotFetch(
+      hub.source,
+      `${name} arrived with another hash than ${hub.origin} gives for it. Try again, or use another mirror`,
+    );
+  await handle.sync();
 }
 
-/**
- * Writes what one request brings, from byte `from` on. Resolves with whether the file has come to
- * its end.
- */
-async function receive(
-  handle: FileHandle,
-  from: number,
+/** Retries a broken connection, until several attempts in a row have brought nothing new. */
+function retryAfterMs(
+  { error, doneBytes, stalls }: DownloadFailure,
   request: Download,
-  progress: ProgressBar,
-  logLine: LogLine,
-): Promise<boolean> {
-  const { hub, revision, file, destination } = request;
-  const { body, start, bytes: stated } = await askContent(hub, revision, file, from, logLine);
-  const bytes = request.bytes ?? stated;
+  log: Logger,
+): number {
+  if (!(error instanceof BrokenConnection)) throw error;
+  const { hub, hash } = request;
+  const problem = `the connection to ${hub.origin} ended after ${sizeText(doneBytes)} of ${nameOf(request)}`;
+  if (stalls === backoffsMs.length - 1)
+    cannotFetch(
+      hub.source,
+      `${problem}. Try again${hash === undefined ? '' : ': the download will resume'}`,
+    );
+  log.warn(`Trying again: ${problem}.`);
+  return stalls === 0 ? 0 : backoffsMs[stalls - 1]!;
+}
+
+/** Reads the body of one answer. Throws if the disk lacks room for it, or it has the wrong length. */
+async function* piecesOf(
+  { body, start, bytes }: Content,
+  { hub, file, destination }: Download,
+): AsyncIterable<Uint8Array> {
   const reader = body.getReader();
   try {
-    await handle.truncate(start);
     const { bavail, bsize } = await statfs(dirname(destination));
     if (bytes !== undefined && bytes - start > bavail * bsize)
       throw new LockstepError(
@@ -152,14 +142,13 @@ async function receive(
       );
     for (let done = start; ;) {
       const read = await reader.read().catch(() => undefined);
-      if (read === undefined) return false;
-      if (read.done) return done >= (bytes ?? 0);
+      if (read === undefined || (read.done && done < (bytes ?? 0))) throw new BrokenConnection();
+      if (read.done) return;
       const piece = read.value as Uint8Array;
-      if (done + piece.length > (bytes ?? maximumUnknownBytes))
-        cannotFetch(hub.source, `${hub.origin} sends more of ${file} than there can be. Try again`);
-      await writeAt(handle, piece, done);
       done += piece.length;
-      progress.update(done, bytes);
+      if (done > (bytes ?? maximumUnknownBytes))
+        cannotFetch(hub.source, `${hub.origin} sends more of ${file} than there can be. Try again`);
+      yield piece;
     }
   } finally {
     await reader.cancel().catch(() => {});

@@ -23,7 +23,7 @@ import { dirname, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import type { LockstepError } from '@lockstep/shared';
+import { type LockstepError, plainLogger, silentLogger } from '@lockstep/shared';
 import { smallDisk } from '../../../shared/src/disk/testing.ts';
 import {
   fetchConfig,
@@ -40,7 +40,6 @@ const source = 'hf:someone/tiny';
 const weights = Buffer.from(Array.from({ length: 3000 }, (_, index) => index % 251));
 const sha256 = createHash('sha256').update(weights).digest('hex');
 const tiny = { 'config.json': '{}', 'tokenizer.json': '{"a":1}', 'model.safetensors': weights };
-const quiet = (): void => {};
 
 async function setUp(t: TestContext, files: Files = tiny) {
   const hub = await useMockHub(t);
@@ -55,7 +54,7 @@ async function setUp(t: TestContext, files: Files = tiny) {
     folder: join(root, 'snapshots', commit),
     plainFolder: join(hub.environment.XDG_CACHE_HOME, 'lockstep', 'models', 'someone', 'tiny'),
     said,
-    logLine: (sentence: string): void => void said.push(sentence),
+    log: plainLogger((sentence) => said.push(sentence)),
     downloads: (): string[] => hub.requests.filter((line) => !line.startsWith('HEAD')),
     /** Answers the requests whose line begins with `start`, the next `times` times. */
     answer(start: string, respond: (response: ServerResponse) => unknown, times = Infinity): void {
@@ -72,7 +71,7 @@ function write(folder: string, files: Files): void {
 
 const weightsIn = (folder: string): Buffer => readFileSync(join(folder, 'model.safetensors'));
 const refused = (message: RegExp, code = 'init-invalid'): Promise<void> =>
-  assert.rejects(fetchModel(source, quiet), { code, message });
+  assert.rejects(fetchModel(source, silentLogger), { code, message });
 
 /**
  * Sends a third of the weights, and breaks the connection when that is on disk: `fetch` drops what
@@ -90,8 +89,8 @@ const breakOff = (blob: string) => async (response: ServerResponse) => {
 
 describe('the cache', () => {
   test('has the layout of huggingface_hub, and each file is downloaded once', async (t) => {
-    const { hub, root, blob, commit, folder, said, logLine, downloads } = await setUp(t);
-    assert.equal(await fetchModel(source, logLine), folder);
+    const { hub, root, blob, commit, folder, said, log, downloads } = await setUp(t);
+    assert.equal(await fetchModel(source, log), folder);
     assert.deepEqual(downloads(), [
       'GET config.json',
       'GET tokenizer.json',
@@ -105,11 +104,14 @@ describe('the cache', () => {
     );
     assert.ok(existsSync(join(root, '.no_exist', commit, 'chat_template.jinja')));
     hub.asAnotherProcess();
-    assert.equal(await fetchModel(source, assert.fail), folder);
-    assert.equal(await fetchTokenizer(source, assert.fail), join(folder, 'tokenizer.json'));
+    assert.equal(await fetchModel(source, plainLogger(assert.fail)), folder);
+    assert.equal(
+      await fetchTokenizer(source, plainLogger(assert.fail)),
+      join(folder, 'tokenizer.json'),
+    );
     assert.deepEqual(hub.requests, ['HEAD config.json']);
     hub.asAnotherProcess();
-    await fetchModel(`${source}@${commit}`, assert.fail);
+    await fetchModel(`${source}@${commit}`, plainLogger(assert.fail));
     assert.deepEqual(hub.requests, []);
   });
 
@@ -118,17 +120,19 @@ describe('the cache', () => {
     const caches = hub.environment.XDG_CACHE_HOME;
     delete process.env['HF_HOME'];
     assert.ok(
-      (await fetchTokenizer(source, quiet)).startsWith(
+      (await fetchTokenizer(source, silentLogger)).startsWith(
         join(caches, 'huggingface', 'hub', 'models--'),
       ),
     );
     process.env['HF_HUB_CACHE'] = join(caches, 'own');
-    assert.ok((await fetchTokenizer(source, quiet)).startsWith(join(caches, 'own', 'models--')));
+    assert.ok(
+      (await fetchTokenizer(source, silentLogger)).startsWith(join(caches, 'own', 'models--')),
+    );
   });
 
   test('serves when the hub is down or overloaded, without waiting, and with HF_HUB_OFFLINE', async (t) => {
-    const { hub, commit, folder, said, logLine, answer } = await setUp(t);
-    await fetchModel(source, quiet);
+    const { hub, commit, folder, said, log, answer } = await setUp(t);
+    await fetchModel(source, silentLogger);
     for (const respond of [
       (to: ServerResponse) => to.destroy(),
       (to: ServerResponse) => to.writeHead(429, { 'retry-after': '99' }).end(),
@@ -136,7 +140,7 @@ describe('the cache', () => {
       hub.asAnotherProcess();
       answer('', respond);
       assert.deepEqual(
-        [await fetchModel(source, logLine), await pinRevision(source, logLine)],
+        [await fetchModel(source, log), await pinRevision(source, log)],
         [folder, `${source}@${commit}`],
       );
       assert.match(
@@ -146,8 +150,8 @@ describe('the cache', () => {
     }
     hub.asAnotherProcess();
     process.env['HF_HUB_OFFLINE'] = '1';
-    assert.equal(await fetchModel(source, assert.fail), folder);
-    await assert.rejects(fetchModel('hf:someone/other', logLine), {
+    assert.equal(await fetchModel(source, plainLogger(assert.fail)), folder);
+    await assert.rejects(fetchModel('hf:someone/other', log), {
       message: /config\.json is not in the cache .* Unset HF_HUB_OFFLINE\.$/,
     });
     assert.deepEqual(hub.requests, []);
@@ -158,11 +162,11 @@ describe('the cache', () => {
     write(plainFolder, { ...tiny, 'config.json': '{"old":1}' });
     answer('', (response) => response.destroy());
     assert.deepEqual(
-      [await fetchModel(source, quiet), await pinRevision(source, quiet)],
+      [await fetchModel(source, silentLogger), await pinRevision(source, silentLogger)],
       [plainFolder, source],
     );
     hub.asAnotherProcess();
-    assert.equal(await fetchModel(source, quiet), folder);
+    assert.equal(await fetchModel(source, silentLogger), folder);
     assert.deepEqual(downloads(), ['GET config.json']);
     assert.deepEqual([weightsIn(folder), weightsIn(plainFolder)], [weights, weights]);
   });
@@ -171,25 +175,25 @@ describe('the cache', () => {
 describe('revisions', () => {
   test('a branch that moves gives one commit to a process, the new one to the next, and the old one by its name', async (t) => {
     const { hub, commit, folder, downloads } = await setUp(t);
-    const pinned = await pinRevision(source, quiet);
+    const pinned = await pinRevision(source, silentLogger);
     assert.equal(pinned, `${source}@${commit}`);
     const newer = hub.publish('someone/tiny', { ...tiny, 'config.json': '{"new":1}' });
-    assert.equal(await fetchModel(source, quiet), folder);
+    assert.equal(await fetchModel(source, silentLogger), folder);
     hub.asAnotherProcess();
-    assert.equal(await fetchModel(source, quiet), join(dirname(folder), newer));
+    assert.equal(await fetchModel(source, silentLogger), join(dirname(folder), newer));
     assert.deepEqual(downloads(), ['GET config.json']);
-    assert.equal(await fetchModel(pinned, quiet), folder);
+    assert.equal(await fetchModel(pinned, silentLogger), folder);
   });
 
   test('tags and pull requests are found, and a wrong one is named', async (t) => {
     const { hub } = await setUp(t);
     const commit = hub.publish('someone/tiny', { 'config.json': '{"pr":3}' }, 'refs/pr/3');
-    assert.equal(await pinRevision(`${source}@refs/pr/3`, quiet), `${source}@${commit}`);
+    assert.equal(await pinRevision(`${source}@refs/pr/3`, silentLogger), `${source}@${commit}`);
     for (const revision of ['v9', 'a'.repeat(40)])
-      await assert.rejects(fetchModel(`${source}@${revision}`, quiet), {
+      await assert.rejects(fetchModel(`${source}@${revision}`, silentLogger), {
         message: new RegExp(`no branch, tag or commit '${revision}'`),
       });
-    assert.equal(await pinRevision('some/folder', quiet), 'some/folder');
+    assert.equal(await pinRevision('some/folder', silentLogger), 'some/folder');
   });
 });
 
@@ -206,22 +210,22 @@ describe('parts of a model', () => {
 
   test('config, template and the sizes of shards are known before weights are downloaded', async (t) => {
     const { hub, folder, downloads } = await setUp(t, { ...sharded, 'two.safetensors': '22' });
-    assert.deepEqual(readdirSync(await fetchConfig(source, quiet)).toSorted(), [
+    assert.deepEqual(readdirSync(await fetchConfig(source, silentLogger)).toSorted(), [
       'chat_template.jinja',
       'config.json',
     ]);
-    const files = await listWeightFiles(source, quiet);
+    const files = await listWeightFiles(source, silentLogger);
     assert.deepEqual(
       [files[0], files[1]!.bytes],
       [{ name: 'one.safetensors', bytes: 3000, sha256 }, 2],
     );
     assert.ok(!downloads().some((line) => line.endsWith('.safetensors')));
-    await fetchModel(source, quiet);
+    await fetchModel(source, silentLogger);
     assert.equal(readFileSync(join(folder, 'two.safetensors'), 'utf8'), '22');
     // The hash of a cached file is told by its symbolic link, which Windows may refuse.
     if (process.platform === 'win32') return;
     hub.asAnotherProcess();
-    assert.deepEqual(await listWeightFiles(source, quiet), files);
+    assert.deepEqual(await listWeightFiles(source, silentLogger), files);
   });
 
   test('a shard that is missing is found before any is downloaded', async (t) => {
@@ -232,7 +236,7 @@ describe('parts of a model', () => {
 
   test('a tokenizer alone is one file', async (t) => {
     const { hub } = await setUp(t, { 'tokenizer.json': '{}' });
-    await fetchTokenizer(source, quiet);
+    await fetchTokenizer(source, silentLogger);
     assert.deepEqual(hub.requests, ['HEAD tokenizer.json', 'GET tokenizer.json']);
     await refused(/it has no config\.json/);
   });
@@ -240,7 +244,7 @@ describe('parts of a model', () => {
   test('one file comes with the hash that is asked for, or not at all', async (t) => {
     const { hub, commit, blob } = await setUp(t);
     const fetch = (options: object): Promise<string> =>
-      fetchFile(`${source}@${commit}`, 'model.safetensors', quiet, options);
+      fetchFile(`${source}@${commit}`, 'model.safetensors', silentLogger, options);
     await assert.rejects(fetch({ isCachedOnly: true }), { code: 'init-invalid' });
     assert.deepEqual(hub.requests, []);
     const path = await fetch({ sha256 });
@@ -256,7 +260,7 @@ describe('a download', () => {
   test('resumes after a broken connection', async (t) => {
     const { blob, folder, downloads, answer } = await setUp(t);
     answer('CDN', breakOff(blob), 1);
-    await fetchModel(source, quiet);
+    await fetchModel(source, silentLogger);
     assert.deepEqual(
       [weightsIn(folder), downloads().at(-1)],
       [weights, 'CDN model.safetensors bytes=1000-'],
@@ -270,7 +274,7 @@ describe('a download', () => {
       /the connection to \S+ ended after 1 kB of model\.safetensors \(3 kB\)\. Try again: the download will resume\.$/,
     );
     hub.asAnotherProcess();
-    await fetchModel(source, quiet);
+    await fetchModel(source, silentLogger);
     assert.deepEqual(
       [weightsIn(folder), downloads().at(-1)],
       [weights, 'CDN model.safetensors bytes=1000-'],
@@ -300,7 +304,7 @@ describe('a download', () => {
       writeFileSync(partial, left);
       if (isDead) renameSync(partial, partial.replace(`-${process.pid}-`, `-${deadPid}-`));
       else utimesSync(partial, 1, 1);
-      await fetchModel(source, quiet);
+      await fetchModel(source, silentLogger);
       const asked = downloads().flatMap((line) => /^CDN \S+(.*)/.exec(line)?.[1] ?? []);
       assert.deepEqual([weightsIn(folder), asked], [weights, ranges]);
       assert.ok(!readdirSync(dirname(blob)).some((name) => name.endsWith('.incomplete')));
@@ -313,11 +317,11 @@ describe('a download', () => {
     const { folder, downloads, answer } = await setUp(t);
     let second: Promise<string> | undefined;
     answer('CDN', (response) => {
-      second = fetchModel(source, quiet);
+      second = fetchModel(source, silentLogger);
       // Long enough for a second request to show; the test passes however short that is.
       setTimeout(() => response.end(weights), 100);
     });
-    assert.deepEqual([await fetchModel(source, quiet), await second], [folder, folder]);
+    assert.deepEqual([await fetchModel(source, silentLogger), await second], [folder, folder]);
     assert.equal(downloads().filter((line) => line.startsWith('CDN')).length, 1);
   });
 
@@ -333,7 +337,7 @@ describe('a download', () => {
   });
 
   test('waits after 429 as long as the hub asks, within limits', async (t) => {
-    const { hub, said, logLine, answer } = await setUp(t);
+    const { hub, said, log, answer } = await setUp(t);
     answer('HEAD', (response) => response.writeHead(429, { 'retry-after': '3600' }).end());
     await refused(
       /status 429 \(too many requests\)\. Try again later, or set HF_TOKEN: accounts have higher rate limits\.$/,
@@ -345,7 +349,7 @@ describe('a download', () => {
     ] as const) {
       hub.asAnotherProcess();
       answer('HEAD', (response) => response.writeHead(429, headers).end(), 1);
-      await pinRevision(source, logLine);
+      await pinRevision(source, log);
       assert.match(said.pop()!, new RegExp(`Trying again in ${seconds} s\\.$`));
     }
   });
@@ -362,7 +366,7 @@ describe('a download', () => {
         .end(content);
     });
     assert.deepEqual(
-      [await fetchModel(source, quiet), await pinRevision(source, quiet)],
+      [await fetchModel(source, silentLogger), await pinRevision(source, silentLogger)],
       [plainFolder, source],
     );
     assert.deepEqual([weightsIn(plainFolder), readdirSync(plainFolder).length], [weights, 3]);
@@ -386,7 +390,10 @@ describe('the token', () => {
     process.env['HF_HUB_DISABLE_IMPLICIT_TOKEN'] = '1';
     await refused(/set HF_TOKEN/);
     delete process.env['HF_HUB_DISABLE_IMPLICIT_TOKEN'];
-    await fetchModel(source, (sentence) => assert.doesNotMatch(sentence, /secret/));
+    await fetchModel(
+      source,
+      plainLogger((sentence) => assert.doesNotMatch(sentence, /secret/)),
+    );
     assert.deepEqual(atCdn, [undefined]);
   });
 
@@ -395,13 +402,13 @@ describe('the token', () => {
     process.env['HF_TOKEN'] = 'hf_expired';
     hub.intercept = (_, response, { headers }) =>
       headers.authorization !== undefined && (response.writeHead(401).end(), true);
-    assert.equal(await fetchModel(source, quiet), folder);
+    assert.equal(await fetchModel(source, silentLogger), folder);
   });
 
   test('is asked for, or said not to do, in sentences that do not tell it', async (t) => {
     const { hub, answer } = await closed(t);
     const refusedSafely = (message: RegExp, code = 'init-invalid'): Promise<void> =>
-      assert.rejects(fetchModel(source, quiet), (error: LockstepError) => {
+      assert.rejects(fetchModel(source, silentLogger), (error: LockstepError) => {
         assert.deepEqual([error.code, /secret/.test(inspect(error))], [code, false]);
         assert.match(error.message, message);
         return true;
@@ -468,7 +475,7 @@ describe('a sentence for', () => {
     await refused(
       /it has neither model\.safetensors nor model\.safetensors\.index\.json\. Save it with save_pretrained/,
     );
-    await assert.rejects(fetchModel('hf:someone/other', quiet), {
+    await assert.rejects(fetchModel('hf:someone/other', silentLogger), {
       message: /has no such model, or shows it only to some/,
     });
   });
@@ -517,11 +524,11 @@ describe('a sentence for', () => {
       'hf:a/b@',
       'hf:a/b@../c',
     ])
-      await assert.rejects(fetchModel(name, quiet), {
+      await assert.rejects(fetchModel(name, silentLogger), {
         code: 'init-invalid',
         message: /write OWNER\/NAME or OWNER\/NAME@REVISION, as in/,
       });
-    await assert.rejects(fetchFile(source, '../config.json', quiet), {
+    await assert.rejects(fetchFile(source, '../config.json', silentLogger), {
       message: /is no file in a model's folder/,
     });
     process.env['HF_ENDPOINT'] = 'localhost';

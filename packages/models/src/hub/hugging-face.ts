@@ -3,7 +3,7 @@
  * are fetched, and when.
  */
 import { join, relative, sep } from 'node:path';
-import { exists, type LogLine, tokenizerName } from '@lockstep/shared';
+import { exists, type Logger, tokenizerName } from '@lockstep/shared';
 import { adapterFiles } from '../formats/peft-adapter.ts';
 import { filesOf, indexFile, weightsFile } from '../formats/published-model.ts';
 import { hasHash } from './file-hash.ts';
@@ -30,22 +30,22 @@ const optionalFiles = [
  * Turns `hf:OWNER/NAME` into `hf:OWNER/NAME@COMMIT`, which names the same files for ever. A path is
  * returned as it is.
  */
-export async function pinRevision(source: string, logLine: LogLine): Promise<string> {
-  return isRemote(source) ? (await openRepository(source, configFile, logLine)).pinned : source;
+export async function pinRevision(source: string, log: Logger): Promise<string> {
+  return isRemote(source) ? (await openRepository(source, configFile, log)).pinned : source;
 }
 
 /**
  * Fetches a model's config.json, tokenizer and chat template, and no weights. Resolves with their
  * folder.
  */
-export async function fetchConfig(source: string, logLine: LogLine): Promise<string> {
-  const repository = await openRepository(source, configFile, logLine);
-  if (!(await repository.fetch(configFile, logLine)))
+export async function fetchConfig(source: string, log: Logger): Promise<string> {
+  const repository = await openRepository(source, configFile, log);
+  if (!(await repository.fetch(configFile, log)))
     repository.refuseMissing(
       [configFile],
       `it has no ${configFile}. Name a model that transformers can load`,
     );
-  for (const file of optionalFiles) await repository.fetch(file, logLine);
+  for (const file of optionalFiles) await repository.fetch(file, log);
   return repository.folder;
 }
 
@@ -53,35 +53,35 @@ export async function fetchConfig(source: string, logLine: LogLine): Promise<str
  * Fetches an adapter of PEFT, with its tokenizer if it has one. Resolves with their folder, or with
  * undefined if `source` is no adapter.
  */
-export async function fetchAdapter(source: string, logLine: LogLine): Promise<string | undefined> {
-  const repository = await openRepository(source, configFile, logLine);
+export async function fetchAdapter(source: string, log: Logger): Promise<string | undefined> {
+  const repository = await openRepository(source, configFile, log);
   const [config, weights] = adapterFiles;
-  if ((await repository.fetch(configFile, logLine)) || !(await repository.fetch(config, logLine)))
+  if ((await repository.fetch(configFile, log)) || !(await repository.fetch(config, log)))
     return undefined;
-  for (const file of [weights, ...optionalFiles]) await repository.fetch(file, logLine);
+  for (const file of [weights, ...optionalFiles]) await repository.fetch(file, log);
   return repository.folder;
 }
 
 /** The safetensors files of a model with their sizes, before any of them is downloaded. */
-export async function listWeightFiles(source: string, logLine: LogLine): Promise<WeightFile[]> {
-  const repository = await openRepository(source, configFile, logLine);
+export async function listWeightFiles(source: string, log: Logger): Promise<WeightFile[]> {
+  const repository = await openRepository(source, configFile, log);
   const files: WeightFile[] = [];
-  for (const name of await weightNames(repository, logLine))
+  for (const name of await weightNames(repository, log))
     files.push({
       name,
-      ...((await repository.describe(name, logLine)) ?? refuseMissing(repository, name)),
+      ...((await repository.describe(name, log)) ?? refuseMissing(repository, name)),
     });
   return files;
 }
 
-async function weightNames(repository: Repository, logLine: LogLine): Promise<string[]> {
+async function weightNames(repository: Repository, log: Logger): Promise<string[]> {
   const { folder } = repository;
   const index = join(folder, indexFile);
   // A model in several files that is cached needs no request.
   const isCachedInParts = (await exists(index)) && !(await exists(join(folder, weightsFile)));
-  if (!isCachedInParts && (await repository.describe(weightsFile, logLine)) !== undefined)
+  if (!isCachedInParts && (await repository.describe(weightsFile, log)) !== undefined)
     return [weightsFile];
-  if (!(await repository.fetch(indexFile, logLine))) {
+  if (!(await repository.fetch(indexFile, log))) {
     const advice = 'Save it with save_pretrained of transformers, and give that folder';
     repository.refuseMissing(
       [weightsFile, indexFile],
@@ -95,10 +95,9 @@ async function weightNames(repository: Repository, logLine: LogLine): Promise<st
  * Fetches a whole model, as far as it is not cached. Resolves with the folder of its weights,
  * config.json and tokenizer.
  */
-export async function fetchModel(source: string, logLine: LogLine): Promise<string> {
-  const folder = await fetchConfig(source, logLine);
-  for (const { name } of await listWeightFiles(source, logLine))
-    await fetchFile(source, name, logLine);
+export async function fetchModel(source: string, log: Logger): Promise<string> {
+  const folder = await fetchConfig(source, log);
+  for (const { name } of await listWeightFiles(source, log)) await fetchFile(source, name, log);
   return folder;
 }
 
@@ -113,13 +112,13 @@ interface FileOptions {
 export async function fetchFile(
   source: string,
   name: string,
-  logLine: LogLine,
+  log: Logger,
   { sha256, isCachedOnly }: FileOptions = {},
 ): Promise<string> {
   if (name.split(/[/\\]/).some((part) => part === '' || part === '..'))
     cannotFetch(source, `'${name}' is no file in a model's folder`);
-  const repository = await openRepository(source, name, logLine, isCachedOnly);
-  if (!(await repository.fetch(name, logLine))) refuseMissing(repository, name);
+  const repository = await openRepository(source, name, log, isCachedOnly);
+  if (!(await repository.fetch(name, log))) refuseMissing(repository, name);
   const path = join(repository.folder, name);
   if (sha256 !== undefined && !(await hasHash(path, sha256)))
     cannotFetch(
@@ -130,9 +129,9 @@ export async function fetchFile(
 }
 
 /** Fetches the tokenizer.json of a model alone. Resolves with its path. */
-export async function fetchTokenizer(source: string, logLine: LogLine): Promise<string> {
-  const repository = await openRepository(source, tokenizerName, logLine);
-  if (!(await repository.fetch(tokenizerName, logLine)))
+export async function fetchTokenizer(source: string, log: Logger): Promise<string> {
+  const repository = await openRepository(source, tokenizerName, log);
+  if (!(await repository.fetch(tokenizerName, log)))
     repository.refuseMissing(
       [tokenizerName],
       `it has no ${tokenizerName}. Name another model, or a file`,

@@ -4,7 +4,7 @@
  */
 import { realpath, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { exists, LockstepError, type LogLine } from '@lockstep/shared';
+import { exists, LockstepError, type Logger } from '@lockstep/shared';
 import { indexFile, weightsFile } from '../formats/published-model.ts';
 import { cacheError, openCache } from './cache.ts';
 import { askMetadata, type Hub, hubOf, type Metadata, refuseAccess } from './client.ts';
@@ -24,11 +24,11 @@ export interface Repository {
   /** Where the files are, once they are fetched. */
   readonly folder: string;
   /** Size and hash of a file, without downloading it; undefined if there is no such file. */
-  describe(file: string, logLine: LogLine): Promise<FileFacts | undefined>;
+  describe(file: string, log: Logger): Promise<FileFacts | undefined>;
   /**
    * Brings a file into `folder`, unless it is there. Resolves with false if there is no such file.
    */
-  fetch(file: string, logLine: LogLine): Promise<boolean>;
+  fetch(file: string, log: Logger): Promise<boolean>;
   /**
    * Throws the error for files that are needed and were not found. `problem` is said if the hub has
    * confirmed that.
@@ -64,14 +64,13 @@ const opened = new Map<string, Repository>();
 export async function openRepository(
   source: string,
   firstFile: string,
-  logLine: LogLine,
+  log: Logger,
   isCachedOnly = false,
 ): Promise<Repository> {
   const read = await readSettings();
   const settings = { ...read, isOffline: read.isOffline || isCachedOnly };
   const keyOf = (name: string): string => JSON.stringify([name, settings]);
-  const repository =
-    opened.get(keyOf(source)) ?? (await open(source, firstFile, settings, logLine));
+  const repository = opened.get(keyOf(source)) ?? (await open(source, firstFile, settings, log));
   for (const name of [source, repository.pinned]) opened.set(keyOf(name), repository);
   return repository;
 }
@@ -80,22 +79,22 @@ async function open(
   source: string,
   firstFile: string,
   settings: Settings,
-  logFirst: LogLine,
+  log: Logger,
 ): Promise<Repository> {
   const { name, revision } = parseSource(source);
   const hub = hubOf(source, name, settings);
   const cache = openCache({ name, revision }, settings);
   const state: State = { settings, hub, cache, revision, answers: new Map() };
-  state.commit = isCommit(revision) ? revision : await resolveCommit(state, firstFile, logFirst);
+  state.commit = isCommit(revision) ? revision : await resolveCommit(state, firstFile, log);
   const folder = cache.folderOf(state.commit);
   return {
     pinned: state.commit === undefined ? source : `hf:${name}@${state.commit}`,
     folder,
-    async describe(file, logLine) {
+    async describe(file, log) {
       const path = join(folder, file);
       const facts = (await exists(path))
         ? { bytes: (await stat(path)).size, hash: basename(await realpath(path)) }
-        : await ask(state, file, logLine);
+        : await ask(state, file, log);
       return (
         facts && {
           bytes: facts.bytes,
@@ -103,8 +102,7 @@ async function open(
         }
       );
     },
-    fetch: async (file, logLine) =>
-      (await exists(join(folder, file))) || fetchInto(state, file, logLine),
+    fetch: async (file, log) => (await exists(join(folder, file))) || fetchInto(state, file, log),
     refuseMissing: (files, problem) => refuseMissing(state, files, problem),
   };
 }
@@ -116,7 +114,7 @@ async function open(
 async function resolveCommit(
   state: State,
   firstFile: string,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<string | undefined> {
   const { settings, hub, cache, revision } = state;
   const last = await cache.lastCommit();
@@ -129,7 +127,7 @@ async function resolveCommit(
     firstFile === configFile ? await hasWeights(folder) : await exists(join(folder, firstFile));
   try {
     // Nobody should wait for an overloaded hub to confirm what is on disk.
-    const answer = await askMetadata(hub, revision, firstFile, canServe ? undefined : logLine);
+    const answer = await askMetadata(hub, revision, firstFile, canServe ? undefined : log);
     if (
       answer.status !== 'found' &&
       answer.commit === undefined &&
@@ -141,17 +139,16 @@ async function resolveCommit(
     return answer.commit;
   } catch (error) {
     if (!canServe) throw error;
-    goOffline(state, error, folder, logLine);
+    goOffline(state, error, folder, log);
     return cached;
   }
 }
 
-function goOffline(state: State, error: unknown, folder: string, logLine: LogLine): void {
+function goOffline(state: State, error: unknown, folder: string, log: Logger): void {
   if (!(error instanceof LockstepError)) throw error;
   state.failure = error;
-  logLine(
+  log.warn(
     `Using the cached copy in ${folder}; HF_HUB_OFFLINE=1 does so without asking. ${error.message}`,
-    true,
   );
 }
 
@@ -159,7 +156,7 @@ function goOffline(state: State, error: unknown, folder: string, logLine: LogLin
  * Asks the hub for the metadata of a file that is not cached; undefined if it has none, or is not
  * asked.
  */
-async function ask(state: State, file: string, logLine: LogLine): Promise<Metadata | undefined> {
+async function ask(state: State, file: string, log: Logger): Promise<Metadata | undefined> {
   const { settings, hub, cache, revision, commit, answers, failure } = state;
   if (
     settings.isOffline ||
@@ -169,11 +166,11 @@ async function ask(state: State, file: string, logLine: LogLine): Promise<Metada
     return undefined;
   let answer = answers.get(file);
   try {
-    answer ??= await askMetadata(hub, commit ?? revision, file, logLine);
+    answer ??= await askMetadata(hub, commit ?? revision, file, log);
   } catch (error) {
     // A model whose weights are cached does without the optional files that are not.
     if (file.endsWith('.safetensors') || !(await hasWeights(cache.folderOf(commit)))) throw error;
-    goOffline(state, error, cache.folderOf(commit), logLine);
+    goOffline(state, error, cache.folderOf(commit), log);
     return undefined;
   }
   answers.set(file, answer);
@@ -187,9 +184,9 @@ async function ask(state: State, file: string, logLine: LogLine): Promise<Metada
  * Fetches a file that is not in the model's folder, though its content may be cached. False if
  * there is no such file.
  */
-async function fetchInto(state: State, file: string, logLine: LogLine): Promise<boolean> {
+async function fetchInto(state: State, file: string, log: Logger): Promise<boolean> {
   const { hub, cache, revision, commit } = state;
-  const answer = await ask(state, file, logLine);
+  const answer = await ask(state, file, log);
   if (answer === undefined) return false;
   const path = join(cache.folderOf(commit), file);
   const hash = commit && answer.hash;
@@ -199,7 +196,7 @@ async function fetchInto(state: State, file: string, logLine: LogLine): Promise<
     if (!(await exists(destination)))
       await download(
         { hub, revision: commit ?? revision, file, hash, bytes: answer.bytes, destination },
-        logLine,
+        log,
       );
     if (hash !== undefined) await cache.link(hash, path);
   } catch (error) {

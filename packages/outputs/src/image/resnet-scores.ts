@@ -53,7 +53,7 @@ const batchSize = 20;
  * Finds or downloads a ResNet. Throws `init-invalid` if it is none, or the error of the download.
  */
 export async function readResNet(place: string, log: Logger): Promise<ResNet> {
-  const base = await describeBase(place, (sentence) => log.info(sentence));
+  const base = await describeBase(place, log);
   return {
     facts: { source: base.source ?? place, sha256: base.sha256 },
     weights: await readBaseWeights(place, base, resnetBase()),

@@ -38,7 +38,8 @@ export const maximumLineLength = 4000;
 const colours = { debug: '\u001b[90m', info: '', warn: '\u001b[33m', error: '\u001b[31m' } as const;
 const plain = '\u001b[39m';
 
-const logFrom = (methodOf: (level: LogLevel) => Logger[LogLevel]): Logger =>
+/** Makes a logger from the function that writes the lines of each level. */
+export const loggerFrom = (methodOf: (level: LogLevel) => Logger[LogLevel]): Logger =>
   Object.fromEntries(logLevels.map((level) => [level, methodOf(level)])) as Logger;
 
 export function createLogger({
@@ -47,7 +48,7 @@ export function createLogger({
   destination = process.stdout,
 }: LoggerOptions): Logger {
   const isColoured = destination.isTTY === true && !process.env['NO_COLOR'];
-  return logFrom((level) => (sentence, fields) => {
+  return loggerFrom((level) => (sentence, fields) => {
     if (logLevels.indexOf(level) < logLevels.indexOf(lowest)) return;
     const line = layOut(level, name, printed(sentence), fields);
     const colour = isColoured ? colours[level] : '';
@@ -55,8 +56,16 @@ export function createLogger({
   });
 }
 
+/** Makes a logger that hands `write` each sentence alone, without time, level or fields. */
+export function plainLogger(write: (sentence: string) => unknown): Logger {
+  return loggerFrom(() => (sentence) => void write(printed(sentence)));
+}
+
+const ignore = (): void => {};
+export const silentLogger: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };
+
 export function bothLoggers(first: Logger, second: Logger): Logger {
-  return logFrom((level) => (sentence, fields) => {
+  return loggerFrom((level) => (sentence, fields) => {
     first[level](sentence, fields);
     second[level](sentence, fields);
   });

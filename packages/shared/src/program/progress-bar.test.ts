@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { plainLogger } from './logger.ts';
 import { createProgressBar } from './progress-bar.ts';
 
 test('a terminal gets a bar that fits it, and a log a line every five seconds', (t) => {
@@ -10,7 +11,7 @@ test('a terminal gets a bar that fits it, and a log a line every five seconds', 
     const lines: string[] = [];
     const write = (text: string): void => void lines.push(text.replace('\r\u001b[K', '<'));
     nowMs = 0;
-    const progress = createProgressBar('model.safetensors', write, true, {
+    const progress = createProgressBar('model.safetensors', plainLogger(write), true, {
       isTTY,
       columns,
       write,

@@ -1,13 +1,15 @@
 /**
  * The progress of a download: a bar on a terminal, elsewhere a line in the log every few seconds.
  */
-import type { LogLine } from './log-line.ts';
+import { type Logger, loggerFrom } from './logger.ts';
 
 export interface ProgressBar {
   /** `done` of `bytes` are on disk. */
   update(done: number, bytes: number | undefined): void;
-  /** Erases the bar, so that a line can be logged. */
+  /** Erases the bar. */
   clear(): void;
+  /** A logger that erases the bar before each line. */
+  readonly log: Logger;
 }
 
 const barEveryMs = 200;
@@ -21,7 +23,7 @@ const eraseLine = '\r\u001b[K';
  */
 export function createProgressBar(
   file: string,
-  logLine: LogLine,
+  log: Logger,
   isWanted = true,
   terminal: NodeJS.WriteStream = process.stderr,
 ): ProgressBar {
@@ -30,6 +32,10 @@ export function createProgressBar(
   let shownMs = startMs;
   let isShown = false;
   let first: number | undefined;
+  const clear = (): void => {
+    if (isShown) terminal.write(eraseLine);
+    isShown = false;
+  };
   return {
     update(done, bytes) {
       first = Math.min(first ?? done, done);
@@ -37,7 +43,7 @@ export function createProgressBar(
       if (nowMs - shownMs < (hasBar ? barEveryMs : lineEveryMs)) return;
       shownMs = nowMs;
       const text = progressText(done, bytes, ((done - first) * 1000) / (nowMs - startMs));
-      if (!hasBar) return logLine(`Fetching ${file}: ${text}`);
+      if (!hasBar) return log.info(`Fetching ${file}: ${text}`);
       const filled = Math.floor((barColumns * done) / (bytes ?? Infinity));
       terminal.write(
         eraseLine +
@@ -48,10 +54,11 @@ export function createProgressBar(
       );
       isShown = true;
     },
-    clear() {
-      if (isShown) terminal.write(eraseLine);
-      isShown = false;
-    },
+    clear,
+    log: loggerFrom((level) => (sentence, fields) => {
+      clear();
+      log[level](sentence, fields);
+    }),
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freestGpu, gpuEnvironment, noGpuEnvironment, system } from '@lockstep/shared';
+import { freestGpu, gpuEnvironment, type Logger, noGpuEnvironment, system } from '@lockstep/shared';
 import type { Installation, NativeKind } from '../store/installation.ts';
 import { Failure } from './failure.ts';
 import type { Needs } from './gpu-needs.ts';
@@ -28,16 +28,16 @@ export async function tryInstallation(
   kind: NativeKind,
   { directory, libraries }: Installation,
   { compiled, environment }: Needs,
-  logLine: (line: string) => void,
+  log: Logger,
 ): Promise<Trial> {
-  logLine('Training one step with it');
+  log.info('Training one step with it');
   if (compiled !== undefined)
-    logLine(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`);
+    log.info(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`);
   let passed = 0;
   const timer =
     compiled === undefined
       ? undefined
-      : setInterval(() => logLine(`Still compiling after ${(passed += 1)} min`), 60_000);
+      : setInterval(() => log.info(`Still compiling after ${(passed += 1)} min`), 60_000);
   const minutes = compiled === undefined ? defaultMinutes : compilingMinutes;
   const train = (gpus: NodeJS.ProcessEnv): Promise<Outcome> =>
     run(process.execPath, [child, kind, directory, ...libraries], {

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
+import { plainLogger } from '@lockstep/shared';
 import { downloadWheels } from './download.ts';
 import { openSources } from './sources.ts';
 
@@ -79,7 +80,7 @@ async function setUp(
       directory,
       sources,
       signal,
-      logLine: (line) => void lines.push(line),
+      log: plainLogger((line) => lines.push(line)),
       waitsMs: [0, 0],
     });
     assert.deepEqual(await readFile(join(directory, file)), content);

@@ -6,8 +6,15 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { appendFile, mkdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { createProgressBar, failureReason, sizeText, withFile, writeAt } from '@lockstep/shared';
+import {
+  createProgressBar,
+  type DownloadPart,
+  failureReason,
+  type Logger,
+  resumeDownload,
+  sizeText,
+  withFile,
+} from '@lockstep/shared';
 import { Failure } from './failure.ts';
 import { totalBytes, type Wheel } from './pins.ts';
 import { PassingFailure, shown, type Sources } from './sources.ts';
@@ -15,13 +22,11 @@ import { PassingFailure, shown, type Sources } from './sources.ts';
 export interface Downloads {
   readonly directory: string;
   readonly sources: Sources;
-  readonly logLine: (line: string) => void;
+  readonly log: Logger;
   readonly signal: AbortSignal;
   /** Pauses between attempts that bring nothing new. */
   readonly waitsMs?: readonly number[];
 }
-
-type OnProgress = (doneBytes: number) => void;
 
 const defaultWaitsMs = [500, 2000, 5000];
 
@@ -30,21 +35,17 @@ export async function downloadedBytes(directory: string, { file }: Wheel): Promi
   return (await stat(join(directory, file)).catch(() => undefined))?.size ?? 0;
 }
 
-/** Afterwards each wheel lies in the directory under its name, and has its hash. */
+/** Downloads each wheel into the directory, under its name, and checks its hash. */
 export async function downloadWheels(
   wheels: readonly Wheel[],
   downloads: Downloads,
 ): Promise<void> {
-  const bar = createProgressBar('TensorFlow', downloads.logLine);
-  const logLine = (line: string): void => {
-    bar.clear();
-    downloads.logLine(line);
-  };
+  const bar = createProgressBar('TensorFlow', downloads.log);
   await mkdir(downloads.directory, { recursive: true });
   try {
     for (const [index, wheel] of wheels.entries()) {
       const before = totalBytes(wheels.slice(0, index));
-      await downloadWheel(wheel, { ...downloads, logLine }, (done) =>
+      await downloadWheel(wheel, { ...downloads, log: bar.log }, (done) =>
         bar.update(before + done, totalBytes(wheels)),
       );
     }
@@ -56,82 +57,77 @@ export async function downloadWheels(
 async function downloadWheel(
   wheel: Wheel,
   downloads: Downloads,
-  onProgress: OnProgress,
+  onProgress: (doneBytes: number) => void,
 ): Promise<void> {
-  const path = join(downloads.directory, wheel.file);
-  const isResumed = (await downloadedBytes(downloads.directory, wheel)) > 0;
-  await fill(wheel, downloads, onProgress);
-  const hash = createHash('sha256');
-  for await (const piece of createReadStream(path, {
-    highWaterMark: 2 ** 20,
-    signal: downloads.signal,
-  }))
-    hash.update(piece as Buffer);
-  if (hash.digest('hex') === wheel.sha256) return;
+  const { directory, log, signal, waitsMs = defaultWaitsMs } = downloads;
+  const path = join(directory, wheel.file);
+  await appendFile(path, '');
+  // Index of the last pause. An attempt that brings something new begins them anew.
+  let retries = -1;
+  const isIntact = await withFile(path, 'r+', (handle) =>
+    resumeDownload(handle, {
+      bytes: wheel.bytes,
+      open: (start) => openWheel(wheel, start, downloads),
+      verify: async () => (await sha256Of(path, signal)) === wheel.sha256,
+      retryAfterMs({ error, stalls }) {
+        retries = stalls === 0 ? 0 : retries + 1;
+        const waitMs = waitsMs[retries];
+        if (!(error instanceof PassingFailure) || waitMs === undefined) throw error;
+        log.warn(`Trying again: ${wheel.name} did not arrive`);
+        return waitMs;
+      },
+      onProgress,
+      onRestart: () =>
+        log.warn(`${wheel.file} has the wrong hash after resuming; downloading all of it again`),
+      signal,
+    }),
+  );
+  if (isIntact) return;
   await rm(path);
-  if (!isResumed)
-    throw new Failure(
-      `The downloaded ${wheel.file} is not the file that was pinned (its SHA-256 differs); check the mirror or the proxy.`,
-    );
-  // A power loss may have damaged what was there.
-  downloads.logLine(`${wheel.file} has the wrong hash after resuming; downloading all of it again`);
-  await downloadWheel(wheel, downloads, onProgress);
+  throw new Failure(
+    `The downloaded ${wheel.file} is not the file that was pinned (its SHA-256 differs); check the mirror or the proxy.`,
+  );
 }
 
-/** Gives up after several attempts in a row that come no further than earlier ones. */
-async function fill(wheel: Wheel, downloads: Downloads, onProgress: OnProgress): Promise<void> {
-  const { directory, logLine, signal, waitsMs = defaultWaitsMs } = downloads;
-  let furthest = await downloadedBytes(directory, wheel);
-  for (let failures = 0; furthest < wheel.bytes; failures += 1) {
-    try {
-      return await receive(wheel, downloads, onProgress);
-    } catch (error) {
-      signal.throwIfAborted();
-      const done = await downloadedBytes(directory, wheel);
-      if (done > furthest) [furthest, failures] = [done, 0];
-      if (!(error instanceof PassingFailure) || failures === waitsMs.length) throw error;
-      logLine(`Trying again: ${wheel.name} did not arrive`);
-      await sleep(waitsMs[failures], undefined, { signal });
-    }
-  }
+async function sha256Of(path: string, signal: AbortSignal): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const piece of createReadStream(path, { highWaterMark: 2 ** 20, signal }))
+    hash.update(piece as Buffer);
+  return hash.digest('hex');
+}
+
+/** Finds a wheel, and requests it from byte `offset` on. */
+async function openWheel(
+  wheel: Wheel,
+  offset: number,
+  { sources, log }: Downloads,
+): Promise<DownloadPart> {
+  const address = await sources.find(wheel);
+  const { start, pieces } = await sources.open(address, offset);
+  const from = address.protocol === 'file:' ? shown(new URL('.', address)) : address.origin;
+  const resuming = start === 0 ? '' : `, resuming after ${sizeText(start)}`;
+  log.info(
+    `Downloading ${wheel.name} ${wheel.version} (${sizeText(wheel.bytes)}) from ${from}${resuming}`,
+  );
+  return { start, pieces: upTo(wheel.bytes - start, pieces, from) };
 }
 
 /**
- * Writes what one request brings. Ends at the pinned size: of a file that is longer, the hash will
- * tell.
+ * Passes pieces on until `bytes` have come: of a file that is longer, the hash will tell. Turns a
+ * broken connection into a `PassingFailure`, which a failing disk is not.
  */
-async function receive(
-  wheel: Wheel,
-  { directory, sources, logLine }: Downloads,
-  onProgress: OnProgress,
-): Promise<void> {
-  const path = join(directory, wheel.file);
-  const address = await sources.find(wheel);
-  const { start, pieces } = await sources.open(address, await downloadedBytes(directory, wheel));
-  const from = address.protocol === 'file:' ? shown(new URL('.', address)) : address.origin;
-  const resuming = start === 0 ? '' : `, resuming after ${sizeText(start)}`;
-  logLine(
-    `Downloading ${wheel.name} ${wheel.version} (${sizeText(wheel.bytes)}) from ${from}${resuming}`,
-  );
-  await appendFile(path, '');
-  await withFile(path, 'r+', async (handle) => {
-    await handle.truncate(start);
-    let done = start;
-    for await (const piece of unbroken(pieces, from)) {
-      await writeAt(handle, piece, done);
-      onProgress((done += piece.length));
-      if (done >= wheel.bytes) return;
-    }
-  });
-}
-
-/** Tells a connection that breaks from a disk that fails. */
-async function* unbroken(
+async function* upTo(
+  bytes: number,
   pieces: AsyncIterable<Uint8Array>,
   from: string,
 ): AsyncIterable<Uint8Array> {
+  let missing = bytes;
   try {
-    yield* pieces;
+    for await (const piece of pieces) {
+      yield piece;
+      missing -= piece.length;
+      if (missing <= 0) return;
+    }
   } catch (cause) {
     const problem = `The connection to ${from} ended early (${failureReason(cause as Error)})`;
     throw new PassingFailure(`${problem}; run it again, and the download will resume.`, { cause });

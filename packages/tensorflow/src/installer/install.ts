@@ -5,6 +5,7 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import type { Logger } from '@lockstep/shared';
 import { cudaFiles } from '../store/cuda-files.ts';
 import type { NativeKind, TensorFlowRecord } from '../store/installation.ts';
 import { storeDirectory } from '../store/store-directory.ts';
@@ -28,7 +29,7 @@ export interface Request {
 }
 
 export interface Context {
-  readonly logLine: (line: string) => void;
+  readonly log: Logger;
   readonly signal: AbortSignal;
 }
 
@@ -44,14 +45,14 @@ interface Plan {
 
 export async function install(request: Request, context: Context): Promise<void> {
   const { kind, force } = request;
-  const { logLine, signal } = context;
+  const { log, signal } = context;
   const { needs, wheels, isMetBy, obtain } = await makePlan(request, context);
   const place = join(storeDirectory(), kind);
   await exclusively(kind, async () => {
-    const wasIncomplete = await supplyPackages(kind, logLine);
+    const wasIncomplete = await supplyPackages(kind, log);
     const current = force ? undefined : await wholeRecord(kind);
     if (current !== undefined && isMetBy(current))
-      return logLine(
+      return log.info(
         `${wasIncomplete ? 'Done' : 'Nothing to do'}: ${place} is TensorFlow ${current.tensorflow}.`,
       );
     const record = await replaceFolder(
@@ -59,7 +60,7 @@ export async function install(request: Request, context: Context): Promise<void>
       async (directory): Promise<TensorFlowRecord & Trial> => {
         const libraries = await obtain(directory);
         signal.throwIfAborted();
-        const trial = await tryInstallation(kind, { directory, libraries }, needs, logLine);
+        const trial = await tryInstallation(kind, { directory, libraries }, needs, log);
         const files = await describeFiles(directory, [...libraries, ...cudaFiles(directory)]);
         return {
           ...trial,
@@ -69,12 +70,12 @@ export async function install(request: Request, context: Context): Promise<void>
         };
       },
     );
-    logLine(`Done: ${place} is TensorFlow ${record.tensorflow}.`);
+    log.info(`Done: ${place} is TensorFlow ${record.tensorflow}.`);
     if (kind === 'cuda' && !record.gpu)
-      logLine(
+      log.info(
         `No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`,
       );
-    logLine(`New runs take it by themselves, as --backend ${kind}.`);
+    log.info(`New runs take it by themselves, as --backend ${kind}.`);
   });
 }
 
@@ -86,10 +87,12 @@ async function makePlan({ kind, libtensorflow }: Request, context: Context): Pro
   }
   const pin = pinFor(kind);
   const needs = await chooseWheels(pin.wheels);
-  if (needs.outdated !== undefined) context.logLine(needs.outdated);
+  if (needs.outdated !== undefined) context.log.info(needs.outdated);
   const other = needs.wheels.find((wheel) => !pin.wheels.includes(wheel));
   if (other !== undefined)
-    context.logLine(`${needs.older} needs an older cuDNN than other GPUs: taking ${other.version}`);
+    context.log.info(
+      `${needs.older} needs an older cuDNN than other GPUs: taking ${other.version}`,
+    );
   const wheels = needs.wheels.map(({ name, version }) => ({ name, version }));
   return {
     needs,
@@ -112,17 +115,17 @@ async function obtainPinned(
   pin: Pin,
   downloads: string,
   directory: string,
-  { logLine, signal }: Context,
+  { log, signal }: Context,
 ): Promise<string[]> {
   const left = await Promise.all(pin.wheels.map((wheel) => downloadedBytes(downloads, wheel)));
   await checkSpace(left.reduce((needed, bytes) => needed - bytes, pin.diskBytes));
   await downloadWheels(pin.wheels, {
     directory: downloads,
     sources: await openSources(process.env, signal),
-    logLine,
+    log,
     signal,
   });
-  logLine('Unpacking');
+  log.info('Unpacking');
   for (const { file } of pin.wheels) {
     await unpackWheel(join(downloads, file), pin.libraries, directory, signal);
     await rm(join(downloads, file));

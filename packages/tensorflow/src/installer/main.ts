@@ -1,12 +1,13 @@
 /**
  * `lockstep-native`: the command line, what is printed, the exit code, and stopping on a signal.
  */
+import { plainLogger } from '@lockstep/shared';
 import { readArguments } from './arguments.ts';
 import { Failure, sentenceFor } from './failure.ts';
 import { install } from './install.ts';
 import { killChildren } from './process.ts';
 
-const logLine = (line: string): void => void process.stdout.write(`${line}\n`);
+const log = plainLogger((line) => process.stdout.write(`${line}\n`));
 
 const stopped = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
@@ -22,7 +23,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 }
 
 try {
-  await install(await readArguments(process.argv.slice(2)), { logLine, signal: stopped.signal });
+  await install(await readArguments(process.argv.slice(2)), { log, signal: stopped.signal });
 } catch (thrown) {
   const error: unknown = stopped.signal.aborted ? stopped.signal.reason : thrown;
   process.stderr.write(`lockstep-native: ${sentenceFor(error)}\n`);

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { system } from '@lockstep/shared';
+import { type Logger, system } from '@lockstep/shared';
 import {
   findPackage,
   type NativeKind,
@@ -40,12 +40,9 @@ export const npmPins = {
 const downloadMinutes = 10;
 
 /** Returns whether there was something to do. */
-export async function supplyPackages(
-  kind: NativeKind,
-  logLine: (line: string) => void,
-): Promise<boolean> {
+export async function supplyPackages(kind: NativeKind, log: Logger): Promise<boolean> {
   if (findPackage(kind) !== undefined) return false;
-  logLine(`npm has left out ${tfjsNodePackages[kind]}; downloading its JavaScript`);
+  log.info(`npm has left out ${tfjsNodePackages[kind]}; downloading its JavaScript`);
   const names = [tfjsNodePackages[kind], 'google-protobuf', 'progress'] as const;
   const make = async (directory: string) => {
     await pack(names, directory);

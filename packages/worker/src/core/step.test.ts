@@ -356,12 +356,12 @@ describe('worker core', () => {
   test('looks for the next coordinator, for as long as for a lost one, when this one ends and the run goes on', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
-    const [logLine, ...others] = step(
+    const [first, ...others] = step(
       state,
       { type: 'bye', ...fence(), ended: false, reason: 'Stopped.' },
       500,
     );
-    assert.deepEqual(logLine, {
+    assert.deepEqual(first, {
       do: 'log',
       sentence: 'Stopped. Looking for a coordinator at tcp://c:1 for 1 s.',
     });

@@ -58,12 +58,12 @@ test('what a worker does is told, and the parts of its time add up', async () =>
 
 async function standIn(t: {
   after(hook: () => Promise<void>): void;
-}): Promise<{ directory: string; logLine: (script: string) => Promise<void> }> {
+}): Promise<{ directory: string; setScript: (script: string) => Promise<void> }> {
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-test-'));
   t.after(() => rm(directory, { recursive: true, force: true }));
   return {
     directory,
-    logLine: (script) =>
+    setScript: (script) =>
       writeFile(
         join(directory, 'nvidia-smi'),
         `#!/bin/sh\necho asked >> ${directory}/asked\n${script}\n`,
@@ -84,8 +84,8 @@ test(
   'GPUs are asked when somebody scrapes, every five seconds at most; stats that cannot be had are absent',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi', timeout: 30_000 },
   async (t) => {
-    const { directory, logLine } = await standIn(t);
-    await logLine("echo '0, GPU-a, NVIDIA H100, 50, 100, 1000, 60'");
+    const { directory, setScript } = await standIn(t);
+    await setScript("echo '0, GPU-a, NVIDIA H100, 50, 100, 1000, 60'");
     const metrics = create({ PATH: `${directory}:/usr/bin:/bin` });
     const used = 'lockstep_gpu_memory_used_bytes{gpu="GPU-a"}';
     assert.equal(await eventually(async () => (await scrape(metrics)).get(used)), 100 * 2 ** 20);
@@ -99,7 +99,7 @@ test(
         .map(Number)[0]!;
     for (let n = 0; n < 50; n += 1) await scrape(metrics);
     assert.equal(asked(), 1);
-    await logLine('exit 9');
+    await setScript('exit 9');
     clock.nowMs += gpusEveryMs;
     await eventually(async () => ((await scrape(metrics)).has(used) ? undefined : true));
     assert.equal(asked(), 2);

@@ -4,7 +4,7 @@ import { createAnswering } from './answering.ts';
 import type { TeamRequest, Reply } from './messages.ts';
 
 const answer = createAnswering();
-const logLine = (reply: Reply): void => void process.send!(reply);
+const send = (reply: Reply): void => void process.send!(reply);
 
 // A scheduler signals every process of a job. This one holds a replica, which its worker still has
 // to return.
@@ -13,10 +13,10 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2'] as const) process.on(signa
 process.once('disconnect', () => process.exit());
 process.on('message', (question: TeamRequest) => {
   answer(question).then(
-    (found) => logLine({ answer: found }),
+    (found) => send({ answer: found }),
     (error: unknown) => {
       const isOurs = error instanceof LockstepError;
-      logLine({
+      send({
         failed: isOurs ? error.message : stackOf(error),
         code: isOurs ? error.code : undefined,
       });

@@ -11,12 +11,10 @@ import {
   type Clock,
   initialFlat,
   LockstepError,
-  type Logger,
-  printed,
+  plainLogger,
   streams,
   systemClock,
   type Tf,
-  type UserMessage,
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import fc from 'fast-check';
@@ -65,8 +63,7 @@ function play(
   change: (answer: NonNullable<Answer>, index: number) => Answer = (answer) => answer,
 ) {
   const said: string[] = [];
-  const logLine = (sentence: UserMessage | string): void => void said.push(printed(sentence));
-  const log: Logger = { debug: logLine, info: logLine, warn: logLine, error: logLine };
+  const log = plainLogger((sentence) => said.push(sentence));
   let started = 0;
   const start = (): TeamProcess => {
     const index = started;

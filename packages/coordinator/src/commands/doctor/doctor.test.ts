@@ -44,14 +44,14 @@ async function machine(cards: readonly Card[], driver = '575.57.08'): Promise<No
       instances === undefined ? '[N/A]' : 'Enabled',
       ...(isOld ? [] : [computeCapability]),
     ].join(', ');
-  const logLine = (lines: readonly string[]): string =>
+  const echo = (lines: readonly string[]): string =>
     lines.map((line) => `echo '${line}'`).join('; ');
   const isOld = Number.parseInt(driver, 10) < 510;
   const refusal = `echo 'Field "compute_cap" is not a valid field to query.'; exit 2`;
   const cases = [
-    `-L) ${logLine(list)};;`,
-    `*compute_cap*) ${isOld ? refusal : logLine(cards.map((card, gpu) => row(card, gpu, false)))};;`,
-    `*) ${logLine(cards.map((card, gpu) => row(card, gpu, true)))};;`,
+    `-L) ${echo(list)};;`,
+    `*compute_cap*) ${isOld ? refusal : echo(cards.map((card, gpu) => row(card, gpu, false)))};;`,
+    `*) ${echo(cards.map((card, gpu) => row(card, gpu, true)))};;`,
   ];
   await writeFile(
     join(folder, 'nvidia-smi'),

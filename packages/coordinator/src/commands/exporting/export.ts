@@ -109,7 +109,7 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
   await checkEmpty(directory);
   if (dtype === 'q8_0' && asked !== 'gguf')
     throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
-  const run = await readTrainedRun(request, (sentence) => log.info(sentence));
+  const run = await readTrainedRun(request, log);
   const usual = usualFormat(run);
   const format = asked ?? usual ?? 'tfjs';
   if (format !== 'tfjs' && format !== 'onnx')

@@ -27,7 +27,6 @@ import {
   type BaseSpec,
   LockstepError,
   type Logger,
-  type LogLine,
   shellWord,
   writeFileAtomically,
 } from '@lockstep/shared';
@@ -92,16 +91,14 @@ export async function exportLanguageModel(
   { directory, format, dtype }: ExportRequest,
   log: Logger,
 ): Promise<void> {
-  const logLine: LogLine = (sentence, isWarning) =>
-    log[isWarning === true ? 'warn' : 'info'](sentence);
   const { filesOf, usage } = formats[format];
   const model = await fineTunedOf(run, format, basename(directory));
-  const { weightsName, weights, texts, multimodalBase } = await filesOf(model, dtype, logLine);
+  const { weightsName, weights, texts, multimodalBase } = await filesOf(model, dtype, log);
   const path = join(directory, weightsName);
   const bytes = await fillDirectory(directory, async (staging) => {
     for (const [name, text] of Object.entries(texts))
       await writeFileAtomically(join(staging, name), text);
-    return writeTensorFile(join(staging, weightsName), weights, logLine);
+    return writeTensorFile(join(staging, weightsName), weights, log);
   });
   const types = [
     ...new Set(

@@ -10,6 +10,7 @@ import {
   LockstepError,
   type OptionTable,
   parseCommandLine,
+  plainLogger,
   whole,
   writeFileAtomically,
 } from '@lockstep/shared';
@@ -121,15 +122,15 @@ export async function inspect(argv: readonly string[]): Promise<number> {
       `${String(typed.runDir)} holds no run: give the directory of one with --run-dir, or give --data.`,
     );
   const about = origin.base && readRunMetadata(origin.base.file);
-  const logLine = (sentence: string): void => print(sentence);
+  const log = plainLogger(print);
   const resolved = resolveOptions(commandLine, origin.base);
-  for (const warning of origin.warnings ?? []) logLine(warning);
-  const source = await resolveInitFrom(resolved, origin.base, logLine);
-  const options = about === undefined ? await inheritOptions(resolved, source, logLine) : resolved;
-  const context = { devices: await kindOfThisMachine(), stored: about, source, log: logLine };
+  for (const warning of origin.warnings ?? []) log.warn(warning);
+  const source = await resolveInitFrom(resolved, origin.base, log);
+  const options = about === undefined ? await inheritOptions(resolved, source, log) : resolved;
+  const context = { devices: await kindOfThisMachine(), stored: about, source, log };
   const { model, located } = await planModel(options, context);
   const { request, tokenizer } = located;
-  const dataset = await loadDataset(request, { logLine });
+  const dataset = await loadDataset(request, { logLine: log.info });
   try {
     printRecipe(model, about);
     print(`\n${dataset.source}`);

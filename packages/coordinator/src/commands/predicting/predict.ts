@@ -73,7 +73,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
     );
   // Standard output is for the answers alone.
   const log = createLogger({ level: logLevel, destination: process.stderr });
-  const task = await readTask(request, (sentence) => log.info(sentence));
+  const task = await readTask(request, log);
   const table = await task.source.open(data, sheet);
   if (to !== undefined && (await realpath(to).catch(() => undefined)) === (await realpath(data)))
     throw new LockstepError('usage', `--to ${to} would overwrite the data. Give another file.`);

@@ -7,9 +7,10 @@ import {
   dataInputs,
   elementCount,
   LockstepError,
+  type Logger,
   type NumberSpec,
   type Recipe,
-  type LogLine,
+  silentLogger,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
@@ -59,7 +60,7 @@ export async function loadPredictor(
   runDir: string,
   { step, recipe }: { step?: number; recipe?: string } = {},
 ): Promise<Predictor> {
-  const task = await readTask({ runDir, step, recipe }, () => {});
+  const task = await readTask({ runDir, step, recipe }, silentLogger);
   const model = await loadAnswering(tf, task);
   return {
     async predict(values) {
@@ -95,8 +96,8 @@ export interface Task {
 const batchNumbers = 2 ** 17;
 
 /** Reads a run, but not its data. Throws `usage` if its model predicts nothing. */
-export async function readTask(request: TrainedRunRequest, logLine: LogLine): Promise<Task> {
-  const run = await readTrainedRun({ ...request, ignoresData: true }, logLine);
+export async function readTask(request: TrainedRunRequest, log: Logger): Promise<Task> {
+  const run = await readTrainedRun({ ...request, ignoresData: true }, log);
   const { recipe } = run.prepared;
   const { dataDecisions, run: settings } = run.prepared.plan;
   const { name, target, inputs: names, output } = predictionOf(recipe);

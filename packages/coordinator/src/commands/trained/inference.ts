@@ -3,7 +3,7 @@
  * model has a worker at a time, since two would share a GPU's memory.
  */
 import type { GenerateRequest, GenerateResult } from '@lockstep/outputs';
-import { qualityIndex, type QualityScores, systemClock } from '@lockstep/shared';
+import { qualityIndex, type QualityScores, silentLogger, systemClock } from '@lockstep/shared';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';
@@ -46,7 +46,7 @@ export function createInference(options: Omit<LocalPoolOptions, 'onJoin'>): Infe
       const samples = run.options.qualityImages!;
       // What there is to say of the data was said when the run was read.
       const reading = { request: plan.request, recipe, seed, batchSize, recompute: false };
-      const alone = await openHeldOut([], { ...reading, logLine: () => {} }, samples);
+      const alone = await openHeldOut([], { ...reading, log: silentLogger }, samples);
       // The evaluations before it are not opened.
       const source: EvaluationRequest['source'] = {
         ...alone,

@@ -1,6 +1,13 @@
 /** Reads a run from its directory, which may still be training, and changes nothing there. */
 import { join, resolve } from 'node:path';
-import { filePath, LockstepError, type OptionTable, type ValuesOf, whole } from '@lockstep/shared';
+import {
+  filePath,
+  LockstepError,
+  type Logger,
+  type OptionTable,
+  type ValuesOf,
+  whole,
+} from '@lockstep/shared';
 import type { Checkpoint } from '../../storage/checkpoint/header.ts';
 import { checkpointOfStep, type Latest, latestCheckpoint } from '../../storage/checkpoint/read.ts';
 import { betterStep } from '../../storage/run/better-step.ts';
@@ -51,10 +58,7 @@ const withoutEvaluations = {
   keepBest: undefined,
 };
 
-export async function readTrainedRun(
-  request: TrainedRunRequest,
-  logLine: (sentence: string) => void,
-): Promise<TrainedRun> {
+export async function readTrainedRun(request: TrainedRunRequest, log: Logger): Promise<TrainedRun> {
   const { runDir, step, recipe, data, readsData = false, ignoresData = false } = request;
   const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
   const commandLine = { typed: Object.fromEntries(given), resume: true, step, config: undefined };
@@ -67,14 +71,14 @@ export async function readTrainedRun(
       `${runDir ?? 'The directory runs/'} holds no run: give the directory of one with --run-dir${meant}.`,
     );
   }
-  if (origin.choice !== undefined) logLine(origin.choice);
+  if (origin.choice !== undefined) log.info(origin.choice);
   const path = resolve(origin.resumes);
   const options = resolveOptions(commandLine, origin.base);
   const directory = join(path, 'checkpoints');
   const { checkpoint, path: from } =
     step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
   const better = step === undefined ? await betterStep(path, checkpoint.cursor.step) : undefined;
-  if (better !== undefined) logLine(`${better.sentence} --step ${better.step} takes that one.`);
+  if (better !== undefined) log.info(`${better.sentence} --step ${better.step} takes that one.`);
   const open = readsData
     ? undefined
     : ({ request }: OpenDataOptions) =>
@@ -82,9 +86,9 @@ export async function readTrainedRun(
   const context = {
     devices: 'cpu',
     stored: readRunMetadata(origin.base!.file),
-    source: await resolveInitFrom(options, origin.base, logLine),
+    source: await resolveInitFrom(options, origin.base, log),
     open,
-    log: logLine,
+    log,
   } as const;
   const prepared = await planRun({ ...options, ...withoutEvaluations }, context);
   await prepared.dataset.close();

@@ -113,7 +113,7 @@ export async function withTrained(
   const signalled = stopSignals(log);
   const inference = createInference({ backend, log, logLevel });
   const openModel = async (request: TrainedRunRequest): Promise<TrainedModel> =>
-    asModel(await readTrainedRun(request, log.info), inference);
+    asModel(await readTrainedRun(request, log), inference);
   const model = await openModel(options);
   const kind = findOutputKind(model.recipe);
   if (kind?.printsSamples !== true) output = process.stdout;

@@ -8,7 +8,7 @@ import {
   maximumStandardized,
   type Needs,
   type RecipeArguments,
-  type LogLine,
+  type Logger,
   type Settings,
 } from '@lockstep/shared';
 import { type Dataset, type Field, givenData } from '@lockstep/data';
@@ -34,7 +34,7 @@ interface DescribeOptions extends Pick<Options, 'epsilon' | 'delta'> {
   /** The test split, whose captions grids show. */
   readonly heldOut: Dataset | undefined;
   readonly secret: Secret | undefined;
-  readonly log: LogLine;
+  readonly log: Logger;
 }
 
 const defaultBins = 32;
@@ -58,7 +58,7 @@ export function describeForRecipe(
     ? all.filter(({ shape, isDate }) => shape.length > 0 && !(isDate && hasCounts))
     : [];
   if (several.length > 0)
-    log(`The recipe does not generate ${namesOf(several)}: each holds several numbers.`, true);
+    log.warn(`The recipe does not generate ${namesOf(several)}: each holds several numbers.`);
   const wanted = {
     fields: all,
     bins: hasCounts ? binsThatFit(all, bins) : defaultBins,
@@ -172,16 +172,15 @@ function describePrivately(
       `The ${samples} rows of ${dataset.source} are too few to learn from privately. ${worst} Give more rows or a higher --epsilon, or leave columns out: --columns NAME=ignore.`,
     );
   }
-  log(
+  log.info(
     'The types, categories and distributions of the columns have noise, which epsilon counts. Rare categories count as missing.',
   );
-  for (const sentence of sentences) log(sentence, true);
+  for (const sentence of sentences) log.warn(sentence);
   for (const field of wanted.fields.filter(
     ({ writing }) => writing?.digits !== undefined && wanted.isDayEnough,
   ))
-    log(
+    log.warn(
       `The column '${namesOf([field])}' loses its leading zeros. To keep them, give it as NAME=category in --columns.`,
-      true,
     );
   const { specs, ...rest } = described;
   return {

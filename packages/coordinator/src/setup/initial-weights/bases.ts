@@ -19,7 +19,7 @@ import {
   type RunBase,
   type RunBases,
   runBasesSchema,
-  type LogLine,
+  type Logger,
   sizeText,
 } from '@lockstep/shared';
 import { copyNameOf } from '../../storage/mirror/mirror.ts';
@@ -42,13 +42,10 @@ const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] =>
  * @example
  * (await givenBase(source, say))?.config['model_type']; // 'llama'
  */
-export async function givenBase(
-  source: InitSource,
-  logLine: LogLine,
-): Promise<GivenBase | undefined> {
+export async function givenBase(source: InitSource, log: Logger): Promise<GivenBase | undefined> {
   if (source.kind === 'run')
     return givenSchema.safeParse((await aboutRun(source.directory))['given']).data?.base;
-  return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.place, logLine);
+  return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.place, log);
 }
 
 /** Reads a run's metadata from its config.json, unchecked. */
@@ -104,7 +101,7 @@ export function firstNamedBase(sources: BaseSources): string | undefined {
 export async function findBases(
   sources: BaseSources,
   stored: RunBases | undefined,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<RunBases | undefined> {
   const specs = specsOf(sources);
   if (specs.length === 0) return undefined;
@@ -124,10 +121,10 @@ export async function findBases(
         before,
         named?.name === name ? place : undefined,
         place,
-        logLine,
+        log,
       );
     else if (place !== undefined)
-      logLine(sentenceOn(name, place, (bases[name] = await describeBase(place, logLine))));
+      log.info(sentenceOn(name, place, (bases[name] = await describeBase(place, log))));
     else
       throw new LockstepError(
         'usage',
@@ -180,7 +177,7 @@ async function findAgain(
   base: RunBase,
   named: string | undefined,
   place: string | undefined,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<RunBase> {
   const refuse = (problem: string): never => {
     const advice = `Restore it, or tell the run where it is now: ${commandFor('coordinator')} --resume --run-dir RUN --init-from ${name}=PLACE`;
@@ -190,7 +187,7 @@ async function findAgain(
     );
   };
   const at = async (where: string): Promise<RunBase> => {
-    const found = await describeBase(where, logLine);
+    const found = await describeBase(where, log);
     return found.sha256 === base.sha256
       ? { ...base, ...found }
       : refuse(`is not the model at ${where} (${found.sha256.slice(0, 12)})`);
@@ -201,7 +198,7 @@ async function findAgain(
     return at(named);
   const files: BaseFile[] = [];
   for (const file of base.files) {
-    const path = await findBaseFile(file, logLine);
+    const path = await findBaseFile(file, log);
     if (path !== undefined) files.push({ ...file, path });
     else if (base.source !== undefined) return at(base.source);
     else if (await exists(file.path))

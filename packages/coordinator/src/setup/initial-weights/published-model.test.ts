@@ -6,13 +6,13 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Manifest } from '@lockstep/shared';
+import { type Manifest, plainLogger } from '@lockstep/shared';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { takeWeights } from './initial-weights.ts';
 import { readInitFrom } from './testing.ts';
 import { float32, writeSafetensors } from '../../../../models/src/formats/testing.ts';
 
-const silent = assert.fail;
+const silent = plainLogger(assert.fail);
 
 /** A network with positions, and attention of two heads. */
 function manifestWith(rows: number): Manifest {

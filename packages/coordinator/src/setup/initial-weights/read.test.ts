@@ -7,12 +7,13 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import * as tf from '@tensorflow/tfjs';
+import { plainLogger } from '@lockstep/shared';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { exportNetwork } from '../../storage/run/model-export.ts';
 import { readInitFrom } from './testing.ts';
 
 const readWeights = (source: string, networks: readonly string[]) =>
-  readInitFrom(source, networks, assert.fail);
+  readInitFrom(source, networks, plainLogger(assert.fail));
 
 /** As `tf.LayersModel.save` writes it, the weights cut into files of these sizes. */
 async function save(directory: string, model: tf.LayersModel, cutAt: number): Promise<string> {

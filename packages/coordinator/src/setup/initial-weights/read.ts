@@ -11,7 +11,7 @@ import {
   free,
   isDirectory,
   type Layout,
-  type LogLine,
+  type Logger,
   shellWord,
   squaredNorm,
 } from '@lockstep/shared';
@@ -42,12 +42,12 @@ import { type InitSource, localPath } from './source.ts';
 export async function readWeights(
   source: InitSource,
   networks: readonly string[],
-  logLine: LogLine,
+  log: Logger,
   withOptimizer = false,
   basePaths: readonly string[] = [],
 ): Promise<InitialWeights> {
   const { kind, name, pinnedPlace: place } = source;
-  const path = await localPath(source, logLine);
+  const path = await localPath(source, log);
   await stat(path).catch(() => missing(path));
   if (kind === 'run' && name !== undefined)
     invalid(
@@ -61,7 +61,7 @@ export async function readWeights(
     );
   const found =
     kind === 'run'
-      ? await readRun(source.directory, path, withOptimizer, logLine)
+      ? await readRun(source.directory, path, withOptimizer, log)
       : await readModel(source, path, networks, basePaths);
   for (const [network, weights] of found.networks)
     for (const { name, values } of weights)
@@ -89,7 +89,7 @@ async function readRun(
   path: string,
   chosen: string,
   withOptimizer: boolean,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<UnhashedWeights> {
   const { latest, skipped } =
     chosen === path
@@ -103,7 +103,7 @@ async function readRun(
   const { networks, cursor } = latest.checkpoint;
   const better = chosen === path ? await betterStep(path, cursor.step) : undefined;
   if (better !== undefined)
-    logLine(`${better.sentence} --init-from ${shellWord(better.path)} takes that one.`, true);
+    log.warn(`${better.sentence} --init-from ${shellWord(better.path)} takes that one.`);
   const weightsOf = ({ parameters }: Layout, flat: Float32Array): NamedWeight[] =>
     parameters.map(({ name, shape, offset }) => ({
       name,

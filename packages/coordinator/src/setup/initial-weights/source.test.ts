@@ -2,13 +2,14 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { test } from 'node:test';
+import { plainLogger } from '@lockstep/shared';
 import { float32, writeSafetensors } from '../../../../models/src/formats/testing.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import type { Base } from '../../options/resolve-options.ts';
 import { resolveInitFrom } from './source.ts';
 
 const sourceOf = (initFrom: string, resumed?: Base) =>
-  resolveInitFrom({ initFrom }, resumed, assert.fail);
+  resolveInitFrom({ initFrom }, resumed, plainLogger(assert.fail));
 
 test('config.json gets an absolute path, with the name of the network in front', async () => {
   assert.equal((await sourceOf('runs/old'))?.canonical, resolve('runs/old'));

@@ -9,7 +9,7 @@ import {
   type PeftAdapter,
   pinRevision,
 } from '@lockstep/models';
-import { exists, isDirectory, type LogLine } from '@lockstep/shared';
+import { exists, isDirectory, type Logger } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Base } from '../../options/resolve-options.ts';
 import { parseCheckpointName } from '../../storage/checkpoint/name.ts';
@@ -59,7 +59,7 @@ export type InitSource = ModelLocation & {
 export async function resolveInitFrom(
   { initFrom }: Pick<Options, 'initFrom'>,
   resumed: Base | undefined,
-  log: LogLine,
+  log: Logger,
 ): Promise<InitSource | undefined> {
   if (initFrom === undefined) return undefined;
   const text = withRecordedCommit(initFrom, resumed?.file.initFrom);
@@ -103,7 +103,7 @@ function needsSource({ file, isUntrained }: Base, canonical: string): boolean {
 }
 
 /** Finds out what lies at a path or at `hf:OWNER/NAME`. An adapter at the hub is downloaded. */
-export async function locateModel(place: string, log: LogLine): Promise<ModelLocation> {
+export async function locateModel(place: string, log: Logger): Promise<ModelLocation> {
   const path = isRemote(place) ? await fetchAdapter(place, log) : place;
   if (path === undefined) return { kind: 'published', place };
   const directory = await findRunDirectory(path);
@@ -125,7 +125,7 @@ async function findRunDirectory(path: string): Promise<string | undefined> {
 }
 
 /** Returns the path of a model's files. One from the hub is downloaded, unless it is cached. */
-export async function localPath(location: ModelLocation, log: LogLine): Promise<string> {
+export async function localPath(location: ModelLocation, log: Logger): Promise<string> {
   if (location.kind === 'adapter') return location.path;
   return isRemote(location.place) ? fetchModel(location.place, log) : location.place;
 }

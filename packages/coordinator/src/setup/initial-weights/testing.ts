@@ -1,5 +1,5 @@
 /** For tests that read weights without a run. */
-import type { LogLine } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import type { InitialWeights } from './initial-weights.ts';
 import { readWeights } from './read.ts';
 import { resolveInitFrom } from './source.ts';
@@ -8,7 +8,7 @@ import { resolveInitFrom } from './source.ts';
 export async function readInitFrom(
   initFrom: string,
   networks: readonly string[],
-  log: LogLine,
+  log: Logger,
 ): Promise<InitialWeights> {
   const source = await resolveInitFrom({ initFrom }, undefined, log);
   return readWeights(source!, networks, log);

@@ -10,7 +10,7 @@ import {
   flagOf,
   LockstepError,
   type Needs,
-  type LogLine,
+  type Logger,
   type Settings,
   shellWord,
 } from '@lockstep/shared';
@@ -104,15 +104,14 @@ const readingOptions = [
 export async function inheritOptions(
   options: Options,
   source: InitSource | undefined,
-  logLine: LogLine,
+  log: Logger,
 ): Promise<Options> {
   if (source === undefined) return options;
   const earlier = (await readEarlierRun(source))?.options;
   if (earlier === undefined) return options;
   if (earlier.epsilon !== undefined && options.epsilon === undefined)
-    logLine(
+    log.warn(
       `The run ${source.text} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
-      true,
     );
   // No recipe and no data mean MNIST, if the earlier recipe is a default for it.
   const isForMnist =
@@ -140,7 +139,7 @@ export async function inheritOptions(
     );
   }
   const inherited = Object.fromEntries(taken.map((name) => [name, earlier[name]!]));
-  if (taken.length > 0) logLine(describeInherited(source, inherited));
+  if (taken.length > 0) log.info(describeInherited(source, inherited));
   return { ...options, ...inherited };
 }
 

@@ -144,7 +144,7 @@ async function describePackedRows(
   }
   const tokenizer = await findTokenizer(flags, source, log);
   const request = { ...requestOf({ ...flags, tokenizer: tokenizer?.path }, 'train'), packing };
-  const dataset = await loadDataset(await planData(request, listings), { logLine: log });
+  const dataset = await loadDataset(await planData(request, listings), { logLine: log.info });
   try {
     const given = { ...givenData(dataset), settings, base };
     return { given, resolvedFlags: pickResolved(flags), decisions: [], tokenizer };

@@ -1,7 +1,7 @@
 /** Opens the training split, and chooses the batch, which may grow with the number of samples. */
 import { sentenceOf, UnfitDataError } from '@lockstep/data';
 import { copyAdvice } from '@lockstep/models';
-import { largestBatch, LockstepError, type LogLine } from '@lockstep/shared';
+import { largestBatch, LockstepError, type Logger, loggerFrom, printed } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
@@ -36,14 +36,15 @@ export async function openTrainingData(
     recipe,
     seed: flags.seed,
     recompute: flags.verifyData,
-    logLine: withoutRepeats(log),
+    log: withoutRepeats(log),
   };
   // A batch that is wrong for any data is refused before the data is read, which may take long.
   let batch = checkedBatch();
   const batchSizeFor = (samples: number): number => mostSamples((batch = checkedBatch(samples)));
   const dataset = await open({ ...reading, batchSizeFor }).catch(rethrow);
   for (const decision of description.decisions)
-    if (decision.isObvious !== true) log(sentenceOf(decision), decision.isWarning);
+    if (decision.isObvious !== true)
+      log[decision.isWarning === true ? 'warn' : 'info'](sentenceOf(decision));
   return {
     ...located,
     dataset,
@@ -78,10 +79,10 @@ function withAdvice(
 /**
  * Drops repeated sentences: evaluations may read the training data as well, and report the same.
  */
-function withoutRepeats(log: LogLine): LogLine {
-  const said = new Set<string>();
-  return (sentence, isWarning) => {
-    if (!said.has(sentence)) log(sentence, isWarning);
-    said.add(sentence);
-  };
+function withoutRepeats(log: Logger): Logger {
+  const logged = new Set<string>();
+  return loggerFrom((level) => (sentence, fields) => {
+    if (!logged.has(printed(sentence))) log[level](sentence, fields);
+    logged.add(printed(sentence));
+  });
 }

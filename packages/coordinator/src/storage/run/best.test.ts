@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { printed, type UserMessage } from '@lockstep/shared';
+import { plainLogger } from '@lockstep/shared';
 import { createBest } from './best.ts';
 
 const line = (step: number, metrics: Record<string, number>, evaluation = 'test') => ({
@@ -13,14 +13,13 @@ const line = (step: number, metrics: Record<string, number>, evaluation = 'test'
 
 function judged(metric: string, values: readonly number[], patience?: number, name = 'accuracy') {
   const said: string[] = [];
-  const logLine = (sentence: UserMessage | string): void => void said.push(printed(sentence));
   const options = {
     metric,
     patience,
     totalSteps: 99,
     lastEvaluation: 'test',
     better: () => {},
-    log: { info: logLine, warn: logLine },
+    log: plainLogger((sentence) => said.push(sentence)),
   };
   const lines = values.map((value, index) => line(index + 1, { [name]: value }));
   const best = createBest(options, []);

@@ -44,7 +44,7 @@ export type ThreadRequest =
     };
 
 export type ThreadAnswer =
-  | { readonly says: string; readonly kind?: 'warning' | 'flaw' }
+  | { readonly sentence: string; readonly kind?: 'warning' | 'flaw' }
   | { readonly done: true; readonly sha256?: string }
   /** The request to the data thread has failed. `code` is absent for a bug. */
   | {
@@ -55,8 +55,8 @@ export type ThreadAnswer =
     };
 
 const { request, recipe, inputs, seed, batchSize, memories } = workerData as ThreadData;
-const logLine = (answer: ThreadAnswer): void => parentPort!.postMessage(answer);
-const flawed = (says: string): void => logLine({ says, kind: 'flaw' });
+const post = (answer: ThreadAnswer): void => parentPort!.postMessage(answer);
+const flawed = (sentence: string): void => post({ sentence, kind: 'flaw' });
 const opening = loadDataset(request).then((dataset) => ({
   dataset,
   stream: createIdStream(seed, dataset.count),
@@ -84,12 +84,13 @@ async function carryOut(asked: ThreadRequest): Promise<string | undefined> {
     );
     return undefined;
   }
-  const sha256 = cachedSha256(dataset, asked.recompute, (says) => logLine({ says }));
+  const sha256 = cachedSha256(dataset, asked.recompute, (sentence) => post({ sentence }));
   const remarks = checkValues(recipe, inputs.flat(), dataset, flawed);
   // A test split may lack classes.
-  if (request.split === 'train') for (const says of remarks) logLine({ says, kind: 'warning' });
+  if (request.split === 'train')
+    for (const sentence of remarks) post({ sentence, kind: 'warning' });
   const warning = darkImages(inputs.flat(), dataset);
-  if (warning !== undefined) logLine({ says: warning, kind: 'warning' });
+  if (warning !== undefined) post({ sentence: warning, kind: 'warning' });
   return sha256;
 }
 
@@ -98,10 +99,10 @@ parentPort!.on('message', (asked: ThreadRequest) => {
   queue = queue.then(async () => {
     try {
       const sha256 = await carryOut(asked);
-      logLine(sha256 === undefined ? { done: true } : { done: true, sha256 });
+      post(sha256 === undefined ? { done: true } : { done: true, sha256 });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      logLine(
+      post(
         error instanceof LockstepError
           ? { done: false, code: error.code, isUnfit: error instanceof UnfitDataError, reason }
           : { done: false, reason },

@@ -114,10 +114,10 @@ async function openSource(
 ): Promise<Source> {
   const dataset = await loadDataset(reading.request);
   try {
-    for (const note of dataset.notes ?? []) reading.logLine(note);
+    for (const note of dataset.notes ?? []) reading.log.info(note);
     checkFields(reading.recipe, dataset, inputs);
     if (!dataset.isResident) return await openInThread(dataset, inputs, reading, isShuffled);
-    checkValues(reading.recipe.name, inputs, dataset, (flaw) => reading.logLine(flaw, true));
+    checkValues(reading.recipe.name, inputs, dataset, (flaw) => reading.log.warn(flaw));
     const order = isShuffled ? createIdStream(reading.seed, dataset.count).idsAt : undefined;
     return { ...residentSource(dataset, inputs, order), close: async () => {} };
   } finally {
@@ -154,7 +154,7 @@ async function openInThread(
   isShuffled: boolean,
 ): Promise<Source> {
   const { thread, memories } = await readInThread(reading, [inputs], 1, (sentence, kind) =>
-    reading.logLine(sentence, kind !== undefined),
+    reading.log[kind === undefined ? 'info' : 'warn'](sentence),
   );
   /** Index in the split of the first sample of the batch in memory; -1 while there is none. */
   let held = -1;

@@ -8,7 +8,13 @@ import { mkdir, mkdtemp, open, readdir, rm, utimes, writeFile } from 'node:fs/pr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { LockstepError, type Recipe, type RunSettings } from '@lockstep/shared';
+import {
+  LockstepError,
+  loggerFrom,
+  plainLogger,
+  type Recipe,
+  type RunSettings,
+} from '@lockstep/shared';
 import { createIdStream, maximumResidentBytes } from '@lockstep/data';
 import { npy, writeFiles } from '../../../../data/src/testing.ts';
 import { advance, startOfRun } from '../core/cursor.ts';
@@ -76,7 +82,7 @@ function reading(logged: string[], classes = 8, recompute = false): OpenDataOpti
     batchSize,
     batchSizeFor: () => batchSize,
     recompute,
-    logLine: (sentence) => logged.push(sentence),
+    log: plainLogger((sentence) => logged.push(sentence)),
   };
 }
 
@@ -243,10 +249,10 @@ test('what is not finite is warned of before training, and remembered for the en
     ...reading([]),
     request,
     recipe: floats,
-    logLine: (...what) => logged.push(what),
+    log: loggerFrom((level) => (sentence) => void logged.push([sentence, level])),
   });
   const sentence = `${join(request.path, 'x.npy')}, field 'x': sample 1 holds NaN.`;
-  assert.deepEqual([logged, data.flaw()], [[[sentence, true]], sentence]);
+  assert.deepEqual([logged, data.flaw()], [[[sentence, 'warn']], sentence]);
 });
 
 test('large batches of data in memory are read ahead too, unless workers can keep it, and hold the same samples', async (t) => {

@@ -9,7 +9,7 @@ import {
   LockstepError,
   type Recipe,
   sha256,
-  type LogLine,
+  type Logger,
 } from '@lockstep/shared';
 import {
   batchBytes,
@@ -66,7 +66,7 @@ export interface ReadOptions {
   readonly batchSize: number;
   /** Whether a SHA-256 that is known from an earlier run is computed again. */
   readonly recompute: boolean;
-  readonly logLine: LogLine;
+  readonly log: Logger;
 }
 
 /** Only the open data tells how many samples it has, and so how large a batch it is enough for. */
@@ -159,13 +159,14 @@ const leastReadAheadBytes = 2 ** 20;
  * open then.
  */
 export async function openData({ batchSizeFor, ...opening }: OpenDataOptions): Promise<OpenData> {
-  const { request, recipe, recompute, logLine } = opening;
-  const dataset = await loadDataset(request, { recompute, logLine });
+  const { request, recipe, recompute, log } = opening;
+  const dataset = await loadDataset(request, { recompute, logLine: log.info });
   try {
     const reading = { ...opening, batchSize: batchSizeFor(dataset.count) };
     for (const decision of dataset.decisions ?? [])
-      if (decision.isObvious !== true) logLine(sentenceOf(decision), decision.isWarning);
-    for (const note of dataset.notes ?? []) logLine(note);
+      if (decision.isObvious !== true)
+        log[decision.isWarning === true ? 'warn' : 'info'](sentenceOf(decision));
+    for (const note of dataset.notes ?? []) log.info(note);
     checkFields(recipe, dataset);
     const inputs = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
     const fileMarks = await fileMarksOf(dataset.paths);
@@ -221,15 +222,15 @@ export async function openFields(
 function openResident(
   dataset: Dataset,
   inputs: readonly (readonly DataInput[])[],
-  { recipe, seed, batchSize, logLine }: ReadOptions,
+  { recipe, seed, batchSize, log }: ReadOptions,
 ): OpenData {
-  const { flaw, hear } = listener(logLine);
+  const { flaw, onMessage } = listener(log);
   for (const remark of checkValues(recipe.name, inputs.flat(), dataset, (sentence) =>
-    hear(sentence, 'flaw'),
+    onMessage(sentence, 'flaw'),
   ))
-    logLine(remark, true);
+    log.warn(remark);
   const warning = darkImages(inputs.flat(), dataset);
-  if (warning !== undefined) logLine(warning, true);
+  if (warning !== undefined) log.warn(warning);
   return {
     ...infoOf(dataset, dataset.computeSha256(), inputs.flat()),
     flaw,
@@ -243,8 +244,8 @@ async function openInThread(
   inputs: readonly (readonly DataInput[])[],
   reading: ReadOptions,
 ): Promise<OpenData> {
-  const { flaw, hear } = listener(reading.logLine);
-  const { thread, memories, sha256 } = await readInThread(reading, inputs, slotCount, hear);
+  const { flaw, onMessage } = listener(reading.log);
+  const { thread, memories, sha256 } = await readInThread(reading, inputs, slotCount, onMessage);
   const read = async (
     phase: number,
     position: number,
@@ -274,7 +275,7 @@ export async function readInThread(
   { request, recipe, seed, batchSize, recompute }: ReadOptions,
   inputs: readonly (readonly DataInput[])[],
   slots: number,
-  hear: LogListener,
+  onMessage: DataMessageHandler,
 ): Promise<{
   readonly thread: Thread;
   readonly memories: readonly Uint8Array[];
@@ -287,7 +288,7 @@ export async function readInThread(
   );
   const thread = startThread(
     { request, recipe: recipe.name, inputs, seed, batchSize, memories },
-    hear,
+    onMessage,
   );
   try {
     return { thread, memories, sha256: (await thread.ask({ do: 'verify', recompute }))! };
@@ -301,16 +302,16 @@ export async function readInThread(
  * Passes warnings and other sentences about the data on to people; of flaws, which may be many,
  * only the first.
  */
-function listener(logLine: LogLine): {
+function listener(log: Logger): {
   readonly flaw: () => string | undefined;
-  readonly hear: LogListener;
+  readonly onMessage: DataMessageHandler;
 } {
   let flaw: string | undefined;
   return {
     flaw: () => flaw,
-    hear(sentence, kind) {
-      if (kind !== 'flaw') return logLine(sentence, kind === 'warning');
-      if (flaw === undefined) logLine(sentence, true);
+    onMessage(sentence, kind) {
+      if (kind !== 'flaw') return log[kind === 'warning' ? 'warn' : 'info'](sentence);
+      if (flaw === undefined) log.warn(sentence);
       flaw ??= sentence;
     },
   };
@@ -346,9 +347,9 @@ type Thread = ReturnType<typeof startThread>;
  * Called with each sentence for people that the thread has about the data. `kind` is undefined for
  * what takes long.
  */
-export type LogListener = (sentence: string, kind?: 'warning' | 'flaw') => void;
+export type DataMessageHandler = (sentence: string, kind?: 'warning' | 'flaw') => void;
 
-function startThread(workerData: ThreadData, hear: LogListener) {
+function startThread(workerData: ThreadData, onMessage: DataMessageHandler) {
   // data-thread.ts in the sources, data-thread.js in dist.
   const thread = new Worker(
     new URL(`data-thread${extname(new URL(import.meta.url).pathname)}`, import.meta.url),
@@ -366,7 +367,7 @@ function startThread(workerData: ThreadData, hear: LogListener) {
     for (const { reject } of waiting.splice(0)) reject(ended);
   };
   thread.on('message', (answer: ThreadAnswer) => {
-    if ('says' in answer) return hear(answer.says, answer.kind);
+    if ('sentence' in answer) return onMessage(answer.sentence, answer.kind);
     const { resolve, reject } = waiting.shift()!;
     // While it is closed, the process must not end before that is done.
     if (waiting.length === 0 && !isClosing) thread.unref();
