@@ -54,6 +54,13 @@ function filled({ fields, ids }: Rows, { shards, fewestSamples }: Sharding): Row
   return { fields, ids: Uint32Array.from({ length }, (_, index) => ids[index % ids.length]!) };
 }
 
+function batchOf(rows: Rows, { batchSize }: Position): Batch {
+  return {
+    size: rows.ids.length === batchSize ? undefined : rows.ids.length,
+    gather: (ranges, memory) => gather(rows, ranges, memory),
+  };
+}
+
 function inScriptError(error: unknown): unknown {
   if (!(error instanceof LockstepError)) return error;
   const sentence =
@@ -92,7 +99,6 @@ export class ScriptPool {
   private readonly pool: WorkerPool;
   private readonly need = createNeed();
   private hasWorkers = true;
-  private memory = new Uint8Array(0);
 
   constructor(setup: PoolSetup) {
     const { options } = setup;
@@ -126,8 +132,9 @@ export class ScriptPool {
     onStep: (results: Results) => void,
   ): Promise<Results[]> {
     const all: Results[] = [];
+    const full = batches.map((rows) => filled(rows, position.sharding));
     await this.pool.train(
-      batches.map((rows) => this.batchOf(filled(rows, position.sharding), position)),
+      { batches: full.map((rows) => batchOf(rows, position)), bytes: this.mostBytes(full) },
       ({ loss, metrics }, index) => {
         const results = this.resultsOf({ ...metrics, loss });
         if (all[index] === undefined) onStep(results);
@@ -145,14 +152,11 @@ export class ScriptPool {
     isReported: boolean,
   ): Promise<Results> {
     const source: EvaluationRequest['source'] = {
-      bytes: 0,
+      bytes: this.mostBytes(batches),
       until: () => undefined,
       at: ({ start }) => {
         const index = Math.min(start / position.batchSize, batches.length - 1);
-        return this.batchOf(
-          sliceRows(batches[index]!, start - index * position.batchSize),
-          position,
-        );
+        return batchOf(sliceRows(batches[index]!, start - index * position.batchSize), position);
       },
     };
     const samples = batches.reduce((sum, { ids }) => sum + ids.length, 0);
@@ -170,15 +174,10 @@ export class ScriptPool {
     return ['loss', ...this.setup.metricNames].map((name) => metrics[name]!);
   }
 
-  private batchOf(rows: Rows, { batchSize }: Position): Batch {
-    return {
-      size: rows.ids.length === batchSize ? undefined : rows.ids.length,
-      gather: (ranges) => {
-        const bytes = rows.ids.length * sampleBytesOf(this.setup.fields);
-        if (this.memory.length < bytes) this.memory = new Uint8Array(bytes);
-        return gather(rows, ranges, this.memory);
-      },
-    };
+  /** Returns the size in bytes of the largest of these batches. */
+  private mostBytes(batches: readonly Rows[]): number {
+    const samples = batches.reduce((most, { ids }) => Math.max(most, ids.length), 0);
+    return samples * sampleBytesOf(this.setup.fields);
   }
 
   private changesAt({ round, batchSize, sharding, changed }: Position): OrderChanges {

@@ -17,6 +17,13 @@ import type { Driver } from './driver.ts';
  */
 export type PoolHost = (driver: Driver, signal: AbortSignal) => Promise<unknown>;
 
+export interface TrainingRequest {
+  /** All of the run's batch size, or one that is smaller. */
+  readonly batches: readonly Batch[];
+  /** The most bytes that a batch takes. */
+  readonly bytes: number;
+}
+
 export interface EvaluationRequest {
   /** The index of the evaluation in the run's plan. */
   readonly evaluation: number;
@@ -33,7 +40,7 @@ export interface InferenceRequest extends GenerateRequest {
 
 /** What the order under way reads, and who hears its results. */
 interface Underway {
-  readonly batches?: readonly Batch[];
+  readonly training?: TrainingRequest;
   readonly source?: EvaluationRequest['source'];
   readonly trained?: (round: CommittedRound, index: number) => void;
   readonly evaluated?: Driver['evaluated'];
@@ -73,16 +80,16 @@ export class WorkerPool {
   }
 
   /**
-   * Trains a step on each batch: all of the run's batch size, or one that is smaller. `onStep` is
-   * called again for a step that a lost loan has computed again.
+   * Trains a step on each batch. `onStep` is called again for a step that a lost loan has computed
+   * again.
    */
   async train(
-    batches: readonly Batch[],
+    training: TrainingRequest,
     onStep: (round: CommittedRound, index: number) => void,
     changes: OrderChanges = {},
   ): Promise<void> {
-    const steps = batches.length;
-    await this.order({ task: 'gradient', steps, ...changes }, { batches, trained: onStep });
+    const steps = training.batches.length;
+    await this.order({ task: 'gradient', steps, ...changes }, { training, trained: onStep });
     this.steps += steps;
   }
 
@@ -139,7 +146,11 @@ export class WorkerPool {
       batches: {
         bytes: 0,
         until: () => undefined,
-        at: ({ step }) => this.underway.batches![step - this.steps],
+        at: ({ step }) => {
+          const { batches, bytes } = this.underway.training!;
+          const batch = batches[step - this.steps];
+          return batch && this.inOwnMemory(batch, bytes);
+        },
       },
       heldOut: {
         bytes: 0,
