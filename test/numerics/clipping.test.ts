@@ -202,7 +202,7 @@ test('mixing that made-up samples never show is found all the same, and each sam
       privacy: privacyOf(1),
     });
     let remark = '';
-    await compute.fingerprint((sentence) => (remark = sentence));
+    await compute.fingerprint(({ reason }) => (remark = reason));
     compute.dispose();
     assert.match(remark, /one sample at a time.*(may combine samples|reads the values)/, name);
   }

@@ -77,7 +77,7 @@ export async function bothSums(backend: Backend, recipe: Recipe, samples?: Uint8
   });
   try {
     let remark = '';
-    await compute.fingerprint((sentence) => (remark = sentence));
+    await compute.fingerprint(({ reason }) => (remark = reason));
     const ask = () => compute.gradient({ ...job, shards: [0], poisson: { samples: count, seed } });
     const { flats, outcomes } = await ask();
     const tensors = compute.tensorCount();

@@ -94,6 +94,8 @@ const ready = z.object({
   dataSha256: sha256.exactOptional(),
   /** A warning about the recipe, for people. */
   remark: sentence.exactOptional(),
+  /** That warning with its options as data, if it names any. */
+  parts: messageParts.exactOptional(),
 });
 
 /**

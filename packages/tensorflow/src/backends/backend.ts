@@ -1,5 +1,5 @@
 /** The interface of backends: a device, TF.js on it, and its way of running a phase. */
-import type { Precision, Rounded, Tensor, Tf } from '@lockstep/shared';
+import type { Precision, Rounded, Tensor, Tf, UserMessage } from '@lockstep/shared';
 import type { Gpu } from './accelerator/gpu.ts';
 import type { CopiedBytes } from './accelerator/streams.ts';
 
@@ -144,7 +144,7 @@ export interface Backend {
   /** A sentence for the log that tells people about the device. */
   readonly remark?: string;
   /** A warning that the run's settings do not suit the device. */
-  readonly warning?: string;
+  readonly warning?: UserMessage;
   /**
    * The number of bytes that phases have copied so far. Absent if they compute in the host's
    * memory.

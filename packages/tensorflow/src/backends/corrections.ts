@@ -165,7 +165,7 @@ const correctionsOfWasm = new Map<string, Correction>([
 ]);
 
 const refuseOnWasm = (what: string): never =>
-  refuse(`${what} is wrong in TF.js's wasm backend: use --backend tensorflow`);
+  refuse(`${what} is wrong in TF.js's wasm backend: use the backend tensorflow`);
 
 function refuse(problem: string): never {
   throw new Error(problem);

@@ -7,7 +7,10 @@ import {
   type BackendTraits,
   formerPrecision,
   LockstepError,
+  msg,
+  option,
   type RunSettings,
+  type UserMessage,
 } from '@lockstep/shared';
 import type { Backend } from './backend.ts';
 
@@ -24,7 +27,7 @@ export function backendFor(
   backend: Backend,
 ): Backend {
   if (backend.withPrecision === undefined && precision === 'bf16')
-    return refuse(backend, '--precision bf16', 'hasBfloat16');
+    return refuse(backend, option({ precision }), 'hasBfloat16');
   const precise = backend.withPrecision?.(precision) ?? backend;
   if (execution === 'eager')
     return {
@@ -35,13 +38,13 @@ export function backendFor(
       accelerator: undefined,
     };
   if (execution === 'graph') return precise;
-  return precise.withXla?.(arithmetic) ?? refuse(backend, '--execution xla', 'hasXla');
+  return precise.withXla?.(arithmetic) ?? refuse(backend, option({ execution }), 'hasXla');
 }
 
-function refuse({ name }: Backend, flag: string, trait: 'hasBfloat16' | 'hasXla'): never {
+function refuse({ name }: Backend, setting: UserMessage, trait: 'hasBfloat16' | 'hasXla'): never {
   const able = backendsWhere((traits: BackendTraits) => traits[trait]);
   throw new LockstepError(
     'backend-unavailable',
-    `The run uses ${flag}, which the backend ${name} does not have: start this worker with --backend ${able}, or the run without ${flag}.`,
+    msg`The run uses ${setting}, which the backend ${name} does not have: start this worker with the backend ${able}, or the run without ${setting}.`,
   );
 }

@@ -75,7 +75,7 @@ export function repairConvolutions(tf: Tf): void {
   replaceKernel(tf, 'Conv3DBackpropInputV2', () => {
     throw new LockstepError(
       'recipe-invalid',
-      "the gradient of conv3d's input is wrong in TF.js's wasm backend: let conv3d be the first layer with weights, or use --backend tensorflow",
+      "the gradient of conv3d's input is wrong in TF.js's wasm backend: let conv3d be the first layer with weights, or use the backend tensorflow",
     );
   });
 }

@@ -1,5 +1,5 @@
 /** The interface of a worker's computations, in one process or in a team. Types only. */
-import type { Manifests, Rounded, ShardOutcome, Work } from '@lockstep/shared';
+import type { Manifests, Reason, Rounded, ShardOutcome, Work } from '@lockstep/shared';
 import type { Averages } from './held-weights.ts';
 import type { LentNetwork, Replica, ReplicaCheck, ReplicaOptions } from './replica/replica.ts';
 import type { GradientAnswer, GradientJob, ShardsJob, SumMemory } from './gradient-job.ts';
@@ -99,7 +99,7 @@ export interface Compute {
    * Computes the hash that shows whether workers compute equal bits. `warn` is called with what a
    * person should know of the recipe.
    */
-  fingerprint(warn?: (sentence: string) => void): Promise<string>;
+  fingerprint(warn?: (remark: Reason) => void): Promise<string>;
   dispose(): void;
 }
 

@@ -5,6 +5,7 @@ import {
   manifestsBytes,
   maximumManifestsBytes,
   maximumSentence,
+  type Reason,
   type RunSettings,
 } from '@lockstep/shared';
 import type { NetworkFacts } from '../core/events.ts';
@@ -20,10 +21,10 @@ export async function describeNetworks(
 ): Promise<NetworkFacts> {
   checkSize(compute.manifests, recipe);
   if (generatesOnly) return { manifests: compute.manifests, fingerprint: noFingerprint };
-  let remark: string | undefined;
+  let remark: Reason | undefined;
   const fingerprint = skipsFingerprint
     ? noFingerprint
-    : await compute.fingerprint((sentence) => (remark = sentence.slice(0, maximumSentence)));
+    : await compute.fingerprint((given) => (remark = given));
   const device = {
     ...(compute.isNormInBlocks === true && ({ isNormInBlocks: true } as const)),
     ...(await compute.checkReplica?.(warn)),
@@ -32,7 +33,8 @@ export async function describeNetworks(
     manifests: compute.manifests,
     fingerprint,
     ...device,
-    ...(remark === undefined ? {} : { remark }),
+    ...(remark && { remark: remark.reason.slice(0, maximumSentence) }),
+    ...(remark?.parts && { parts: remark.parts }),
   };
 }
 

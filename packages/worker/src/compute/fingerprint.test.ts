@@ -2,10 +2,11 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import test from 'node:test';
 import type { Recipe, Tf } from '@lockstep/shared';
-import { defineRecipe, LockstepError } from '@lockstep/shared';
+import { defineRecipe, LockstepError, msg, option } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { LocalCompute } from './compute-interface.ts';
 import { createCompute } from './compute.ts';
+import { describeNetworks } from './describe-networks.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');
@@ -166,4 +167,12 @@ test('new runs generate two pictures for it, or a grid if the recipe needs that;
     [await countsWith(5), await countsWith(5, 8), await countsWith(4)],
     [[2], [64], [8, 64]],
   );
+});
+
+test("a backend's warning reaches READY with its options as data", async () => {
+  const warning = msg`Use ${option({ precision: 'half' })}.`;
+  const compute = await create(regression, 4, { ...cpu, warning });
+  const { remark, parts } = await describeNetworks(compute, regression.name);
+  assert.equal(remark, 'Use --precision half.');
+  assert.deepEqual(parts, ['Use ', { options: { precision: 'half' } }, '.']);
 });

@@ -10,7 +10,16 @@
  * differ.
  */
 import { createHash } from 'node:crypto';
-import { formatsOf, msg, type Recipe, type Tf, type WireFormat } from '@lockstep/shared';
+import {
+  formatsOf,
+  msg,
+  type Reason,
+  type Recipe,
+  type Tf,
+  toReason,
+  type UserMessage,
+  type WireFormat,
+} from '@lockstep/shared';
 import {
   conditionRows,
   createArenaFor,
@@ -66,7 +75,7 @@ interface MeasuredFunction {
  */
 export async function computeFingerprint(
   context: ComputeContext,
-  warn?: (sentence: string) => void,
+  warn?: (remark: Reason) => void,
 ): Promise<string> {
   try {
     return await fingerprintOf(context, fixedSamples, warn);
@@ -82,7 +91,7 @@ export async function computeFingerprint(
 async function fingerprintOf(
   context: ComputeContext,
   samplesOf: typeof fixedSamples,
-  warn?: (sentence: string) => void,
+  warn?: (remark: Reason) => void,
 ): Promise<string> {
   const { recipe, run, networks, backend } = context;
   const sizes = shardSizes(run.batchSize, run.shardCount);
@@ -122,12 +131,13 @@ async function fingerprintOf(
     if (pictureGenerator(recipe) !== undefined) hash.update(await digestOfImages(context, weights));
     if (isThorough && textGenerator(recipe) !== undefined)
       hash.update(await twice(context, 'generate', () => digestOfLogits(context, weights)));
-    const remarks = [
+    const remarks: (UserMessage | string)[] = [
       ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
       ...(context.clipping?.remarks() ?? []),
     ];
     if (backend.warning !== undefined) remarks.push(backend.warning);
-    if (remarks.length > 0) warn?.(remarks.join(' '));
+    if (remarks.length > 0)
+      warn?.(toReason(remarks.reduce((all, remark) => msg`${all} ${remark}`)));
     return hash.digest('hex');
   } finally {
     for (const tensor of Object.values(weights).flat()) tensor.dispose();

@@ -109,7 +109,7 @@ for (const [name, layers] of Object.entries(noisy))
     assert.deepEqual((await answerOf(whole)).flats[0], first);
     const halves = await computeOf(layers, 2);
     const [cut] = (await answerOf(halves, 0, [0, 1])).flats;
-    await halves.fingerprint((warning) => assert.fail(warning));
+    await halves.fingerprint(({ reason }) => assert.fail(reason));
     for (const [index, value] of cut!.entries()) assert.ok(Math.abs(value - first![index]!) < 1e-5);
     const tensors = whole.tensorCount();
     // It also evaluates twice, and throws if the results differ.

@@ -87,7 +87,7 @@ async function computeOf(recipe: Recipe, batchSize = 16, shardCount = 4): Promis
 
 async function warningsOf(recipe: Recipe, ...sizes: number[]): Promise<string[]> {
   const warnings: string[] = [];
-  await (await computeOf(recipe, ...sizes)).fingerprint((sentence) => warnings.push(sentence));
+  await (await computeOf(recipe, ...sizes)).fingerprint(({ reason }) => warnings.push(reason));
   return warnings;
 }
 

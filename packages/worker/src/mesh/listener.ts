@@ -21,6 +21,8 @@ import {
   listen,
   listenWithKeys,
   LockstepError,
+  msg,
+  option,
   type PeerId,
   portRange,
   type ServerTransport,
@@ -124,13 +126,13 @@ async function listenAtFirstFree(
     } catch (error) {
       if (!(error instanceof LockstepError)) throw error;
       if (error.code === 'address-in-use') continue;
-      const problem = `This worker may not listen at ${host}:${port}. Give another --mesh-port.`;
+      const problem = msg`This worker may not listen at ${host}:${port}. Give another ${option('meshPort')}.`;
       throw new LockstepError(error.code, problem, { cause: error });
     }
   }
   throw new LockstepError(
     'address-in-use',
-    `No port of --mesh-port ${ports} is free at ${host}. Give a range FIRST-LAST with a port for each worker of this host, or two with --encrypt control.`,
+    msg`No port of ${option({ meshPort: ports })} is free at ${host}. Give a range FIRST-LAST with a port for each worker of this host, or two with ${option({ encrypt: 'control' })}.`,
   );
 }
 

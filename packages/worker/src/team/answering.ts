@@ -1,5 +1,12 @@
 /** How a process of a team answers the requests of its worker, with a backend of its own. */
-import { atOnce, createLogger, free, type RunSettings, systemClock } from '@lockstep/shared';
+import {
+  atOnce,
+  createLogger,
+  free,
+  type Reason,
+  type RunSettings,
+  systemClock,
+} from '@lockstep/shared';
 import { type Backend, backendFor, loadBackend } from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { LocalCompute } from '../compute/compute-interface.ts';
@@ -46,8 +53,8 @@ export function createAnswering(
     const recipe = await findRecipe(run.recipe, recipeFile);
     compute = await createCompute({ backend: backendFor(run, backend), recipe, run });
     const { manifests, longestGradient, rounded } = compute;
-    let remark: string | undefined;
-    const fingerprint = await compute.fingerprint((sentence) => (remark = sentence));
+    let remark: Reason | undefined;
+    const fingerprint = await compute.fingerprint((given) => (remark = given));
     const carrier = sharing.carrier().name;
     const device = {
       isNormInBlocks: compute.isNormInBlocks === true,

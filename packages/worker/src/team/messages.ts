@@ -14,6 +14,7 @@ import {
   type Manifests,
   type ModelSegment,
   type Payload,
+  type Reason,
   type RegionOffer,
   type Rounded,
   type Work,
@@ -89,7 +90,7 @@ export interface ComputeFacts {
   readonly rounded: readonly Rounded[];
   readonly fingerprint: string;
   /** Warning about the recipe, if the fingerprint gave one. */
-  readonly remark: string | undefined;
+  readonly remark: Reason | undefined;
   readonly carrier: CarrierName;
   readonly isNormInBlocks: boolean;
   readonly replicaCheck: ReplicaCheck;

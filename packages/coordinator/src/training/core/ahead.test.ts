@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { printed } from '@lockstep/shared';
 import { describeHandingOut } from './ahead.ts';
 import type { Effect } from './events.ts';
 import type { Plan } from './plan.ts';
@@ -74,9 +75,12 @@ describe('rounds of a star that are handed out ahead', () => {
     assert.deepEqual(completeRound(state), ['a 01 start', 'b 23 work+0']);
     const workers = [...state.workers.values()];
     assert.match(
-      describeHandingOut(state, workers),
+      printed(describeHandingOut(state, workers)),
       /^Each round takes a message .* own Linux host/,
     );
-    assert.match(describeHandingOut(state, workers.slice(0, 1)), /^Rounds are handed out ahead/);
+    assert.match(
+      printed(describeHandingOut(state, workers.slice(0, 1))),
+      /^Rounds are handed out ahead/,
+    );
   });
 });

@@ -7,7 +7,7 @@
  * handed out, and a worker whose shards turn out otherwise gets a WORK, which replaces what it was
  * told. So workers that die, freeze or join need no rules of their own here.
  */
-import { maximumRoundsAhead } from '@lockstep/shared';
+import { maximumRoundsAhead, msg, option, type UserMessage } from '@lockstep/shared';
 import {
   advance,
   type Cursor,
@@ -41,11 +41,11 @@ export function roundsAfter(state: State, cursor: Cursor, limit = Infinity): Cur
 }
 
 /** Why a worker of a star needs a WORK for each round. Undefined if it does not. */
-function whyNotAhead({ plan }: State, { hasMailbox }: Worker): string | undefined {
-  if (plan.auditRate > 0) return '--audit moves shards among the workers';
+function whyNotAhead({ plan }: State, { hasMailbox }: Worker): UserMessage | undefined {
+  if (plan.auditRate > 0) return msg`${option('audit')} moves shards among the workers`;
   return hasMailbox
     ? undefined
-    : "only workers on the coordinator's own Linux host, without --carrier inline, can be told through shared memory";
+    : msg`only workers on the coordinator's own Linux host, without ${option({ carrier: 'inline' })}, can be told through shared memory`;
 }
 
 /**
@@ -82,11 +82,11 @@ function isExpected(handedOut: HandedOut, { round }: Cursor, shards: readonly nu
 }
 
 /** A sentence for people on how these workers of a star are told of their rounds. */
-export function describeHandingOut(state: State, workers: readonly Worker[]): string {
+export function describeHandingOut(state: State, workers: readonly Worker[]): UserMessage | string {
   const why = workers
     .map((worker) => whyNotAhead(state, worker))
     .find((each) => each !== undefined);
   return why === undefined
     ? 'Rounds are handed out ahead, and shared memory announces gradients and weights.'
-    : `Each round takes a message over ZeroMQ, since ${why}.`;
+    : msg`Each round takes a message over ZeroMQ, since ${why}.`;
 }

@@ -2,9 +2,17 @@
  * A run that waits for workers: at its start for the first `workersWanted`, later while it has
  * fewer than `minWorkers`.
  */
-import { type Failure, fromReason, msg, option, toReason } from '@lockstep/shared';
+import {
+  type Failure,
+  fromReason,
+  msg,
+  option,
+  toReason,
+  type UserMessage,
+} from '@lockstep/shared';
 import { describe, missingWorkers } from './describe.ts';
 import { checkpoint, finish } from './end.ts';
+import { recordOf } from './reports.ts';
 import { expectedWorkers, readyWorkers, type State } from './state.ts';
 
 /**
@@ -63,7 +71,7 @@ export function endWaiting(state: State): void {
   const { plan } = state;
   const reason = msg`Waited for ${missingWorkers(state)} for ${Math.round(plan.joinTimeoutMs / 1000)} s (${option('joinTimeout')}).`;
   if (readyWorkers(state).length >= plan.minWorkers)
-    return startTraining(state, `${reason.print()} Continuing with the workers that are ready.`);
+    return startTraining(state, msg`${reason} Continuing with the workers that are ready.`);
   failForWorkers(state, { code: 'workers-missing', ...toReason(reason) });
 }
 
@@ -72,21 +80,18 @@ export function failForWorkers(state: State, otherwise: Failure): void {
   finish(state, { outcome: 'failed', ...(state.failure ?? otherwise) });
 }
 
-function startTraining(state: State, reason: string): void {
+function startTraining(state: State, reason: UserMessage | string): void {
   state.stage = 'training';
-  state.effects.push({
-    do: 'record',
-    entry: { event: 'training', reason, round: state.cursor.round },
-  });
+  state.effects.push(recordOf('training', reason, state.cursor.round));
 }
 
-function describeStart({ plan }: State, ready: number): string {
+function describeStart({ plan }: State, ready: number): UserMessage | string {
   const { shardCount } = plan.run;
   const spares = ready - shardCount;
   const start = `Training with ${plural(ready, 'worker')} and ${plural(shardCount, 'shard')}.`;
   return spares <= 0
     ? start
-    : `${start} ${spares} of them ${spares === 1 ? 'is a hot spare' : 'are hot spares'}; --shards ${ready} would use all.`;
+    : msg`${start} ${spares} of them ${spares === 1 ? 'is a hot spare' : 'are hot spares'}; ${option({ shards: ready })} would use all.`;
 }
 
 function plural(count: number, noun: string): string {

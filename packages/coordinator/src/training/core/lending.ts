@@ -2,7 +2,14 @@
  * Whether rounds run in a star or in replicas, and which workers borrow the model. Either way gives
  * the same bits (docs/guides/clusters.md).
  */
-import { deviceKindOf, maximumMembers } from '@lockstep/shared';
+import {
+  deviceKindOf,
+  maximumMembers,
+  msg,
+  option,
+  toReason,
+  type UserMessage,
+} from '@lockstep/shared';
 import { describeHandingOut } from './ahead.ts';
 import { isStepBoundary } from './cursor.ts';
 import type { Lending } from './plan.ts';
@@ -42,11 +49,16 @@ export function mayLend(state: State): boolean {
   if (state.restStep === cursor.step + 1) return false;
   const choice = choose(state, plan.lending);
   if (choice === undefined) return false;
-  if (choice.reason !== state.choice?.reason)
-    effects.push({ do: 'record', entry: { event: 'topology', ...choice, round: cursor.round } });
+  const { way, reason, ...parts } = choice;
+  if (reason !== state.choice?.reason)
+    effects.push({
+      do: 'record',
+      entry: { event: 'topology', way, reason, round: cursor.round },
+      ...parts,
+    });
   state.choice = choice;
   return (
-    choice.way === 'replicas' &&
+    way === 'replicas' &&
     cursor.round >= starUntil.round &&
     nowMs >= starUntil.ms &&
     wantedMembers(state).length > 0
@@ -57,24 +69,28 @@ export function mayLend(state: State): boolean {
 function choose(state: State, { topology, prefersStar }: Lending): Choice | undefined {
   const { run, auditRate } = state.plan;
   const workers = readyWorkers(state).slice(0, run.shardCount);
-  const star = (why: string): Choice => ({
+  const star = (why: UserMessage | string): Choice => ({
     way: 'star',
-    reason: `The coordinator averages the gradients (a star): ${why}. ${describeHandingOut(state, workers)}`,
+    ...toReason(
+      msg`The coordinator averages the gradients (a star): ${why}. ${describeHandingOut(state, workers)}`,
+    ),
   });
-  const replicas = (why: string): Choice => ({
+  const replicas = (why: UserMessage | string): Choice => ({
     way: 'replicas',
-    reason: `Each worker updates a replica of the model: ${why}.`,
+    ...toReason(msg`Each worker updates a replica of the model: ${why}.`),
   });
-  if (topology === 'star') return star('--topology star asks for it');
+  if (topology === 'star') return star(msg`${option({ topology })} asks for it`);
   if (run.privacy !== undefined) return star('it adds the noise of differential privacy');
-  if (auditRate > 0) return star('it compares them for --audit');
+  if (auditRate > 0) return star(msg`it compares them for ${option('audit')}`);
   if (workers.length > maximumMembers)
     return star(`more than ${maximumMembers} workers cannot all connect to one another`);
   const faulty = workers.find(({ replicaFault }) => replicaFault !== undefined);
-  if (topology === 'mesh') return replicas('--topology mesh asks for it');
+  if (topology === 'mesh') return replicas(msg`${option({ topology })} asks for it`);
   if (faulty !== undefined) return star(`worker ${faulty.name} cannot update weights on its GPU`);
   if (workers.length > 1 && prefersStar)
-    return star('the recipe asks for it; with --topology mesh workers do, to the same weights');
+    return star(
+      msg`the recipe asks for it; with ${option({ topology: 'mesh' })} workers do, to the same weights`,
+    );
   if (workers.every(({ hasDeviceReplica }) => hasDeviceReplica))
     return replicas('weights and optimizer stay on the GPU');
   const spansHosts = new Set(workers.map(({ host }) => host)).size > 1;

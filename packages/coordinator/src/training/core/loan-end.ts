@@ -3,7 +3,7 @@
  * return the model. If none is left, or they differ (`replicas.ts`), the loan is written off: the run
  * goes back to the coordinator's copy, and computes the same steps again.
  */
-import { formatsOf, type Stopped } from '@lockstep/shared';
+import { formatsOf, msg, option, type Stopped, type UserMessage } from '@lockstep/shared';
 import { assign, beginReturn } from './assign.ts';
 import { isStepBoundary } from './cursor.ts';
 import { commitLent, commitReported, feed, isHandedOut, memberTimeoutMs } from './loan.ts';
@@ -16,6 +16,7 @@ import {
   isConfirmed,
 } from './replicas.ts';
 import type { LoanOutcome } from './reports.ts';
+import { recordOf } from './reports.ts';
 import { reachBoundary } from './rounds.ts';
 import { type Difference, type Loan, readyWorkers, type State, type Worker } from './state.ts';
 import { judgeReplica } from './verdicts.ts';
@@ -123,12 +124,12 @@ function describeAbsence(
   state: State,
   { name }: Worker,
   { absent = [], unreachableAt }: Stopped,
-): string {
+): UserMessage | string {
   const names = absent.flatMap((peer) => state.workers.get(peer)?.name ?? []).slice(0, 10);
   const others = names.length === 0 ? 'others' : `worker ${names.join(', ')}`;
   if (unreachableAt === undefined) return `Worker ${name} got no usable tensors from ${others}.`;
   const whose = names.length > 1 ? `, the address of ${names[0]}` : '';
-  return `Worker ${name} cannot connect to ${others} at ${unreachableAt}${whose}. Open that port, or start that worker with a --mesh-port that is open, or with the --mesh-address at which others reach it.`;
+  return msg`Worker ${name} cannot connect to ${others} at ${unreachableAt}${whose}. Open that port, or choose an open one: with ${option('meshPort')} for local workers, with 'worker --mesh-port' for others. If others reach it at another address, give that with 'worker --mesh-address'.`;
 }
 
 /** Writes off a loan whose replicas differ, and refuses the workers that are surely wrong. */
@@ -179,10 +180,7 @@ function takeBack(state: State, loan: Loan): void {
 function reportTrouble(state: State, { trouble, members }: Loan): void {
   // A member whose connection is lost is reported as that.
   if (trouble !== undefined && members.every(({ peer }) => state.workers.has(peer)))
-    state.effects.push({
-      do: 'record',
-      entry: { event: 'loan-recalled', reason: trouble, round: state.cursor.round },
-    });
+    state.effects.push(recordOf('loan-recalled', trouble, state.cursor.round));
 }
 
 /**
@@ -231,11 +229,8 @@ function pause(
     Math.max(leastPauseMs, nowMs - sinceMs) * 2 ** (state.fruitlessLoans - 2),
   );
   state.starUntil = { round: cursor.round + 1, ms: nowMs + pauseMs };
-  const reason = `${trouble} The coordinator averages the gradients for the next ${Math.round(pauseMs / 1000)} s.`;
-  state.effects.push({
-    do: 'record',
-    entry: { event: 'mesh-paused', reason, round: cursor.round },
-  });
+  const reason = msg`${trouble} The coordinator averages the gradients for the next ${Math.round(pauseMs / 1000)} s.`;
+  state.effects.push(recordOf('mesh-paused', reason, cursor.round));
 }
 
 export function isMeshPaused({ fruitlessLoans, choice }: State): boolean {

@@ -308,6 +308,11 @@ describe('a loan', () => {
       reasonOf(effects, 'loan-recalled')!,
       /^Worker a cannot connect to worker b at tcp:\/\/x:1\./,
     );
+    const parts = effects.flatMap((effect) => (effect.do === 'record' ? (effect.parts ?? []) : []));
+    assert.deepEqual(
+      parts.filter((part) => typeof part !== 'string'),
+      [{ option: 'meshPort' }],
+    );
   });
 
   test('counts the wait for a slow link for its worker alone', () => {

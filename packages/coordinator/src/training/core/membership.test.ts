@@ -48,6 +48,21 @@ test('of two lives of one name on one host the newer stays, in whatever order th
   assert.deepEqual(refusedOf({ startedMs: 2 }, {}), ['first']);
 });
 
+test('records the options in a remark and in a refusal as data', () => {
+  const state = create();
+  const recordedParts = (peer: string, facts: Parameters<typeof ready>[2]) => {
+    step(state, hello(peer), 0);
+    return step(state, ready(state, peer, facts), 0).flatMap((effect) =>
+      effect.do === 'record' ? (effect.parts ?? []).filter((part) => typeof part !== 'string') : [],
+    );
+  };
+  const parts = [{ options: { precision: 'half' } }];
+  assert.deepEqual(recordedParts('a', { remark: '--precision half', parts }), parts);
+  assert.deepEqual(recordedParts('b', { fingerprint: 'other' }), [
+    { option: 'allowMixedNumerics' },
+  ]);
+});
+
 test('passes on once what workers remark about the recipe', () => {
   const state = create();
   const remarks = ['a', 'b'].flatMap((peer) => {

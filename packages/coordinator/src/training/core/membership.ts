@@ -2,19 +2,21 @@
 import {
   deviceKindOf,
   type Fence,
+  fromReason,
   isErrorCode,
   maximumSentence,
-  type UserMessage,
   msg,
   option,
   type PeerId,
   toReason,
+  type UserMessage,
 } from '@lockstep/shared';
 import { unassign } from './audit.ts';
 import type { Event } from './events.ts';
 import { isOwed } from './pace.ts';
 import { needsMesh } from './plan.ts';
 import type { LeaveReason, RefusalCode } from './reports.ts';
+import { recordOf } from './reports.ts';
 import { isIdle, shardsOwed, type State, type Worker } from './state.ts';
 import { noteJoin } from './verdicts.ts';
 
@@ -156,10 +158,9 @@ export function admit(
     state.manifestKey = manifestKey;
     state.effects.push({ do: 'initialise', manifests });
     if (remark !== undefined)
-      state.effects.push({
-        do: 'record',
-        entry: { event: 'recipe-remark', reason: remark, round },
-      });
+      state.effects.push(
+        recordOf('recipe-remark', fromReason({ reason: remark, parts: event.parts }), round),
+      );
   }
   if (manifestKey !== state.manifestKey) {
     const reason =
@@ -167,7 +168,7 @@ export function admit(
     return refuse(state, peer, 'recipe-mismatch', reason);
   }
   if (fingerprint !== state.fingerprint && !state.plan.allowMixedNumerics) {
-    const reason = `Its results differ in their last bits from those of the run (backend ${backend}, ${device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same --backend and kind of device everywhere, or give the coordinator --allow-mixed-numerics and give up equal bits.`;
+    const reason = msg`Its results differ in their last bits from those of the run (backend ${backend}, ${device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same backend and kind of device everywhere, or give the coordinator ${option('allowMixedNumerics')} and give up equal bits.`;
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
@@ -208,8 +209,14 @@ export function admit(
 }
 
 /** Sends a worker away: its process ends. `why` may quote what the worker sent, at any length. */
-export function refuse(state: State, peer: PeerId, code: RefusalCode, why: string): void {
-  const reason = why.slice(0, maximumSentence);
+export function refuse(
+  state: State,
+  peer: PeerId,
+  code: RefusalCode,
+  why: UserMessage | string,
+): void {
+  const { reason: whole, ...parts } = toReason(why);
+  const reason = whole.slice(0, maximumSentence);
   state.effects.push({
     do: 'send',
     message: { type: 'refuse', ...fenceOf(state, peer), code, reason },
@@ -217,7 +224,11 @@ export function refuse(state: State, peer: PeerId, code: RefusalCode, why: strin
   const worker = state.workers.get(peer)?.name ?? peer;
   state.refusals += 1;
   if (state.refusals <= maximumRecordedRefusals)
-    state.effects.push({ do: 'record', entry: { event: 'worker-refused', worker, code, reason } });
+    state.effects.push({
+      do: 'record',
+      entry: { event: 'worker-refused', worker, code, reason },
+      ...parts,
+    });
   removeWorker(state, peer, 'expelled', reason);
 }
 

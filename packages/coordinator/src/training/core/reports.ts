@@ -2,7 +2,14 @@
  * Effects of the core that only report, and change nothing in the run: for the log, metrics and the
  * run's files.
  */
-import type { CarrierName, ErrorCode, Reason, Result } from '@lockstep/shared';
+import {
+  type CarrierName,
+  type ErrorCode,
+  type Reason,
+  type Result,
+  toReason,
+  type UserMessage,
+} from '@lockstep/shared';
 import type { Cursor } from './cursor.ts';
 
 export type Report =
@@ -118,20 +125,27 @@ export type RecordEntry =
       readonly worker: string;
       readonly quarantined: boolean;
     } & Remark)
-  | ({
-      readonly event:
-        | 'recipe-remark'
-        | 'loan-recalled'
-        | 'loan-unchecked'
-        | 'mesh-paused'
-        | 'replica-fault'
-        | 'round-repeated'
-        | 'round-skipped'
-        | 'training'
-        | 'waiting';
-    } & Remark)
+  | ({ readonly event: RemarkEvent } & Remark)
   | ({ readonly event: 'topology'; readonly way: 'star' | 'replicas' } & Remark)
   | ({ readonly event: 'loan-lost'; readonly steps: number } & Remark)
   | { readonly event: 'rate-lowered'; readonly reason: string; readonly step: number };
 
 type Remark = { readonly reason: string; readonly round: number };
+
+/** The events that have only a reason and a round. */
+type RemarkEvent =
+  | 'recipe-remark'
+  | 'loan-recalled'
+  | 'loan-unchecked'
+  | 'mesh-paused'
+  | 'replica-fault'
+  | 'round-repeated'
+  | 'round-skipped'
+  | 'training'
+  | 'waiting';
+
+/** Returns the effect that records an event, with the options in its reason as data. */
+export function recordOf(event: RemarkEvent, why: UserMessage | string, round: number): Report {
+  const { reason, ...parts } = toReason(why);
+  return { do: 'record', entry: { event, reason, round }, ...parts };
+}

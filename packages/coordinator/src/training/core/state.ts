@@ -1,5 +1,14 @@
 /** The whole state of the coordinator's core. */
-import type { Contact, Failure, Hello, PeerId, RoundReport, Stop } from '@lockstep/shared';
+import type {
+  Contact,
+  Failure,
+  Hello,
+  PeerId,
+  Reason,
+  RoundReport,
+  Stop,
+  UserMessage,
+} from '@lockstep/shared';
 import type { Cursor, EvaluationBatch } from './cursor.ts';
 import type { Effect, Payload, TaskKind } from './events.ts';
 import type { Plan } from './plan.ts';
@@ -36,10 +45,9 @@ export interface Audit {
   readonly answers: Map<string, string[]>;
 }
 
-export interface Choice {
+/** Its `reason` names the way too, in sentences for people. */
+export interface Choice extends Reason {
   readonly way: 'star' | 'replicas';
-  /** The way and its reason, in sentences for people. */
-  readonly reason: string;
 }
 
 /** How long workers took for a shard in their last answers, in ms, by kind of work. */
@@ -120,7 +128,7 @@ export interface Loan {
   measuredStep?: number;
   measuredMs: number;
   /** A description of a failure between the members, for people. */
-  trouble?: string;
+  trouble?: UserMessage | string;
   /** The arrays of a replica, and the worker that has returned them. */
   returned?: { readonly payload: Payload; readonly worker: Worker; readonly replica: Replica };
 }

@@ -2,7 +2,14 @@
  * Backends on tfjs-node. A compiled phase is one graph with its loss and gradients, run by one call
  * instead of some two hundred.
  */
-import { newestArithmetic, type Precision, type Tf, xlaArithmetic } from '@lockstep/shared';
+import {
+  msg,
+  newestArithmetic,
+  option,
+  type Precision,
+  type Tf,
+  xlaArithmetic,
+} from '@lockstep/shared';
 import { bindingOf, outsidePool, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
 import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backend.ts';
@@ -52,7 +59,7 @@ export function tfjsNodeBackend(
       readInto: isOnCpu && !xla ? (flat, tensors) => readInto(tf, flat, tensors) : undefined,
       ...(mode === '' ? {} : { mode }),
       ...(isEmulated && {
-        warning: `${device} has no tensor cores for bfloat16, so --precision bf16 is slow on it. Use --precision half.`,
+        warning: msg`${device} has no tensor cores for bfloat16, so ${option({ precision })} is slow on it. Use ${option({ precision: 'half' })}.`,
       }),
       compile: (eager) => compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator }),
       compileEvaluation: isOnCpu ? (eager) => compileUnoptimized(tf, eager) : undefined,
