@@ -8,13 +8,13 @@ import { extname, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 
-const places = [
+const candidates = [
   process.env['LOCKSTEP_CHROMIUM'],
   '/usr/bin/chromium',
   '/usr/bin/chromium-browser',
   '/usr/bin/google-chrome',
 ];
-const executablePath = places.find((place) => place !== undefined && existsSync(place));
+const executablePath = candidates.find((path) => path !== undefined && existsSync(path));
 
 /**
  * Why tests with a browser are skipped; false where there is a Chromium, or where one is demanded.

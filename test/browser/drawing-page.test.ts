@@ -32,7 +32,7 @@ const training = '--steps 4 --batch-size 16 --grid-every 0'.split(' ');
 const fixture = (name: string): string => join(root, 'test/fixtures', name);
 /** Norm of a label's vector in `conditional-gan`, which makes it as long as its noise. */
 const labelLength = 10;
-const patience = { timeout: 60_000 };
+const timeLimit = { timeout: 60_000 };
 
 interface Exported {
   readonly runDirectory: string;
@@ -56,10 +56,10 @@ async function trainAndExport(t: TestContext, args: readonly string[]): Promise<
 }
 
 const state = (page: Page, text: string): Promise<void> =>
-  page.locator('#state', { hasText: text }).waitFor(patience);
+  page.locator('#state', { hasText: text }).waitFor(timeLimit);
 const pixels = (page: Page): Promise<number[]> =>
   page.evaluate<number[]>(`(() => {
-    const shown = document.getElementById('picture');
+    const shown = document.getElementById('image');
     // Read from a copy: of a canvas that is read often, Chromium warns.
     const copy = new OffscreenCanvas(shown.width, shown.height).getContext('2d', { willReadFrequently: true });
     copy.drawImage(shown, 0, 0);
@@ -139,7 +139,7 @@ describe(
           await page.locator('#new').click();
           await state(page, 'Image 1.');
           const expected = bytesOf(await sampled(t, exported, 1, 784), -1, 1);
-          assert.ok(new Set(expected).size > 50, 'a picture of many levels');
+          assert.ok(new Set(expected).size > 50, 'an image of many levels');
           assertSame(await pixels(page), expected, what);
           assert.deepEqual(errors, []);
         },
@@ -180,10 +180,10 @@ describe(
         await page.locator(`#${style}`).fill('1');
         shown.push(await pixels(page));
       }
-      assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other picture');
-      assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the picture');
+      assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other image');
+      assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the image');
       await page.locator('#play').click();
-      await page.locator('#play[aria-pressed=true]').waitFor(patience);
+      await page.locator('#play[aria-pressed=true]').waitFor(timeLimit);
       while ((await page.locator('#fine').inputValue()) === '1');
       await page.locator('#play').click();
       assert.deepEqual(await violations(page), []);
@@ -287,7 +287,7 @@ describe(
       await writeImages(data);
       const exported = await trainAndExport(t, [
         '--recipe',
-        fixture('any-pictures.mjs'),
+        fixture('any-images.mjs'),
         '--data',
         data,
         '--picture-size',
@@ -298,7 +298,7 @@ describe(
       await page.locator('#class').selectOption('dog');
       await state(page, 'Image 0 of class dog.');
       const expected = bytesOf(await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']), 0, 3);
-      assert.ok(new Set(expected).size > 10, 'a picture of many levels');
+      assert.ok(new Set(expected).size > 10, 'an image of many levels');
       assertSame(await pixels(page), expected, 'dog');
       assert.deepEqual(errors, []);
     });
@@ -395,7 +395,7 @@ describe(
     test('of a classifier on a ResNet gives the probabilities of coordinator predict', async (t) => {
       const folder = await temporaryDirectory(t);
       cacheIn(t, folder);
-      const picture = (index: number): Buffer => {
+      const imageFile = (index: number): Buffer => {
         const image = new PNG({ width: 24 + index, height: 20 });
         image.data.forEach(
           (_, at) =>
@@ -408,8 +408,8 @@ describe(
         (_, index) => `photos/${index % 2 === 0 ? 'red' : 'green'}/${index}.png`,
       );
       await writeFiles(folder, {
-        ...Object.fromEntries(names.map((name, index) => [name, picture(index)])),
-        'new.png': picture(21),
+        ...Object.fromEntries(names.map((name, index) => [name, imageFile(index)])),
+        'new.png': imageFile(21),
       });
       const sources = [
         '--data',

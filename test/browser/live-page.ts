@@ -13,14 +13,14 @@ export const length = [
   '4',
 ];
 /** Longest wait for something to appear in the browser. */
-export const patience = { timeout: 60_000 };
+export const timeLimit = { timeout: 60_000 };
 
 export const stepOf = async (page: Page): Promise<number> =>
   Number(
     (await page.locator('#figures dd').first().textContent())!.split(' ')[0]!.replaceAll(',', ''),
   );
 export const shows = (page: Page, text: string): Promise<void> =>
-  page.locator('#state', { hasText: text }).waitFor(patience);
+  page.locator('#state', { hasText: text }).waitFor(timeLimit);
 // Programs for the browser are text: its names are not known to these types.
 export const isDrawn = (page: Page): Promise<boolean> =>
   page.evaluate<boolean>(`(() => {
@@ -34,14 +34,14 @@ export const isDrawn = (page: Page): Promise<boolean> =>
     return false;
   })()`);
 export const hasImage = (page: Page): Promise<boolean> =>
-  page.evaluate<boolean>(`document.querySelector('#pictures img')?.naturalWidth > 0`);
+  page.evaluate<boolean>(`document.querySelector('#images img')?.naturalWidth > 0`);
 
 export async function until(
   page: Page,
   what: string,
   isTrue: () => Promise<boolean>,
 ): Promise<void> {
-  const deadline = performance.now() + patience.timeout;
+  const deadline = performance.now() + timeLimit.timeout;
   while (!(await isTrue())) {
     assert.ok(
       performance.now() < deadline,

@@ -19,7 +19,7 @@ const allMedia = media.map((medium) => ({
   ...mediaOutputs.find(({ kind }) => kind === medium.kind)!,
 }));
 
-const patience = { timeout: 180_000 };
+const timeLimit = { timeout: 180_000 };
 
 /**
  * Resolves once the browser has played some of the sound, or has decoded the animation, which has
@@ -27,7 +27,7 @@ const patience = { timeout: 180_000 };
  */
 async function plays(page: Page, selector: string, ending: 'wav' | 'gif'): Promise<void> {
   const element = page.locator(selector);
-  await element.waitFor(patience);
+  await element.waitFor(timeLimit);
   const script = `document.querySelector('${selector}')`;
   if (ending === 'wav') {
     // A click lets a page begin a sound.
@@ -69,10 +69,10 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
       );
       await plays(
         live.page,
-        previewEnding === 'wav' ? '#pictures audio' : '#pictures img',
+        previewEnding === 'wav' ? '#images audio' : '#images img',
         previewEnding,
       );
-      assert.equal(await live.page.locator('#pictures-title').textContent(), 'Samples');
+      assert.equal(await live.page.locator('#images-title').textContent(), 'Samples');
       assert.deepEqual([await violations(live.page), live.errors], [[], []]);
 
       const directory = join(run.directory, 'export');
@@ -87,14 +87,14 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
       const { page, errors } = await openPage(t, browser, await serve(t, directory));
       await page
         .locator('#state', { hasText: `The ${nouns.sample} with the seed 0` })
-        .waitFor(patience);
+        .waitFor(timeLimit);
       await plays(
         page,
         previewEnding === 'wav' ? '#media-sound' : '#media-animation',
         previewEnding,
       );
       const [download] = await Promise.all([
-        page.waitForEvent('download', patience),
+        page.waitForEvent('download', timeLimit),
         page.locator('#media-file').click(),
       ]);
       await download.saveAs(join(directory, 'saved', download.suggestedFilename()));

@@ -14,7 +14,7 @@ import {
 } from '../e2e/harness.ts';
 import { spawnOne, spawnTwo } from '../e2e/scenarios.ts';
 import { noChromium, openPage, startBrowser } from './browser.ts';
-import { hasImage, isDrawn, length, patience, shows, stepOf, until } from './live-page.ts';
+import { hasImage, isDrawn, length, timeLimit, shows, stepOf, until } from './live-page.ts';
 
 /** Workers rest between shards, which leaves the cores to the browser. */
 const slowly = { [pauseVariable]: '30' };
@@ -25,7 +25,7 @@ test(
   async (t) => {
     const browser = await startBrowser();
     afterwards(t, () => browser.close());
-    const directory = await temporaryDirectory(t).then((place) => `${place}/run`);
+    const directory = await temporaryDirectory(t).then((scratch) => `${scratch}/run`);
     const run = await startRun(t, {
       args: [...length, ...spawnTwo, ...endless],
       directory,
@@ -35,11 +35,11 @@ test(
     await eventually(run, 'its link', () => run.output().includes(`Live page at ${url}/\n`));
     const { page, errors } = await openPage(t, browser, url);
     await shows(page, 'Training');
-    await page.locator('.chart canvas').first().waitFor(patience);
+    await page.locator('.chart canvas').first().waitFor(timeLimit);
     await until(page, 'a curve', () => isDrawn(page));
     const before = await stepOf(page);
     await until(page, 'later steps', async () => (await stepOf(page)) > before + 10);
-    await until(page, 'pictures', () => hasImage(page));
+    await until(page, 'images', () => hasImage(page));
     for (const [id, pattern] of [
       ['phases', /discriminator.* ms/],
       ['workers', /local-0.* ms.* %.*/],

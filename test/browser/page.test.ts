@@ -25,7 +25,7 @@ import { startProxy } from '../e2e/proxy.ts';
 import { spawnOne } from '../e2e/scenarios.ts';
 import { longOnly } from '../form.ts';
 import { focused, isSideways, noChromium, openPage, startBrowser, violations } from './browser.ts';
-import { hasImage, isDrawn, length, patience, shows, until } from './live-page.ts';
+import { hasImage, isDrawn, length, timeLimit, shows, until } from './live-page.ts';
 
 const stepShown = (address: string | null): number => Number(/step-(\d+)/.exec(address!)![1]);
 
@@ -49,7 +49,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     const { page, errors } = await openPage(t, browser, link);
     assert.equal(page.url(), `${url}/`);
     await shows(page, 'Training');
-    await until(page, 'pictures', () => hasImage(page));
+    await until(page, 'images', () => hasImage(page));
     await page.reload();
     await shows(page, 'Training');
     assert.deepEqual(errors, []);
@@ -71,26 +71,26 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     assert.match((await page.locator('#state').textContent())!, /--learning-rate/);
     await within(run, 'its end', run.exited);
     // What a page shows of a run that has ended stays, whether anybody answers or not.
-    await page.waitForRequest('**/events', patience);
+    await page.waitForRequest('**/events', timeLimit);
     assert.match((await page.locator('#state').textContent())!, /^Failed: /);
   });
 
-  test('has the last pictures when the coordinator is gone, even if nobody looked at it meanwhile', async (t) => {
+  test('has the last images when the coordinator is gone, even if nobody looked at it meanwhile', async (t) => {
     const run = await startRun(t, {
       args: [...length, ...spawnOne, '--steps', '60'],
       environment: { [pauseVariable]: '20' },
     });
     const { page } = await openPage(t, browser, await run.metricsUrl());
-    await until(page, 'pictures', () => hasImage(page));
+    await until(page, 'images', () => hasImage(page));
     // As a browser does with a tab in the background.
     await page.evaluate(
       'void (globalThis.requestAnimationFrame = (draw) => (globalThis.drawLater = draw))',
     );
     await run.completed();
-    assert.notEqual(await page.getAttribute('#pictures img', 'src').then(stepShown), 60);
+    assert.notEqual(await page.getAttribute('#images img', 'src').then(stepShown), 60);
     await page.evaluate('drawLater()');
-    assert.equal(await page.getAttribute('#pictures img', 'src').then(stepShown), 60);
-    await until(page, 'the last pictures', () => hasImage(page));
+    assert.equal(await page.getAttribute('#images img', 'src').then(stepShown), 60);
+    await until(page, 'the last images', () => hasImage(page));
     await shows(page, 'Finished: All 60 steps are done.');
   });
 
@@ -112,8 +112,8 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
           ['--connect', to, '--name', name, '--backend', 'wasm', '--recipe', tinyRecipe],
           environment,
         );
-      const usual = ['a', 'b', 'c'];
-      for (const name of usual) join(name, endpoint);
+      const defaultNames = ['a', 'b', 'c'];
+      for (const name of defaultNames) join(name, endpoint);
       join('computes-long', endpoint, { [pauseVariable]: '1000' });
       join('far-away', slow.endpoint);
       const { page } = await openPage(t, browser, await run.metricsUrl());
@@ -128,7 +128,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
         ['far-away', /^In quarantine\. \d+ ms late: its messages take longer$/],
       ] as const)
         await until(page, name, async () => logged.test((await note(name)) ?? ''));
-      assert.deepEqual(await Promise.all(usual.map(note)), ['', '', '']);
+      assert.deepEqual(await Promise.all(defaultNames.map(note)), ['', '', '']);
       assert.match(
         (await page.locator('#events').textContent())!,
         /Worker computes-long is in quarantine: /,
@@ -178,7 +178,7 @@ async function oneRun(t: TestContext, browser: Browser, url: string): Promise<vo
 /** Goes from the newest images to earlier ones and back, by keyboard alone. */
 async function scrubs(page: Page): Promise<void> {
   const shown = async (): Promise<string> =>
-    (await page.locator('#pictures img').getAttribute('src'))!.split('?')[0]!;
+    (await page.locator('#images img').getAttribute('src'))!.split('?')[0]!;
   assert.equal(await shown(), 'grids/0/step-000040.png');
   for (let presses = 0; (await focused(page)) !== 'step'; presses += 1) {
     assert.ok(presses < 20, 'the scrubber can be reached with the Tab key');
@@ -201,7 +201,7 @@ async function severalRuns(t: TestContext, browser: Browser, url: string): Promi
   await shows(page, '2 of 2 runs have ended.');
   await until(page, 'a curve', () => isDrawn(page));
   assert.equal(await page.locator('#runs tr').count(), 2);
-  assert.equal(await page.locator('#pictures figure').count(), 2);
+  assert.equal(await page.locator('#images figure').count(), 2);
   assert.equal(
     await page.locator('.chart-group').first().locator('.chart:visible .swatch').count(),
     4,

@@ -18,7 +18,7 @@ const recipe = [
   '--data',
   join(root, 'test/fixtures/tiny-text-data.mjs'),
 ];
-const patience = { timeout: 60_000 };
+const timeLimit = { timeout: 60_000 };
 
 describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 300_000 }, () => {
   let browser: Browser;
@@ -44,10 +44,10 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
       eventually(
         watching,
         'the text',
-        async () => (await page.locator('#pictures pre').textContent(patience)) === text,
+        async () => (await page.locator('#images pre').textContent(timeLimit)) === text,
       );
     await shows(texts[1]!);
-    assert.equal(await page.locator('#pictures-title').textContent(), 'Texts');
+    assert.equal(await page.locator('#images-title').textContent(), 'Texts');
     await page.locator('#step').focus();
     await page.keyboard.press('Home');
     await shows(texts[0]!);
@@ -76,7 +76,7 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
 
     const { page, errors } = await openPage(t, browser, await serve(t, directory));
     const says = (text: string): Promise<void> =>
-      page.locator('#state', { hasText: text }).waitFor(patience);
+      page.locator('#state', { hasText: text }).waitFor(timeLimit);
     await says('Say how the text begins');
     for (const [field, value] of [
       ['prompt', 'Row, ü'],

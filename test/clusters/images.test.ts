@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { checkGiven, parseCommandLine } from '@lockstep/shared';
+import { checkOptionValues, parseCommandLine } from '@lockstep/shared';
 import { parse } from 'yaml';
 import { parseCommandLine as parseCoordinator } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
@@ -76,7 +76,7 @@ test('services can write to their volumes alone, and are started with options th
     else if (program !== undefined) {
       assert.equal(program, 'worker');
       const usage = { name: 'worker', purpose: '', examples: [] };
-      checkGiven(workerTable, await parseCommandLine(args, workerTable, usage));
+      checkOptionValues(workerTable, await parseCommandLine(args, workerTable, usage));
     }
   }
 });

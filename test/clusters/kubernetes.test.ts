@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
-import { checkGiven, errorTable, parseCommandLine } from '@lockstep/shared';
+import { checkOptionValues, errorTable, parseCommandLine } from '@lockstep/shared';
 import { Ajv } from 'ajv';
 import { Job } from 'kubernetes-models/batch/v1/Job';
 import { parseAllDocuments } from 'yaml';
@@ -140,7 +140,7 @@ test('every program is started with options that it has', async () => {
     else {
       assert.deepEqual(command, ['worker']);
       const usage = { name: 'worker', purpose: '', examples: [] };
-      checkGiven(workerTable, await parseCommandLine(filled, workerTable, usage));
+      checkOptionValues(workerTable, await parseCommandLine(filled, workerTable, usage));
     }
   }
   assert.deepEqual(

@@ -90,7 +90,7 @@ function png(pixels: Uint8Array, id: number): Buffer {
 }
 
 const imageName = (id: number): string => `class-${labels[id]}/${id}.png`;
-const pictures = (folder: string): Files =>
+const imageFiles = (folder: string): Files =>
   Object.fromEntries(
     Array.from({ length: count }, (_, id) => [`${folder}/${imageName(id)}`, png(images, id)]),
   );
@@ -245,10 +245,10 @@ const implementations: readonly Implementation[] = [
     ],
   },
   {
-    name: 'folders of pictures',
+    name: 'folders of images',
     hasFileForEach: true,
     path: '.',
-    files: { ...pictures('train'), ...pictures('test') },
+    files: { ...imageFiles('train'), ...imageFiles('test') },
     hasTest: true,
     altered: [`train/${imageName(count - 1)}`, png(changedImages, count - 1)],
     damaged: [
@@ -258,13 +258,13 @@ const implementations: readonly Implementation[] = [
     ],
   },
   {
-    name: 'folders of pictures without splits',
+    name: 'folders of images without splits',
     hasFileForEach: true,
     path: 'train',
-    files: pictures('train'),
+    files: imageFiles('train'),
     hasTest: false,
     altered: [`train/${imageName(count - 1)}`, png(changedImages, count - 1)],
-    damaged: [`train/${imageName(0)}`, 'no picture', /class-0\/0\.png \(it is not PNG, JPEG/],
+    damaged: [`train/${imageName(0)}`, 'no image', /class-0\/0\.png \(it is not PNG, JPEG/],
   },
   {
     name: 'a module',

@@ -74,7 +74,7 @@ export const series: OutputKind<typeof sampleFlags> = {
     const scores = [{ name: 'Amplitude', value, unit: '', method: '1 is best.', source: '' }];
     return {
       results: { ...(await describeModel(model)), seed, scores },
-      page: { title: `Evaluation of ${model.runId}`, facts: [], scores, pictures: [] },
+      page: { title: `Evaluation of ${model.runId}`, facts: [], scores, images: [] },
       summary: [`Amplitude: ${value}`],
     };
   },

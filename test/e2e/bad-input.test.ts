@@ -31,7 +31,7 @@ interface Refusal {
 /**
  * A command that must be refused, or a function that prepares one in `place`, an empty directory.
  */
-type Case = Refusal | ((t: TestContext, place: string) => Promise<Refusal>);
+type Case = Refusal | ((t: TestContext, scratch: string) => Promise<Refusal>);
 
 const worker = (args: string, says: RegExp): Refusal => ({
   program: 'worker',
@@ -102,7 +102,7 @@ const cases: Readonly<
       ...coordinator('sample', /holds no run: give the directory of one with --run-dir/),
       bare: true,
     },
-    'evaluate: too few pictures': {
+    'evaluate: too few images': {
       ...coordinator('evaluate --count 3', /--count takes a whole number from 64/),
       bare: true,
     },
@@ -176,11 +176,11 @@ const cases: Readonly<
       args: ['--data', path],
       says: /data\.npy cannot be used: it does not begin as a \.npy file does/,
     })),
-    'a file that only ends like a picture': withFile('data/cats/a.jpg', '', (path) => ({
+    'a file that only ends like an image': withFile('data/cats/a.jpg', '', (path) => ({
       args: ['--data', join(path, '../..')],
       says: /cats\/a\.jpg cannot be used: it is empty\. Replace the image/,
     })),
-    'one unreadable picture': truncatedImage,
+    'one unreadable image': truncatedImage,
     'labels that are out of range': data(
       { labels: Buffer.concat([idx([2]).subarray(0, 8), Buffer.of(3, 10)]) },
       /field 'label': sample 1 has the value 10, and the recipe 'tiny-classifier' has 10 classes, 0 to 9/,
@@ -266,8 +266,8 @@ const cases: Readonly<
       '--init-from /nowhere',
       /--init-from: \/nowhere cannot be used: there is no such file or directory\./,
     ),
-    'a run without a checkpoint': withFile('old/checkpoints/notes.txt', '', (_, place) => ({
-      args: ['--init-from', join(place, 'old')],
+    'a run without a checkpoint': withFile('old/checkpoints/notes.txt', '', (_, scratch) => ({
+      args: ['--init-from', join(scratch, 'old')],
       says: /old cannot be used: it has no checkpoint yet: let it train until it has one\./,
     })),
     'a model for nobody knows which network': withFile('model.json', '{}', (path) => ({
@@ -278,14 +278,14 @@ const cases: Readonly<
       args: ['--init-from', `generator=${path}`],
       says: /model\.json cannot be used: it is no TF\.js layers model: weightsManifest: /,
     })),
-    'weights that end early': withFile('w.bin', '1234', async (_, place) => {
+    'weights that end early': withFile('w.bin', '1234', async (_, scratch) => {
       const weights = [{ name: 'a/kernel', shape: [2], dtype: 'float32' }];
       await writeFile(
-        join(place, 'model.json'),
+        join(scratch, 'model.json'),
         JSON.stringify({ weightsManifest: [{ paths: ['w.bin'], weights }] }),
       );
       return {
-        args: ['--init-from', `generator=${place}`],
+        args: ['--init-from', `generator=${scratch}`],
         says: /model\.json cannot be used: its files \(w\.bin\) have 4 bytes, and end before weight 'a\/kernel' does: save it again\./,
       };
     }),
@@ -325,9 +325,9 @@ const cases: Readonly<
     })),
   },
   'resume-invalid': {
-    'a total that the run has passed': async (_, place) => {
+    'a total that the run has passed': async (_, scratch) => {
       const stored = join(root, 'test/fixtures/stored-runs');
-      await cp(join(stored, 'format-1'), join(place, 'run'), { recursive: true });
+      await cp(join(stored, 'format-1'), join(scratch, 'run'), { recursive: true });
       return {
         args: [
           '--resume',
@@ -376,9 +376,9 @@ const cases: Readonly<
     'a damaged checkpoint': withFile(
       'run/checkpoints/step-000005/checkpoint.json',
       '{}',
-      async (_, place) => {
+      async (_, scratch) => {
         await writeFile(
-          join(place, 'run', 'config.json'),
+          join(scratch, 'run', 'config.json'),
           JSON.stringify({ recipe: tinyRecipe, steps: 9, about: { runId: 'x' } }),
         );
         return {
@@ -391,10 +391,10 @@ const cases: Readonly<
     'checkpoints that somebody has removed': withFile(
       'run/events.jsonl',
       '{"event":"checkpoint"}\n',
-      async (_, place) => {
-        await mkdir(join(place, 'run', 'checkpoints'));
+      async (_, scratch) => {
+        await mkdir(join(scratch, 'run', 'checkpoints'));
         await writeFile(
-          join(place, 'run', 'config.json'),
+          join(scratch, 'run', 'config.json'),
           JSON.stringify({ recipe: tinyRecipe, steps: 9, about: { runId: 'x' } }),
         );
         return {
@@ -412,44 +412,44 @@ const cases: Readonly<
     })),
   },
   'backend-unavailable': {
-    'worker: cuda without its addon': async (_, place) => ({
+    'worker: cuda without its addon': async (_, scratch) => ({
       program: 'worker',
       args: ['--backend', 'cuda', '--reconnect-timeout', '1'],
-      environment: { PATH: await fakeNvidiaSmi(place), LOCKSTEP_NATIVE_DIR: place },
+      environment: { PATH: await fakeNvidiaSmi(scratch), LOCKSTEP_NATIVE_DIR: scratch },
       says: /Backend cuda: @tensorflow\/tfjs-node-gpu .*or choose --backend wasm\./,
     }),
-    'worker: tensorflow without its addon': async (_, place) => ({
+    'worker: tensorflow without its addon': async (_, scratch) => ({
       program: 'worker',
       args: ['--backend', 'tensorflow', '--reconnect-timeout', '1'],
-      environment: { LOCKSTEP_NATIVE_DIR: place },
+      environment: { LOCKSTEP_NATIVE_DIR: scratch },
       says: /Backend tensorflow: @tensorflow\/tfjs-node .*or choose --backend wasm\./,
     }),
   },
   'gpu-unavailable': {
-    'worker: a GPU on a machine without GPUs': async (_, place) => ({
+    'worker: a GPU on a machine without GPUs': async (_, scratch) => ({
       ...worker(
         '--gpu 0',
         /No NVIDIA GPU can be used: nvidia-smi is not on the PATH\. .*--backend wasm/,
       ),
-      environment: { PATH: place },
+      environment: { PATH: scratch },
     }),
-    'worker: a GPU that does not exist': async (_, place) => ({
+    'worker: a GPU that does not exist': async (_, scratch) => ({
       ...worker(
         '--gpu 1',
         /--gpu: there is no visible GPU '1'\. Visible: 0 \(Fake GPU, GPU-0abc\)/,
       ),
-      environment: { PATH: await fakeNvidiaSmi(place) },
+      environment: { PATH: await fakeNvidiaSmi(scratch) },
     }),
-    'more spawned workers than GPUs': async (_, place) => ({
+    'more spawned workers than GPUs': async (_, scratch) => ({
       ...coordinator(
         '--workers 2 --spawn --backend cuda',
         /--workers 2 asks for more local workers than there are visible GPUs: 0 \(Fake GPU/,
       ),
-      environment: { PATH: await fakeNvidiaSmi(place) },
+      environment: { PATH: await fakeNvidiaSmi(scratch) },
     }),
-    'spawned CUDA workers without a GPU': async (_, place) => ({
+    'spawned CUDA workers without a GPU': async (_, scratch) => ({
       ...coordinator('--spawn --backend cuda', /No NVIDIA GPU can be used/),
-      environment: { PATH: place },
+      environment: { PATH: scratch },
     }),
   },
 };
@@ -461,21 +461,21 @@ for (const [code, byName] of Object.entries(cases) as [
   describe(`${code} (exit code ${errorTable[code].exitCode})`, { concurrency: 2 }, () => {
     for (const [name, each] of Object.entries(byName)) {
       test(name, async (t) => {
-        const place = await temporaryDirectory(t);
+        const scratch = await temporaryDirectory(t);
         const {
           program = 'coordinator',
           args,
           says,
           environment,
           bare,
-        } = typeof each === 'function' ? await each(t, place) : each;
-        const before = await listing(place);
-        const own = program === 'worker' || bare === true ? [] : defaults(args, place);
-        const runDirectory = program === 'worker' ? [] : ['--run-dir', join(place, 'run')];
+        } = typeof each === 'function' ? await each(t, scratch) : each;
+        const before = await listing(scratch);
+        const own = program === 'worker' || bare === true ? [] : defaults(args, scratch);
+        const runDirectory = program === 'worker' ? [] : ['--run-dir', join(scratch, 'run')];
         // A command is the first word.
         const command = args[0]?.startsWith('-') === false ? 1 : 0;
         const line = [...args.slice(0, command), ...own, ...runDirectory, ...args.slice(command)];
-        const started = start(t, program, line, { TMPDIR: place, ...environment });
+        const started = start(t, program, line, { TMPDIR: scratch, ...environment });
         let complaint = '';
         started.child.stderr!.on('data', (text: string) => (complaint += text));
         const found = await within(started, 'a refusal', started.exited);
@@ -492,7 +492,7 @@ for (const [code, byName] of Object.entries(cases) as [
           'one sentence, and nothing else',
         );
         assert.match(complaint, says);
-        assert.deepEqual(await listing(place), before, 'nothing was made');
+        assert.deepEqual(await listing(scratch), before, 'nothing was made');
       });
     }
   });
@@ -519,10 +519,10 @@ describe('asked for help', { concurrency: 2 }, () => {
  * Adds the tiny recipe and addresses of its own to a program's flags, unless the case has others,
  * so that tests do not collide.
  */
-function defaults(args: readonly string[], place: string): string[] {
+function defaults(args: readonly string[], scratch: string): string[] {
   const flags = {
     '--recipe': tinyRecipe,
-    '--bind': `ipc://${place}/lockstep.sock`,
+    '--bind': `ipc://${scratch}/lockstep.sock`,
     '--metrics-port': '0',
   };
   return Object.entries(flags).flatMap(([flag, value]) =>
@@ -530,8 +530,8 @@ function defaults(args: readonly string[], place: string): string[] {
   );
 }
 
-async function listing(place: string): Promise<string[]> {
-  return (await readdir(place, { recursive: true })).toSorted();
+async function listing(scratch: string): Promise<string[]> {
+  return (await readdir(scratch, { recursive: true })).toSorted();
 }
 
 /** Content of a config.json, as a run left it that began with other recipe or data hashes. */
@@ -550,13 +550,13 @@ function configOf({
 function withFile(
   name: string,
   content: string,
-  then: (path: string, place: string) => Refusal | Promise<Refusal>,
+  then: (path: string, scratch: string) => Refusal | Promise<Refusal>,
 ): Case {
-  return async (_, place) => {
-    const path = join(place, name);
+  return async (_, scratch) => {
+    const path = join(scratch, name);
     await mkdir(join(path, '..'), { recursive: true });
     await writeFile(path, content);
-    return then(path, place);
+    return then(path, scratch);
   };
 }
 
@@ -578,8 +578,8 @@ function data(
   recipe: readonly string[] = [],
 ): Case {
   const { images, labels } = { images: idx([2, 28, 28]), labels: idx([2]), ...replaced };
-  return async (_, place) => {
-    const directory = join(place, 'data');
+  return async (_, scratch) => {
+    const directory = join(scratch, 'data');
     await mkdir(directory);
     await writeFile(join(directory, 'train-images-idx3-ubyte'), images);
     await writeFile(join(directory, 'train-labels-idx1-ubyte'), labels);
@@ -591,16 +591,16 @@ function data(
  * A case with a folder of two images; the second is cut short after its header, so that only
  * decoding it finds that.
  */
-async function truncatedImage(_: TestContext, place: string): Promise<Refusal> {
-  const folder = join(place, 'pictures', 'cats');
+async function truncatedImage(_: TestContext, scratch: string): Promise<Refusal> {
+  const folder = join(scratch, 'pictures', 'cats');
   await mkdir(folder, { recursive: true });
   const whole = await readFile(join(root, 'test/fixtures/data/colour.jpg'));
   await writeFile(join(folder, 'a.jpg'), whole);
   await writeFile(join(folder, 'b.jpg'), whole.subarray(0, -20));
   const recipe = (await readFile(tinyRecipe, 'utf8')).replaceAll('784', '72');
-  await writeFile(join(place, 'recipe.mjs'), recipe);
+  await writeFile(join(scratch, 'recipe.mjs'), recipe);
   return {
-    args: ['--recipe', join(place, 'recipe.mjs'), '--data', join(folder, '..')],
+    args: ['--recipe', join(scratch, 'recipe.mjs'), '--data', join(folder, '..')],
     says: /cats\/b\.jpg cannot be used: Premature end of JPEG file\. Replace the image, or give --exclude cats\/b\.jpg/,
   };
 }
@@ -614,8 +614,8 @@ async function takenPort(t: TestContext): Promise<number> {
 }
 
 /** Makes a PATH on which a fake nvidia-smi lists one GPU. */
-async function fakeNvidiaSmi(place: string): Promise<string> {
-  const directory = join(place, 'bin');
+async function fakeNvidiaSmi(scratch: string): Promise<string> {
+  const directory = join(scratch, 'bin');
   await mkdir(directory);
   await writeFile(
     join(directory, 'nvidia-smi'),

@@ -11,15 +11,15 @@ import { root, start, temporaryDirectory, tinyRecipe } from './harness.ts';
 const alone = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
 test('the newest run that has a checkpoint is taken and named; a mistyped one begins with a warning that names those near it', async (t) => {
-  const place = await temporaryDirectory(t);
-  await cp(join(root, 'test/fixtures/stored-runs/format-2'), join(place, 'runs/digits'), {
+  const scratch = await temporaryDirectory(t);
+  await cp(join(root, 'test/fixtures/stored-runs/format-2'), join(scratch, 'runs/digits'), {
     recursive: true,
   });
-  await utimes(join(place, 'runs/digits/config.json'), 1000, 1000);
-  await mkdir(join(place, 'runs/untrained'));
-  await writeFile(join(place, 'runs/untrained/config.json'), '{}');
+  await utimes(join(scratch, 'runs/digits/config.json'), 1000, 1000);
+  await mkdir(join(scratch, 'runs/untrained'));
+  await writeFile(join(scratch, 'runs/untrained/config.json'), '{}');
   const ended = async (...args: string[]): Promise<[number | null, string]> => {
-    const program = start(t, 'coordinator', args, {}, place);
+    const program = start(t, 'coordinator', args, {}, scratch);
     const { code } = await program.exited;
     return [code, program.output()];
   };

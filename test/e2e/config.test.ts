@@ -99,7 +99,7 @@ describe('--config', { concurrency: 2 }, () => {
 });
 
 test('five coordinators that start at once have five run directories', async (t: TestContext) => {
-  const place = await temporaryDirectory(t);
+  const scratch = await temporaryDirectory(t);
   const args = [
     '--recipe',
     tinyRecipe,
@@ -110,16 +110,16 @@ test('five coordinators that start at once have five run directories', async (t:
     '0',
   ];
   const programs = Array.from({ length: 5 }, () =>
-    start(t, 'coordinator', [...args, '--join-timeout', '0.1'], {}, place),
+    start(t, 'coordinator', [...args, '--join-timeout', '0.1'], {}, scratch),
   );
   for (const program of programs)
     assert.equal((await within(program, 'its end', program.exited)).code, 13, program.output());
-  const runs = await readdir(join(place, 'runs'));
+  const runs = await readdir(join(scratch, 'runs'));
   assert.equal(runs.length, 5, runs.join());
   const ids = await Promise.all(
     runs.map(
       async (name) =>
-        JSON.parse(await readFile(join(place, 'runs', name, 'config.json'), 'utf8')) as Config,
+        JSON.parse(await readFile(join(scratch, 'runs', name, 'config.json'), 'utf8')) as Config,
     ),
   );
   assert.equal(new Set(ids.map(({ about }) => about['runId'])).size, 5);

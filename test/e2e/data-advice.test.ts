@@ -348,8 +348,8 @@ for (const [
       const directory = await temporaryDirectory(t);
       cacheIn(t, await temporaryDirectory(t));
       await writeFiles(directory, files);
-      const given = ['--data', join(directory, data), ...args];
-      const message = await opened(given, needsTestSplit).then(
+      const flags = ['--data', join(directory, data), ...args];
+      const message = await opened(flags, needsTestSplit).then(
         ({ log }) => sentence?.exec(log)?.[0] ?? assert.fail(`No advice in: ${log}`),
         (error: Error) =>
           error instanceof LockstepError && sentence === undefined
@@ -358,7 +358,7 @@ for (const [
       );
       const followed: string[] = [];
       for (const option of optionsIn(message, fill)) {
-        const others = given.filter((_, index) => given[index - (index % 2)] !== option[0]);
+        const others = flags.filter((_, index) => flags[index - (index % 2)] !== option[0]);
         followed.push(
           await opened([...others, ...option], needsTestSplit).then(
             ({ outcome }) => outcome,

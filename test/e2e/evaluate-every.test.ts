@@ -83,7 +83,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     assert.equal(lines[2]!.samples, 10_000);
     assert.ok(
       Math.abs(accuracy! * 10_000 - Math.round(accuracy! * 10_000)) < 1e-3,
-      'every picture counts once',
+      'every image counts once',
     );
     assert.ok(
       accuracy! > 0.3 && loss! < 2.3 && Math.abs(chance! - accuracy! / 2) < 0.01,

@@ -27,8 +27,8 @@ async function exported(
 describe('coordinator export', { concurrency: 1 }, () => {
   test('writes the models of a step and the page, and refuses what it cannot', async (t) => {
     const run = await trainedRun(t);
-    const place = await temporaryDirectory(t);
-    const to = join(place, 'new', 'export');
+    const scratch = await temporaryDirectory(t);
+    const to = join(scratch, 'new', 'export');
     const done = await exported(t, '--run-dir', run.directory, '--to', to);
     assert.equal(done.code, 0, done.output);
     // TF.js likes to advise people to install another package.
@@ -44,7 +44,7 @@ describe('coordinator export', { concurrency: 1 }, () => {
         readFile(join(of, 'model', name, 'weights.bin'));
       assert.deepEqual(await file(to), await file(run.directory));
     }
-    const earlier = join(place, 'earlier');
+    const earlier = join(scratch, 'earlier');
     assert.equal(
       (await exported(t, '--run-dir', run.directory, '--step', '2', '--to', earlier)).code,
       0,
@@ -62,12 +62,12 @@ describe('coordinator export', { concurrency: 1 }, () => {
         /is not empty \(authoring\.js\): give --to a directory that is new or empty\./,
       ],
       [
-        ['--run-dir', run.directory, '--step', '3', '--to', join(place, 'x')],
+        ['--run-dir', run.directory, '--step', '3', '--to', join(scratch, 'x')],
         9,
         /There is no checkpoint of step 3/,
       ],
       [
-        ['--run-dir', join(place, 'nowhere'), '--to', join(place, 'x')],
+        ['--run-dir', join(scratch, 'nowhere'), '--to', join(scratch, 'x')],
         2,
         /holds no run: give the directory of one with --run-dir/,
       ],
@@ -76,16 +76,16 @@ describe('coordinator export', { concurrency: 1 }, () => {
       assert.equal(refused.code, code, refused.output);
       assert.match(refused.output, sentence);
     }
-    await writeFile(join(place, 'file'), '');
+    await writeFile(join(scratch, 'file'), '');
     assert.match(
-      (await exported(t, '--run-dir', run.directory, '--to', join(place, 'file'))).output,
+      (await exported(t, '--run-dir', run.directory, '--to', join(scratch, 'file'))).output,
       /a file where a directory is needed/,
     );
     await rm(join(run.directory, 'checkpoints'), { recursive: true });
     await mkdir(join(run.directory, 'checkpoints'));
-    const none = await exported(t, '--run-dir', run.directory, '--to', join(place, 'x'));
+    const none = await exported(t, '--run-dir', run.directory, '--to', join(scratch, 'x'));
     assert.match(none.output, /has no checkpoint yet: let the run train until it has one\./);
-    assert.deepEqual((await readdir(place)).toSorted(), ['earlier', 'file', 'new']);
+    assert.deepEqual((await readdir(scratch)).toSorted(), ['earlier', 'file', 'new']);
   });
 
   test('leaves nothing on a disk that fills up half-way, and succeeds there once it has room', async (t) => {

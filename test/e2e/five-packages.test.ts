@@ -18,15 +18,15 @@ interface ScriptCoverage {
  * Reads what NODE_V8_COVERAGE wrote, and returns a function that counts the calls of a function in
  * a package's files.
  */
-function readCalls(directory: string): (place: string, name: string) => number {
+function readCalls(directory: string): (location: string, name: string) => number {
   const scripts = readdirSync(directory).flatMap(
     (file) =>
       (JSON.parse(readFileSync(join(directory, file), 'utf8')) as { result: ScriptCoverage[] })
         .result,
   );
-  return (place, name) =>
+  return (location, name) =>
     scripts
-      .filter(({ url }) => url.includes(`/node_modules/${place}`))
+      .filter(({ url }) => url.includes(`/node_modules/${location}`))
       .flatMap(({ functions }) => functions.filter(({ functionName }) => functionName === name))
       .reduce((sum, { ranges }) => sum + ranges[0]!.count, 0);
 }
@@ -48,10 +48,15 @@ test('an ordinary run calls the five packages that Lockstep was made for', async
   await run.completed();
   assert.equal((await worker.exited).code, 0);
   const calls = { coordinator: readCalls(ofCoordinator), worker: readCalls(ofWorker) };
-  const check = (program: keyof typeof calls, place: string, name: string, least: number): void =>
+  const check = (
+    program: keyof typeof calls,
+    location: string,
+    name: string,
+    least: number,
+  ): void =>
     assert.ok(
-      calls[program](place, name) >= least,
-      `the ${program} calls ${name} of ${place} ${calls[program](place, name)} times`,
+      calls[program](location, name) >= least,
+      `the ${program} calls ${name} of ${location} ${calls[program](location, name)} times`,
     );
 
   await t.test('yargs reads both command lines', () => {

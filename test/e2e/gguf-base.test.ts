@@ -156,19 +156,19 @@ test('the folder of an export stands for its GGUF file; a folder with two, and a
   const published = await train(await writeTinyLlama(join(folder, 'model')));
   const exported = dirname(await exportAs(published.run, 'gguf'));
   assertNear((await train(exported)).loss, published.loss);
-  const refused = async (place: string) =>
+  const refused = async (nameOrPath: string) =>
     (
       await refusal(t, 'coordinator', [
         '--init-from',
-        place,
+        nameOrPath,
         '--data',
         data,
         '--run-dir',
         join(folder, 'no'),
       ])
     ).output;
-  for (const place of [exported, join(folder, 'model')])
-    await writeFile(join(place, 'other.gguf'), '<html>');
+  for (const nameOrPath of [exported, join(folder, 'model')])
+    await writeFile(join(nameOrPath, 'other.gguf'), '<html>');
   assert.match(await refused(exported), /has 2 GGUF files: name one, such as .*model\.gguf/);
   assert.match(await refused(join(exported, 'other.gguf')), /does not begin as a GGUF file does/);
   assert.equal((await train(join(folder, 'model'))).loss, published.loss, 'safetensors come first');

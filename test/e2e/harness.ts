@@ -41,7 +41,7 @@ export const bins = {
  */
 export const needsSignals = process.platform === 'win32' && 'needs signals';
 /** Longest time for any wait: generous, since the machine may be busy. */
-const defaultPatienceMs = 90_000;
+const defaultTimeoutMs = 90_000;
 const pollMs = 20;
 
 export interface Exit {
@@ -191,18 +191,18 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
     args,
     directory,
     bind = 'tcp://127.0.0.1:0',
-    timeoutMs = defaultPatienceMs,
+    timeoutMs = defaultTimeoutMs,
     environment,
     enter = [],
   } = options;
   const runDirectory = directory ?? join(await temporaryDirectory(t), 'run');
   const metrics = args.includes('--metrics-port') ? [] : ['--metrics-port', '0'];
-  const places = ['--run-dir', runDirectory, '--bind', bind, ...metrics];
+  const locationFlags = ['--run-dir', runDirectory, '--bind', bind, ...metrics];
   const command = [
     ...enter,
     process.execPath,
     bins.coordinator,
-    ...withoutOverridden([...withRecipe(args), ...places]),
+    ...withoutOverridden([...withRecipe(args), ...locationFlags]),
   ] as [string, ...string[]];
   const program = launch(t, command, { ...paceOf(command.join(' ')), ...environment });
   const matched = async (pattern: RegExp): Promise<string> =>
@@ -286,7 +286,7 @@ export async function eventually<T>(
   program: Program,
   what: string,
   probe: () => T | undefined | null | false | Promise<T | undefined | null | false>,
-  timeoutMs = defaultPatienceMs,
+  timeoutMs = defaultTimeoutMs,
 ): Promise<T> {
   const deadline = performance.now() + timeoutMs;
   for (;;) {
@@ -306,7 +306,7 @@ export async function within<T>(
   program: Program,
   what: string,
   promise: Promise<T>,
-  timeoutMs = defaultPatienceMs,
+  timeoutMs = defaultTimeoutMs,
 ): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {

@@ -52,18 +52,21 @@ export async function trainHere(
   t: TestContext,
   { args, directory, inherits = false, backendOf = wasm }: HereArguments,
 ): Promise<Finished> {
-  const place = await temporaryDirectory(t);
-  const runDirectory = directory ?? join(place, 'run');
+  const scratch = await temporaryDirectory(t);
+  const runDirectory = directory ?? join(scratch, 'run');
   const endpoint =
     process.platform === 'win32'
       ? `tcp://127.0.0.1:${await freePort()}`
-      : `ipc://${join(place, 'socket')}`;
+      : `ipc://${join(scratch, 'socket')}`;
   const own = args.filter(
     (argument, index) =>
       argument !== '--spawn' && argument !== '--backend' && args[index - 1] !== '--backend',
   );
-  const places = ['--run-dir', runDirectory, '--bind', endpoint, '--metrics-port', '0'];
-  const commandLine = await parseCommandLine([...(inherits ? own : withRecipe(own)), ...places]);
+  const locationFlags = ['--run-dir', runDirectory, '--bind', endpoint, '--metrics-port', '0'];
+  const commandLine = await parseCommandLine([
+    ...(inherits ? own : withRecipe(own)),
+    ...locationFlags,
+  ]);
   const origin = await findOrigin(commandLine);
   const resolved = { ...resolveOptions(commandLine, origin.base), spawn: false };
   const logFile = createLogFile();

@@ -31,9 +31,9 @@ const get = async (url: string): Promise<{ code: number; type: string | null; te
 
 describe('HTTP of a run', { concurrency: false }, () => {
   test('health is answered while the reading of data holds the main thread', async (t) => {
-    const place = await temporaryDirectory(t);
-    const data = join(place, 'data.mjs');
-    const gate = join(place, 'open');
+    const scratch = await temporaryDirectory(t);
+    const data = join(scratch, 'data.mjs');
+    const gate = join(scratch, 'open');
     await writeFile(
       data,
       `import { existsSync } from 'node:fs';

@@ -33,12 +33,12 @@ async function watchedRun(
   bind?: string,
   directory?: string,
 ): Promise<{ run: Run; traces: () => Promise<Traces> }> {
-  const place = directory ?? join(await temporaryDirectory(t), 'run');
-  const temporary = join(place, '..', 'private-tmp');
-  if (directory === undefined) await privateTemporary(place);
+  const scratch = directory ?? join(await temporaryDirectory(t), 'run');
+  const temporary = join(scratch, '..', 'private-tmp');
+  if (directory === undefined) await privateTemporary(scratch);
   const run = await startRun(t, {
     args,
-    directory: place,
+    directory: scratch,
     environment: { TMPDIR: temporary },
     ...(bind === undefined ? {} : { bind }),
   });
@@ -83,10 +83,10 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     await assertNothingLeft(found);
 
     // What a kill in the middle of writing leaves, in every place where files are written.
-    for (const place of ['.', 'checkpoints', 'grids', 'model']) {
-      await mkdir(join(run.directory, place, '.tmp-unfinished'));
-      await writeFile(join(run.directory, place, '.tmp-unfinished', 'weights.bin'), 'part');
-      await writeFile(join(run.directory, place, '.tmp-file'), 'part');
+    for (const scratch of ['.', 'checkpoints', 'grids', 'model']) {
+      await mkdir(join(run.directory, scratch, '.tmp-unfinished'));
+      await writeFile(join(run.directory, scratch, '.tmp-unfinished', 'weights.bin'), 'part');
+      await writeFile(join(run.directory, scratch, '.tmp-file'), 'part');
     }
     const resumed = await watchedRun(t, ['--resume'], undefined, run.directory);
     const foundAgain = await resumed.traces();

@@ -207,15 +207,15 @@ describe('lives', { concurrency: 2, skip: needsProc }, () => {
   });
 
   test('a second coordinator on the same run directory or endpoint is refused with the pid of the first, which goes on', async (t) => {
-    const place = await temporaryDirectory(t);
-    const ipc = `ipc://${join(place, 'lockstep.sock')}`;
+    const scratch = await temporaryDirectory(t);
+    const ipc = `ipc://${join(scratch, 'lockstep.sock')}`;
     const tcp = `tcp://127.0.0.1:${await freePort()}`;
     const [first, other] = await Promise.all([
       startRun(t, { bind: ipc, args: [...quick, '--steps', '3'] }),
       startRun(t, { bind: tcp, args: [...quick, '--steps', '3'] }),
     ]);
     await Promise.all([first.endpoint(), other.endpoint()]);
-    const directory = join(place, 'second');
+    const directory = join(scratch, 'second');
     const common = ['--recipe', tinyRecipe, '--metrics-port', '0'];
     for (const [args, holder] of [
       [['--bind', ipc, '--run-dir', directory], first],

@@ -91,10 +91,10 @@ for (const [name, starts] of [
 for (const kind of ['images', 'sound', 'music', 'video'])
   test(`a run of 0.8.0 on ${kind} keeps its files and its split, and ends with its own weights`, async (t) => {
     const files = join(stored, 'sample-files');
-    const place = await temporaryDirectory(t);
-    cacheIn(t, place);
-    await writeFiles(place, unzipSync(await readFile(join(files, 'data.zip'))));
-    const sources = ['--recipe', join(files, `${kind}.mjs`), '--data', join(place, kind)];
+    const scratch = await temporaryDirectory(t);
+    cacheIn(t, scratch);
+    await writeFiles(scratch, unzipSync(await readFile(join(files, 'data.zip'))));
+    const sources = ['--recipe', join(files, `${kind}.mjs`), '--data', join(scratch, kind)];
     const run = await trainHere(t, {
       directory: await copyOf(t, `sample-files/${kind}`),
       args: ['--resume', ...sources, '--steps', '6'],
@@ -115,10 +115,10 @@ const beforeSpecs: Readonly<Record<string, readonly [recipe: string, data?: stri
 
 for (const [kind, [recipe, data]] of Object.entries(beforeSpecs))
   test(`a run of 0.9.0 on ${kind} gets a spec, and follows it to its own weights`, async (t) => {
-    const place = await temporaryDirectory(t);
-    cacheIn(t, place);
-    await writeFiles(place, unzipSync(await readFile(join(stored, 'sample-files/data.zip'))));
-    const path = data === undefined ? join(place, kind) : join(stored, data);
+    const scratch = await temporaryDirectory(t);
+    cacheIn(t, scratch);
+    await writeFiles(scratch, unzipSync(await readFile(join(stored, 'sample-files/data.zip'))));
+    const path = data === undefined ? join(scratch, kind) : join(stored, data);
     const directory = await copyOf(t, `before-specs/${kind}`);
     const resume = (steps: string) =>
       trainHere(t, {
@@ -160,7 +160,7 @@ test('a run whose recipe imports a file goes on, with a warning that its former 
   );
 });
 
-test('a run of a built-in recipe goes on under another version, and its pictures are shown', async (t) => {
+test('a run of a built-in recipe goes on under another version, and its images are shown', async (t) => {
   for (const name of ['built-in-1', 'built-in-2']) {
     const { about } = (await json(stored, name, 'config.json')) as {
       about: { lockstepVersion: string; recipeHash: string };

@@ -23,7 +23,7 @@ const train =
   '--workers 2 --spawn --backend wasm --steps 4 --grid-every 0 --bind tcp://127.0.0.1:0 --metrics-port 0 --run-dir run'.split(
     ' ',
   );
-let place = '';
+let scratch = '';
 
 /**
  * Environment without npm's settings: `npm run` passes this project's on to every npm below it, and
@@ -45,7 +45,7 @@ async function run(cwd: string, command: string, args: readonly string[]): Promi
 
 /** Makes an empty project with a recipe whose functions are in a file of their own. */
 async function makeProject(name: string): Promise<string> {
-  const project = join(place, name);
+  const project = join(scratch, name);
   await mkdir(join(project, 'parts'), { recursive: true });
   const overrides = lockedVersions();
   await writeFile(
@@ -80,9 +80,9 @@ async function trained(project: string): Promise<Summary['weightsSha256']> {
 }
 
 before(async () => {
-  place = await realpath(await mkdtemp(join(tmpdir(), 'lockstep-one-')));
+  scratch = await realpath(await mkdtemp(join(tmpdir(), 'lockstep-one-')));
 });
-after(() => rm(place, { recursive: true, force: true }));
+after(() => rm(scratch, { recursive: true, force: true }));
 
 const skip = process.platform === 'win32' && 'needs symbolic links';
 
@@ -90,7 +90,7 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
   let weights: Summary['weightsSha256'];
 
   test('pnpm installs the tarball of a clean copy, whose programs train a recipe of two files', async () => {
-    const copy = join(place, 'lockstep');
+    const copy = join(scratch, 'lockstep');
     const project = await makeProject('pnpm');
     await copyProject(copy);
     await linkPackages(copy);

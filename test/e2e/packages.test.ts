@@ -54,21 +54,21 @@ async function succeeded(command: string, args: readonly string[], cwd = project
   return output;
 }
 
-let place = '';
+let scratch = '';
 let project = '';
-const tarball = (name: string): string => join(place, `lockstep-${name}-${version}.tgz`);
+const tarball = (name: string): string => join(scratch, `lockstep-${name}-${version}.tgz`);
 const bin = (name: string): string => join(root, 'node_modules/.bin', name);
 
 before(async () => {
-  place = await realpath(await mkdtemp(join(tmpdir(), 'lockstep-packages-')));
-  project = join(place, 'project');
+  scratch = await realpath(await mkdtemp(join(tmpdir(), 'lockstep-packages-')));
+  project = join(scratch, 'project');
   await mkdir(project);
   const overrides = lockedVersions();
   await writeFile(
     join(project, 'package.json'),
     JSON.stringify({ name: 'my-project', private: true, type: 'module', overrides }),
   );
-  await succeeded('npm', ['pack', '--workspaces', '--pack-destination', place], root);
+  await succeeded('npm', ['pack', '--workspaces', '--pack-destination', scratch], root);
   const flags = [
     '--prefer-offline',
     '--no-audit',
@@ -79,7 +79,7 @@ before(async () => {
   await succeeded('npm', ['install', ...flags, ...names.map(tarball)]);
   await cp(join(root, 'test/fixtures/typed-gan.ts'), join(project, 'my-recipe.ts'));
 });
-after(() => rm(place, { recursive: true, force: true }));
+after(() => rm(scratch, { recursive: true, force: true }));
 
 describe('an installed package', { timeout: 10 * 60_000 }, () => {
   for (const name of names) {

@@ -64,7 +64,7 @@ interface Seen {
 async function seen(args: readonly string[]): Promise<Seen> {
   const { plan, recipe } = await prepared(args);
   const { run, request, dataDecisions, totalSteps } = plan;
-  const given = JSON.parse(
+  const recipeArgs = JSON.parse(
     JSON.stringify(run.recipe.given, (key, value: unknown) => (noisy.has(key) ? 'noisy' : value)),
   ) as RecipeArguments;
   const samplesOf = async (split: 'train' | 'test'): Promise<string[]> => {
@@ -81,7 +81,7 @@ async function seen(args: readonly string[]): Promise<Seen> {
     );
   };
   const published = {
-    ...given,
+    ...recipeArgs,
     privacy: run.privacy,
     batchSize: run.batchSize,
     totalSteps,

@@ -84,8 +84,8 @@ test('--keep-best fid needs no other flag', async (t) => {
 });
 
 test('evaluate reports the scores of the run, for colour images in files and by class', async (t) => {
-  const place = await temporaryDirectory(t);
-  cacheIn(t, place);
+  const scratch = await temporaryDirectory(t);
+  cacheIn(t, scratch);
   const image = (seed: number): Buffer => {
     const png = new PNG({ width: 8, height: 8 });
     png.data.forEach((_, at) => (png.data[at] = at % 4 === 3 ? 255 : (at * (seed + 3)) % 256));
@@ -95,13 +95,15 @@ test('evaluate reports the scores of the run, for colour images in files and by 
     `${index % 2}/${index}.png`,
     image(index),
   ]);
-  await writeFiles(join(place, 'images'), Object.fromEntries(files) as Record<string, Buffer>);
+  await writeFiles(join(scratch, 'images'), Object.fromEntries(files) as Record<string, Buffer>);
   const flags = '--recipe conditional-gan --steps 1 --batch-size 8 --shards 2 --evaluate-every 0';
-  const run = await trainHere(t, { args: [...flags.split(' '), '--data', join(place, 'images')] });
+  const run = await trainHere(t, {
+    args: [...flags.split(' '), '--data', join(scratch, 'images')],
+  });
   const { fid, coverage } = (await summaryOf(run)).quality!;
   assert.ok(fid > 0);
 
-  const to = join(place, 'report');
+  const to = join(scratch, 'report');
   const evaluating = ['--features', 'none', '--count', '64', '--backend', 'wasm', '--to', to];
   const { code, output } = await refusal(t, 'coordinator', [
     'evaluate',

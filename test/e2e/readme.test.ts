@@ -29,15 +29,15 @@ interface Outcome {
   readonly output: string;
 }
 
-interface Place {
+interface Checkout {
   readonly directory: string;
   readonly environment: NodeJS.ProcessEnv;
   /** Runs a command line in the copy of the project. */
   run(line: string): Promise<Outcome>;
 }
 
-const prints = (line: string, expected: RegExp) => async (place: Place) => {
-  const { code, output } = await place.run(line);
+const prints = (line: string, expected: RegExp) => async (checkout: Checkout) => {
+  const { code, output } = await checkout.run(line);
   assert.equal(code, 0, output);
   assert.match(output, expected);
 };
@@ -52,11 +52,11 @@ const trainsMedium = (data: string, recipe: string, settings: string, more = '')
  * How each documented command is tested, in this order: an earlier one makes what a later one
  * needs.
  */
-const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> = {
-  'npm ci && npm start': async (place) => {
+const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<void>> = {
+  'npm ci && npm start': async (checkout) => {
     // The packages of this checkout come from `npm ci` too.
-    if (!isLong) await linkPackages(place.directory);
-    const { code, output } = await place.run(
+    if (!isLong) await linkPackages(checkout.directory);
+    const { code, output } = await checkout.run(
       `${isLong ? 'npm ci && ' : ''}npm start -- ${short} ${anyPort}`,
     );
     assert.equal(code, 0, output);
@@ -69,128 +69,130 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
         output,
       ) ?? [];
     assert.deepEqual(
-      weightsIn((await place.run(`${again} ${short} ${anyPort}`)).output),
+      weightsIn((await checkout.run(`${again} ${short} ${anyPort}`)).output),
       weightsIn(output),
     );
   },
-  'npm run link': async (place) => {
-    const { code, output } = await place.run('npm run link && lockstep-native --help');
+  'npm run link': async (checkout) => {
+    const { code, output } = await checkout.run('npm run link && lockstep-native --help');
     assert.equal(code, 0, output);
     assert.match(output, /^ {2}lockstep-native --cuda$/m);
   },
-  'coordinator --help': async (place) =>
+  'coordinator --help': async (checkout) =>
     assert.match(
-      (await place.run('coordinator --help')).output,
+      (await checkout.run('coordinator --help')).output,
       /Examples:[\s\S]*coordinator --workers 4 --spawn/,
     ),
-  'worker --help': async (place) =>
-    assert.match((await place.run('worker --help')).output, /Examples:[\s\S]*worker --gpu 0/),
-  'coordinator recipe gan > my-gan.ts': async (place) => {
-    const { code, output } = await place.run(
+  'worker --help': async (checkout) =>
+    assert.match((await checkout.run('worker --help')).output, /Examples:[\s\S]*worker --gpu 0/),
+  'coordinator recipe gan > my-gan.ts': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator recipe gan > my-gan.ts && coordinator --recipe ./my-gan.ts --spawn --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
   },
-  'coordinator --resume': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --resume': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --resume --spawn --workers 2 --steps 6 --metrics-port 0 ${anyPort}`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /Resuming after step 4/);
   },
-  'coordinator --config runs/NAME/config.json --spawn': async (place) => {
-    const { output: newest } = await place.run('ls -t runs | head -1');
-    const { code, output } = await place.run(
+  'coordinator --config runs/NAME/config.json --spawn': async (checkout) => {
+    const { output: newest } = await checkout.run('ls -t runs | head -1');
+    const { code, output } = await checkout.run(
       `coordinator --config runs/${newest.trim()}/config.json --spawn --workers 1 ${anyPort} --metrics-port 0`,
     );
     assert.equal(code, 0, output);
   },
-  'coordinator --spawn --recipe examples/lsgan.mjs': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --spawn --recipe examples/lsgan.mjs': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --spawn --recipe examples/lsgan.mjs --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
-    const next = await place.run(/Generate with it: (.*)/.exec(output)![1]!);
+    const next = await checkout.run(/Generate with it: (.*)/.exec(output)![1]!);
     assert.equal(next.code, 0, next.output);
   },
-  'coordinator export --to runs/page': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator export --to runs/page': async (checkout) => {
+    const { code, output } = await checkout.run(
       'coordinator export --to runs/page && ls runs/page/index.html',
     );
     assert.equal(code, 0, output);
   },
   'coordinator --recipe examples/points.mjs --data examples/points.npy --workers 2 --spawn': async (
-    place,
+    checkout,
   ) => {
     const line =
       'coordinator --recipe examples/points.mjs --data examples/points.npy --workers 2 --spawn';
-    const { code, output } = await place.run(`${line} ${spawned}`);
+    const { code, output } = await checkout.run(`${line} ${spawned}`);
     assert.equal(code, 0, output);
     assert.match(output, /Plot of step 2: .*\.csv/);
   },
   'coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn':
-    async (place) => {
+    async (checkout) => {
       const line =
         'coordinator --recipe examples/cars.mjs --data examples/cars.csv --hold-out 0.2 --evaluate-every 100 --spawn';
-      const { code, output } = await place.run(
+      const { code, output } = await checkout.run(
         `${line} --backend wasm --workers 1 --metrics-port 0 ${anyPort}`,
       );
       assert.equal(code, 0, output);
       const error = Number(/Evaluation test after step 600: error (\d+\.\d+)/.exec(output)?.[1]);
       assert.ok(error < 2, output);
     },
-  'coordinator --workers 4 --spawn --recipe ./my-recipe.mjs': async (place) => {
+  'coordinator --workers 4 --spawn --recipe ./my-recipe.mjs': async (checkout) => {
     const line = `coordinator --workers 4 --spawn --recipe ./my-recipe.mjs ${spawned}`;
-    const { code, output } = await place.run(`cp examples/lsgan.mjs my-recipe.mjs && ${line}`);
+    const { code, output } = await checkout.run(`cp examples/lsgan.mjs my-recipe.mjs && ${line}`);
     assert.equal(code, 0, output);
   },
-  'coordinator doctor': async (place) => {
-    const { code, output } = await place.run('coordinator doctor');
+  'coordinator doctor': async (checkout) => {
+    const { code, output } = await checkout.run('coordinator doctor');
     assert.equal(code, 0, output);
     assert.match(output, /This machine can train with .*wasm/);
   },
-  'node examples/data.mjs': async (place) => {
-    const { code, output } = await place.run(
+  'node examples/data.mjs': async (checkout) => {
+    const { code, output } = await checkout.run(
       'node examples/data.mjs && node examples/data.mjs book',
     );
     assert.equal(code, 0, output);
     assert.match(output, /book\.txt is there already/);
   },
-  'coordinator --spawn --data data/emoji --steps 3000': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --spawn --data data/emoji --steps 3000': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --spawn --data data/emoji ${smallDiffusion}`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /images in 9 folders: training the recipe pictures/);
   },
-  'coordinator sample --class flags --count 16': async (place) => {
-    const { code, output } = await place.run('coordinator sample --class flags --count 16');
+  'coordinator sample --class flags --count 16': async (checkout) => {
+    const { code, output } = await checkout.run('coordinator sample --class flags --count 16');
     assert.equal(code, 0, output);
     assert.match(output, /16 images/);
   },
-  'coordinator --spawn --data data/captioned --steps 3000': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --spawn --data data/captioned --steps 3000': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --spawn --data data/captioned ${smallDiffusion}`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /Captions: [\d,]+, from the column 'text'/);
   },
-  'coordinator sample --prompt "blue square button" --count 16': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator sample --prompt "blue square button" --count 16': async (checkout) => {
+    const { code, output } = await checkout.run(
       'coordinator sample --prompt "blue square button" --count 16',
     );
     assert.equal(code, 0, output);
     assert.doesNotMatch(output, /has not learned/);
   },
-  'coordinator --spawn --data data/book.txt': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --spawn --data data/book.txt': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --spawn --data data/book.txt --workers 1 ${spawned} --steps 1`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /training the recipe gpt/);
   },
-  'coordinator sample --prompt "The whale"': async (place) => {
-    const { code, output } = await place.run('coordinator sample --prompt "The whale" --length 8');
+  'coordinator sample --prompt "The whale"': async (checkout) => {
+    const { code, output } = await checkout.run(
+      'coordinator sample --prompt "The whale" --length 8',
+    );
     assert.equal(code, 0, output);
     assert.match(output, /The whale/);
   },
@@ -217,85 +219,85 @@ const commands: Record<string, (place: Place, t: TestContext) => Promise<void>> 
     "--include '*00.gif'",
   ),
   'coordinator sample --count 8': prints('coordinator sample --count 8', /8 clips/),
-  'coordinator --spawn --data examples/cars.csv': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --spawn --data examples/cars.csv': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --spawn --data examples/cars.csv --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /training the recipe numbers/);
   },
-  'coordinator predict --data examples/cars.csv': async (place) => {
-    const { code, output } = await place.run('coordinator predict --data examples/cars.csv');
+  'coordinator predict --data examples/cars.csv': async (checkout) => {
+    const { code, output } = await checkout.run('coordinator predict --data examples/cars.csv');
     assert.equal(code, 0, output);
   },
-  'coordinator export --format onnx --to runs/onnx': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator export --format onnx --to runs/onnx': async (checkout) => {
+    const { code, output } = await checkout.run(
       'coordinator export --format onnx --to runs/onnx && ls runs/onnx/*.onnx',
     );
     assert.equal(code, 0, output);
   },
-  'coordinator --spawn --recipe table --data data/patients.csv --epsilon 3': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --spawn --recipe table --data data/patients.csv --epsilon 3': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --spawn --recipe table --data data/patients.csv --epsilon 3 --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
   },
-  'coordinator sample --count 1000': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator sample --count 1000': async (checkout) => {
+    const { code, output } = await checkout.run(
       'coordinator sample --count 1000 --to rows && cat rows/samples.csv',
     );
     assert.equal(code, 0, output);
     assert.match(output, /^age,sex,smoker,blood_pressure,ward$/m);
   },
   // A tiny ResNet stands for the published one.
-  'coordinator --spawn --recipe stylegan --data data/emoji/smileys': async (place) => {
-    await writeTinyResNet(join(place.directory, 'resnet'));
+  'coordinator --spawn --recipe stylegan --data data/emoji/smileys': async (checkout) => {
+    await writeTinyResNet(join(checkout.directory, 'resnet'));
     const flags = `--init-from resnet --set width=4 --backend wasm --workers 1 --steps 1 --grid-every 0 --batch-size 4 --metrics-port 0 ${anyPort}`;
-    const { code, output } = await place.run(
+    const { code, output } = await checkout.run(
       `coordinator --spawn --recipe stylegan --data data/emoji/smileys ${flags}`,
     );
     assert.equal(code, 0, output);
   },
-  'coordinator sample --count 16': async (place) => {
-    const { code, output } = await place.run('coordinator sample --count 16');
+  'coordinator sample --count 16': async (checkout) => {
+    const { code, output } = await checkout.run('coordinator sample --count 16');
     assert.equal(code, 0, output);
     assert.match(output, /Sampling stylegan/);
   },
   // A tiny model stands for the published one.
   'coordinator --spawn --init-from hf:HuggingFaceTB/SmolLM2-135M-Instruct --data examples/chats.jsonl':
-    async (place) => {
-      await writeTinyLlama(join(place.directory, 'tiny'));
+    async (checkout) => {
+      await writeTinyLlama(join(checkout.directory, 'tiny'));
       const flags = `--backend wasm --workers 1 --steps 1 --metrics-port 0 ${anyPort}`;
-      const { code, output } = await place.run(
+      const { code, output } = await checkout.run(
         `coordinator --spawn --init-from tiny --data examples/chats.jsonl ${flags}`,
       );
       assert.equal(code, 0, output);
     },
-  'coordinator sample --prompt "Where is my parcel?"': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator sample --prompt "Where is my parcel?"': async (checkout) => {
+    const { code, output } = await checkout.run(
       'coordinator sample --prompt "Where is my parcel?" --length 4',
     );
     assert.equal(code, 0, output);
   },
-  'coordinator export --format gguf --to support-bot': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator export --format gguf --to support-bot': async (checkout) => {
+    const { code, output } = await checkout.run(
       'coordinator export --format gguf --to support-bot && ls support-bot/model.gguf',
     );
     assert.equal(code, 0, output);
   },
-  'coordinator --spawn': async (place) => {
-    const { code, output } = await place.run(
+  'coordinator --spawn': async (checkout) => {
+    const { code, output } = await checkout.run(
       `coordinator --spawn --workers 1 --steps 1 --grid-every 0 --metrics-port 0 ${anyPort}`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /Recipe conv-gan: 1 steps? of batch 128 in 4 shards/);
   },
-  'coordinator watch --run-dir DIR': async (place) => {
-    const { output: newest } = await place.run('ls -t runs | head -1');
+  'coordinator watch --run-dir DIR': async (checkout) => {
+    const { output: newest } = await checkout.run('ls -t runs | head -1');
     // Ctrl-C after it has served its page once.
     const watch = spawn('coordinator', ['watch', '--run-dir', `runs/${newest.trim()}`], {
-      cwd: place.directory,
-      env: place.environment,
+      cwd: checkout.directory,
+      env: checkout.environment,
       detached: true,
     });
     let output = '';
@@ -360,13 +362,13 @@ test('the commands work on a clean copy', async (t) => {
   const directory = join(await temporaryDirectory(t), 'lockstep');
   await copyProject(directory);
   const environment = newcomerEnvironment(join(directory, '../global'));
-  const place: Place = {
+  const checkout: Checkout = {
     directory,
     environment,
     run: (line) => shell(line, directory, environment),
   };
   for (const [command, check] of Object.entries(commands))
-    await t.test(command, (inner) => check(place, inner));
+    await t.test(command, (inner) => check(checkout, inner));
 });
 
 // Without '--' npm takes the flags as its own: the command prints nothing and exits with 1.

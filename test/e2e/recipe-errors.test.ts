@@ -13,7 +13,7 @@ async function recipeWith(
   t: TestContext,
   line: string,
   wrong: string,
-): Promise<{ args: string[]; place: RegExp }> {
+): Promise<{ args: string[]; location: RegExp }> {
   const path = join(await temporaryDirectory(t), 'patterns.ts');
   const source = `interface Erased {\n  readonly only: 'types';\n}\n${await readFile(join(root, 'test/fixtures/evaluated.mjs'), 'utf8')}`;
   const changed = source.replace(line, wrong);
@@ -22,7 +22,7 @@ async function recipeWith(
   const number = changed.slice(0, changed.indexOf('nowhere')).split('\n').length;
   return {
     args: ['--recipe', path, '--steps', '3', '--spawn', '--backend', 'wasm'],
-    place: new RegExp(`patterns\\.ts:${number}: `),
+    location: new RegExp(`patterns\\.ts:${number}: `),
   };
 }
 
@@ -49,10 +49,10 @@ const cases: Readonly<Record<string, readonly [line: string, wrong: string]>> = 
 
 for (const [what, [line, wrong]] of Object.entries(cases)) {
   test(`an error in ${what} ends the run with its file and line, and no worker is started again`, async (t) => {
-    const { args, place } = await recipeWith(t, line, wrong);
+    const { args, location } = await recipeWith(t, line, wrong);
     const run = await startRun(t, { args });
     assert.deepEqual(await run.exited, { code: 5, signal: null }, run.output());
-    assert.match(run.output().trimEnd().split('\n').at(-1)!, place);
+    assert.match(run.output().trimEnd().split('\n').at(-1)!, location);
     assert.doesNotMatch(run.output(), /starting it again/);
   });
 }

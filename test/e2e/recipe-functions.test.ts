@@ -10,11 +10,11 @@ import { endless, startRun, startWorker, temporaryDirectory, within } from './ha
 import { trainHere } from './here.ts';
 import { stepsDone, writeCaptioned, writeImages } from './scenarios.ts';
 
-const recipe = ['--recipe', 'test/fixtures/any-pictures.mjs'];
+const recipe = ['--recipe', 'test/fixtures/any-images.mjs'];
 
 test('any number of workers gives the same bits, and so does a resumed run whose data has gone', async (t) => {
-  const place = await temporaryDirectory(t);
-  const data = join(place, 'photos');
+  const scratch = await temporaryDirectory(t);
+  const data = join(scratch, 'photos');
   await writeImages(data);
   const args = [...recipe, '--data', data, '--steps', '6', '--set', 'width=7', '--shards', '4'];
   const one = await trainHere(t, { args });
@@ -22,7 +22,7 @@ test('any number of workers gives the same bits, and so does a resumed run whose
   const two = await trainHere(t, { args: [...args, '--workers', '2'] });
   assert.deepEqual((await two.completed()).weightsSha256, weightsSha256);
 
-  const half = join(place, 'half');
+  const half = join(scratch, 'half');
   await trainHere(t, { args: args.map((word) => (word === '6' ? '3' : word)), directory: half });
   const resumed = await trainHere(t, { args: ['--resume', '--steps', '6'], directory: half });
   assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
@@ -40,8 +40,8 @@ const small =
   );
 
 for (const [what, write, own, ofWorkers] of [
-  ['whose pictures are changed at random', writeImages, recipe, recipe],
-  ['on pictures with captions', writeCaptioned, small, small.slice(0, 2)],
+  ['whose images are changed at random', writeImages, recipe, recipe],
+  ['on images with captions', writeCaptioned, small, small.slice(0, 2)],
 ] as const)
   test(`a worker killed with -9 changes no bit of a run ${what}, and neither does a resume`, async (t) => {
     const data = join(await temporaryDirectory(t), 'data');
@@ -72,28 +72,28 @@ test('settings are refused where there are none', async (t) => {
 });
 
 test('a table trains, resumed or not, and its model knows how numbers were standardized', async (t) => {
-  const place = await temporaryDirectory(t);
+  const scratch = await temporaryDirectory(t);
   const rows = Array.from(
     { length: 64 },
     (_, row) =>
       `${row % 7 === 0 ? '' : row / 4};${row % 3 === 0 ? '?' : row % 2 === 0 ? 'even' : 'odd'};2020-01-02;${row * 3}`,
   );
-  const data = join(place, 'rows.csv');
+  const data = join(scratch, 'rows.csv');
   await writeFile(data, `size (cm);kind;sold;price\n${rows.join('\n').replaceAll('.', ',')}\n`);
   const args = ['--recipe', 'numbers', '--data', data, '--shards', '2', '--schedule-steps', '8'];
-  const half = join(place, 'half');
+  const half = join(scratch, 'half');
   await trainHere(t, { args: [...args, '--steps', '4'], directory: half });
   const resumed = await trainHere(t, { args: ['--resume', '--steps', '8'], directory: half });
   const whole = await trainHere(t, {
     args: [...args, '--steps', '8', '--workers', '2'],
-    directory: join(place, 'whole'),
+    directory: join(scratch, 'whole'),
   });
   assert.deepEqual(
     (await resumed.completed()).weightsSha256,
     (await whole.completed()).weightsSha256,
   );
   const model = JSON.parse(
-    await readFile(join(place, 'whole/model/predictor/model.json'), 'utf8'),
+    await readFile(join(scratch, 'whole/model/predictor/model.json'), 'utf8'),
   ) as {
     userDefinedMetadata: { data: object };
   };

@@ -167,18 +167,18 @@ describe('--resume where no run has begun', { concurrency: 2 }, () => {
   );
 
   test('starts one in runs/ if there is no runs/, and continues it the next time', async (t) => {
-    const place = await temporaryDirectory(t);
+    const scratch = await temporaryDirectory(t);
     const args = ['--resume', ...quick, ...length, ...spawnOne, ...alone, '--recipe', tinyRecipe];
-    const first = start(t, 'coordinator', args, {}, place);
+    const first = start(t, 'coordinator', args, {}, scratch);
     assert.equal(await exitOf(first), 0, first.output());
     assert.match(
       first.output(),
       /WARN .*runs\/ holds no run yet: starting a new one, which trains/,
     );
-    const second = start(t, 'coordinator', args, {}, place);
+    const second = start(t, 'coordinator', args, {}, scratch);
     assert.equal(await exitOf(second), 0, second.output());
     assert.match(second.output(), /nothing is missing/);
-    assert.equal((await readdir(join(place, 'runs'))).length, 1);
+    assert.equal((await readdir(join(scratch, 'runs'))).length, 1);
   });
 
   for (const [name, kept] of [
@@ -242,9 +242,9 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
 
   test('takes the same recipe and data from another place, by a relative path, and keeps that place', async (t) => {
     const run = await stopped(t);
-    const place = await temporaryDirectory(t);
-    await cp(tinyRecipe, join(place, 'moved.mjs'));
-    const args = ['--resume', ...spawnOne, '--recipe', relative(root, join(place, 'moved.mjs'))];
+    const scratch = await temporaryDirectory(t);
+    await cp(tinyRecipe, join(scratch, 'moved.mjs'));
+    const args = ['--resume', ...spawnOne, '--recipe', relative(root, join(scratch, 'moved.mjs'))];
     const resumed = await trainHere(t, { directory: run.directory, args });
     assert.deepEqual(
       (await resumed.completed()).weightsSha256,
@@ -253,7 +253,7 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
     const config = JSON.parse(await readFile(join(run.directory, 'config.json'), 'utf8')) as {
       recipe: string;
     };
-    assert.equal(config.recipe, join(place, 'moved.mjs'));
+    assert.equal(config.recipe, join(scratch, 'moved.mjs'));
   });
 
   test('begins a new losses.jsonl if lines were lost, keeps the old one, says so once, and continues the new one', async (t) => {

@@ -144,12 +144,12 @@ describe('same bits', { concurrency: false }, () => {
     'when the run is stopped and resumed with another number of workers: 2 over ipc, then 3 over tcp with tensors in messages',
     { skip: needsSignals },
     async (t) => {
-      const place = await temporaryDirectory(t);
-      const directory = join(place, 'run');
+      const scratch = await temporaryDirectory(t);
+      const directory = join(scratch, 'run');
       const first = await startRun(t, {
         directory,
         args: [...training, ...spawned, '--workers', '2'],
-        bind: `ipc://${join(place, 'lockstep.sock')}`,
+        bind: `ipc://${join(scratch, 'lockstep.sock')}`,
         environment: paced,
       });
       await stepsDone(first, 5);

@@ -64,7 +64,7 @@ test('a model of text writes as it trains, and afterwards: the same seed the sam
   assert.match(refused.output(), /The recipe 'tiny-text' generates no images: it generates text\./);
 });
 
-test('what is for text is refused for pictures', async (t) => {
+test('what is for text is refused for images', async (t) => {
   const run = await trainedRun(t);
   const refused = start(t, 'coordinator', ['sample', '--run-dir', run.directory, '--top-k', '3']);
   assert.deepEqual(await refused.exited, { code: 2, signal: null });

@@ -20,7 +20,7 @@ async function valuesOf(path: string): Promise<Buffer> {
 }
 
 describe('what a trained model draws', { concurrency: 1 }, () => {
-  test('the same seed gives the same pictures, set 0 those of the grid, and more pictures begin with the same ones', async (t) => {
+  test('the same seed gives the same images, set 0 those of the grid, and more images begin with the same ones', async (t) => {
     const run = await trainedRun(t);
     const drawn = async (name: string, ...args: string[]): Promise<string> => {
       const to = join(run.directory, name);
@@ -109,15 +109,15 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
       refused.output(),
       /--classifier \S+: its recipe 'tiny-gan' has no describe\. Give the run directory of a trained classifier\./,
     );
-    assert.doesNotMatch(refused.output(), /Generating/, 'before any picture is drawn');
+    assert.doesNotMatch(refused.output(), /Generating/, 'before any image is drawn');
   });
 
-  test('a run without a test split is scored in the features of a ResNet, which is looked for before any picture is drawn', async (t) => {
+  test('a run without a test split is scored in the features of a ResNet, which is looked for before any image is drawn', async (t) => {
     const folder = await temporaryDirectory(t);
     const data = join(folder, 'photos');
     const cache = { XDG_CACHE_HOME: folder, HF_HUB_CACHE: folder, HF_HUB_OFFLINE: '1' };
     await writeImages(data);
-    const recipe = join(root, 'test/fixtures/any-pictures.mjs');
+    const recipe = join(root, 'test/fixtures/any-images.mjs');
     const run = await trainHere(t, {
       args: [...training, '--recipe', recipe, '--data', data, '--picture-size', '8'],
     });
@@ -157,7 +157,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
       scores.map(({ name }: { name: string }) => name),
       names,
     );
-    assert.ok(scores[0].value > 0 && scores[1].value > 0, 'noise is far from blank pictures');
+    assert.ok(scores[0].value > 0 && scores[1].value > 0, 'noise is far from blank images');
     assert.match(features.sha256, /^[0-9a-f]{64}$/);
 
     const withTestSplit = await trainHere(t, {
@@ -182,7 +182,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     );
   });
 
-  test('--from starts from a picture, and --mask changes only its white part', async (t) => {
+  test('--from starts from an image, and --mask changes only its white part', async (t) => {
     const folder = await temporaryDirectory(t);
     cacheIn(t, folder);
     const png = (side: number, grey: (column: number) => number): Buffer => {

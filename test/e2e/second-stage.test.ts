@@ -63,7 +63,7 @@ function assertNear(found: readonly number[], expected: readonly number[], what:
 const oddsOf = (found: readonly Prediction[], one: string, other: string): number[] =>
   found.map(({ probabilities }) => Math.log(probabilities![one]! / probabilities![other]!));
 
-const givenOf = async ({ directory }: Finished) =>
+const argumentsOf = async ({ directory }: Finished) =>
   (
     await readTrainedRun(
       { runDir: directory, step: undefined, recipe: undefined, ignoresData: true },
@@ -170,7 +170,7 @@ test('the rows of a second stage have the numbers that their names had, also aft
     oddsOf(await answers(first, rows), 'flat', 'house'),
     'a new class',
   );
-  assert.deepEqual((await givenOf(second)).target?.classCounts, [20, 20, 20]);
+  assert.deepEqual((await argumentsOf(second)).target?.classCounts, [20, 20, 20]);
 
   const args = [
     '--init-from',
@@ -248,7 +248,7 @@ test('a generator of tables keeps what it has learned, and gets cells for new va
     '--batch-size',
     '61',
   );
-  const { columns, data } = await givenOf(grown);
+  const { columns, data } = await argumentsOf(grown);
   const [price, town] = ['price', 'town'].map((name) =>
     columns!.find((column) => column.name === name)!,
   );
@@ -365,7 +365,7 @@ test('a classifier of images answers as before, with other classes, sizes and co
     other.output(),
     /WARN All classes of label are new: they replace those of the earlier run, blue, green/,
   );
-  assert.deepEqual((await givenOf(other)).data.label.names, ['amber', 'red']);
+  assert.deepEqual((await argumentsOf(other)).data.label.names, ['amber', 'red']);
 });
 
 test('a generator keeps the numbers of its classes, and gets rows for new ones', async (t) => {
@@ -387,7 +387,7 @@ test('a generator keeps the numbers of its classes, and gets rows for new ones',
     '--batch-size',
     '2',
   );
-  assert.deepEqual((await givenOf(second)).data.label.names, ['blue', 'red', 'amber']);
+  assert.deepEqual((await argumentsOf(second)).data.label.names, ['blue', 'red', 'amber']);
   assert.match(second.output(), /takes all \d+; \w+ takes all \d+\. It has yet to learn amber/);
 });
 
@@ -410,7 +410,7 @@ test('arrays keep their scaling, and numbered classes their weights', async (t) 
   const first = await train('--data', await arrays(3, 1), '--batch-size', '4', '--steps', '1');
   const logitsOf = async ({ directory }: Finished): Promise<number[]> => {
     const bytes = await readFile(join(directory, 'model/predictor/weights.bin'));
-    const { classes } = (await givenOf({ ...first, directory })).data.label;
+    const { classes } = (await argumentsOf({ ...first, directory })).data.label;
     // The bias of the last layer.
     return [...new Float32Array(new Uint8Array(bytes).buffer).slice(-classes).subarray(0, 2)];
   };
@@ -422,7 +422,7 @@ test('arrays keep their scaling, and numbered classes their weights', async (t) 
       '--batch-size',
       '4',
     );
-    assert.deepEqual((await givenOf(second)).data['x'], (await givenOf(first)).data['x']);
+    assert.deepEqual((await argumentsOf(second)).data['x'], (await argumentsOf(first)).data['x']);
     assertNear(await logitsOf(second), await logitsOf(first), `${classes} classes`);
   }
 });
@@ -442,7 +442,7 @@ test('arrays keep their scaling in any file, order and type, and a field of anot
     '--steps',
     '1',
   );
-  const { x: expected } = (await givenOf(first)).data;
+  const { x: expected } = (await argumentsOf(first)).data;
   const changes: Readonly<Record<string, readonly [Files, RegExp]>> = {
     'an archive in another order': [
       { 'all.npz': zipSync({ 'y.npy': y, 'x.npy': floats(2, 9) }) },
@@ -470,7 +470,7 @@ test('arrays keep their scaling in any file, order and type, and a field of anot
       '4',
     );
     assert.match(second.output(), says, what);
-    assert.deepEqual((await givenOf(second)).data['x'], expected, what);
+    assert.deepEqual((await argumentsOf(second)).data['x'], expected, what);
   }
   const wider = await goOn(
     first.directory,
@@ -694,7 +694,7 @@ test('a default in a recipe file is its author’s choice, and named if the weig
   );
   await writeFile(file, recipe(3));
   const second = await goOn(first.directory, '--recipe', file, '--data', data);
-  assert.deepEqual((await givenOf(second)).settings, { width: 2, scale: 3 });
+  assert.deepEqual((await argumentsOf(second)).settings, { width: 2, scale: 3 });
   assert.match(
     second.output(),
     /Text becomes tokens by .*tokenizer\.json[^]*WARN .* scale=3\. To go on as they were: --set scale=1\./,

@@ -13,16 +13,16 @@ import { startProxy } from './proxy.ts';
 import { eventsNamed, recipeFile } from './scenarios.ts';
 
 /** Starts a server, and collects in words what its transport tells it. */
-async function server(t: TestContext): Promise<{ transport: ServerTransport; heard: string[] }> {
-  const heard: string[] = [];
+async function server(t: TestContext): Promise<{ transport: ServerTransport; received: string[] }> {
+  const received: string[] = [];
   const transport = await listen('tcp://127.0.0.1:0');
   transport.serve({
     message: (peer, pieces) =>
-      heard.push(`${peer} sent ${pieces.reduce((sum, { length }) => sum + length, 0)}`),
-    down: (peer) => heard.push(`${peer} is down`),
+      received.push(`${peer} sent ${pieces.reduce((sum, { length }) => sum + length, 0)}`),
+    down: (peer) => received.push(`${peer} is down`),
   });
   t.after(() => transport.close(0));
-  return { transport, heard };
+  return { transport, received };
 }
 
 /**
@@ -53,7 +53,7 @@ const longMs = 8000;
 
 describe('slow links', { concurrency: true, skip: needsProc }, () => {
   test('a message that takes longer to cross than any heartbeat may arrives, in both directions at once', async (t) => {
-    const { transport, heard } = await server(t);
+    const { transport, received } = await server(t);
     const proxy = await startProxy(t, transport.endpoint);
     proxy.set({ bytesPerSecond: 1_000_000 });
     const logged: string[] = [];
@@ -71,12 +71,12 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
     t.after(() => worker.close(0));
     await until(
       'the first message',
-      async () => heard.length === 1 && proxy.passedBytes('up') > 10_000,
+      async () => received.length === 1 && proxy.passedBytes('up') > 10_000,
     );
     transport.send('w', [large]);
-    await until('both messages', async () => logged.length >= 2 && heard.length >= 2);
+    await until('both messages', async () => logged.length >= 2 && received.length >= 2);
     assert.deepEqual(
-      [logged, heard],
+      [logged, received],
       [
         ['up', 'true'],
         ['w sent 1', `w sent ${large.length}`],
@@ -119,7 +119,7 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
   );
 
   test('a silent cut is seen on both sides, and they find each other again once the link is back', async (t) => {
-    const { transport, heard } = await server(t);
+    const { transport, received } = await server(t);
     const proxy = await startProxy(t, transport.endpoint);
     const logged: string[] = [];
     const worker = connect(proxy.endpoint, 'w', {
@@ -131,42 +131,42 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
       message: () => {},
     });
     t.after(() => worker.close(0));
-    await until('a message', async () => heard.length === 1);
+    await until('a message', async () => received.length === 1);
     proxy.set({ swallowing: true });
     await until(
       'a loss on both sides',
-      async () => logged.includes('down') && heard.includes('w is down'),
+      async () => logged.includes('down') && received.includes('w is down'),
     );
     proxy.set({});
-    await until('another message', async () => heard.at(-1) === 'w sent 1');
-    assert.deepEqual(heard, ['w sent 1', 'w is down', 'w sent 1']);
+    await until('another message', async () => received.at(-1) === 'w sent 1');
+    assert.deepEqual(received, ['w sent 1', 'w is down', 'w sent 1']);
   });
 
   test('a worker whose event loop is blocked for longer than any heartbeat may take stays connected', async (t) => {
-    const { transport, heard } = await server(t);
+    const { transport, received } = await server(t);
     const block = `transport.send([Buffer.from('before')]); setTimeout(() => {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${longMs});
       transport.send([Buffer.from('after it')]);
     }, 100)`;
     otherProcess(t, transport.endpoint, block);
-    await until('two messages', async () => heard.length >= 2);
-    assert.deepEqual(heard, ['other sent 6', 'other sent 8']);
+    await until('two messages', async () => received.length >= 2);
+    assert.deepEqual(received, ['other sent 6', 'other sent 8']);
   });
 
   test('a worker that is stopped for three seconds stays connected', async (t) => {
-    const { transport, heard } = await server(t);
+    const { transport, received } = await server(t);
     const pid = otherProcess(
       t,
       transport.endpoint,
       `setInterval(() => transport.send([Buffer.from('alive')]), 100)`,
     );
-    await until('a message', async () => heard.length >= 1);
+    await until('a message', async () => received.length >= 1);
     await freeze(pid);
     await pause(3000);
-    const before = heard.length;
+    const before = received.length;
     transport.send('other', [Buffer.from('for later')]);
     thaw(pid);
-    await until('more messages', async () => heard.length >= before + 3);
-    assert.deepEqual([...new Set(heard)], ['other sent 5']);
+    await until('more messages', async () => received.length >= before + 3);
+    assert.deepEqual([...new Set(received)], ['other sent 5']);
   });
 });

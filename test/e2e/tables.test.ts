@@ -46,17 +46,20 @@ const trees = (first: number, count: number) =>
 
 for (const target of ['kind', 'height'] as const)
   test(`the evaluation of a model of the ${target} is what its answers for the test split give`, async (t) => {
-    const place = await temporaryDirectory(t);
+    const scratch = await temporaryDirectory(t);
     const training = trees(1, 150);
     const heldOut = trees(151, 50);
     // A class that the model has never seen is a wrong answer.
     heldOut[0]!.kind = 9;
-    await writeFiles(place, { 'data/train.csv': csvOf(training), 'data/test.csv': csvOf(heldOut) });
+    await writeFiles(scratch, {
+      'data/train.csv': csvOf(training),
+      'data/test.csv': csvOf(heldOut),
+    });
     const args = [
       '--recipe',
       'numbers',
       '--data',
-      join(place, 'data'),
+      join(scratch, 'data'),
       '--target',
       target,
       '--shards',
@@ -64,7 +67,7 @@ for (const target of ['kind', 'height'] as const)
     ];
     const run = await trainHere(t, { args: [...args, '--steps', '12', '--evaluate-every', '0'] });
     const metrics = (await run.evaluations())[0]!['metrics'] as Record<string, number>;
-    await rm(join(place, 'data'), { recursive: true });
+    await rm(join(scratch, 'data'), { recursive: true });
 
     const predictor = await loadPredictor(tf, run.directory);
     const tensors = tf.memory().numTensors;
@@ -76,14 +79,14 @@ for (const target of ['kind', 'height'] as const)
     );
     predictor.dispose();
     if (target === 'height') {
-      const usual = mean(training.map(({ height }) => height));
+      const meanHeight = mean(training.map(({ height }) => height));
       close(
         metrics['error'],
         mean(heldOut.map(({ height }, row) => Math.abs(height - Number(answers[row]!.prediction)))),
       );
       return close(
         metrics['baseline_error'],
-        mean(heldOut.map(({ height }) => Math.abs(height - usual))),
+        mean(heldOut.map(({ height }) => Math.abs(height - meanHeight))),
       );
     }
     const areRight = heldOut.map(({ kind }, row) => String(kind) === answers[row]!.prediction);
@@ -96,8 +99,8 @@ for (const target of ['kind', 'height'] as const)
     close(metrics['baseline_balanced_accuracy'], 1 / 3);
 
     // Columns in another order and letter case, as a spreadsheet saves them in Germany.
-    const rows = join(place, 'new.csv');
-    const to = join(place, 'answers.csv');
+    const rows = join(scratch, 'new.csv');
+    const to = join(scratch, 'answers.csv');
     await writeFile(rows, 'note;Height;SOIL;planted;step\n=1+1;104,5;sand;;1,5\n');
     const predicting = start(t, 'coordinator', [
       'predict',
@@ -161,19 +164,22 @@ test('a worker that reads the table itself learns from the run which column is p
   ];
   const run = await startRun(t, { args });
   start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm', '--data', data]);
-  const usual = await trainHere(t, { args });
-  assert.deepEqual((await run.completed()).weightsSha256, (await usual.completed()).weightsSha256);
+  const baseline = await trainHere(t, { args });
+  assert.deepEqual(
+    (await run.completed()).weightsSha256,
+    (await baseline.completed()).weightsSha256,
+  );
 });
 
-test('a classifier answers for a folder of pictures of any size, and says which it cannot read', async (t) => {
-  const place = await temporaryDirectory(t);
+test('a classifier answers for a folder of images of any size, and says which it cannot read', async (t) => {
+  const scratch = await temporaryDirectory(t);
   const image = (level: number, side: number): Buffer =>
     PNG.sync.write(
       Object.assign(new PNG({ width: side, height: side }), {
         data: Buffer.alloc(side * side * 4, Uint8Array.of(level, level, level, 255)),
       }),
     );
-  await writeFiles(place, {
+  await writeFiles(scratch, {
     ...Object.fromEntries(
       [0, 1, 2, 3].flatMap((each) => [
         [`known/dark/${each}.png`, image(each, 12)],
@@ -181,7 +187,7 @@ test('a classifier answers for a folder of pictures of any size, and says which 
       ]),
     ),
     'new/=a.png': image(250, 30),
-    'new/broken.png': 'no picture',
+    'new/broken.png': 'no image',
     'new/more/b.png': image(1, 7),
   });
   const run = await trainHere(t, {
@@ -189,7 +195,7 @@ test('a classifier answers for a folder of pictures of any size, and says which 
       '--recipe',
       'classifier',
       '--data',
-      join(place, 'known'),
+      join(scratch, 'known'),
       '--batch-size',
       '8',
       '--shards',
@@ -203,7 +209,7 @@ test('a classifier answers for a folder of pictures of any size, and says which 
     '--run-dir',
     run.directory,
     '--data',
-    join(place, 'new'),
+    join(scratch, 'new'),
     '--backend',
     'wasm',
   ]);
@@ -233,8 +239,8 @@ test('a run of 0.6.2 on a table that is now read better ends with the weights of
 });
 
 test('a run without evaluations advises its own test split, and --hold-out only if there is none', async (t) => {
-  const place = await temporaryDirectory(t);
-  await writeFiles(place, {
+  const scratch = await temporaryDirectory(t);
+  await writeFiles(scratch, {
     'data/train.csv': csvOf(trees(1, 150)),
     'data/test.csv': csvOf(trees(151, 50)),
     'one.csv': csvOf(trees(1, 150)),
@@ -245,7 +251,7 @@ test('a run without evaluations advises its own test split, and --hold-out only 
         '--recipe',
         'numbers',
         '--data',
-        join(place, data),
+        join(scratch, data),
         '--target',
         'kind',
         '--steps',

@@ -21,7 +21,7 @@ export async function trainedRun(t: TestContext): Promise<RunFiles & { directory
 }
 
 async function train(t: TestContext): Promise<string> {
-  const place = mkdtempSync(join(tmpdir(), 'lockstep-trained-'));
-  process.once('exit', () => rmSync(place, { recursive: true, force: true }));
-  return (await trainHere(t, { args: training, directory: join(place, 'run') })).directory;
+  const scratch = mkdtempSync(join(tmpdir(), 'lockstep-trained-'));
+  process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
+  return (await trainHere(t, { args: training, directory: join(scratch, 'run') })).directory;
 }

@@ -105,8 +105,8 @@ async function newestOf(directory: string): Promise<number> {
 
 describe('checkpoints', { concurrency: 1 }, () => {
   test(`kill -9 while checkpoints are written, ${kills * stores} of them at random times`, async (t) => {
-    const place = await temporaryDirectory(t);
-    const directories = Array.from({ length: stores }, (_, index) => join(place, String(index)));
+    const scratch = await temporaryDirectory(t);
+    const directories = Array.from({ length: stores }, (_, index) => join(scratch, String(index)));
     const random = createRandom(1);
     for (let kill = 0; kill < kills; kill += 1) {
       const before = await Promise.all(directories.map((directory) => newestOf(directory)));

@@ -72,7 +72,7 @@ async function survive(t: TestContext, carrier: CarrierMix): Promise<void> {
   await eventually(
     cluster.run,
     'all workers',
-    async () => (await told(cluster.run)).workers.live === workers.length,
+    async () => (await statusOf(cluster.run)).workers.live === workers.length,
   );
   cluster.run.child.kill('SIGTERM');
   assert.equal(
@@ -98,9 +98,9 @@ async function survive(t: TestContext, carrier: CarrierMix): Promise<void> {
   await assertNothingLeft(traces);
 }
 
-async function told(run: Run): Promise<{ workers: { live: number } }> {
+async function statusOf(run: Run): Promise<{ workers: { live: number } }> {
   return (await (await fetch(`${await run.metricsUrl()}/status`)).json()) as Awaited<
-    ReturnType<typeof told>
+    ReturnType<typeof statusOf>
   >;
 }
 

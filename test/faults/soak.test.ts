@@ -31,13 +31,13 @@ test(
   `a coordinator under ${seconds} s of faults holds no more memory, sockets and files in the end`,
   { skip: longOnly || needsProc },
   async (t) => {
-    const place = await temporaryDirectory(t);
-    const memoryLog = join(place, 'memory.jsonl');
+    const scratch = await temporaryDirectory(t);
+    const memoryLog = join(scratch, 'memory.jsonl');
     const cluster = await startCluster(t, {
       steps: 2 ** 31,
       workers,
       carrier: 'mixed',
-      place,
+      place: scratch,
       args: ['--checkpoint-every', '50', '--worker-timeout', '10'],
       environment: { [pauseVariable]: '5' },
       ofCoordinator: {

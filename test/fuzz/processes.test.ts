@@ -32,7 +32,7 @@ const framesEach = isLong ? 4000 : 500;
 const burst = 8;
 const steps = 200;
 /** Number of hostile messages that one worker gets. */
-const toldEach = 200;
+const messagesEach = 200;
 
 /**
  * Plays a worker that says HELLO, and from then on nonsense with the fence of the run. Resolves
@@ -141,7 +141,7 @@ async function rogueCoordinator(t: TestContext, seed: number): Promise<string> {
       if (decoded.message.type === 'hello')
         transport.send(peer, encode({ type: 'welcome', ...fence, run }));
       if (decoded.message.type !== 'ready') return;
-      for (let sent = 1; sent <= toldEach; sent += 1) {
+      for (let sent = 1; sent <= messagesEach; sent += 1) {
         const { message, frames } = toWorker(fence, sent, by);
         transport.send(peer, hostile(message, frames, by));
       }

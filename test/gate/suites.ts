@@ -118,7 +118,7 @@ export const suites: readonly Suite[] = [
     seconds: 100,
     tests: [
       ...e2e(
-        'colour data-advice data-fields data-formats groups large-inputs media own-data tables tables-as-they-are text understood-data',
+        'colour data-advice data-fields data-formats groups large-inputs media own-data tables tables-as-they-are text inferred-data',
       ),
       'packages/coordinator/src/training/data/open-data.test.ts',
       'packages/data/src/loading/sample-files.test.ts',

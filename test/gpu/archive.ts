@@ -61,15 +61,15 @@ export async function writeArchive(
   const archive = resolve(file);
   // The archive is put together on the disk that has to have room for it anyway.
   const parts = `${archive}.parts`;
-  const place = join(parts, folder);
+  const directory = join(parts, folder);
   const whole = { recursive: true, verbatimSymlinks: true };
   try {
     for (const path of [...own, ...tools, ...(await installedPackages())])
-      await cp(join(root, path), join(place, path), { ...whole, filter: isNeeded });
+      await cp(join(root, path), join(directory, path), { ...whole, filter: isNeeded });
     for (const kind of kinds)
-      await cp(await buildDirectory(kind), join(place, '.native', kind), whole);
-    await cp(process.execPath, join(place, 'node'));
-    await writeFile(join(place, 'test-gpu'), script, { mode: 0o755 });
+      await cp(await buildDirectory(kind), join(directory, '.native', kind), whole);
+    await cp(process.execPath, join(directory, 'node'));
+    await writeFile(join(directory, 'test-gpu'), script, { mode: 0o755 });
     await run('tar', ['-czf', archive, '-C', parts, folder]);
   } finally {
     await rm(parts, { recursive: true, force: true });

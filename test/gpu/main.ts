@@ -146,7 +146,7 @@ async function main(): Promise<number> {
   const { lines: doctor, working } = await askDoctor(doctorShare * options.totalMs);
   process.stdout.write(`${doctor}\n\n`);
   const results: Result[] = [];
-  const tell = async (found: readonly Result[]): Promise<void> => {
+  const report = async (found: readonly Result[]): Promise<void> => {
     results.push(...found);
     for (const each of found)
       process.stdout.write(
@@ -167,7 +167,7 @@ async function main(): Promise<number> {
   };
   const backends = options.backends ?? ['cuda', 'webgpu'].filter((name) => working.includes(name));
   if (backends.length === 0)
-    await tell([
+    await report([
       {
         backend: '-',
         subject: 'GPUs',
@@ -190,7 +190,7 @@ async function main(): Promise<number> {
         timeoutMs < 1000
           ? Promise.reject(new Error('There was no time left for it.'))
           : check(subject, timeoutMs);
-      await tell(
+      await report(
         await found.then(
           (all) => all.map((each) => ({ backend, ...each })),
           (error: unknown): Result[] => [
@@ -201,7 +201,7 @@ async function main(): Promise<number> {
     }
   }
   if (options.checks.includes('speed'))
-    await tell(
+    await report(
       await measurePyTorch(
         options.python,
         options.recipes,

@@ -15,7 +15,7 @@ import type { Result } from './report.ts';
 import { shapes, writeEmptyLlama, writeLongChats } from './stand-in/language-models.ts';
 
 const memoryEveryMs = 500;
-const usualPrecision = 'tf32';
+const defaultPrecision = 'tf32';
 /**
  * Number of first steps that do not count: Lockstep leaves out ten, and so does PyTorch's script.
  */
@@ -89,7 +89,7 @@ export const measureSpeed: Check = async ({ backend, recipes, sizes }, timeoutMs
   const gpus = backend === 'cuda' ? await visibleGpus(process.env).catch(() => []) : [];
   const networks = networksOn(gpus.length, recipes);
   const choices = backendTable[backend as BackendName].hasBfloat16
-    ? precisions.filter((each) => each !== usualPrecision)
+    ? precisions.filter((each) => each !== defaultPrecision)
     : [];
   const inOthers = choices.flatMap((precision) =>
     networks

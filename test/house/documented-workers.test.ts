@@ -10,7 +10,7 @@ import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { defaultShardCount } from '@lockstep/shared';
 import { root } from '../e2e/harness.ts';
 
-const places = [
+const paths = [
   'README.md',
   'docs',
   'deploy',
@@ -18,12 +18,12 @@ const places = [
   'packages/coordinator/README.md',
   'package.json',
 ];
-const files = places.flatMap((place) =>
-  place.includes('.')
-    ? [place]
-    : readdirSync(join(root, place), { recursive: true, encoding: 'utf8' })
+const files = paths.flatMap((path) =>
+  path.includes('.')
+    ? [path]
+    : readdirSync(join(root, path), { recursive: true, encoding: 'utf8' })
         .filter((name) => /\.(md|ya?ml|sbatch|mjs|ts)$/.test(name))
-        .map((name) => join(place, name)),
+        .map((name) => join(path, name)),
 );
 
 function workersOf(command: string): number {
@@ -39,12 +39,12 @@ function workersOf(command: string): number {
  * the default one.
  */
 function shardsOf(command: string): number {
-  const given = (flag: string): string | undefined =>
+  const valueOf = (flag: string): string | undefined =>
     new RegExp(`--${flag} ([\\w-]+)`).exec(command)?.[1];
-  const recipe = recipeNames.find((name) => name === given('recipe')) ?? 'gan';
+  const recipe = recipeNames.find((name) => name === valueOf('recipe')) ?? 'gan';
   return Number(
-    given('shards') ??
-      defaultShardCount(Number(given('batch-size') ?? builtInRecipe(recipe).batchSize)),
+    valueOf('shards') ??
+      defaultShardCount(Number(valueOf('batch-size') ?? builtInRecipe(recipe).batchSize)),
   );
 }
 

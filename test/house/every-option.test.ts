@@ -43,7 +43,7 @@ const texts = [
 const places = ['ipc://a', 'ipc://b', 'https://a/', 'https://b/', 's3://a', 's3://b'];
 
 /** Two values that an option takes, other than its default as far as it has so many. */
-function valuesOf(name: string, { check, default: usual }: OptionSpec): [unknown, unknown] {
+function valuesOf(name: string, { check, default: defaultValue }: OptionSpec): [unknown, unknown] {
   const choices = check.placeholder?.split('|') ?? [];
   const all =
     check.type === 'list'
@@ -57,7 +57,9 @@ function valuesOf(name: string, { check, default: usual }: OptionSpec): [unknown
     }
   });
   assert.ok(fitting.length >= 2, `This test needs two values for ${flagOf(name)}.`);
-  const [first, second] = fitting.toSorted((a, b) => Number(a === usual) - Number(b === usual));
+  const [first, second] = fitting.toSorted(
+    (a, b) => Number(a === defaultValue) - Number(b === defaultValue),
+  );
   return [first, second];
 }
 
@@ -72,10 +74,10 @@ for (const [program, table] of Object.entries(tables)) {
       const other = `${flag}=${String(second)}`;
       const read = async (...argv: string[]): Promise<[unknown, string[]]> => {
         const warnings: string[] = [];
-        const given = await parseCommandLine(argv, { [name]: spec }, usage, (each) =>
+        const parsed = await parseCommandLine(argv, { [name]: spec }, usage, (each) =>
           warnings.push(each),
         );
-        return [spec.check(flag, given[name]), warnings];
+        return [spec.check(flag, parsed[name]), warnings];
       };
       const refusal = { code: 'usage', message: new RegExp(flag) };
       assert.deepEqual(await read(one), [first, []]);

@@ -38,12 +38,12 @@ const released = JSON.parse(
   readFileSync(join(root, 'test/fixtures/public-surface.json'), 'utf8'),
 ) as Surface;
 
-function has(place: string, present: Iterable<string>, wanted: readonly string[]): void {
+function has(where: string, present: Iterable<string>, wanted: readonly string[]): void {
   const names = new Set(present);
   assert.deepEqual(
     wanted.filter((name) => !names.has(name)),
     [],
-    `${place}: gone since the last release`,
+    `${where}: gone since the last release`,
   );
 }
 

@@ -52,7 +52,8 @@ const sgd: OptimizerSpec = { kind: 'sgd', learningRate: 1e-3, momentum: 0.9, cli
 const build = (tf: Tf): LayersModel =>
   tf.sequential({ layers: [tf.layers.dense({ name: 'only', units: 4, inputShape: [2] })] });
 const mean = (tf: Tf, of: Tensor): Scalar => tf.mean(of);
-const pictures = ({ networks, z }: GenerateContext<'drawer', 'z'>): Tensor => networks.drawer(z);
+const generateImages = ({ networks, z }: GenerateContext<'drawer', 'z'>): Tensor =>
+  networks.drawer(z);
 
 export const recipe: Recipe = defineRecipe({
   name: 'everything',
@@ -88,7 +89,7 @@ export const recipe: Recipe = defineRecipe({
     },
   ],
   spectralNormalization: ['judge'],
-  generate: (context) => pictures(context),
+  generate: (context) => generateImages(context),
   describe: {
     input: 'image',
     features: 4,

@@ -59,20 +59,20 @@ test(
   'prompts and answers are those of transformers, and hold the reasoning that it drops',
   { skip },
   async (t) => {
-    const place = await temporaryDirectory(t);
+    const scratch = await temporaryDirectory(t);
     const folder = await peer();
     const models = new Map<string, string>();
     for (const [name, template] of Object.entries(templates))
-      models.set(`like ${name}`, await tokenizerWith(place, template));
+      models.set(`like ${name}`, await tokenizerWith(scratch, template));
     for (const [name, eos] of Object.entries(published)) {
       const path = join(folder, `${name}.jinja`);
       if (existsSync(path))
-        models.set(name, await tokenizerWith(place, await readFile(path, 'utf8'), eos));
+        models.set(name, await tokenizerWith(scratch, await readFile(path, 'utf8'), eos));
       else t.diagnostic(`${name} was not tried: pip install trl`);
     }
     const lines = randomChats(2, 300);
-    await writeFile(join(place, 'chats.jsonl'), `${lines.join('\n')}\n`);
-    const written = (await peer(join(place, 'chats.jsonl'), ...models.values())).split('\n');
+    await writeFile(join(scratch, 'chats.jsonl'), `${lines.join('\n')}\n`);
+    const written = (await peer(join(scratch, 'chats.jsonl'), ...models.values())).split('\n');
     for (const [index, [name, model]] of [...models].entries())
       await t.test(name, async (each) => {
         const { chats, remarks } = await learnedFrom(model, `${lines.join('\n')}\n`);

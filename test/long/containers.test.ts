@@ -40,7 +40,7 @@ const closed = [
   '--network',
   'host',
 ];
-const patience = { timeout: 40 * 60_000, skip: longOnly || skipWithoutPodman };
+const timeLimit = { timeout: 40 * 60_000, skip: longOnly || skipWithoutPodman };
 
 async function undisturbed(t: TestContext, steps: number): Promise<Summary['weightsSha256']> {
   const args = [
@@ -68,7 +68,7 @@ async function says(podman: Podman, container: string, pattern: RegExp): Promise
   );
 }
 
-test('the image', patience, async (t) => {
+test('the image', timeLimit, async (t) => {
   const podman = await startPodman(t);
   const image = await podman.image('wasm');
   const start = (

@@ -45,7 +45,7 @@ test('waves.mjs continues waves with a small part of the error of saying the las
   assert.ok(forecast! < naive! / (isLong ? 50 : 8), `${forecast}, and ${naive} for the last value`);
 });
 
-test('colour-vae.mjs gives colour pictures back', { skip: longOnly }, async (t) => {
+test('colour-vae.mjs gives colour images back', { skip: longOnly }, async (t) => {
   const { error } = await trained(t, 'colour-vae.mjs', 'shapes-data.mjs', 300);
   // Grey images would be 1/12 off, the variance of a colour.
   assert.ok(error! < 0.02, `${error}`);

@@ -106,11 +106,11 @@ test(
   'exported models compute in other tools what they computed in Lockstep',
   { skip },
   async (t) => {
-    const place = await temporaryDirectory(t);
+    const scratch = await temporaryDirectory(t);
     const cases = Object.entries(families).map(([name, family], index) => ({
       name,
       family,
-      folder: join(place, String(index)),
+      folder: join(scratch, String(index)),
     }));
     const losses: number[] = [];
     for (const { folder, family } of cases) losses.push(await trainAndExport(t, folder, family));

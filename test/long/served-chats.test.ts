@@ -30,10 +30,10 @@ const toolOf = (name: string, key: string, description: string) => ({
 });
 const tools = [toolOf('tide', 'port', 'Says "when", {and}: \\'), toolOf('stock', 'item', 'Zählt.')];
 const user = (content: string) => ({ role: 'user', content });
-const calling = (name: string, given: object, more = {}) => ({
+const calling = (name: string, args: object, more = {}) => ({
   role: 'assistant',
   content: '',
-  tool_calls: [{ type: 'function', id: 'call00001', function: { name, arguments: given } }],
+  tool_calls: [{ type: 'function', id: 'call00001', function: { name, arguments: args } }],
   ...more,
 });
 const result = { role: 'tool', tool_call_id: 'call00001', content: '{"at": "6:10"}' };
@@ -54,10 +54,10 @@ async function exported(
   chats: readonly object[],
   steps: number,
 ) {
-  const place = await temporaryDirectory(t);
-  const base = await tokenizerWith(place, template, eos);
-  const data = join(place, 'chats.jsonl');
-  const bot = join(place, 'bot');
+  const scratch = await temporaryDirectory(t);
+  const base = await tokenizerWith(scratch, template, eos);
+  const data = join(scratch, 'chats.jsonl');
+  const bot = join(scratch, 'bot');
   const names = ['tokenizer.json', 'tokenizer_config.json'];
   const own = await Promise.all(names.map((name) => readFile(join(base, name))));
   await writeTinyLlama(base, { config: { vocab_size: 320, max_position_embeddings: 4096 } });
@@ -208,9 +208,9 @@ test(
         };
         for (const [server, ask] of Object.entries(servers)) {
           const called = await ask({ messages: [user('Tide?')], tools: offered });
-          const { name: tool, arguments: given } = called.tool_calls?.[0]?.function ?? {};
+          const { name: tool, arguments: args } = called.tool_calls?.[0]?.function ?? {};
           assert.deepEqual(
-            [tool, typeof given === 'string' ? JSON.parse(given) : given],
+            [tool, typeof args === 'string' ? JSON.parse(args) : args],
             ['tide', { port: 'Leer' }],
             `${server}: ${JSON.stringify(called)}`,
           );

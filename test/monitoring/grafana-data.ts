@@ -9,14 +9,14 @@ import { root } from '../e2e/harness.ts';
 import type { Series } from './prometheus.ts';
 import type { Panel } from './sources.ts';
 
-const place = join(root, 'test/monitoring/grafana-data');
+const directory = join(root, 'test/monitoring/grafana-data');
 
 /**
  * Why tests with Grafana's library are skipped; false where it is installed, or demanded by
  * LOCKSTEP_REQUIRE_GRAFANA=1 (CI).
  */
 export const noGrafana: string | false =
-  !existsSync(join(place, 'node_modules/@grafana/data')) &&
+  !existsSync(join(directory, 'node_modules/@grafana/data')) &&
   process.env['LOCKSTEP_REQUIRE_GRAFANA'] !== '1' &&
   'no @grafana/data: run npm run grafana';
 
@@ -60,7 +60,7 @@ interface Library {
 let loaded: Library | undefined;
 
 function load(): Library {
-  const require = createRequire(join(place, 'package.json'));
+  const require = createRequire(join(directory, 'package.json'));
   const { JSDOM } = require('jsdom') as {
     JSDOM: new (html: string, options: object) => { window: Record<string, unknown> };
   };

@@ -12,7 +12,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Tensor4D } from '@tensorflow/tfjs';
 import type { Recipe, Tensor, Tf } from '@lockstep/shared';
-import { givenMnist, initialFlat, inputRows, LockstepError } from '@lockstep/shared';
+import { mnistArguments, initialFlat, inputRows, LockstepError } from '@lockstep/shared';
 import { gan } from '../../packages/models/src/families/gan/gan.ts';
 import type { PhaseFunction, PhaseInputs } from '../../packages/tensorflow/src/backends/backend.ts';
 import {
@@ -43,7 +43,7 @@ const ganWithSlope = (slope: number): Recipe =>
     batchSize: 34,
     epochs: 1,
     optimizer: { kind: 'adam', learningRate: 1e-3 },
-  })(givenMnist({}));
+  })(mnistArguments({}));
 
 function rowsFor(
   recipe: Recipe,
@@ -208,10 +208,10 @@ function phaseOf(
   loss: (weights: readonly Tensor[], inputs: PhaseInputs['inputs']) => Tensor,
 ): PhaseFunction {
   return ({ weights, inputs }) => {
-    const given = [...weights['network']!];
+    const tensors = [...weights['network']!];
     const { value, grads } = tf.valueAndGrads((...parameters: Tensor[]) =>
       loss(parameters, inputs),
-    )(given);
+    )(tensors);
     return {
       gradient: tf.concat(grads.map((gradient) => gradient.reshape([-1]))),
       loss: value,

@@ -8,7 +8,7 @@ import { test, type TestContext } from 'node:test';
 import { builtInRecipe, describeBase } from '@lockstep/models';
 import {
   dataInputsOf,
-  givenMnist,
+  mnistArguments,
   newestArithmetic,
   type Recipe,
   sampleBlocks,
@@ -41,9 +41,9 @@ async function gradients(t: TestContext, settings: object, factor = 1) {
   const bases = {
     base: await describeBase(await writeTinyLlama(join(folder, 'model')), silentLogger),
   };
-  const given = givenMnist({ lora: true, recompute: 'false', ...settings });
-  const data = { ...given.data, tokens: { shape: [length], dtype: 'int32' } } as const;
-  const plain = builtInRecipe('llama', { ...given, data, base: { config: tinyConfig } });
+  const args = mnistArguments({ lora: true, recompute: 'false', ...settings });
+  const data = { ...args.data, tokens: { shape: [length], dtype: 'int32' } } as const;
+  const plain = builtInRecipe('llama', { ...args, data, base: { config: tinyConfig } });
   const [phase] = plain.phases;
   const recipe: Recipe = {
     ...plain,

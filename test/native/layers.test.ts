@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import {
   answerLength,
   defineRecipe,
-  givenMnist,
+  mnistArguments,
   initialFlat,
   type Recipe,
   streams,
@@ -114,7 +114,7 @@ const withState: Readonly<Record<string, () => Promise<Recipe>>> = {
     (await loadRecipe(fileURLToPath(new URL('../fixtures/layers.mjs', import.meta.url)))).recipe,
   'frozen layers': async () =>
     (await loadRecipe(fileURLToPath(new URL('../fixtures/frozen.mjs', import.meta.url)))).recipe,
-  'dcgan, narrow': async () => dcgan(4)(givenMnist({})),
+  'dcgan, narrow': async () => dcgan(4)(mnistArguments({})),
 };
 
 for (const [name, load] of Object.entries(withState)) {

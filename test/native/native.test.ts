@@ -86,7 +86,7 @@ test('a Windows without the Visual C++ runtime is told where to get it, before a
 
 test('an older GPU gets a cuDNN that has code for it, and no other does', (context) => {
   const machine = emptyMachine(context);
-  const toldFor = (computeCapability: string): string => {
+  const outputFor = (computeCapability: string): string => {
     addProgram(
       machine,
       'nvidia-smi',
@@ -95,10 +95,10 @@ test('an older GPU gets a cuDNN that has code for it, and no other does', (conte
     return runNative(machine, ['--cuda']).output;
   };
   assert.match(
-    toldFor('7.0'),
+    outputFor('7.0'),
     /^Tesla V100 needs an older cuDNN than other GPUs: taking 9\.10\.2\.21$/m,
   );
-  assert.doesNotMatch(toldFor('7.5'), /older/);
+  assert.doesNotMatch(outputFor('7.5'), /older/);
 });
 
 test('a wheel that is not the pinned one is refused by its hash', (context) => {

@@ -44,13 +44,13 @@ test('padded products have the bits of those they replace', async (t) => {
     };
   };
   for (const [rows, inputs, units] of layers) {
-    const given = {
+    const tensors = {
       weights: { net: [numbers(inputs, units)] },
       inputs: { x: numbers(rows, inputs) },
     };
     const bitsOn = (backend: Backend): Buffer => {
       const compiled = backend.compile(dense);
-      const gradient = tf.tidy(() => compiled(given).gradient.dataSync<'float32'>());
+      const gradient = tf.tidy(() => compiled(tensors).gradient.dataSync<'float32'>());
       compiled.close?.();
       return Buffer.from(gradient.buffer);
     };

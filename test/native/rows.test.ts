@@ -24,7 +24,7 @@ test('rows that were looked up get their gradients added up, one after the other
     loss: tf.scalar(0),
     metrics: {},
   });
-  const given = {
+  const tensors = {
     weights: { net: [tf.ones([rows, width])] },
     inputs: { tokens: tf.tensor1d(indices, 'int32'), dy },
   };
@@ -34,5 +34,5 @@ test('rows that were looked up get their gradients added up, one after the other
     for (let column = 0; column < width; column += 1)
       wanted[index * width + column]! += values[row * width + column]!;
   for (const run of [phase, compilePhase(tf, phase)])
-    assert.deepEqual(tf.tidy(() => run(given).gradient).dataSync(), wanted);
+    assert.deepEqual(tf.tidy(() => run(tensors).gradient).dataSync(), wanted);
 });

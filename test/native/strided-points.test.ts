@@ -16,7 +16,7 @@ test('the filter of a convolution of 1 x 1 with strides has its gradient from a 
   const filter = tf.ones([1, 1, 2, 3]) as typeof x;
   for (const padding of ['same', 'valid'] as const) {
     const gradient = (): Tensor =>
-      tf.grad((given) => tf.sum(tf.conv2d(x, given as typeof x, [2, 3], padding)))(filter);
+      tf.grad((input) => tf.sum(tf.conv2d(x, input as typeof x, [2, 3], padding)))(filter);
     const { nodes } = trace(nodeBackendOf(tf), [x, filter], () => [gradient()]);
     const operations = new Set(nodes.map(({ op }) => op));
     assert.deepEqual(

@@ -11,7 +11,7 @@ import { randomPixels, readyCompute, relativeDistance, wasm } from './setup.ts';
 
 const batchSize = 12;
 
-test('the gradient of a batch of changed pictures does not depend on how it is cut, and changes with the round', async () => {
+test('the gradient of a batch of changed images does not depend on how it is cut, and changes with the round', async () => {
   const { recipe } = await loadRecipe(join(import.meta.dirname, '../fixtures/augmented.mjs'));
   const samples = randomPixels(batchSize * 784);
   const gradientOf = async (shardCount: number, round: number): Promise<Float32Array> => {
@@ -42,7 +42,7 @@ async function changed(
 
 const still = [0, 0.5, 0.5, 0.5, 0.5, 0.5, 0.5];
 
-test('pictures are mirrored and moved without losing sharpness', async () => {
+test('images are mirrored and moved without losing sharpness', async () => {
   const row = [1, 2, 3, 4];
   const shape = [1, 4, 1];
   assert.deepEqual(await changed(row, shape, still, { flip: true, shift: 0.25, zoom: 0.2 }), row);
@@ -73,7 +73,7 @@ test('colours keep their mean where only contrast and saturation change', async 
 });
 
 test("a field's augment does not depend on how a batch is cut, and changes with the round", async () => {
-  const { recipe } = await loadRecipe(join(import.meta.dirname, '../fixtures/any-pictures.mjs'));
+  const { recipe } = await loadRecipe(join(import.meta.dirname, '../fixtures/any-images.mjs'));
   const images = randomPixels(batchSize * 784);
   const samples = new Uint8Array(images.length + batchSize * 4);
   samples.set(images);

@@ -11,7 +11,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadBuiltInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
-import { givenMnist } from '@lockstep/shared';
+import { mnistArguments } from '@lockstep/shared';
 import { root } from '../e2e/harness.ts';
 import { largeRecipes, readyCompute } from './setup.ts';
 
@@ -45,16 +45,16 @@ test('a built-in recipe whose hash is the same gives the same numbers', async ()
 });
 
 test('stored runs of table, which lack the setting degree, keep their numbers', async () => {
-  const { recipe } = await loadRecipe('table', () => givenMnist({ bins: 32, width: 64 }));
+  const { recipe } = await loadRecipe('table', () => mnistArguments({ bins: 32, width: 64 }));
   const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
   assert.equal(fingerprint, '852ca10e431dc1a95f43cd1fcd55dd163c08e80d0c63b1debf92a180c106023c');
 });
 
 test('stored runs of conv-gan, which lack the setting decay, keep their hash and their numbers', async () => {
-  const { recipe, hash } = loadBuiltInRecipe('conv-gan', givenMnist({ width: 16, depth: 0 }));
+  const { recipe, hash } = loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 0 }));
   assert.equal(hash, 'b279e12aafbbf753f05369683a5ed5659b4d2e1d9d91caac57116776429fbcd8');
   assert.equal(
-    loadBuiltInRecipe('conv-gan', givenMnist({ width: 16, depth: 1 })).hash,
+    loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 1 })).hash,
     '004e7fc6220e587eb270872f9b4c960749cea3c2f8c6b31b6a92020a4b79555c',
   );
   const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { elementCount, givenMnist, type Tensor } from '@lockstep/shared';
+import { elementCount, mnistArguments, type Tensor } from '@lockstep/shared';
 import { fieldsOfRow, pack, type PackedField } from '../../packages/data/src/chats/packing.ts';
 import { adaptLlama } from '../../packages/models/src/families/llama/adapt-llama.ts';
 import { adapterWeights } from '../../packages/models/src/families/llama/adapter.ts';
@@ -77,7 +77,7 @@ for (const { title, hasAdapter, tokens, ...wanted } of cases)
         alpha: 6,
         tokens: tokens?.join() ?? 'none',
       };
-      const recipe = dpo({ ...givenMnist({}), base: models[title]!, settings });
+      const recipe = dpo({ ...mnistArguments({}), base: models[title]!, settings });
       const { config, adapter } = adaptLlama(models[title]!.config, {
         ...settings,
         recompute: false,

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe, createGrowingTexts, logitsOf, writeTexts } from '@lockstep/models';
-import { type Apply, givenMnist, type Tensor, textGenerator } from '@lockstep/shared';
+import { type Apply, mnistArguments, type Tensor, textGenerator } from '@lockstep/shared';
 import { isOf, marks, vocabularyOf } from '../../packages/data/src/media/music/format.ts';
 import { drums, isPitched } from '../../packages/data/src/media/music/piece.ts';
 import { formatWith, melody, note, pieceOf } from '../../packages/data/src/media/music/testing.ts';
@@ -74,14 +74,14 @@ test('after each token, the recipe knows the notes that sound, the next release,
 
 test('beyond the context, a token costs four positions on average, and has the logits of its whole window', async () => {
   const { tf } = await wasm();
-  const given = givenMnist({ layers: 1, width: 32, dropout: 0 });
+  const args = mnistArguments({ layers: 1, width: 32, dropout: 0 });
   const notes = {
     shape: [format.context + 1],
     dtype: 'int32',
     classes: vocabulary,
     medium: format,
   } as const;
-  const recipe = builtInRecipe('music', { ...given, data: { ...given.data, notes } });
+  const recipe = builtInRecipe('music', { ...args, data: { ...args.data, notes } });
   const network = (await buildNetworks(tf, recipe))['composer']!;
   const weights = network.split(busyWeights(network.manifest, 0));
   const apply = network.withWeights(weights, inferencePass);

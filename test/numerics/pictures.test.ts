@@ -5,13 +5,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe, loadBuiltInRecipe } from '@lockstep/models';
-import { givenMnist, type Recipe, type RecipeArguments, type Tensor } from '@lockstep/shared';
+import { mnistArguments, type Recipe, type RecipeArguments, type Tensor } from '@lockstep/shared';
 import { randomPixels, readyCompute, wasm } from './setup.ts';
 
 const { tf } = await wasm();
 const settings = { width: 8, guidance: 2, drawingSteps: 4, flip: true };
 
-function givenFor(shape: readonly number[], classes: number): RecipeArguments {
+function argumentsFor(shape: readonly number[], classes: number): RecipeArguments {
   const image = { shape, range: [0, 1] } as const;
   return {
     data: { image, label: { shape: [], dtype: 'int32', classes } },
@@ -22,7 +22,7 @@ function givenFor(shape: readonly number[], classes: number): RecipeArguments {
 }
 
 const recipeFor = (shape: readonly number[], classes = 1): Recipe =>
-  builtInRecipe('pictures', givenFor(shape, classes));
+  builtInRecipe('pictures', argumentsFor(shape, classes));
 
 test('learns from captions, and draws what they say', async () => {
   const words = ['', 'red', 'green', 'heart'];
@@ -33,8 +33,8 @@ test('learns from captions, and draws what they say', async () => {
     names: words,
     examples: [[1, 3, 0]],
   } as const;
-  const { data, ...given } = givenFor([16, 16, 3], 1);
-  const recipe = builtInRecipe('pictures', { ...given, data: { ...data, caption } });
+  const { data, ...args } = argumentsFor([16, 16, 3], 1);
+  const recipe = builtInRecipe('pictures', { ...args, data: { ...data, caption } });
   const compute = await readyCompute(recipe, 2, 1);
   const pixels = 16 * 16 * 3;
   const samples = new Uint8Array(2 * pixels + 2 * 3 * 4);
@@ -58,7 +58,7 @@ function knowing(image: Tensor) {
     });
 }
 
-test('a network that knows one picture has no loss, and draws it', () => {
+test('a network that knows one image has no loss, and draws it', () => {
   const recipe = recipeFor([4, 4, 1]);
   const image = tf.randomUniform([1, 4, 4, 1], -2, 2, 'float32', 1);
   const networks = { change: knowing(image) };
@@ -76,17 +76,17 @@ test('a network that knows one picture has no loss, and draws it', () => {
     dice,
   } as never;
   assert.ok(recipe.phases[0]!.loss(context).loss.dataSync()[0]! < 1e-8);
-  const drawn = (recipe.generate as (given: object) => Tensor)({ tf, networks, noise, label });
+  const drawn = (recipe.generate as (context: object) => Tensor)({ tf, networks, noise, label });
   assert.ok(tf.max(tf.abs(tf.sub(drawn, image))).dataSync()[0]! < 1e-4);
 });
 
-test('with an open gate, noise in a flat area does not reach the picture', () => {
+test('with an open gate, noise in a flat area does not reach the image', () => {
   const noise = tf.randomNormal([1, 16, 16, 1], 0, 1, 'float32', 2);
   const grainWith = (gate: number): number => {
-    const given = givenFor([16, 16, 1], 1);
-    const recipe = builtInRecipe('pictures', { ...given, settings: { ...settings, gate: true } });
+    const args = argumentsFor([16, 16, 1], 1);
+    const recipe = builtInRecipe('pictures', { ...args, settings: { ...settings, gate: true } });
     const change = (point: Tensor) => [tf.zerosLike(point), tf.fill(point.shape, gate)];
-    const drawn = (recipe.generate as (given: object) => Tensor)({
+    const drawn = (recipe.generate as (context: object) => Tensor)({
       tf,
       networks: { change },
       noise,
@@ -118,14 +118,14 @@ test('variations differ from their source the more, the greater the strength', (
   );
   assert.deepEqual(
     edited[3]!.dataSync(),
-    (recipe.generate as (given: object) => Tensor)(context).dataSync(),
+    (recipe.generate as (context: object) => Tensor)(context).dataSync(),
   );
 });
 
 test('the settings of a run that was stored without a gate keep its hash and its numbers', async () => {
   const { recipe, hash } = loadBuiltInRecipe(
     'pictures',
-    givenMnist({ width: 48, guidance: 2, drawingSteps: 12, flip: true }),
+    mnistArguments({ width: 48, guidance: 2, drawingSteps: 12, flip: true }),
   );
   assert.equal(hash, '672cb4427283f85db43a1fa34a86f0c01d1d7d430be5b523649fa484bfbfd70c');
   const compute = await readyCompute({ ...recipe, gridRows: 1 }, 2, 1);
@@ -141,7 +141,7 @@ for (const [shape, classes] of [
   [[30, 21, 3], 3],
   [[40, 24, 3], 2],
 ] satisfies [number[], number][])
-  test(`learns and draws pictures of ${shape.join(' x ')}, in ${classes} classes`, async () => {
+  test(`learns and draws images of ${shape.join(' x ')}, in ${classes} classes`, async () => {
     const compute = await readyCompute({ ...recipeFor(shape, classes), gridRows: 1 }, 2, 1);
     const pixels = shape.reduce((product, size) => product * size, 1);
     const samples = new Uint8Array(2 * pixels + 2 * 4);

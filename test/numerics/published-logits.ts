@@ -23,8 +23,8 @@ export async function logitsFrom(
 ): Promise<PublishedLogits> {
   const backend = await wasm();
   const networks = await buildNetworks(backend.tf, recipe);
-  const given = await readInitFrom(source, Object.keys(networks), silentLogger);
-  const { sentence, fill } = takeWeights(given, manifestsOf(networks));
+  const initial = await readInitFrom(source, Object.keys(networks), silentLogger);
+  const { sentence, fill } = takeWeights(initial, manifestsOf(networks));
   const weights = Object.entries(networks).map(([name, { manifest, split }]) => {
     const flat = new Float32Array(manifest.length);
     fill(name, flat, undefined);

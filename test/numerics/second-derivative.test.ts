@@ -4,12 +4,12 @@
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { givenMnist } from '@lockstep/shared';
+import { mnistArguments } from '@lockstep/shared';
 import { wganGp } from '../../packages/models/src/families/gan/wgan-gp.ts';
 import { busyWeights, randomPixels, readyCompute } from './setup.ts';
 
 const batchSize = 12;
-const recipe = wganGp(6)(givenMnist({}));
+const recipe = wganGp(6)(mnistArguments({}));
 
 test('the penalty on the slope pulls the weights where its differences say', async () => {
   const compute = await readyCompute(recipe, batchSize, 1);

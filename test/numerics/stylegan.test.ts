@@ -140,15 +140,15 @@ test('larger images than 256 x 256 are refused', () => {
 
 test('truncation, mixing and paths begin at the images of the same set', async (t) => {
   const { compute } = await computeFor(t, [32, 32, 3], 2);
-  const images = async (pictures: number, styling?: object, pictureClass = 1) =>
+  const images = async (count: number, styling?: object, pictureClass = 1) =>
     splitRows(
       await compute.generate({
-        count: pictures,
+        count: count,
         pictureSet: 3,
         pictureClass,
         ...(styling && { styling: { truncation: 1, ...styling } }),
       }),
-      pictures,
+      count,
     );
   const isSame = (one?: Float32Array, other?: Float32Array): boolean =>
     relativeDistance(one!, other!) < 1e-4;

@@ -21,8 +21,8 @@ const sizes: Sizes = {
 };
 
 /** Frames of a light grey, each with one pixel of this level. */
-const dots = (level: number, ...places: (readonly [y: number, x: number])[]): number[] =>
-  places.flatMap(([y, x]) =>
+const dots = (level: number, ...positions: (readonly [y: number, x: number])[]): number[] =>
+  positions.flatMap(([y, x]) =>
     Array.from({ length: 63 }, (_, at) => (at === 9 * y + x ? level : 0.75)),
   );
 

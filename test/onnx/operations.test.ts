@@ -72,12 +72,12 @@ function functionOf(tf: Tf, name: string, args: readonly unknown[]) {
       Object.fromEntries(
         inputs.map((input, index) => [`input${index}`, tensorOf(input, index, batch)]),
       ),
-    run(given: Readonly<Record<string, Tensor>>) {
+    run(tensors: Readonly<Record<string, Tensor>>) {
       const results = runOperation(
         tf,
         name,
         args,
-        (input) => given[`input${inputs.indexOf(input)}`]!,
+        (input) => tensors[`input${inputs.indexOf(input)}`]!,
       );
       return Object.fromEntries(results.map((result, index) => [`output${index}`, result]));
     },

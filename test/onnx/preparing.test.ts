@@ -35,9 +35,9 @@ async function assertGives(
     join(folder, 'model.onnx'),
     encodeModel(graph.finish('test', [x], [[y, convert(graph, x)]]), {}),
   );
-  for (const [index, [given, wanted]] of pairs.entries()) {
+  for (const [index, [input, wanted]] of pairs.entries()) {
     const example = {
-      inputs: { x: { type: x.type, ...given } },
+      inputs: { x: { type: x.type, ...input } },
       outputs: { y: { type: y.type, ...wanted } },
     };
     await writeFile(join(folder, `example${index}.json`), JSON.stringify(example));
@@ -70,7 +70,7 @@ for (const isCropped of [true, false]) {
       await assertGives(
         await temporaryDirectory(t),
         [x, y],
-        (graph, given) => scaledIn(graph, given, { shape, isCropped }),
+        (graph, input) => scaledIn(graph, input, { shape, isCropped }),
         pairs,
       );
     },

@@ -70,12 +70,15 @@ async function assertProgramsAgree(
 
 /** Compares the last `count` columns of two tables of answers. */
 function assertSameAnswers(found: string, wanted: string, count: number, tolerance: number): void {
-  const [own, usual] = [found, wanted].map((csv) =>
+  const [own, reference] = [found, wanted].map((csv) =>
     rowsOf(csv).flatMap((row) => row.slice(-count)),
   ) as [string[], string[]];
-  assert.equal(own.length, usual.length);
-  assert.ok(new Set(usual).size > usual.length / count / 2, 'the answers differ from row to row');
-  for (const [index, cell] of usual.entries())
+  assert.equal(own.length, reference.length);
+  assert.ok(
+    new Set(reference).size > reference.length / count / 2,
+    'the answers differ from row to row',
+  );
+  for (const [index, cell] of reference.entries())
     if (own[index] !== cell)
       assert.ok(
         Math.abs(Number(own[index]) / Number(cell) - 1) < tolerance,

@@ -13,14 +13,14 @@ async function refused(
   t: TestContext,
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
-): Promise<{ code: number | null; said: string }> {
+): Promise<{ code: number | null; text: string }> {
   const { code, output } = await refusal(
     t,
     'worker',
     ['--backend', 'webgpu', '--reconnect-timeout', '1', ...args],
     environment,
   );
-  return { code, said: output.trimEnd().split('\n').at(-1)! };
+  return { code, text: output.trimEnd().split('\n').at(-1)! };
 }
 
 test(
@@ -28,10 +28,10 @@ test(
   { skip: process.platform !== 'linux' },
   async (t) => {
     const none = join(await temporaryDirectory(t), 'none.json');
-    const { code, said } = await refused(t, [], { VK_DRIVER_FILES: none, VK_ICD_FILENAMES: none });
+    const { code, text } = await refused(t, [], { VK_DRIVER_FILES: none, VK_ICD_FILENAMES: none });
     assert.equal(code, errorTable['backend-unavailable'].exitCode);
     assert.match(
-      said,
+      text,
       /^worker: Backend webgpu: Dawn found no GPU\. Install the Vulkan loader .*, or choose --backend wasm\. 'npx --no -- coordinator doctor'/,
     );
   },
@@ -43,11 +43,11 @@ test('an adapter that does not exist, or is not a GPU, is refused by name', asyn
   const missing = await refused(t, ['--gpu', '999'], {});
   assert.equal(missing.code, errorTable['gpu-unavailable'].exitCode);
   assert.match(
-    missing.said,
+    missing.text,
     /^worker: --gpu 999: there is no such WebGPU adapter\. Available: 0 \(.+\)/,
   );
   if (!backend.device.includes('software')) return;
   const software = await refused(t, [], { LOCKSTEP_WEBGPU_SOFTWARE: '' });
   assert.equal(software.code, errorTable['gpu-unavailable'].exitCode);
-  assert.match(software.said, /^worker: Backend webgpu: adapter 0 \(.+\) computes on the CPU\./);
+  assert.match(software.text, /^worker: Backend webgpu: adapter 0 \(.+\) computes on the CPU\./);
 });

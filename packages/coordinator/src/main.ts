@@ -1,6 +1,6 @@
 /** The `coordinator` program: its commands, its terminal, signals and the exit code. */
 import {
-  checkGiven,
+  checkOptionValues,
   type Command,
   defaultsOf,
   errorTable,
@@ -27,7 +27,7 @@ async function train(commandLine: CommandLine, isOneJob = false): Promise<number
   if (metricsPort !== undefined)
     await earlyHealth.openAt({
       ...defaultsOf(optionTable),
-      ...checkGiven(optionTable, { metricsHost, metricsPort }),
+      ...checkOptionValues(optionTable, { metricsHost, metricsPort }),
     });
   const origin = await findOrigin(commandLine);
   const resolved = resolveOptions(commandLine, origin.base);

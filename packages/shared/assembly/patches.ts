@@ -1,20 +1,20 @@
 /**
- * Copies parts of pictures to and from the rows of a matrix, so that a convolution is a product.
+ * Copies parts of images to and from the rows of a matrix, so that a convolution is a product.
  * The rules of product.ts hold here too.
  */
 
 /**
  * For each of `count` pixels of a convolution's result, from `first` on, a row of `patches` has
- * what its filter covers: [filterHeight, filterWidth, channels]. Pictures and results are numbered
+ * what its filter covers: [filterHeight, filterWidth, channels]. Images and results are numbered
  * one after the other, row by row.
  *
- * Copies the pictures into the patches ("im2col"), with zeros for what lies outside the picture.
- * With `isBack`, adds the patches to the pictures instead, each number where it came from
+ * Copies the images into the patches ("im2col"), with zeros for what lies outside the image.
+ * With `isBack`, adds the patches to the images instead, each number where it came from
  * ("col2im").
  */
 export function copyPatches(
   patches: usize,
-  pictures: usize,
+  images: usize,
   height: u32,
   width: u32,
   channels: u32,
@@ -34,15 +34,15 @@ export function copyPatches(
 ): void {
   const pixel = channels * 4;
   for (let place = first; place < first + count; place += 1) {
-    const picture = pictures + (place / (outHeight * outWidth)) * height * width * pixel;
+    const image = images + (place / (outHeight * outWidth)) * height * width * pixel;
     const start = ((place / outWidth) % outHeight) * strideHeight;
     const column = (place % outWidth) * strideWidth;
     for (let u: u32 = 0; u < filterHeight; u += 1) {
-      // Above the picture and left of it, the difference is a huge number.
+      // Above the image and left of it, the difference is a huge number.
       const line = start + u * dilationHeight - top;
       for (let v: u32 = 0; v < filterWidth; v += 1) {
         const across = column + v * dilationWidth - left;
-        const source = picture + (line * width + across) * pixel;
+        const source = image + (line * width + across) * pixel;
         const isInside = line < height && across < width;
         if (isBack !== 0) {
           if (isInside) addFloats(source, patches, channels);

@@ -151,14 +151,14 @@ export { type Command, runCommand } from './program/run-command.ts';
 export type { HelpGroup, ProgramUsage } from './program/help.ts';
 export type {
   Duration,
-  GivenOptions,
+  UncheckedOptions,
   OptionSpec,
   OptionTable,
   ValuesOf,
 } from './program/option-table.ts';
 export {
   address,
-  checkGiven,
+  checkOptionValues,
   choice,
   defaultsOf,
   durationMs,
@@ -321,7 +321,7 @@ export type {
   BaseSpec,
   BaseWeight,
   BaseWeights,
-  GivenBase,
+  PretrainedBase,
   RunBase,
   RunBases,
 } from './recipe/base.ts';
@@ -382,7 +382,12 @@ export type {
   ReduceOnPlateau,
   Schedule,
 } from './recipe/optimizers.ts';
-export { checkRecipe, givenSchema, maximumFields, maximumNetworks } from './recipe/recipe-rules.ts';
+export {
+  checkRecipe,
+  argumentsSchema,
+  maximumFields,
+  maximumNetworks,
+} from './recipe/recipe-rules.ts';
 /** The released names of `RecipeArguments`. */
 export type { RecipeArguments as Given, RecipeArguments as RecipeGiven } from './recipe/recipe.ts';
 export type { Give } from './recipe/arguments.ts';
@@ -402,7 +407,7 @@ export {
 } from './recipe/quality.ts';
 export { checkNeeds } from './recipe/check-needs.ts';
 export {
-  givenMnist,
+  mnistArguments,
   hashWith,
   isRecipeFunction,
   recipeFor,

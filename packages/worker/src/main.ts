@@ -44,8 +44,8 @@ async function main(): Promise<number> {
   let keyed: KeyedClient | undefined;
   const outcome = await runWorker({
     endpoint: options.connect,
-    connect(heard) {
-      const events = { ...heard, cutOff: () => log.warn(cutOffBy(options, key !== undefined)) };
+    connect(listener) {
+      const events = { ...listener, cutOff: () => log.warn(cutOffBy(options, key !== undefined)) };
       return key === undefined
         ? connect(options.connect, peer, events)
         : (keyed = connectWithKey(options.connect, peer, events, key, log.warn));

@@ -50,7 +50,7 @@ function computeOnes(length: number, note: (what: string) => void): Compute {
       flats: [new Float32Array(length).fill(1)],
     }),
     workAhead: () => {},
-    generate: () => assert.fail('no pictures are asked for'),
+    generate: () => assert.fail('no images are asked for'),
     evaluate: () => assert.fail('nothing is evaluated'),
     describe: () => assert.fail('nothing is described'),
     fingerprint: async () => 'b'.repeat(64),

@@ -16,7 +16,7 @@ import {
 } from '@lockstep/shared';
 import {
   dataInputsOf,
-  givenMnist,
+  mnistArguments,
   gridPictures,
   initialFlat,
   newestArithmetic,
@@ -151,23 +151,23 @@ async function exercise(
 
 /** `llama` on a tiny base, for chats in rows of 32 tokens. */
 function llama(): Recipe {
-  const given = givenMnist({ lora: true, recompute: 'true' });
+  const args = mnistArguments({ lora: true, recompute: 'true' });
   const field = (length: number) => ({ shape: [length], dtype: 'int32' }) as const;
-  const data = { ...given.data, tokens: field(32), indices: field(8), targets: field(8) };
-  return builtInRecipe('llama', { ...given, data, base: { config: tinyConfig } });
+  const data = { ...args.data, tokens: field(32), indices: field(8), targets: field(8) };
+  return builtInRecipe('llama', { ...args, data, base: { config: tinyConfig } });
 }
 
 /** `resnet-classifier` on a tiny base. */
 const resnetClassifier = (): Recipe =>
   builtInRecipe('resnet-classifier', {
-    ...givenMnist({ flip: true }),
+    ...mnistArguments({ flip: true }),
     base: { config: { num_features: 64 } },
   });
 
 /** Makes a recipe with smaller sizes, at which it has the same operations. */
 function smaller(name: string, sizes: Settings): Recipe {
   const { settings } = builtIn(name) as RecipeFunction;
-  return builtInRecipe(name, givenMnist({ ...settings, ...sizes }));
+  return builtInRecipe(name, mnistArguments({ ...settings, ...sizes }));
 }
 
 const adapted: Readonly<Record<string, () => Recipe>> = {

@@ -89,8 +89,8 @@ for (const [wire, workerCounts] of [
   test(`--wire ${wire}: ${workerCounts.join(', ')} replicas on GPUs give the weights, losses and evaluations of a star`, async (t) => {
     for (const workers of workerCounts) {
       const results: number[] = [];
-      const driver = driverWith('cuMemHostRegister_v2', (register) => (...given) => {
-        results.push(register(...given));
+      const driver = driverWith('cuMemHostRegister_v2', (register) => (...args) => {
+        results.push(register(...args));
         return results.at(-1)!;
       });
       const run = await train(t, ['--wire', wire, '--workers', String(workers)], { driver });
@@ -124,11 +124,11 @@ function runOutOfMemory(place: Place) {
   let hasFailed = false;
   const failing =
     <Arguments extends unknown[], Result>(
-      work: (...given: Arguments) => Result,
+      work: (...args: Arguments) => Result,
       here: () => Place | false,
     ) =>
-    (...given: Arguments): Result => {
-      if (hasFailed || loanCount === 0 || here() !== place) return work(...given);
+    (...args: Arguments): Result => {
+      if (hasFailed || loanCount === 0 || here() !== place) return work(...args);
       hasFailed = true;
       throw new Error('OOM when allocating tensor with shape[9] on /device:GPU:0');
     };
@@ -136,8 +136,8 @@ function runOutOfMemory(place: Place) {
     let isInRound = false;
     return {
       ...accelerator,
-      openPhase(...given) {
-        const session = accelerator.openPhase(...given);
+      openPhase(...args) {
+        const session = accelerator.openPhase(...args);
         const here = () => {
           isInRound = true;
           return updateCount === 0 ? 'the first round' : updateCount > 3 && 'a later round';

@@ -57,8 +57,8 @@ test(
   'four blocks of a Llama 1B on a T4 take at most the estimate, and not much less',
   { skip: withoutCuda },
   async (t) => {
-    const given = await setUp(t, { ...shapes['1b'], num_hidden_layers: 4 }, t4, eachTensor);
-    const { estimate, counts } = await train(t, given, '--grid-every', '0');
+    const setup = await setUp(t, { ...shapes['1b'], num_hidden_layers: 4 }, t4, eachTensor);
+    const { estimate, counts } = await train(t, setup, '--grid-every', '0');
     assert.ok(counts.peakDeviceBytes <= estimate && estimate <= 1.2 * counts.peakDeviceBytes);
     assert.ok(counts.products16 > 0);
   },
@@ -111,21 +111,21 @@ for (const [size, machine, ...flags] of fitting)
     `${[size, ...flags].join(' ')} trains within its estimate, samples and exports on a ${machine.name}`,
     { skip: withoutCuda || longOnly },
     async (t) => {
-      const given = await setUp(t, shapes[size], machine, eachTensor);
-      const { run, estimate, counts } = await train(t, given, ...flags);
+      const setup = await setUp(t, shapes[size], machine, eachTensor);
+      const { run, estimate, counts } = await train(t, setup, ...flags);
       const sample = start(
         t,
         'coordinator',
         ['sample', '--run-dir', run.directory, '--prompt', 'Hi', '--length', '3'],
-        given.environment,
+        setup.environment,
       );
       assert.equal((await sample.exited).code, 0, sample.output());
-      const to = join(given.folder, 'adapter');
+      const to = join(setup.folder, 'adapter');
       const exporting = start(
         t,
         'coordinator',
         ['export', '--run-dir', run.directory, '--to', to],
-        given.environment,
+        setup.environment,
       );
       assert.equal((await exporting.exited).code, 0, exporting.output());
       assert.ok((await readdir(to)).includes('adapter_model.safetensors'));

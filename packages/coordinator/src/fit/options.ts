@@ -1,4 +1,4 @@
-import { checkGiven, LockstepError } from '@lockstep/shared';
+import { checkOptionValues, LockstepError } from '@lockstep/shared';
 import { optionTable } from '../options/option-table.ts';
 import type { TrainOptions } from '../session/run-in-program.ts';
 import { scriptSyntax } from './notices.ts';
@@ -50,5 +50,5 @@ export function checkOptions(options: FitOptions): void {
       `lockstep.${other} is not an option here. The options are ${names.join(', ')}.`,
     );
   const { log: _log, signal: _signal, ...values } = options;
-  checkGiven(optionTable, values, scriptSyntax.name);
+  checkOptionValues(optionTable, values, scriptSyntax.name);
 }

@@ -3,9 +3,9 @@
  * files and defaults.
  */
 import {
-  checkGiven,
+  checkOptionValues,
   defaultsOf,
-  type GivenOptions,
+  type UncheckedOptions,
   type HelpGroup,
   overridden,
   parseCommandLine as parse,
@@ -17,7 +17,7 @@ import { type Options, optionTable, sourceTable } from './option-table.ts';
 
 export interface CommandLine extends ValuesOf<typeof sourceTable> {
   /** Options as they were typed, unchecked. */
-  readonly typed: GivenOptions<typeof optionTable>;
+  readonly typed: UncheckedOptions<typeof optionTable>;
   /** Warnings about options that have no effect, or were typed under former names. */
   readonly warnings?: readonly string[];
 }
@@ -125,17 +125,17 @@ const usage = {
 
 export async function parseCommandLine(argv: readonly string[]): Promise<CommandLine> {
   const unread: string[] = [];
-  const { resume, step, config, ...given } = await parse(
+  const { resume, step, config, ...typed } = await parse(
     argv,
     { ...sourceTable, ...optionTable, ...formerTable },
     usage,
     (sentence) => unread.push(sentence),
   );
   return {
-    typed: withPresentNames(given),
-    warnings: [...unread, ...repeatedSettings(given.set), ...formerNamesIn(given)],
+    typed: withPresentNames(typed),
+    warnings: [...unread, ...repeatedSettings(typed.set), ...formerNamesIn(typed)],
     ...defaultsOf(sourceTable),
-    ...checkGiven(sourceTable, { resume, step, config }),
+    ...checkOptionValues(sourceTable, { resume, step, config }),
   };
 }
 

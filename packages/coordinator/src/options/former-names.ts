@@ -2,7 +2,7 @@
 import {
   flagOf,
   formerPrecision,
-  type GivenOptions,
+  type UncheckedOptions,
   metricPattern,
   type OptionTable,
   orderOfMetric,
@@ -25,17 +25,17 @@ export const formerTable = {
  * values.
  */
 export function withPresentNames(
-  given: Readonly<Record<string, unknown>>,
+  typed: Readonly<Record<string, unknown>>,
 ): Record<string, unknown> {
-  const { sampleEvery, compile, xla, ...rest } = given;
+  const { sampleEvery, compile, xla, ...rest } = typed;
   // Only files that Lockstep wrote have `about`. The first ones had no arithmetic and no precision.
-  const isOfRun = given['about'] !== undefined;
+  const isOfRun = typed['about'] !== undefined;
   return {
     ...(isOfRun ? { arithmetic: 1, precision: formerPrecision } : {}),
     ...(sampleEvery === undefined ? {} : { gridEvery: sampleEvery }),
     ...(compile === undefined && xla === undefined ? {} : { execution: executionOf(compile, xla) }),
     ...rest,
-    ...(isOfRun ? formerOrder(given['keepBest']) : {}),
+    ...(isOfRun ? formerOrder(typed['keepBest']) : {}),
   };
 }
 
@@ -62,7 +62,7 @@ export function formerNamesIn({
   xla,
   gridEvery,
   execution,
-}: GivenOptions<typeof formerTable> &
+}: UncheckedOptions<typeof formerTable> &
   Partial<Record<'gridEvery' | 'execution', unknown>>): string[] {
   const pairs = [
     [sampleEvery === undefined ? undefined : flagOf('sampleEvery'), flagOf('gridEvery'), gridEvery],

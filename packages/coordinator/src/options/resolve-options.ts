@@ -7,7 +7,7 @@ import { dirname } from 'node:path';
 import {
   backendsWhere,
   backendTable,
-  checkGiven,
+  checkOptionValues,
   commandFor,
   defaultsOf,
   flagOf,
@@ -51,24 +51,24 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
     '--step requires --resume: add it, or use --steps for the length of a run.',
   );
   const fromFile = base === undefined ? {} : checkFile(base, resume);
-  const given: Values = { ...commandLine.typed };
+  const flags: Values = { ...commandLine.typed };
   if (resume) {
     // Supervisors repeat the first command of a run. Its file says more: the metric's order, the
     // copy of the tokenizer, and the recipe's settings for GPUs, which stand before those that were
     // typed.
     if (
-      Array.isArray(given.set) &&
+      Array.isArray(flags.set) &&
       Array.isArray(fromFile.set) &&
-      isDeepStrictEqual(fromFile.set.slice(-given.set.length), given.set)
+      isDeepStrictEqual(fromFile.set.slice(-flags.set.length), flags.set)
     )
-      delete given.set;
-    if (fromFile.keepBest === `${String(given.keepBest)}:max`) delete given.keepBest;
+      delete flags.set;
+    if (fromFile.keepBest === `${String(flags.keepBest)}:max`) delete flags.keepBest;
     // `findOrigin` has compared the contents of the two.
-    if (fromFile.tokenizer !== undefined) delete given.tokenizer;
+    if (fromFile.tokenizer !== undefined) delete flags.tokenizer;
   }
   // A mirror belongs to one run.
   else if (base?.file.about !== undefined) delete fromFile.mirrorTo;
-  const typed = checkGiven(optionTable, given);
+  const typed = checkOptionValues(optionTable, flags);
   refuseIf(
     typed.steps !== undefined && typed.epochs !== undefined,
     '--steps contradicts --epochs. Drop one of them.',
@@ -107,9 +107,9 @@ export function optionsWithoutEffect(
   { spawn }: Options,
 ): string[] {
   // A run's own file has every option, given or not.
-  const given: Values = { ...(base?.file.about === undefined && base?.file), ...typed };
+  const flags: Values = { ...(base?.file.about === undefined && base?.file), ...typed };
   return (['backend', 'meshPort'] as const)
-    .filter((name) => !spawn && given[name] !== undefined && given[name] !== 'auto')
+    .filter((name) => !spawn && flags[name] !== undefined && flags[name] !== 'auto')
     .map((name) => `${flagOf(name)} has no effect without --spawn: give it to each worker.`);
 }
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { createLogger } from '@lockstep/shared';
 import { type Announcement, announce } from './announce.ts';
 
-const usual = {
+const defaults = {
   bind: 'tcp://127.0.0.1:5555',
   metricsPort: 9464,
   data: undefined,
@@ -44,7 +44,7 @@ function linesOf(
     ...links,
     isOpenToRead: false,
     hasKeys: false,
-    options: { ...usual, ...options },
+    options: { ...defaults, ...options },
     prepared,
     run,
     log,

@@ -37,13 +37,13 @@ export function followCollapse(
   watch: CollapseWatch,
   { directory, metrics, log }: Reporters,
 ): RunSink & EvaluationJudge {
-  let isTold = watch.first() !== undefined;
+  let hasWarned = watch.first() !== undefined;
   const report = (): void => {
     for (const sign of collapseSigns)
       metrics.instruments.runCollapsed.set({ sign }, watch.present(sign) === undefined ? 0 : 1);
     const first = watch.first();
-    if (isTold || first === undefined) return;
-    isTold = true;
+    if (hasWarned || first === undefined) return;
+    hasWarned = true;
     const reason = `The training has collapsed by step ${first.step}: ${first.facts}. It goes on, and may recover. If not, train with a lower --learning-rate.`;
     log.warn(reason);
     directory.appendEvent({ event: 'collapsed', step: first.step, reason });

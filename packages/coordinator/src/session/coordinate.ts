@@ -346,8 +346,10 @@ async function devicesFor(
   log: Logger,
 ): Promise<Devices> {
   if (!options.spawn) return { workers: options.workers ?? defaultWorkers, gpus: [], cores: [] };
-  const given = [...(initialWeights?.networks.values() ?? [])].flat().map(({ values }) => values);
-  const weights = checkpoint?.networks.map((network) => network.weights) ?? given;
+  const initialValues = [...(initialWeights?.networks.values() ?? [])]
+    .flat()
+    .map(({ values }) => values);
+  const weights = checkpoint?.networks.map((network) => network.weights) ?? initialValues;
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
   const devices = await findDevices(
     options,

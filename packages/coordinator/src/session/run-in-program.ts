@@ -1,7 +1,7 @@
 /** A run within a program, for `train` and `fit`: without terminal, signals and exit code. */
 import {
   bothLoggers,
-  checkGiven,
+  checkOptionValues,
   defaultsOf,
   LockstepError,
   type Logger,
@@ -93,9 +93,9 @@ function commandLineOf({
     ...(options.set ?? []),
     ...Object.entries(settings).map(([name, value]) => `${name}=${value}`),
   ];
-  const given = { ...options, set: set.length === 0 ? undefined : set };
+  const flags = { ...options, set: set.length === 0 ? undefined : set };
   const typed = Object.fromEntries(
-    Object.entries(given).filter(([, value]) => value !== undefined),
+    Object.entries(flags).filter(([, value]) => value !== undefined),
   );
   const unknown = Object.keys(typed).find(
     (name) => !(optionNames as readonly string[]).includes(name),
@@ -108,6 +108,6 @@ function commandLineOf({
   return {
     typed,
     ...defaultsOf(sourceTable),
-    ...checkGiven(sourceTable, { resume, step, config }),
+    ...checkOptionValues(sourceTable, { resume, step, config }),
   };
 }

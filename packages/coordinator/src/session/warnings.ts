@@ -132,7 +132,8 @@ function remedy({
   if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples))
     return { shards: workers };
   const larger = workers * defaultShardSamples;
-  const usual = defaultShardCount(larger);
-  const isEnough = shards === undefined && usual >= workers && larger / usual >= fewestGpuSamples;
+  const defaultShards = defaultShardCount(larger);
+  const isEnough =
+    shards === undefined && defaultShards >= workers && larger / defaultShards >= fewestGpuSamples;
   return { batchSize: larger, ...(!isEnough && { shards: workers }) };
 }

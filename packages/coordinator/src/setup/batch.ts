@@ -73,10 +73,12 @@ export function chooseBatch(
  * type as `--learning-rate`.
  */
 function scaledRate(
-  { learningRate, batchSize: usual }: NonNullable<Recipe['onGpu']>,
+  { learningRate, batchSize: defaultBatchSize }: NonNullable<Recipe['onGpu']>,
   batchSize: number,
 ): number | undefined {
-  return learningRate && Number((learningRate * Math.sqrt(batchSize / usual)).toPrecision(3));
+  return (
+    learningRate && Number((learningRate * Math.sqrt(batchSize / defaultBatchSize)).toPrecision(3))
+  );
 }
 
 /** Throws `usage` if two batches do not fit into memory: one is read while another is sent. */

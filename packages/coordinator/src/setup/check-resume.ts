@@ -39,9 +39,9 @@ export function checkCheckpoint(
       refuse(`it was trained on another base '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
   // Checkpoints of format 1 do not say how their phases run.
   const execution = ['execution', '--execution', run.execution] as const;
-  for (const [name, flag, usual] of [...fixedSettings, execution]) {
-    const before = was[name] ?? usual;
-    const now = run[name] ?? usual;
+  for (const [name, flag, defaultValue] of [...fixedSettings, execution]) {
+    const before = was[name] ?? defaultValue;
+    const now = run[name] ?? defaultValue;
     if (before !== now) refuse(`it was made with ${flag} ${before}, not ${now}`);
   }
   if (!isDeepStrictEqual(was.privacy, run.privacy))

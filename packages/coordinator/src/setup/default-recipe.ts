@@ -4,7 +4,7 @@
  */
 import {
   elementCount,
-  type GivenBase,
+  type PretrainedBase,
   LockstepError,
   type Logger,
   maximumFields,
@@ -20,7 +20,7 @@ import type { TrainingSplit } from './training-split.ts';
 export async function chooseDefaultRecipe(
   options: DataFlags,
   source: InitSource | undefined,
-  base: GivenBase | undefined,
+  base: PretrainedBase | undefined,
   split: TrainingSplit,
   log: Logger,
 ): Promise<string> {
@@ -63,12 +63,14 @@ export async function chooseDefaultRecipe(
  * exported.
  */
 async function startsDense(source: InitSource | undefined): Promise<boolean> {
-  if (source === undefined || isRemote(source.place)) return false;
+  if (source === undefined || isRemote(source.nameOrPath)) return false;
   // Weights that cannot be read are refused later, in the terms of the chosen recipe.
-  const given = await readWeights(source, [source.name ?? ''], silentLogger).catch(() => undefined);
+  const initialWeights = await readWeights(source, [source.name ?? ''], silentLogger).catch(
+    () => undefined,
+  );
   return (
-    given !== undefined &&
-    [...given.networks.values()].flat().every(({ shape }) => shape.length <= 2)
+    initialWeights !== undefined &&
+    [...initialWeights.networks.values()].flat().every(({ shape }) => shape.length <= 2)
   );
 }
 

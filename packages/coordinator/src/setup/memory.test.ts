@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { llamaNeeds } from '@lockstep/models';
-import { givenMnist } from '@lockstep/shared';
+import { mnistArguments } from '@lockstep/shared';
 import { checkFits, chooseFit } from './memory.ts';
 
 const sizes = {
@@ -13,8 +13,8 @@ const sizes = {
 };
 const base = { config: { model_type: 'llama', num_key_value_heads: 8, ...sizes } };
 
-function givenFor({ length = 2048, recompute = 'true', bits = 16 } = {}) {
-  const mnist = givenMnist({ recompute, bits });
+function argumentsFor({ length = 2048, recompute = 'true', bits = 16 } = {}) {
+  const mnist = mnistArguments({ recompute, bits });
   const data = {
     ...mnist.data,
     tokens: { shape: [length], dtype: 'int32' },
@@ -33,7 +33,7 @@ const budgetOf = (gigabytes: number, sharers = 1) => ({
 function check(gigabytes: number, changes = {}, sharers = 1): void {
   checkFits(
     llamaNeeds.memory!,
-    givenFor(changes),
+    argumentsFor(changes),
     { rows: 1, frozenBytes: 2 },
     budgetOf(gigabytes, sharers),
   );
@@ -62,7 +62,7 @@ test('a GPU takes smaller shards before it recomputes, and a CPU after; the numb
     const constraints = { budget: budgetOf(gigabytes, sharers), recomputeSetting, keepsRows };
     const { rows, recomputes } = chooseFit(
       llamaNeeds.memory!,
-      givenFor({ length: 512 }),
+      argumentsFor({ length: 512 }),
       { rows: 4, frozenBytes: 2, isOnGpu },
       constraints,
     );

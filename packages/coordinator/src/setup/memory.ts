@@ -131,12 +131,12 @@ export function shardShape(
 
 function recomputing(
   { recompute }: MemoryNeed,
-  given: RecipeArguments,
+  args: RecipeArguments,
   recomputes: boolean,
 ): RecipeArguments {
   return recompute === undefined
-    ? given
-    : { ...given, settings: { ...given.settings, [recompute]: String(recomputes) } };
+    ? args
+    : { ...args, settings: { ...args.settings, [recompute]: String(recomputes) } };
 }
 
 export interface MemoryBudget {
@@ -202,16 +202,16 @@ async function budgetFor({
  */
 export function checkFits(
   need: MemoryNeed,
-  given: RecipeArguments,
+  args: RecipeArguments,
   shard: ShardShape,
   { name, bytes, sharers, advice }: MemoryBudget,
 ): void {
-  const needed = need.bytes(given, shard);
+  const needed = need.bytes(args, shard);
   if (sharers * needed <= bytes) return;
-  const lean = recomputing(need, given, true);
+  const lean = recomputing(need, args, true);
   // Where recomputation is off by now, it was turned off by hand, and would stay so.
   const alsoLean =
-    need.recompute !== undefined && given.settings[need.recompute] === 'false'
+    need.recompute !== undefined && args.settings[need.recompute] === 'false'
       ? ` --set ${need.recompute}=true`
       : '';
   const changes: readonly (readonly [flags: string, bytes: number])[] = [
@@ -226,7 +226,7 @@ export function checkFits(
       ? [`--workers ${Math.floor(bytes / needed)}`]
       : (changes.find(([, each]) => sharers * each <= bytes) ?? []);
   const smaller =
-    given.base === undefined
+    args.base === undefined
       ? 'a smaller model'
       : `a model of up to about ${(bytes / shard.frozenBytes / 2e9).toPrecision(1)} billion parameters`;
   throw new LockstepError(

@@ -246,7 +246,7 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
     const remedy =
       initialSha256 === undefined
         ? 'began without --init-from: drop it'
-        : `began with other weights than those of ${initialWeights?.place ?? options.initFrom}: restore them, give their location with --init-from`;
+        : `began with other weights than those of ${initialWeights?.nameOrPath ?? options.initFrom}: restore them, give their location with --init-from`;
     throw new LockstepError(
       'resume-invalid',
       `${path} cannot be resumed: it ${remedy}, or start a new run.`,
@@ -334,20 +334,20 @@ async function axesOf(
   { recipe, plan: { recipeFile, run, dataDecisions } }: PreparedRun,
 ): Promise<Axis[]> {
   const before = (await readEarlierRun(source))?.about.given;
-  const given = run.recipe.given;
-  if (before === undefined || given === undefined) return [];
+  const args = run.recipe.given;
+  if (before === undefined || args === undefined) return [];
   // Runs of earlier versions lack some fields. A missing epsilon means that the run was not
   // private.
-  const { epsilon: _, ...fallback } = given;
+  const { epsilon: _, ...fallback } = args;
   const asBefore: RecipeArguments = {
     ...fallback,
     ...before,
-    settings: { ...given.settings, ...before.settings },
+    settings: { ...args.settings, ...before.settings },
   };
   const earlier = await loadRecipe(recipeFile ?? recipe.name, () => asBefore).catch(
     () => undefined,
   );
-  const axes = changedAxes({ recipe: earlier?.recipe, given: before }, { recipe, given });
+  const axes = changedAxes({ recipe: earlier?.recipe, given: before }, { recipe, given: args });
   // A stored run that inherited nothing begins as it did then.
   return dataDecisions.decisions.some(({ topic }) => topic === inheritedTopic)
     ? axes

@@ -65,18 +65,18 @@ export async function findOrigin(
     throw new LockstepError('config-invalid', `${path} is not a JSON object of options.`);
   const base = withOwnTokenizer(path, await withOwnBases(path, file));
   for (const name of needed) {
-    const place = base.file[name];
+    const nameOrPath = base.file[name];
     if (
       typed[name] !== undefined ||
-      typeof place !== 'string' ||
-      !isAbsolute(place) ||
-      existsSync(place)
+      typeof nameOrPath !== 'string' ||
+      !isAbsolute(nameOrPath) ||
+      existsSync(nameOrPath)
     )
       continue;
     const flag = flagOf(name);
     throw new LockstepError(
       sources[name],
-      `${path} has ${flag} ${place}, which no longer exists: give its new location with ${flag}.`,
+      `${path} has ${flag} ${nameOrPath}, which no longer exists: give its new location with ${flag}.`,
     );
   }
   if (resumes !== undefined) warnings.push(...(await checkTokenizer(commandLine, base)));
@@ -100,18 +100,18 @@ function withOwnTokenizer(path: string, file: ConfigFile): Base {
  */
 async function checkTokenizer({ typed }: CommandLine, { file }: Base): Promise<string[]> {
   if (typed.tokenizer === undefined || typeof file.tokenizer !== 'string') return [];
-  const place = optionTable.tokenizer.check(flagOf('tokenizer'), typed.tokenizer);
+  const nameOrPath = optionTable.tokenizer.check(flagOf('tokenizer'), typed.tokenizer);
   const own = await loadTokenizer(file.tokenizer, silentLogger);
-  const named = await loadTokenizer(place, silentLogger).catch((error: unknown) => {
+  const named = await loadTokenizer(nameOrPath, silentLogger).catch((error: unknown) => {
     if (error instanceof LockstepError) return undefined;
     throw error;
   });
   if (named === undefined)
-    return [`--tokenizer ${place} cannot be read: the run keeps its own, ${own.path}.`];
+    return [`--tokenizer ${nameOrPath} cannot be read: the run keeps its own, ${own.path}.`];
   if (named.sha256 === own.sha256) return [];
   throw new LockstepError(
     'resume-invalid',
-    `--tokenizer cannot change when a run is resumed: ${place} differs from the run's ${own.path}. Drop the flag, or start a new run.`,
+    `--tokenizer cannot change when a run is resumed: ${nameOrPath} differs from the run's ${own.path}. Drop the flag, or start a new run.`,
   );
 }
 
@@ -207,12 +207,12 @@ const maximumNear = 3;
 /** Runs with names similar to `directory`, beside it or in runs/, in case its name was mistyped. */
 export async function runsNear(directory: string): Promise<string[]> {
   const runs: string[] = [];
-  for (const place of new Set([dirname(resolve(directory)), resolve('runs')]))
+  for (const parent of new Set([dirname(resolve(directory)), resolve('runs')]))
     for (const name of closestNames(
       basename(resolve(directory)),
-      await readdir(place).catch(() => []),
+      await readdir(parent).catch(() => []),
     )) {
-      const path = relative('', join(place, name)) || '.';
+      const path = relative('', join(parent, name)) || '.';
       if (runs.length < maximumNear && (await holdsRun(path).catch(() => false))) runs.push(path);
     }
   return runs;

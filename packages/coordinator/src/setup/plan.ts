@@ -10,7 +10,7 @@ import type {
 import type { LoadedRecipe, RecipeDefinition } from '@lockstep/models';
 import type {
   DeviceKind,
-  GivenBase,
+  PretrainedBase,
   Logger,
   Needs,
   Precision,
@@ -47,7 +47,7 @@ export interface PlanContext {
 /** The settings of the model or run that `--init-from` names. */
 export interface Pretrained {
   /** The config.json of a pretrained model. */
-  readonly base: GivenBase | undefined;
+  readonly base: PretrainedBase | undefined;
   readonly earlier: EarlierStage | undefined;
 }
 

@@ -1,10 +1,10 @@
 import { impliedNeeds, type RecipeDefinition } from '@lockstep/models';
-import type { GivenBase, Needs } from '@lockstep/shared';
+import type { PretrainedBase, Needs } from '@lockstep/shared';
 
 /** Returns the needs that a recipe declares, or else those that its settings imply. */
 export function recipeNeeds(
   { settings, needs }: RecipeDefinition,
-  base: GivenBase | undefined,
+  base: PretrainedBase | undefined,
 ): Needs {
   return needs ?? (settings === undefined ? {} : impliedNeeds(settings, base));
 }

@@ -21,8 +21,8 @@ export async function findTokenizer(
 }
 
 /** Reads the tokenizer at a path or at `hf:OWNER/NAME`. */
-export async function loadTokenizer(place: string, log: Logger): Promise<StoredTokenizer> {
-  return readTokenizer(isRemote(place) ? await fetchTokenizer(place, log) : place);
+export async function loadTokenizer(nameOrPath: string, log: Logger): Promise<StoredTokenizer> {
+  return readTokenizer(isRemote(nameOrPath) ? await fetchTokenizer(nameOrPath, log) : nameOrPath);
 }
 
 /**
@@ -37,7 +37,9 @@ async function tokenizerBeside(model: ModelLocation, log: Logger): Promise<strin
       (await tokenizerIn(model.path)) ??
       tokenizerBeside(await locateModel(model.adapter.base, log), log)
     );
-  const path = isRemote(model.place) ? await fetchConfig(model.place, log) : model.place;
+  const path = isRemote(model.nameOrPath)
+    ? await fetchConfig(model.nameOrPath, log)
+    : model.nameOrPath;
   const gguf = await ggufAt(path);
   return gguf === undefined ? tokenizerIn(path) : unpackTokenizer(gguf);
 }

@@ -1,7 +1,7 @@
 /** `about` in config.json: what a run was made with, beside its options. Pure. */
 import { type StoredData, fromStored } from '@lockstep/data';
 import {
-  givenSchema,
+  argumentsSchema,
   type Privacy,
   privacySchema,
   type RecipeArguments,
@@ -49,7 +49,7 @@ const keyFactsSchema = z.object({ salt: z.string(), check: z.string() });
 /** Reads the metadata in a config.json. Older and hand-written files have fewer fields. */
 export function readRunMetadata({ about }: ConfigFile): RunMetadata {
   const values = (about ?? {}) as Readonly<Record<string, unknown>>;
-  const given = givenSchema.safeParse(values['given']);
+  const args = argumentsSchema.safeParse(values['given']);
   const bases = runBasesSchema.safeParse(values['bases']);
   const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
   const privacy = privacySchema.safeParse(values['privacy']);
@@ -58,7 +58,7 @@ export function readRunMetadata({ about }: ConfigFile): RunMetadata {
     ...Object.fromEntries(
       facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),
     ),
-    ...(given.success ? { given: given.data } : {}),
+    ...(args.success ? { given: args.data } : {}),
     data: fromStored(values),
     ...(bases.success ? { bases: bases.data } : {}),
     ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),

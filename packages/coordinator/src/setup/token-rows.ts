@@ -13,23 +13,23 @@ export interface TokenRows {
 
 /** Decides the setting that `needs.untrainedTokens` names. */
 export async function planTokenRows(
-  given: RecipeArguments | undefined,
+  args: RecipeArguments | undefined,
   { packedRows, untrainedTokens: setting }: Needs,
   sources: BaseSources,
   tokenizer: StoredTokenizer | undefined,
   log: Logger,
 ): Promise<TokenRows> {
-  if (packedRows === undefined || given?.base === undefined || tokenizer === undefined) return {};
-  const value = setting === undefined ? 'none' : given.settings[setting];
-  const isChat = 'indices' in given.data;
-  if (!isChat || given.settings['lora'] === false || (value !== 'auto' && value !== 'none'))
+  if (packedRows === undefined || args?.base === undefined || tokenizer === undefined) return {};
+  const value = setting === undefined ? 'none' : args.settings[setting];
+  const isChat = 'indices' in args.data;
+  if (!isChat || args.settings['lora'] === false || (value !== 'auto' && value !== 'none'))
     return {};
   const bases = await findBases(sources, undefined, log);
   const [base] = Object.values(bases ?? {});
   if (base === undefined) return {};
   const format = await chatFormatOf(tokenizer);
   const ids = await untrainedTokens(
-    given.base.config,
+    args.base.config,
     base.files.map(({ path }) => path),
     format,
   );
@@ -48,6 +48,6 @@ export async function planTokenRows(
   log.info(
     `${problem} Their rows are trained too, so that the model learns to stop (--set ${setting}=none).`,
   );
-  const settings = { ...given.settings, [setting!]: ids.join() };
-  return { given: { ...given, settings }, bases };
+  const settings = { ...args.settings, [setting!]: ids.join() };
+  return { given: { ...args, settings }, bases };
 }

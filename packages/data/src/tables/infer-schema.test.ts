@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { givenSchema } from '@lockstep/shared';
+import { argumentsSchema } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { givenData } from '../loading/field-specs.ts';
@@ -259,7 +259,7 @@ test('no name and no content of a column makes a description that workers would 
     named.map((name, column) => [name, column < 4 ? long(column) : measured]),
   );
   const dataset = await openAt(await folderWith({ 'a.csv': csv({ ...columns, kind }, 1800) }));
-  const { data } = givenSchema.parse({ ...givenData(dataset), settings: {} });
+  const { data } = argumentsSchema.parse({ ...givenData(dataset), settings: {} });
   assert.equal(dataset.fields.length, named.length + 1);
   for (const { name, names } of dataset.fields)
     assert.deepEqual((data[name] as { names?: string[] }).names, names);

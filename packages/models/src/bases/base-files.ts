@@ -7,7 +7,7 @@ import {
   type BaseSpec,
   cacheFolderOfUser,
   exists,
-  type GivenBase,
+  type PretrainedBase,
   isDirectory,
   makeDirectory,
   portablePath,
@@ -36,14 +36,17 @@ const maximumConfigBytes = 24 * 1024;
 const announcedBytes = 2 ** 28;
 
 /**
- * Reads the config.json of a base, without its weights. Undefined if it has none. `place`:
+ * Reads the config.json of a base, without its weights. Undefined if it has none. `nameOrPath`:
  * `hf:OWNER/NAME`, a folder or a file.
  *
  * @example
  * (await readBaseConfig('hf:HuggingFaceTB/SmolLM2-135M', say))?.config['model_type']; // 'llama'
  */
-export async function readBaseConfig(place: string, log: Logger): Promise<GivenBase | undefined> {
-  const local = isRemote(place) ? await fetchConfig(place, log) : place;
+export async function readBaseConfig(
+  nameOrPath: string,
+  log: Logger,
+): Promise<PretrainedBase | undefined> {
+  const local = isRemote(nameOrPath) ? await fetchConfig(nameOrPath, log) : nameOrPath;
   const gguf = await ggufAt(local);
   if (gguf !== undefined) return (await openGguf(gguf)).given;
   if (!isPublishedModel(local) && !(await isDirectory(local))) return undefined;
@@ -58,11 +61,11 @@ export async function readBaseConfig(place: string, log: Logger): Promise<GivenB
 }
 
 /** Throws `init-invalid` if a base's config.json is too long to be sent to workers. */
-export function checkBaseConfig(place: string, { config }: GivenBase): void {
+export function checkBaseConfig(nameOrPath: string, { config }: PretrainedBase): void {
   const { length } = JSON.stringify(config);
   if (length > maximumConfigBytes)
     invalid(
-      place,
+      nameOrPath,
       `its config.json has ${length} characters, and recipes are given at most ${maximumConfigBytes}: shorten a copy of it`,
     );
 }
@@ -74,10 +77,10 @@ export function checkBaseConfig(place: string, { config }: GivenBase): void {
  * @example
  * const { sha256, files } = await describeBase('./my-model', say);
  */
-export async function describeBase(place: string, log: Logger): Promise<RunBase> {
-  const source = isRemote(place) ? await pinRevision(place, log) : undefined;
+export async function describeBase(nameOrPath: string, log: Logger): Promise<RunBase> {
+  const source = isRemote(nameOrPath) ? await pinRevision(nameOrPath, log) : undefined;
   const entry = await entryOf(
-    resolve(source === undefined ? place : await fetchModel(source, log)),
+    resolve(source === undefined ? nameOrPath : await fetchModel(source, log)),
   );
   const paths = await filesOf(entry);
   await tensorsOfBase(paths);

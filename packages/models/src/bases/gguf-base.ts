@@ -7,7 +7,7 @@ import {
   cacheFolderOfUser,
   elementCount,
   exists,
-  type GivenBase,
+  type PretrainedBase,
   makeDirectory,
   onDisk,
   sha256,
@@ -33,13 +33,13 @@ const otherFormats = /\.safetensors$|^model\.json$/;
  * The GGUF file that a place names: itself, or the one in a folder. Undefined for a model in
  * another format. Throws `init-invalid`.
  */
-export async function ggufAt(place: string): Promise<string | undefined> {
-  if (await isGguf(place)) return place;
-  const names = await readdir(place).catch(() => undefined);
+export async function ggufAt(nameOrPath: string): Promise<string | undefined> {
+  if (await isGguf(nameOrPath)) return nameOrPath;
+  const names = await readdir(nameOrPath).catch(() => undefined);
   if (names === undefined) {
-    if (place.endsWith('.gguf') && (await exists(place)))
+    if (nameOrPath.endsWith('.gguf') && (await exists(nameOrPath)))
       invalid(
-        place,
+        nameOrPath,
         'it does not begin as a GGUF file does. It may be a web page or a pointer of Git LFS: fetch it again',
       );
     return undefined;
@@ -48,10 +48,10 @@ export async function ggufAt(place: string): Promise<string | undefined> {
   if (found.length === 0 || names.some((name) => otherFormats.test(name))) return undefined;
   if (found.length > 1)
     invalid(
-      place,
-      `it has ${found.length} GGUF files: name one, such as ${join(place, found[0]!)}`,
+      nameOrPath,
+      `it has ${found.length} GGUF files: name one, such as ${join(nameOrPath, found[0]!)}`,
     );
-  return ggufAt(join(place, found[0]!));
+  return ggufAt(join(nameOrPath, found[0]!));
 }
 
 /**
@@ -60,7 +60,7 @@ export async function ggufAt(place: string): Promise<string | undefined> {
  */
 export async function openGguf(
   path: string,
-): Promise<{ readonly given: GivenBase; readonly tensors: BaseTensor[] }> {
+): Promise<{ readonly given: PretrainedBase; readonly tensors: BaseTensor[] }> {
   const header = await readGguf(path);
   const parts = Number(header.metadata.get('split.count') ?? 1);
   if (parts > 1)

@@ -119,7 +119,7 @@ function ropeOf(take: Take, divisors: Divisors): Json | undefined {
     };
   if (type === 'none') return undefined;
   if (type !== 'yarn' || factor === undefined) return { rope_type: type, factor };
-  const usual =
+  const defaults =
     yarnAttentionFactor(factor) /
     yarnAttentionFactor(factor, take('rope.scaling.yarn_log_multiplier') ?? 0);
   const bounds = {
@@ -137,7 +137,7 @@ function ropeOf(take: Take, divisors: Divisors): Json | undefined {
     factor,
     ...original,
     ...bounds,
-    ...(isOfOllama ? scales : { attention_factor: (attention ?? 1) * usual }),
+    ...(isOfOllama ? scales : { attention_factor: (attention ?? 1) * defaults }),
   };
 }
 

@@ -49,7 +49,7 @@ async function foundIn({ model, rows, value = 0.2, spread = 0 }: Case): Promise<
 
 const multimodal = { config: { model_type: 'gemma3_text' }, multimodal: { model_type: 'gemma3' } };
 
-for (const [how, given, wanted] of [
+for (const [how, input, wanted] of [
   ['have the output row of reserved tokens', { model: untied, rows: [1, 2, 200, 201] }, [1, 2]],
   ['are nearly that, in tied embeddings', { rows: [1, 2, 201], spread: 0.02 }, [1, 2]],
   ['are zeros', { model: untied, rows: [1, 2], value: 0 }, [1, 2]],
@@ -67,4 +67,4 @@ for (const [how, given, wanted] of [
   ['are trained, and only reserved ones are alike', { rows: [200, 201, lastRow] }, []],
   ['have been trained a little, as in a model for chats', { rows: [1, 2, 200], spread: 0.15 }, []],
 ] as const)
-  test(`the template's tokens ${how}`, async () => assert.deepEqual(await foundIn(given), wanted));
+  test(`the template's tokens ${how}`, async () => assert.deepEqual(await foundIn(input), wanted));

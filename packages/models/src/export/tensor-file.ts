@@ -51,7 +51,7 @@ export async function writeTensorFile(
 ): Promise<number> {
   const temporary = join(dirname(path), `${temporaryPrefix}${basename(path)}`);
   const size = header.length + offsets.at(-1)!;
-  let toldMs = performance.now();
+  let loggedMs = performance.now();
   const write = (): Promise<void> =>
     withFile(temporary, 'w', async (file) => {
       await writeAt(file, header, 0);
@@ -63,8 +63,8 @@ export async function writeTensorFile(
           await writeAt(file, bytes, position);
           position += bytes.length;
         }
-        if (performance.now() - toldMs < progressEveryMs) continue;
-        toldMs = performance.now();
+        if (performance.now() - loggedMs < progressEveryMs) continue;
+        loggedMs = performance.now();
         log.info(`Written ${Math.floor((100 * position) / size)} % of ${basename(path)}.`);
       }
       // Gaps between tensors and after the last one read as zeros.

@@ -1,7 +1,7 @@
 /** The list of the families of models, and their built-in recipes. */
 import {
   closestNames,
-  givenMnist,
+  mnistArguments,
   isRecipeFunction,
   LockstepError,
   type Recipe,
@@ -73,9 +73,9 @@ export function builtIn(name: string): Recipe | RecipeFunction {
 }
 
 /** Makes a built-in recipe for the given data, or for MNIST. Throws `recipe-invalid`. */
-export function builtInRecipe(name: string, given?: RecipeArguments): Recipe {
+export function builtInRecipe(name: string, args?: RecipeArguments): Recipe {
   const found = builtIn(name);
   return isRecipeFunction(found)
-    ? recipeFor(found, given ?? givenMnist(found.settings), `Recipe '${name}'`)
+    ? recipeFor(found, args ?? mnistArguments(found.settings), `Recipe '${name}'`)
     : found;
 }

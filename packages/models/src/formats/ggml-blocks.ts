@@ -88,7 +88,7 @@ const inSixteens = { blockLength: 256, groupLength: 16 } as const;
 const scaleOfQ3: OfGroup = (bytes, at, group) =>
   half(bytes, at + 108) *
   (fieldOf(bytes, group, at + 96, 4, 8) + 16 * fieldOf(bytes, group, at + 104, 2, 4) - 32);
-const plane = (...given: Plane): Plane => given;
+const plane = (...fields: Plane): Plane => fields;
 
 /** By their names in llama.cpp. Codes of more than four bits take a byte. */
 export const blockTypes: Readonly<Record<string, BlockType>> = {

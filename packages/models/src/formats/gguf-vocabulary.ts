@@ -154,18 +154,20 @@ export function tokenizerOfGguf({ path, metadata }: GgufHeader): {
       ...model,
     },
   };
-  const [usual, forTools] = ['', '.tool_use'].map((name) =>
+  const [defaultTemplate, forTools] = ['', '.tool_use'].map((name) =>
     metadata.get(`tokenizer.chat_template${name}`),
   );
-  const named = Object.entries({ default: usual, tool_use: forTools }).map(([name, template]) => ({
-    name,
-    template,
-  }));
+  const named = Object.entries({ default: defaultTemplate, tool_use: forTools }).map(
+    ([name, template]) => ({
+      name,
+      template,
+    }),
+  );
   const config = {
     tokenizer_class: 'PreTrainedTokenizerFast',
     bos_token: bos,
     eos_token: eos,
-    chat_template: forTools ? named : usual,
+    chat_template: forTools ? named : defaultTemplate,
   };
   return { tokenizer, config };
 }

@@ -66,8 +66,8 @@ describe('layers that TF.js has named go by their order', () => {
   const first = [weight('dense_Dense8/kernel', 4, 4), weight('dense_Dense8/bias', 4)];
 
   test('in the network, wherever frozen ones are listed', () => {
-    const given = [...first, weight('dense_Dense2/kernel', 4, 2), weight('dense_Dense2/bias', 2)];
-    assert.deepEqual(matched(given, wanted), {
+    const stored = [...first, weight('dense_Dense2/kernel', 4, 2), weight('dense_Dense2/bias', 2)];
+    assert.deepEqual(matched(stored, wanted), {
       'in/kernel': 'dense_Dense8/kernel',
       'in/bias': 'dense_Dense8/bias',
       'out/kernel': 'dense_Dense2/kernel',
@@ -76,8 +76,8 @@ describe('layers that TF.js has named go by their order', () => {
   });
 
   test('up to one of another shape', () => {
-    const given = [...first, weight('dense_Dense2/kernel', 4, 9), weight('dense_Dense2/bias', 9)];
-    assert.deepEqual(Object.keys(matched(given, wanted)), ['in/kernel', 'in/bias']);
+    const stored = [...first, weight('dense_Dense2/kernel', 4, 9), weight('dense_Dense2/bias', 9)];
+    assert.deepEqual(Object.keys(matched(stored, wanted)), ['in/kernel', 'in/bias']);
   });
 
   test('and not at all where there are more or fewer, or where people chose the names', () => {

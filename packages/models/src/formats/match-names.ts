@@ -78,7 +78,7 @@ export function parametersOf({ parameters, state }: Manifest): Parameter[] {
  */
 function matchLayers(
   matches: Matches,
-  given: readonly (readonly NamedWeight[])[],
+  stored: readonly (readonly NamedWeight[])[],
   wanted: readonly (readonly Parameter[])[],
 ): void {
   const shapesOf = (layer: readonly (NamedWeight | Parameter)[]): string => {
@@ -86,7 +86,7 @@ function matchLayers(
     return shapes.toSorted().join('; ');
   };
   for (const [index, layer] of wanted.entries()) {
-    const same = given[index]!;
+    const same = stored[index]!;
     if (shapesOf(layer) !== shapesOf(same)) return;
     for (const { name } of layer)
       matches.set(

@@ -50,12 +50,14 @@ export function peftWeightName(stored: string): string | undefined {
  * The adapter in a folder, without its weights. Undefined if there is none, or a whole model beside
  * it. Throws `init-invalid`.
  */
-export async function findPeftAdapter(place: string): Promise<PeftAdapter | undefined> {
-  const folder = adapterFiles.some((name) => name === basename(place)) ? dirname(place) : place;
+export async function findPeftAdapter(nameOrPath: string): Promise<PeftAdapter | undefined> {
+  const folder = adapterFiles.some((name) => name === basename(nameOrPath))
+    ? dirname(nameOrPath)
+    : nameOrPath;
   const has = (name: string): Promise<boolean> => exists(join(folder, name));
   if (
     !(await has(configName)) ||
-    (folder === place && ((await has(weightsFile)) || (await has(indexFile))))
+    (folder === nameOrPath && ((await has(weightsFile)) || (await has(indexFile))))
   )
     return undefined;
   const path = join(folder, configName);

@@ -141,7 +141,7 @@ export function refuseAccess({ source, name, endpoint, token }: Hub): never {
   const access =
     token === undefined
       ? 'set HF_TOKEN to a token that may read it'
-      : `see ${endpoint}/${name} with the account of the token in ${token.place}, which may have to accept conditions`;
+      : `see ${endpoint}/${name} with the account of the token in ${token.origin}, which may have to accept conditions`;
   return cannotFetch(
     source,
     `${endpoint} has no such model, or shows it only to some. Check the name, ${access}, or give a folder`,

@@ -45,7 +45,7 @@ async function setUp(t: TestContext, files: Files = tiny) {
   const hub = await useMockHub(t);
   const commit = hub.publish('someone/tiny', files);
   const root = join(hub.environment.HF_HOME, 'hub', 'models--someone--tiny');
-  const said: string[] = [];
+  const logged: string[] = [];
   return {
     hub,
     commit,
@@ -53,8 +53,8 @@ async function setUp(t: TestContext, files: Files = tiny) {
     blob: join(root, 'blobs', sha256),
     folder: join(root, 'snapshots', commit),
     plainFolder: join(hub.environment.XDG_CACHE_HOME, 'lockstep', 'models', 'someone', 'tiny'),
-    said,
-    log: plainLogger((sentence) => said.push(sentence)),
+    logged,
+    log: plainLogger((sentence) => logged.push(sentence)),
     downloads: (): string[] => hub.requests.filter((line) => !line.startsWith('HEAD')),
     /** Answers the requests whose line begins with `start`, the next `times` times. */
     answer(start: string, respond: (response: ServerResponse) => unknown, times = Infinity): void {
@@ -89,7 +89,7 @@ const breakOff = (blob: string) => async (response: ServerResponse) => {
 
 describe('the cache', () => {
   test('has the layout of huggingface_hub, and each file is downloaded once', async (t) => {
-    const { hub, root, blob, commit, folder, said, log, downloads } = await setUp(t);
+    const { hub, root, blob, commit, folder, logged, log, downloads } = await setUp(t);
     assert.equal(await fetchModel(source, log), folder);
     assert.deepEqual(downloads(), [
       'GET config.json',
@@ -97,7 +97,10 @@ describe('the cache', () => {
       'GET model.safetensors',
       'CDN model.safetensors',
     ]);
-    assert.match(said[2]!, /^Fetching model\.safetensors \(3 kB\) from http:\/\/127\.0\.0\.1:\d+$/);
+    assert.match(
+      logged[2]!,
+      /^Fetching model\.safetensors \(3 kB\) from http:\/\/127\.0\.0\.1:\d+$/,
+    );
     assert.deepEqual(
       [weightsIn(folder), readFileSync(blob), readFileSync(join(root, 'refs/main'), 'utf8')],
       [weights, weights, commit],
@@ -131,7 +134,7 @@ describe('the cache', () => {
   });
 
   test('serves when the hub is down or overloaded, without waiting, and with HF_HUB_OFFLINE', async (t) => {
-    const { hub, commit, folder, said, log, answer } = await setUp(t);
+    const { hub, commit, folder, logged, log, answer } = await setUp(t);
     await fetchModel(source, silentLogger);
     for (const respond of [
       (to: ServerResponse) => to.destroy(),
@@ -144,7 +147,7 @@ describe('the cache', () => {
         [folder, `${source}@${commit}`],
       );
       assert.match(
-        said.splice(0).join('\n'),
+        logged.splice(0).join('\n'),
         /^Using the cached copy in .*(does not answer|status 429).*$/,
       );
     }
@@ -337,7 +340,7 @@ describe('a download', () => {
   });
 
   test('waits after 429 as long as the hub asks, within limits', async (t) => {
-    const { hub, said, log, answer } = await setUp(t);
+    const { hub, logged, log, answer } = await setUp(t);
     answer('HEAD', (response) => response.writeHead(429, { 'retry-after': '3600' }).end());
     await refused(
       /status 429 \(too many requests\)\. Try again later, or set HF_TOKEN: accounts have higher rate limits\.$/,
@@ -350,7 +353,7 @@ describe('a download', () => {
       hub.asAnotherProcess();
       answer('HEAD', (response) => response.writeHead(429, headers).end(), 1);
       await pinRevision(source, log);
-      assert.match(said.pop()!, new RegExp(`Trying again in ${seconds} s\\.$`));
+      assert.match(logged.pop()!, new RegExp(`Trying again in ${seconds} s\\.$`));
     }
   });
 

@@ -10,7 +10,7 @@ export interface Settings {
   /** The address of the hub or a mirror, without a slash at its end. */
   readonly endpoint: string;
   /** The access token, and the variable or file that holds it. */
-  readonly token: { readonly value: string; readonly place: string } | undefined;
+  readonly token: { readonly value: string; readonly origin: string } | undefined;
   /** The cache that Lockstep shares with huggingface_hub. */
   readonly cache: string;
   /** Lockstep's own cache, for models whose commit is not known. */
@@ -44,14 +44,14 @@ async function readToken(file: string): Promise<Settings['token']> {
   if (name === undefined && isSet('HF_HUB_DISABLE_IMPLICIT_TOKEN')) return undefined;
   const value =
     name === undefined ? (await readFile(file, 'utf8').catch(() => '')).trim() : variable(name)!;
-  const place = name ?? file;
+  const origin = name ?? file;
   // `fetch` would repeat a token with a line break in its error message.
   if (!/^[\x21-\x7e]*$/.test(value))
     throw new LockstepError(
       'usage',
-      `${place} holds characters that no token has. Copy it anew from https://huggingface.co/settings/tokens.`,
+      `${origin} holds characters that no token has. Copy it anew from https://huggingface.co/settings/tokens.`,
     );
-  return value === '' ? undefined : { value, place };
+  return value === '' ? undefined : { value, origin };
 }
 
 /** Whether a variable that is a switch is on. */

@@ -30,10 +30,10 @@ interface Convolution {
  */
 export function composeConvolution(tf: Tf, layer: Layer): void {
   if ((layer as unknown as Convolution).dataFormat !== 'channelsLast') return;
-  replaceCall(tf, layer, 'Conv2D', (given) => {
+  replaceCall(tf, layer, 'Conv2D', (inputs) => {
     const { kernel, bias, strides, padding, dilationRate, activation } =
       layer as unknown as Convolution;
-    const [input, weights] = [given, kernel.read()] as ReturnType<Tf['tensor4d']>[];
+    const [input, weights] = [inputs, kernel.read()] as ReturnType<Tf['tensor4d']>[];
     const products: Tensor = tf.conv2d(input!, weights!, strides, padding, 'NHWC', dilationRate);
     return activation.apply(bias === null ? products : tf.add(products, bias.read()));
   });
@@ -118,8 +118,8 @@ export function composeAttention(tf: Tf, layer: Layer): void {
   const composed = layer.call.bind(layer);
   const run = (name: string, inputs: Record<string, Tensor>, start = 0): Tensor | Tensor[] =>
     tf.engine().runKernel(name, inputs, { heads, start });
-  const attend = tf.customGrad((...given) => {
-    const [input, save] = given as unknown as [Tensor, (tensors: Tensor[]) => void];
+  const attend = tf.customGrad((...inputs) => {
+    const [input, save] = inputs as unknown as [Tensor, (tensors: Tensor[]) => void];
     const [value, shares] = run('CausalAttention', { input }) as [Tensor, Tensor];
     save([input, shares]);
     const gradFunc = (dy: Tensor, saved: Tensor[]): Tensor => {
@@ -169,8 +169,8 @@ function gelu(tf: Tf, input: Tensor): Tensor {
   const hasKernels = tf.getKernel('Gelu', tf.getBackend()) !== undefined;
   const run = (name: string, inputs: Record<string, Tensor>): Tensor =>
     tf.engine().runKernel(name, inputs);
-  const compute = tf.customGrad((...given) => {
-    const [x, save] = given as unknown as [Tensor, (tensors: Tensor[]) => void];
+  const compute = tf.customGrad((...inputs) => {
+    const [x, save] = inputs as unknown as [Tensor, (tensors: Tensor[]) => void];
     const share = hasKernels ? undefined : shareOf(tf, x);
     save(share === undefined ? [x] : [x, share]);
     const gradFunc = (dy: Tensor, [x, known]: Tensor[]): Tensor => {

@@ -82,23 +82,26 @@ test('a further token costs one position, until the context is full', async () =
 
 test('a recipe that looks back elsewhere than in attention gets whole texts', async () => {
   const withLogits = (name: string, change: (tf: Tf, logits: Tensor) => Tensor): Recipe => {
-    const logits: TextSpec['logits'] = (given) => change(given.tf, spec.logits(given));
+    const logits: TextSpec['logits'] = (context) => change(context.tf, spec.logits(context));
     return { ...small, name, generate: { ...spec, logits } };
   };
   const withLayer = (name: string, add: (tf: Tf, features: unknown) => unknown): Recipe => {
-    const transformer = async (given: Tf): Promise<LayersModel> => {
-      const model = await small.networks['transformer']!(given);
-      return given.model({ inputs: model.inputs, outputs: add(given, model.outputs[0]) as never });
+    const transformer = async (library: Tf): Promise<LayersModel> => {
+      const model = await small.networks['transformer']!(library);
+      return library.model({
+        inputs: model.inputs,
+        outputs: add(library, model.outputs[0]) as never,
+      });
     };
     return { ...small, name, networks: { transformer } };
   };
   const recipes = [
-    withLogits('sums', (given, logits) => given.cumsum(logits, 1)),
-    withLogits('places', (given, logits) =>
-      given.add(logits, given.reshape(given.range(0, logits.shape[1]!), [1, -1, 1])),
+    withLogits('sums', (library, logits) => library.cumsum(logits, 1)),
+    withLogits('places', (library, logits) =>
+      library.add(logits, library.reshape(library.range(0, logits.shape[1]!), [1, -1, 1])),
     ),
-    withLayer('recurrence', (given, features) =>
-      given.layers
+    withLayer('recurrence', (library, features) =>
+      library.layers
         .simpleRNN({ name: 'last', units: 16, returnSequences: true })
         .apply(features as never),
     ),

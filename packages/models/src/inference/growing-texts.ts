@@ -44,8 +44,8 @@ export function createGrowingTexts(tf: Tf, recipe: Recipe, networksNow: () => Ne
     const last = start + Math.floor((position - start) / group) * group;
     const end = Math.min(last + group, length);
     const features = untilNetwork(tf, recipe, networksNow(), tokens, (network, inputs) => {
-      const given = inputs.map((input) => part(tf, input, start, end - start));
-      return [remembering(memory, start, () => network(...given))]
+      const parts = inputs.map((input) => part(tf, input, start, end - start));
+      return [remembering(memory, start, () => network(...parts))]
         .flat()
         .map((output) => part(tf, output, last - start, end - last));
     });

@@ -31,10 +31,10 @@ const formerHashes: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns the hash by which runs know a built-in recipe. `given`: the settings that a recipe
+ * Returns the hash by which runs know a built-in recipe. `recipeSettings`: the settings that a recipe
  * function got.
  */
-export function builtInHash(recipe: Recipe, given: Settings = {}): string {
+export function builtInHash(recipe: Recipe, recipeSettings: Settings = {}): string {
   const { name, data, real, inputs, phases, optimizers, spectralNormalization } = recipe;
   const settings = {
     name,
@@ -49,7 +49,10 @@ export function builtInHash(recipe: Recipe, given: Settings = {}): string {
   // Stored runs of these recipes may lack this setting, and then compute otherwise than its default
   // does.
   const edition =
-    (name === 'pictures' && 'gate' in given) || (name === 'table' && 'degree' in given) ? 2 : 1;
+    (name === 'pictures' && 'gate' in recipeSettings) ||
+    (name === 'table' && 'degree' in recipeSettings)
+      ? 2
+      : 1;
   const hash = sha256(`built-in, edition ${edition} ${JSON.stringify(settings)}`);
   return formerHashes[hash] ?? hash;
 }
@@ -58,8 +61,8 @@ export function builtInHash(recipe: Recipe, given: Settings = {}): string {
  * Whether a run's settings were the defaults when it began: those are no part of its hash. Stored
  * runs of `conv-gan` without `decay` began with another default depth.
  */
-export function areDefaults(name: string, given: Settings, present: Settings): boolean {
+export function areDefaults(name: string, stored: Settings, present: Settings): boolean {
   const defaults: Settings =
-    name === 'conv-gan' && !('decay' in given) ? { width: 16, depth: 0 } : present;
-  return Object.entries(given).every(([setting, value]) => defaults[setting] === value);
+    name === 'conv-gan' && !('decay' in stored) ? { width: 16, depth: 0 } : present;
+  return Object.entries(stored).every(([setting, value]) => defaults[setting] === value);
 }

@@ -80,10 +80,10 @@ export function compiledModelRecipe(
   const unweighted = fields.filter((name) => !name.startsWith('w'));
   let compiled: LayersModel;
 
-  function measure(context: object, given: readonly string[]) {
+  function measure(context: object, names: readonly string[]) {
     const { tf, networks } = context as { tf: Tf; networks: { model: Apply } };
     const batch = Object.fromEntries(
-      given.map((name) => [name, (context as Record<string, Tensor>)[name]]),
+      names.map((name) => [name, (context as Record<string, Tensor>)[name]]),
     );
     const outputs = networks.model(...compiled.inputs.map((_, index) => batch[`x${index}`]!));
     const [loss, ...metrics] = lossAndMetrics(tf, compiled, [outputs].flat(), batch);
@@ -148,8 +148,10 @@ function asInScript(tf: Tf, build: () => LayersModel): LayersModel {
   const mayBeRefused = (initializer: { getClassName(): string }): boolean =>
     isOwnClass(initializer.constructor) ||
     ['Orthogonal', 'Identity'].includes(initializer.getClassName());
-  prototype.addWeight = function (name, shape, dtype, given, regularizer, ...rest) {
-    const initializer = mayBeRefused(given as never) ? tf.initializers.glorotUniform({}) : given;
+  prototype.addWeight = function (name, shape, dtype, ownInitializer, regularizer, ...rest) {
+    const initializer = mayBeRefused(ownInitializer as never)
+      ? tf.initializers.glorotUniform({})
+      : ownInitializer;
     const weight = addWeight.call(this, name, shape, dtype, initializer, undefined, ...rest);
     if (regularizer) this.addLoss(() => (regularizer as Regularizer).apply(weight.read()));
     return weight;

@@ -2,11 +2,11 @@
  * The needs of a recipe function that declares none. Some names of settings stand for one, as they
  * did before `needs` existed.
  */
-import type { GivenBase, Needs, Settings } from '@lockstep/shared';
+import type { PretrainedBase, Needs, Settings } from '@lockstep/shared';
 import { isLlamaFamily } from '../families/llama/config.ts';
 import { llamaNeeds } from '../families/llama/needs.ts';
 
-export function impliedNeeds(defaults: Settings, base: GivenBase | undefined): Needs {
+export function impliedNeeds(defaults: Settings, base: PretrainedBase | undefined): Needs {
   // Other language models have settings of these names too.
   const adaptsLlama =
     'context' in defaults &&

@@ -59,7 +59,7 @@ export function layerSettings(
   met: (value: object, layer: Layer) => void = () => {},
 ): Record<string, string>[] {
   const layers = allLayers(model);
-  const places = new Map<object, number>(
+  const indices = new Map<object, number>(
     [...layers, ...weightsInOrder(model)].map((each, index) => [each, index]),
   );
 
@@ -68,7 +68,7 @@ export function layerSettings(
     if (typeof value === 'string') return JSON.stringify(value);
     if (typeof value !== 'object' || value === null) return String((value as number) ?? undefined);
     met(value, layer);
-    if (places.has(value) || isWeight(value)) return `part ${places.get(value)} of the model`;
+    if (indices.has(value) || isWeight(value)) return `part ${indices.get(value)} of the model`;
     if (within.includes(value)) return 'itself';
     const inner = (each: unknown): string => describe(each, [...within, value], layer);
     if ('dataId' in value) {

@@ -13,7 +13,7 @@ import {
   checkNeeds,
   checkRecipe,
   type Give,
-  givenMnist,
+  mnistArguments,
   hashWith,
   invalidRecipe,
   isRecipeFunction,
@@ -78,7 +78,7 @@ export interface RecipeDefinition {
   /**
    * Calls a recipe function, by default for MNIST, and checks the recipe. Throws `recipe-invalid`.
    */
-  make(given?: RecipeArguments): LoadedRecipe;
+  make(args?: RecipeArguments): LoadedRecipe;
 }
 
 /**
@@ -90,13 +90,13 @@ export async function openRecipe(nameOrFile: string): Promise<RecipeDefinition> 
   if (isPath) return fromFile(nameOrFile);
   const found = builtIn(nameOrFile);
   const { settings, needs } = isRecipeFunction(found) ? found : {};
-  return { settings, needs, make: (given) => loadBuiltInRecipe(nameOrFile, given) };
+  return { settings, needs, make: (args) => loadBuiltInRecipe(nameOrFile, args) };
 }
 
 /** Finds a recipe as `openRecipe` does, and makes it. */
 export async function loadRecipe(
   nameOrFile: string,
-  give: Give = givenMnist,
+  give: Give = mnistArguments,
 ): Promise<LoadedRecipe> {
   const definition = await openRecipe(nameOrFile);
   return definition.make(
@@ -108,12 +108,12 @@ export async function loadRecipe(
  * Loads a built-in recipe by its name. The name may come from another machine, since this never
  * loads a file.
  */
-export function loadBuiltInRecipe(name: string, given?: RecipeArguments): LoadedRecipe {
+export function loadBuiltInRecipe(name: string, args?: RecipeArguments): LoadedRecipe {
   const subject = `Recipe '${name}'`;
   const found = builtIn(name);
   if (!isRecipeFunction(found))
     return { recipe: checkRecipe(found, subject), hash: builtInHash(found) };
-  const gets = given ?? givenMnist(found.settings);
+  const gets = args ?? mnistArguments(found.settings);
   const recipe = checkRecipe(recipeFor(found, gets, subject), subject);
   const own = builtInHash(recipe, gets.settings);
   const hash = areDefaults(name, gets.settings, found.settings)
@@ -139,15 +139,15 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
     return { settings: undefined, needs: undefined, make: () => loaded };
   }
   const settings = exported.settings ?? {};
-  const make = (given = givenMnist(settings)): LoadedRecipe => {
-    const made = recipeFor(exported, given, subject, (error) =>
+  const make = (args = mnistArguments(settings)): LoadedRecipe => {
+    const made = recipeFor(exported, args, subject, (error) =>
       lineOf(error, pathToFileURL(file).href),
     );
     const hashes = {
-      hash: hashWith(hash, given),
-      formerHashes: formerHashes.map((each) => hashWith(each, given)),
+      hash: hashWith(hash, args),
+      formerHashes: formerHashes.map((each) => hashWith(each, args)),
     };
-    return { recipe: checkRecipe(made, subject), ...hashes, file, given };
+    return { recipe: checkRecipe(made, subject), ...hashes, file, given: args };
   };
   return { settings, needs: checkNeeds(exported, subject), make };
 }
@@ -290,8 +290,8 @@ export function recipePlace(error: unknown): string | undefined {
  * Says where in a recipe an error comes from, as a part of a sentence: ' in patterns.ts:48', or ''.
  */
 export function whereIn(error: unknown): string {
-  const place = recipePlace(error);
-  return place === undefined ? '' : ` in ${place}`;
+  const location = recipePlace(error);
+  return location === undefined ? '' : ` in ${location}`;
 }
 
 /**

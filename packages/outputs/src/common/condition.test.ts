@@ -2,15 +2,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { type ClassSpec, createLogger, givenMnist, type Recipe } from '@lockstep/shared';
+import { type ClassSpec, createLogger, mnistArguments, type Recipe } from '@lockstep/shared';
 import { readCondition } from './condition.ts';
 
 const log = createLogger({ level: 'error' });
 const learned = (label: Partial<ClassSpec>): Recipe => {
-  const given = givenMnist({ width: 8, guidance: 2, drawingSteps: 2, flip: true });
+  const args = mnistArguments({ width: 8, guidance: 2, drawingSteps: 2, flip: true });
   return builtInRecipe('pictures', {
-    ...given,
-    data: { ...given.data, label: { shape: [], dtype: 'int32', classes: 1, ...label } },
+    ...args,
+    data: { ...args.data, label: { shape: [], dtype: 'int32', classes: 1, ...label } },
   });
 };
 
@@ -23,7 +23,7 @@ test('a class is found however its accents are stored, and in any letter case', 
   );
 });
 
-test('a model of pictures without classes has none to choose from', () => {
+test('a model of images without classes has none to choose from', () => {
   for (const asked of [
     { class: 'dog', prompt: undefined },
     { class: undefined, prompt: 'dog' },

@@ -4,7 +4,7 @@ import { PNG } from 'pngjs';
 import { encodeGrid, imageShape } from './grid.ts';
 
 const options = { count: 3, shape: [2, 3], range: [-1, 1], columns: 2 } as const;
-const pictures = Float32Array.of(
+const images = Float32Array.of(
   -1,
   0,
   1,
@@ -34,8 +34,8 @@ function decode(bytes: Buffer): {
   return { width, height, at: (x, y) => data[(y * width + x) * 4]! };
 }
 
-test('pictures lie in rows, doubled, with a gutter between them', async () => {
-  const { width, height, at } = decode(await encodeGrid(pictures, options));
+test('images lie in rows, doubled, with a gutter between them', async () => {
+  const { width, height, at } = decode(await encodeGrid(images, options));
   assert.deepEqual([width, height], [2 + 2 * 8, 2 + 2 * 6]);
   const doubled = (left: number, top: number, row: number): number[] => {
     const pixels = [0, 1, 2].map((column) => at(left + 2 * column, top + 2 * row));
@@ -121,7 +121,7 @@ test('a third dimension of three is red, green and blue', async () => {
   assert.deepEqual(at(0, 0), [96, 96, 96]);
 });
 
-test("pictures have the recipe's shape if it has colours, otherwise the data's", () => {
+test("images have the recipe's shape if it has colours, otherwise the data's", () => {
   assert.deepEqual(imageShape([784], [28, 28]), [28, 28]);
   assert.deepEqual(imageShape([14, 56], [28, 28]), [28, 28]);
   assert.deepEqual(imageShape([28, 28, 1], [28, 28]), [28, 28]);
@@ -129,11 +129,8 @@ test("pictures have the recipe's shape if it has colours, otherwise the data's",
   assert.deepEqual(imageShape([1536], [32, 16, 3]), [32, 16, 3]);
 });
 
-test('the same pictures give the same bytes', async () => {
-  assert.deepEqual(
-    await encodeGrid(pictures, options),
-    await encodeGrid(pictures.slice(), options),
-  );
+test('the same images give the same bytes', async () => {
+  assert.deepEqual(await encodeGrid(images, options), await encodeGrid(images.slice(), options));
 });
 
 test('a large grid gives others their turn, and shows the same', async () => {
@@ -155,9 +152,9 @@ test('a large grid gives others their turn, and shows the same', async () => {
   );
 });
 
-test('pictures that do not match the options are a mistake', async () => {
+test('images that do not match the options are a mistake', async () => {
   await assert.rejects(
-    encodeGrid(pictures, { ...options, count: 4 }),
+    encodeGrid(images, { ...options, count: 4 }),
     /18 values are not 4 images of 2 x 3$/,
   );
   await assert.rejects(encodeGrid(new Float32Array(0), { ...options, count: 0 }), /0 images/);

@@ -85,12 +85,12 @@ export async function encodeGrid(images: Float32Array, options: GridOptions): Pr
   // pngjs allocates four bytes per pixel; this input has one per channel.
   image.data = Buffer.alloc(image.width * image.height * channels, groundLevel);
   let drawnBytes = 0;
-  for (let picture = 0; picture < count; picture += 1) {
-    const top = gutter + Math.floor(picture / columns) * (height * scale + gutter);
-    const left = gutter + (picture % columns) * (width * scale + gutter);
+  for (let index = 0; index < count; index += 1) {
+    const top = gutter + Math.floor(index / columns) * (height * scale + gutter);
+    const left = gutter + (index % columns) * (width * scale + gutter);
     const target = image.data.subarray((top * image.width + left) * channels);
     draw(
-      images.subarray(picture * values, (picture + 1) * values),
+      images.subarray(index * values, (index + 1) * values),
       { ...options, scale },
       target,
       image.width,

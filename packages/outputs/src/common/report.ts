@@ -31,7 +31,7 @@ export interface ReportPage {
   readonly sections?: readonly string[];
   readonly facts: readonly (readonly [string, string])[];
   readonly scores: readonly Score[];
-  readonly pictures: readonly ReportImage[];
+  readonly images: readonly ReportImage[];
 }
 
 const style = `
@@ -57,14 +57,14 @@ export function renderReport({
   notice,
   facts,
   scores,
-  pictures,
+  images,
   sections = [],
 }: ReportPage): string {
   const rows = scores.map(
     (score) =>
       `<tr><th scope="row">${escapeHtml(scoreTitle(score))}</th><td class="value">${formatValue(score)}</td><td>${escapeHtml(score.method)}<br><small>${escapeHtml(score.source)}</small></td></tr>`,
   );
-  const figures = pictures.map(
+  const figures = images.map(
     ({ title: name, caption, png }) =>
       `<figure><h2>${escapeHtml(name)}</h2><img alt="${escapeHtml(caption)}" src="data:image/png;base64,${png.toString('base64')}"><figcaption>${escapeHtml(caption)}</figcaption></figure>`,
   );

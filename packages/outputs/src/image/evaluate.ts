@@ -94,13 +94,13 @@ export async function evaluateImages(context: CommandContext, flags: Flags): Pro
     backend: generated.backend,
     samplesSha256: await sha256InPieces(littleEndianBytes(generated.values)),
   };
-  const pictures = [
+  const images = [
     ...(await drawSamples(layout, generated, sets, neighbours)),
     await drawInterpolations(context, layout),
   ];
   return {
     results: { ...facts, scores, neighbours },
-    page: { title: `Evaluation of ${model.runId}`, facts: listFacts(facts), scores, pictures },
+    page: { title: `Evaluation of ${model.runId}`, facts: listFacts(facts), scores, images },
     summary: scores.map(formatScore),
   };
 }
@@ -132,20 +132,20 @@ async function chooseResNet(
   real: RealImages,
   { model, log }: CommandContext,
 ): Promise<ResNet | undefined> {
-  const place = features ?? (classifier === undefined ? defaultFeatures : 'none');
-  if (place === 'none') return undefined;
+  const nameOrPath = features ?? (classifier === undefined ? defaultFeatures : 'none');
+  if (nameOrPath === 'none') return undefined;
   try {
     if (real.training.count < fewestFeatureImages)
       throw new LockstepError(
         'data-invalid',
         `FID needs ${fewestFeatureImages} training images, and the run has ${real.training.count}.`,
       );
-    const resnet = await readResNet(place, log);
+    const resnet = await readResNet(nameOrPath, log);
     if (
       Object.values(model.settings.bases ?? {}).some(({ sha256 }) => sha256 === resnet.facts.sha256)
     )
       log.warn(
-        `The model was trained against ${place}, which flatters it. For a fairer score, add --features hf:timm/resnet50.a1_in1k.`,
+        `The model was trained against ${nameOrPath}, which flatters it. For a fairer score, add --features hf:timm/resnet50.a1_in1k.`,
       );
     return resnet;
   } catch (error) {

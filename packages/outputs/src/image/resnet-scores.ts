@@ -52,11 +52,11 @@ const batchSize = 20;
 /**
  * Finds or downloads a ResNet. Throws `init-invalid` if it is none, or the error of the download.
  */
-export async function readResNet(place: string, log: Logger): Promise<ResNet> {
-  const base = await describeBase(place, log);
+export async function readResNet(nameOrPath: string, log: Logger): Promise<ResNet> {
+  const base = await describeBase(nameOrPath, log);
   return {
-    facts: { source: base.source ?? place, sha256: base.sha256 },
-    weights: await readBaseWeights(place, base, resnetBase()),
+    facts: { source: base.source ?? nameOrPath, sha256: base.sha256 },
+    weights: await readBaseWeights(nameOrPath, base, resnetBase()),
   };
 }
 

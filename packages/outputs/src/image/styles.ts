@@ -53,17 +53,17 @@ export function planStyles(
   recipe: Recipe,
   flags: TypedFlags<typeof styleFlags>,
 ): StylePlan | undefined {
-  const given = (Object.keys(styleFlags) as (keyof typeof styleFlags)[]).filter(
+  const typed = (Object.keys(styleFlags) as (keyof typeof styleFlags)[]).filter(
     (name) => flags[name] !== undefined,
   );
-  if (given.length === 0) return undefined;
+  if (typed.length === 0) return undefined;
   if (recipe.styles === undefined)
     throw new LockstepError(
       'usage',
-      `${flagOf(given[0]!)} is for recipes with styles, such as stylegan, and '${recipe.name}' has none. Drop it.`,
+      `${flagOf(typed[0]!)} is for recipes with styles, such as stylegan, and '${recipe.name}' has none. Drop it.`,
     );
   const { truncation = 1 } = flags;
-  const suffix = given.map((name) => `${name}-${flags[name]}`).join('-');
+  const suffix = typed.map((name) => `${name}-${flags[name]}`).join('-');
   const [kind, other] = (['mix', 'path', 'count'] as const).filter(
     (name) => flags[name] !== undefined,
   );

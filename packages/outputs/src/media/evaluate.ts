@@ -80,7 +80,7 @@ export async function evaluateMedia(
       notice,
       facts,
       scores: [],
-      pictures: [],
+      images: [],
       sections,
     },
     summary: [...measures.map(formatMeasure), `The baseline: ${baseline.name}.`],

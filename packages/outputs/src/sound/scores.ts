@@ -111,8 +111,10 @@ function varietyOf(set: Samples, training: Samples): number | undefined {
   const classes = [...byClass(set)].filter(
     ([label, samples]) => samples.length > 1 && (real.get(label)?.length ?? 0) > 1,
   );
-  const usual = meanOf(classes.map(([label]) => spreadOf(real.get(label)!)));
-  return usual > 1e-6 ? meanOf(classes.map(([, samples]) => spreadOf(samples))) / usual : undefined;
+  const realSpread = meanOf(classes.map(([label]) => spreadOf(real.get(label)!)));
+  return realSpread > 1e-6
+    ? meanOf(classes.map(([, samples]) => spreadOf(samples))) / realSpread
+    : undefined;
 }
 
 function changeOf(sample: Sample, { bands, frames }: SoundFormat): number {

@@ -63,7 +63,7 @@ export async function evaluateTable(
   const sections = tableSections(found);
   return {
     results: { notice, ...(await describeModel(model)), samples: count, seed, backend, ...found },
-    page: { title: `Evaluation of ${model.runId}`, notice, facts, scores, pictures: [], sections },
+    page: { title: `Evaluation of ${model.runId}`, notice, facts, scores, images: [], sections },
     summary: scores.map((score) => `${scoreTitle(score)}: ${score.value.toFixed(1)} ${score.unit}`),
   };
 }

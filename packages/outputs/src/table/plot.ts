@@ -83,19 +83,19 @@ function makeScale(values: Float32Array, size: number): Scale {
 function emptyPlot(size: number, y: Scale, x: Scale = () => -1): Float32Array {
   const column = x(0);
   const row = size - 1 - y(0);
-  return new Float32Array(size ** 2).map((_, place) =>
-    place % size === column || Math.floor(place / size) === row ? axis : paper,
+  return new Float32Array(size ** 2).map((_, index) =>
+    index % size === column || Math.floor(index / size) === row ? axis : paper,
   );
 }
 
 function mark(plot: Float32Array, size: number, x: number, y: number): void {
-  const place = (size - 1 - y) * size + x;
-  if (x < size && y < size && place >= 0) plot[place]! *= 1 - ink;
+  const index = (size - 1 - y) * size + x;
+  if (x < size && y < size && index >= 0) plot[index]! *= 1 - ink;
 }
 
 /** Interpolates a curve at `part`, from 0 (its first number) to 1 (its last). */
 function valueAt(curve: Float32Array, part: number): number {
-  const place = part * (curve.length - 1);
-  const before = Math.floor(place);
-  return curve[before]! + (curve[Math.ceil(place)]! - curve[before]!) * (place - before);
+  const position = part * (curve.length - 1);
+  const before = Math.floor(position);
+  return curve[before]! + (curve[Math.ceil(position)]! - curve[before]!) * (position - before);
 }

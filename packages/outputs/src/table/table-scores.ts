@@ -263,10 +263,10 @@ function nearest(
   skipsItself: boolean,
 ): number {
   const sums = new Float64Array(known[0]!.length);
-  for (const [column, places] of known.entries()) {
+  for (const [column, indices] of known.entries()) {
     const own = asked[column]![row]!;
     for (let other = 0; other < sums.length; other += 1)
-      sums[other]! += Math.min(1, Math.abs(places[other]! - own));
+      sums[other]! += Math.min(1, Math.abs(indices[other]! - own));
   }
   if (skipsItself) sums[sums.indexOf(0)] = known.length;
   return sums.reduce((least, sum) => Math.min(least, sum)) / known.length;

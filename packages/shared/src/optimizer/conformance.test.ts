@@ -103,7 +103,7 @@ for (const [name, spec] of Object.entries(specs)) {
   test(`${name}: clipValue clips each element, and a schedule multiplies the rate of its step`, () => {
     const clipValue = 0.5;
     const schedule = { kind: 'step', every: 2, factor: 0.25 } as const;
-    const given = createTrained({ ...spec, clipValue, schedule }, normals(0));
+    const trained = createTrained({ ...spec, clipValue, schedule }, normals(0));
     const byHand = [1, 0.25].map((factor) =>
       createTrained({ ...spec, learningRate: spec.learningRate * factor }, normals(0)),
     );
@@ -112,12 +112,12 @@ for (const [name, spec] of Object.entries(specs)) {
         Math.max(-clipValue, Math.min(clipValue, value)),
       );
       if (step === 2) {
-        optimizer.weights.set(given.weights);
-        optimizer.restore(given.state());
+        optimizer.weights.set(trained.weights);
+        optimizer.restore(trained.state());
       }
-      given.apply(normals(step + 1), { step });
+      trained.apply(normals(step + 1), { step });
       optimizer.apply(clipped);
-      assert.deepEqual(bitsOf(given.weights), bitsOf(optimizer.weights), `step ${step}`);
+      assert.deepEqual(bitsOf(trained.weights), bitsOf(optimizer.weights), `step ${step}`);
     }
   });
 

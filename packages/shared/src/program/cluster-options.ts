@@ -9,12 +9,12 @@ export function portRange(ports: string): readonly [first: number, last: number]
 }
 
 function checkPorts(flag: string, value: unknown): string {
-  const given = String(value);
-  const [first, last] = portRange(given);
-  if (/^\d+(-\d+)?$/.test(given) && first >= 1 && first <= last && last <= 65_535) return given;
+  const text = String(value);
+  const [first, last] = portRange(text);
+  if (/^\d+(-\d+)?$/.test(text) && first >= 1 && first <= last && last <= 65_535) return text;
   throw new LockstepError(
     'usage',
-    `${flag} takes a port from 1 to 65535, or a range such as 5600-5615, not '${given}'.`,
+    `${flag} takes a port from 1 to 65535, or a range such as 5600-5615, not '${text}'.`,
   );
 }
 

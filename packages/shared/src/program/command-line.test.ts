@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { homedir } from 'node:os';
 import { test } from 'node:test';
 import { parseCommandLine } from './command-line.ts';
-import { checkGiven, filePath, listOf, text, truth, whole } from './option-table.ts';
+import { checkOptionValues, filePath, listOf, text, truth, whole } from './option-table.ts';
 
 const usage = { name: 'program', synopsis: 'program [options]', purpose: 'Test.', examples: [] };
 const number = { default: 1, describe: 'a number', check: whole(0, 9) } as const;
@@ -13,12 +13,12 @@ test('a list takes several words, and may be repeated', async () => {
     ['--places', 'a', 'b', '--number', '3'],
     ['--places', 'a', '--number', '3', '--places', 'b'],
   ])
-    assert.deepEqual(checkGiven(table, await parseCommandLine(argv, table, usage)), {
+    assert.deepEqual(checkOptionValues(table, await parseCommandLine(argv, table, usage)), {
       places: ['a', 'b'],
       number: 3,
     });
-  assert.throws(() => checkGiven(table, { places: [] }), { code: 'usage' });
-  assert.throws(() => checkGiven(table, { places: [''] }), { code: 'usage' });
+  assert.throws(() => checkOptionValues(table, { places: [] }), { code: 'usage' });
+  assert.throws(() => checkOptionValues(table, { places: [''] }), { code: 'usage' });
 });
 
 test('of another flag that is repeated the last one counts', async () => {
@@ -46,7 +46,7 @@ test('of another flag that is repeated the last one counts', async () => {
 test('what is no number is shown as it was typed', async () => {
   const table = { number } as const;
   for (const typed of ['0,001', '1k', 'NaN'])
-    assert.throws(() => checkGiven(table, { number: typed }), {
+    assert.throws(() => checkOptionValues(table, { number: typed }), {
       code: 'usage',
       message: new RegExp(`not '${typed}'`),
     });
@@ -57,7 +57,7 @@ test('what is no number is shown as it was typed', async () => {
 
 test('a ~ that the shell has left in a path is the home directory', () => {
   const place = { describe: 'a path', check: filePath } as const;
-  const read = (value: string): unknown => checkGiven({ place }, { place: value }).place;
+  const read = (value: string): unknown => checkOptionValues({ place }, { place: value }).place;
   assert.equal(read('~/runs/a'), `${homedir()}/runs/a`);
   assert.equal(read('~'), homedir());
   assert.equal(read('generator=~/model.json'), `generator=${homedir()}/model.json`);

@@ -5,9 +5,9 @@ import { LockstepError } from './errors.ts';
 import { helpText, type ProgramUsage } from './help.ts';
 import {
   type Check,
-  checkGiven,
+  checkOptionValues,
   defaultsOf,
-  type GivenOptions,
+  type UncheckedOptions,
   type OptionTable,
   truthOf,
   type ValuesOf,
@@ -26,8 +26,8 @@ export async function readOptions<Table extends OptionTable>(
   usage: ProgramUsage,
   warn?: (sentence: string) => void,
 ): Promise<ValuesOf<Table>> {
-  const given = await parseCommandLine(argv, table, usage, warn);
-  return { ...defaultsOf(table), ...checkGiven(table, given) };
+  const typed = await parseCommandLine(argv, table, usage, warn);
+  return { ...defaultsOf(table), ...checkOptionValues(table, typed) };
 }
 
 /**
@@ -41,7 +41,7 @@ export async function parseCommandLine<Table extends OptionTable>(
   table: Table,
   usage: ProgramUsage,
   warn = (sentence: string): void => void process.stderr.write(`Warning: ${sentence}\n`),
-): Promise<GivenOptions<Table>> {
+): Promise<UncheckedOptions<Table>> {
   await answerHelp(argv, table, usage);
   const refuse = (sentence: string): never => {
     throw new LockstepError('usage', `${sentence} See ${usage.name} --help all.`);
@@ -61,9 +61,9 @@ export async function parseCommandLine<Table extends OptionTable>(
     parser.option(flag, { ...kind, alias: flag === name ? [] : name });
   }
   parser.fail((message) => refuse(explain(message, argv, table)));
-  const given = givenOf(table, parser.parseSync());
+  const typed = typedOptions(table, parser.parseSync());
   for (const sentence of unreadOptions(words, table, process.env)) warn(sentence);
-  return given;
+  return typed;
 }
 
 /**
@@ -139,23 +139,23 @@ function explain(message: string, argv: readonly string[], table: OptionTable): 
   return meant === undefined ? `${sentence}.` : `${sentence}. Did you mean --${meant}?`;
 }
 
-function givenOf<Table extends OptionTable>(
+function typedOptions<Table extends OptionTable>(
   table: Table,
   parsed: Readonly<Record<string, unknown>>,
-): GivenOptions<Table> {
+): UncheckedOptions<Table> {
   const typed = Object.entries(table).filter(([name]) => parsed[name] !== undefined);
   return Object.fromEntries(
     typed.map(([name, { check }]) => [name, valueOf(check.type, parsed[name])]),
-  ) as GivenOptions<Table>;
+  ) as UncheckedOptions<Table>;
 }
 
 /**
  * Returns the value of an option that was typed: the last one of a repeated flag, or all values of
  * a list.
  */
-function valueOf(type: Check['type'], given: unknown): unknown {
-  if (type === 'list') return given;
-  const last: unknown = Array.isArray(given) ? given.at(-1) : given;
+function valueOf(type: Check['type'], typed: unknown): unknown {
+  if (type === 'list') return typed;
+  const last: unknown = Array.isArray(typed) ? typed.at(-1) : typed;
   if (type !== 'number') return last;
   const number = typeof last === 'string' && last.trim() !== '' ? Number(last) : NaN;
   // Text that is no number stays as it was typed, for the sentence that refuses it.

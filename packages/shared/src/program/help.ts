@@ -104,8 +104,8 @@ function rowOf(
   { describe, default: value, defaultDescription, check, ...spec }: OptionSpec,
 ): Row {
   const flag = flagOf(name);
-  const usual = defaultDescription ?? value;
-  const text = usual === undefined ? describe : `${describe} (default: ${usual})`;
+  const shownDefault = defaultDescription ?? value;
+  const text = shownDefault === undefined ? describe : `${describe} (default: ${shownDefault})`;
   if (check.type === 'boolean') return [flag, text];
   const placeholder = spec.placeholder ?? check.placeholder ?? 'TEXT';
   const label = `${flag} ${placeholder}`;

@@ -45,15 +45,17 @@ export type ValuesOf<Table extends OptionTable> = {
 };
 
 /** Unchecked values of the options that were given. */
-export type GivenOptions<Table extends OptionTable> = { readonly [Name in keyof Table]?: unknown };
+export type UncheckedOptions<Table extends OptionTable> = {
+  readonly [Name in keyof Table]?: unknown;
+};
 
 /** Checks the values that were given. `nameOf`: how errors name an option. Throws `usage`. */
-export function checkGiven<Table extends OptionTable>(
+export function checkOptionValues<Table extends OptionTable>(
   table: Table,
-  given: GivenOptions<Table>,
+  typed: UncheckedOptions<Table>,
   nameOf = flagOf,
 ): Partial<ValuesOf<Table>> {
-  const present = Object.entries(given).filter(([, value]) => value !== undefined);
+  const present = Object.entries(typed).filter(([, value]) => value !== undefined);
   const checked = present.map(([name, value]) => [name, table[name]!.check(nameOf(name), value)]);
   return Object.fromEntries(checked) as Partial<ValuesOf<Table>>;
 }
@@ -77,10 +79,10 @@ const within = (minimum: number, maximum: number, isWhole: boolean) =>
       if (fits) return value;
       const kind = isWhole ? 'a whole number' : 'a number';
       const isQuoted = typeof value === 'string' && /^-?\d+(\.\d+)?(e-?\d+)?$/i.test(value);
-      const given = isQuoted ? `the text "${value}": leave out the quotes` : `'${String(value)}'`;
+      const shown = isQuoted ? `the text "${value}": leave out the quotes` : `'${String(value)}'`;
       throw new LockstepError(
         'usage',
-        `${flag} takes ${kind} from ${minimum} to ${maximum}, not ${given}.`,
+        `${flag} takes ${kind} from ${minimum} to ${maximum}, not ${shown}.`,
       );
     },
     { type: 'number', placeholder: 'N' } as const,
@@ -200,14 +202,14 @@ export const matching =
  */
 export const address = Object.assign(
   (flag: string, value: unknown): string => {
-    const given = text(flag, value);
-    const tcp = /^tcp:\/\/(\*|\[[0-9a-fA-F:.%a-z]+\]|[^\s:/[\]]+):(\d{1,5})$/.exec(given);
-    if (tcp !== null && Number(tcp[2]) <= 65535) return given;
+    const typed = text(flag, value);
+    const tcp = /^tcp:\/\/(\*|\[[0-9a-fA-F:.%a-z]+\]|[^\s:/[\]]+):(\d{1,5})$/.exec(typed);
+    if (tcp !== null && Number(tcp[2]) <= 65535) return typed;
     // The kernel's limit on unix socket paths is 108 bytes with the closing zero.
-    if (/^ipc:\/\/.+/.test(given) && Buffer.byteLength(given) - 'ipc://'.length < 108) return given;
+    if (/^ipc:\/\/.+/.test(typed) && Buffer.byteLength(typed) - 'ipc://'.length < 108) return typed;
     throw new LockstepError(
       'usage',
-      `${flag} takes tcp://HOST:PORT or ipc://PATH (a path under 108 bytes), not '${given}'.`,
+      `${flag} takes tcp://HOST:PORT or ipc://PATH (a path under 108 bytes), not '${typed}'.`,
     );
   },
   { placeholder: 'ADDRESS' },

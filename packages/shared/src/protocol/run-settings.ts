@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { runBasesSchema } from '../recipe/base.ts';
-import { givenSchema } from '../recipe/recipe-rules.ts';
+import { argumentsSchema } from '../recipe/recipe-rules.ts';
 import { wireFormats } from '../numbers/wire-format.ts';
 import { privacySchema } from './privacy.ts';
 
@@ -93,7 +93,7 @@ const runSettings = z
         name: z.string().min(1).max(128),
         hash: z.string().regex(/^[0-9a-f]{64}$/),
         /** The recipe's arguments, if it is a function of the data. */
-        given: givenSchema.exactOptional(),
+        given: argumentsSchema.exactOptional(),
       })
       .readonly(),
     /** The files of the recipe's frozen bases, if it has any. */

@@ -17,7 +17,7 @@ export type Give = (
   needs: Needs | undefined,
 ) => RecipeArguments | Promise<RecipeArguments>;
 
-export function givenMnist(settings: Settings): RecipeArguments {
+export function mnistArguments(settings: Settings): RecipeArguments {
   return {
     data: {
       image: { shape: [28, 28, 1], range: [0, 1] },
@@ -44,17 +44,19 @@ export function settingsOf(defaults: Settings, set: readonly string[], subject: 
     const name = argument.slice(0, Math.max(0, end));
     const value = argument.slice(end + 1);
     if (!Object.hasOwn(defaults, name)) {
-      const names = Object.entries(defaults).map(([known, usual]) => `${known}=${usual}`);
+      const names = Object.entries(defaults).map(
+        ([known, defaultValue]) => `${known}=${defaultValue}`,
+      );
       const has = names.length === 0 ? 'no settings' : `the settings ${names.join(', ')}`;
       throw invalidRecipe(
         `--set ${argument}: ${subject} has ${has}${end < 0 ? '; a setting is given as NAME=VALUE' : ''}.`,
       );
     }
-    const usual = defaults[name]!;
-    const parsed = parseAs(usual, value);
+    const fallback = defaults[name]!;
+    const parsed = parseAs(fallback, value);
     if (parsed === undefined) {
-      const kind = typeof usual === 'boolean' ? 'true or false' : 'a number';
-      throw invalidRecipe(`--set ${argument}: this setting takes ${kind}, such as ${usual}.`);
+      const kind = typeof fallback === 'boolean' ? 'true or false' : 'a number';
+      throw invalidRecipe(`--set ${argument}: this setting takes ${kind}, such as ${fallback}.`);
     }
     settings[name] = parsed;
   }
@@ -62,12 +64,12 @@ export function settingsOf(defaults: Settings, set: readonly string[], subject: 
 }
 
 /**
- * Parses the value of a setting as the type of its default, `usual`; undefined if it is not of this
+ * Parses the value of a setting as the type of its default, `defaultValue`; undefined if it is not of this
  * type.
  */
-function parseAs(usual: Settings[string], text: string): Settings[string] | undefined {
-  if (typeof usual === 'string') return text;
-  if (typeof usual === 'boolean')
+function parseAs(defaultValue: Settings[string], text: string): Settings[string] | undefined {
+  if (typeof defaultValue === 'string') return text;
+  if (typeof defaultValue === 'boolean')
     return text === 'true' ? true : text === 'false' ? false : undefined;
   return text.trim() === '' || !Number.isFinite(Number(text)) ? undefined : Number(text);
 }
@@ -78,16 +80,16 @@ function parseAs(usual: Settings[string], text: string): Settings[string] | unde
  */
 export function recipeFor(
   make: RecipeFunction,
-  given: RecipeArguments,
+  args: RecipeArguments,
   subject: string,
   lineOf: (error: unknown) => string = () => '',
 ): Recipe {
   let lacksBase = false;
   // Not enumerable: a function may go through all that it is given.
   const watched =
-    given.base === undefined
-      ? Object.defineProperty({ ...given }, 'base', { get: () => void (lacksBase = true) })
-      : given;
+    args.base === undefined
+      ? Object.defineProperty({ ...args }, 'base', { get: () => void (lacksBase = true) })
+      : args;
   try {
     const recipe = make(watched);
     for (const [name, spec] of Object.entries(recipe.data ?? {}) as [string, unknown][])
@@ -101,7 +103,7 @@ export function recipeFor(
       'It reads `base`: name a pretrained model that has a config.json, with --init-from hf:OWNER/NAME or a folder';
     if (lacksBase && error instanceof TypeError)
       throw invalidRecipe(`${subject} failed${lineOf(error)}: ${message}. ${advice}.`, error);
-    const fields = Object.entries(given.data).map(([name, { shape }]) =>
+    const fields = Object.entries(args.data).map(([name, { shape }]) =>
       shape.length === 0 ? name : `${name} (${shape.join(' x ')})`,
     );
     throw invalidRecipe(
@@ -115,8 +117,8 @@ export function recipeFor(
  * The hash of a recipe that a function made: of the function's own hash, and its arguments in any
  * order.
  */
-export function hashWith(hash: string, given: unknown): string {
-  return sha256(`${hash} given ${JSON.stringify(sorted(given))}`);
+export function hashWith(hash: string, args: unknown): string {
+  return sha256(`${hash} given ${JSON.stringify(sorted(args))}`);
 }
 
 function sorted(value: unknown): unknown {

@@ -67,7 +67,7 @@ export interface Base {
 }
 
 /** The base that `--init-from` names, as a recipe function gets it. */
-export interface GivenBase {
+export interface PretrainedBase {
   /** Its config.json, without the names of classes. */
   readonly config: Readonly<Record<string, unknown>>;
   /** For a quantized GGUF file: the memory that its weights take. */

@@ -4,7 +4,7 @@ import type { CaptionSpec, ClassSpec, Recipe } from './recipe.ts';
 
 /** The number of images in each row of a grid. */
 export const gridColumns = 8;
-const usualRows = 8;
+const defaultRows = 8;
 /** The most rows that a grid has by default, for models with many classes. */
 const mostRows = 16;
 
@@ -41,7 +41,7 @@ export function gridPictures(recipe: ConditionedRecipe): number {
   const { classes, captions } = conditionOf(recipe);
   const kinds = classes?.classes ?? Math.max(1, captions?.examples?.length ?? 0);
   const rows =
-    kinds > usualRows ? Math.min(kinds, mostRows) : kinds * Math.floor(usualRows / kinds);
+    kinds > defaultRows ? Math.min(kinds, mostRows) : kinds * Math.floor(defaultRows / kinds);
   return (recipe.gridRows ?? rows) * gridColumns;
 }
 

@@ -3,7 +3,7 @@ import type { Needs } from './needs.ts';
 import type { Recipe, RecipeArguments, Settings } from './recipe.ts';
 
 export interface RecipeFunction<S extends Settings = Settings> {
-  (given: RecipeArguments<S>): Recipe;
+  (args: RecipeArguments<S>): Recipe;
   /** Defaults of the recipe's settings. */
   readonly settings: S;
   readonly needs?: Needs;
@@ -45,7 +45,7 @@ export function defineRecipe<
   const D extends string = never,
   const C extends string = never,
   const B extends string = never,
->(recipe: Recipe<N, I, D, C, B> | ((given: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
+>(recipe: Recipe<N, I, D, C, B> | ((args: RecipeArguments) => Recipe)): Recipe & RecipeFunction;
 /**
  * Defines a recipe as a function of the data and of settings. `settings` holds their defaults,
  * which `--set width=128` changes. `needs` says how the data is to be prepared for it, such as
@@ -61,16 +61,16 @@ export function defineRecipe<
  * );
  */
 export function defineRecipe<S extends Settings>(
-  make: (given: RecipeArguments<S>) => Recipe,
+  make: (args: RecipeArguments<S>) => Recipe,
   settings: S,
   needs?: Needs<NoInfer<S>>,
 ): RecipeFunction<S>;
 export function defineRecipe(
-  recipe: object | ((given: RecipeArguments) => Recipe),
+  recipe: object | ((args: RecipeArguments) => Recipe),
   settings: Settings = {},
   needs?: Needs,
 ): object {
   return typeof recipe === 'function'
-    ? Object.assign((given: RecipeArguments) => recipe(given), { settings }, needs && { needs })
+    ? Object.assign((args: RecipeArguments) => recipe(args), { settings }, needs && { needs })
     : recipe;
 }

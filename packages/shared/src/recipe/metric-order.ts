@@ -62,8 +62,8 @@ export function orderOfMetric(name: string): MetricOrder | undefined {
  * Undefined if either is unknown.
  */
 export function judgedMetric(text: string): JudgedMetric | undefined {
-  const [, evaluation, name = '', given] = metricPattern.exec(text) ?? [];
-  const order = (given as MetricOrder | undefined) ?? orderOfMetric(name);
+  const [, evaluation, name = '', suffix] = metricPattern.exec(text) ?? [];
+  const order = (suffix as MetricOrder | undefined) ?? orderOfMetric(name);
   return order === undefined ? undefined : { evaluation, name, order };
 }
 
@@ -84,7 +84,7 @@ export function judgedValue(
  * becomes `accuracy:max`. Throws `usage`.
  */
 export function orderedMetric(flag: string, value: unknown): string {
-  const [metric, , , given] = (typeof value === 'string' && metricPattern.exec(value)) || [];
+  const [metric, , , suffix] = (typeof value === 'string' && metricPattern.exec(value)) || [];
   if (metric === undefined)
     throw new LockstepError(
       'usage',
@@ -96,7 +96,7 @@ export function orderedMetric(flag: string, value: unknown): string {
       'usage',
       `${flag} ${metric}: its name does not say whether more or less of it is better. Give ${metric}:min or ${metric}:max.`,
     );
-  return given === undefined ? `${metric}:${order}` : metric;
+  return suffix === undefined ? `${metric}:${order}` : metric;
 }
 
 function wordsOf(list: string): ReadonlySet<string> {

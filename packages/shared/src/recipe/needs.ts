@@ -2,7 +2,7 @@
  * The declarations of a recipe function, by which the coordinator prepares its data before it is
  * called.
  */
-import type { GivenBase } from './base.ts';
+import type { PretrainedBase } from './base.ts';
 import type { RecipeArguments, Settings } from './recipe.ts';
 
 /**
@@ -38,8 +38,8 @@ export interface Needs<S extends Settings = Settings> {
    * The recipe fine-tunes the language model of `--init-from`, on chats or texts that are packed
    * into rows. May throw for wrong settings.
    */
-  readonly packedRows?: (given: {
-    readonly base: GivenBase;
+  readonly packedRows?: (args: {
+    readonly base: PretrainedBase;
     readonly settings: Settings;
   }) => RowLengths;
   /**
@@ -90,9 +90,9 @@ export interface ShardShape {
 
 export interface MemoryNeed {
   /** The estimated peak of a worker's memory. */
-  readonly bytes: (given: RecipeArguments, shard: ShardShape) => number;
+  readonly bytes: (args: RecipeArguments, shard: ShardShape) => number;
   /** Describes the trained weights, as a sentence for the log. */
-  readonly summary?: (given: RecipeArguments) => string;
+  readonly summary?: (args: RecipeArguments) => string;
   /**
    * The setting for gradient checkpointing: 'true' or 'false', or 'auto', which becomes 'true' if
    * memory is short.
@@ -103,6 +103,6 @@ export interface MemoryNeed {
    * would then be given.
    */
   readonly savings?: (
-    given: RecipeArguments,
-  ) => readonly (readonly [flags: string, given: RecipeArguments])[];
+    args: RecipeArguments,
+  ) => readonly (readonly [flags: string, recipeArgs: RecipeArguments])[];
 }

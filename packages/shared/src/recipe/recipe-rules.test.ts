@@ -295,7 +295,7 @@ test('a recipe that writes says which tokens it continues', () => {
   );
 });
 
-test('real, data and generate may be left out, and pictures need a field that says what they look like', () => {
+test('real, data and generate may be left out, and images need a field that says what they look like', () => {
   const { real: _, data: __, generate: ___, evaluations: ____, describe: _____, ...rest } = good();
   const label = { label: { shape: [], dtype: 'int32' } };
   const phases = [{ name: 'only', updates: 'd', inputs: ['label'], loss }];

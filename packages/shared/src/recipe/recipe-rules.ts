@@ -152,7 +152,7 @@ const numberFormat = z.object({
 });
 
 /** The schema of what a recipe function gets, as messages and runs store it. */
-export const givenSchema = z
+export const argumentsSchema = z
   .object({
     data: z.record(name, field),
     real: field.exactOptional(),

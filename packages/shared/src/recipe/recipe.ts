@@ -3,7 +3,7 @@
  * without it, and they run on every backend.
  */
 import type * as TensorFlow from '@tensorflow/tfjs';
-import type { Base, BaseSpec, GivenBase } from './base.ts';
+import type { Base, BaseSpec, PretrainedBase } from './base.ts';
 import type { OptimizerSpec } from './optimizers.ts';
 
 export type Tf = typeof TensorFlow;
@@ -583,7 +583,7 @@ export interface RecipeArguments<S extends Settings = Settings> {
   readonly columns?: readonly GivenColumn[];
   readonly settings: S;
   /** The base that `--init-from` names, if it has a config.json and the recipe has `bases`. */
-  readonly base?: GivenBase;
+  readonly base?: PretrainedBase;
 }
 
 /** The networks that a phase updates, in the order of their gradients in the phase's flat array. */

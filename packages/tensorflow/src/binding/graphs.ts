@@ -83,19 +83,19 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
       if (from.count !== inputIds.length)
         throw new Error(`The graph takes ${from.count} inputs, and is given ${inputIds.length}.`);
       const inputs = inputIds.map(tensors.get);
-      const given = new BigUint64Array(from.count);
+      const handles = new BigUint64Array(from.count);
       const results = new BigUint64Array(to.count);
       try {
         inputs.forEach(
           ({ handle }, index) =>
-            (given[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
+            (handles[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
         );
         guarded(() =>
           c.TF_SessionRun(
             model.session,
             null,
             from.array,
-            given,
+            handles,
             from.count,
             to.array,
             results,
@@ -108,7 +108,7 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
         );
         checked(undefined, 'Session fail to run with error: ');
       } finally {
-        for (const tensor of given) c.TF_DeleteTensor(tensor);
+        for (const tensor of handles) c.TF_DeleteTensor(tensor);
       }
       return Array.from(results, (tensor) => tensors.adopt(handleOf(runtime, tensor), inputs));
     },

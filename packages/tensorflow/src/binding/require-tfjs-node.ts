@@ -18,16 +18,16 @@ const require = createRequire(import.meta.url);
 export function requireTfjsNode(request: string, libraries: readonly string[]): void {
   const addonPath = libraries.at(-1)!;
   const tf: unknown = require('@tensorflow/tfjs');
-  const usual = Module.prototype.require;
+  const originalRequire = Module.prototype.require;
   Module.prototype.require = function (this: Module, id: string): unknown {
     if (id === '@mapbox/node-pre-gyp') return { find: () => addonPath };
     // A copy in the store has no TF.js beside it.
     if (id === '@tensorflow/tfjs') return tf;
-    return id === addonPath ? openBinding(libraries) : usual.call(this, id);
+    return id === addonPath ? openBinding(libraries) : originalRequire.call(this, id);
   };
   try {
     require(request);
   } finally {
-    Module.prototype.require = usual;
+    Module.prototype.require = originalRequire;
   }
 }

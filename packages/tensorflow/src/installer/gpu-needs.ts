@@ -26,21 +26,21 @@ export interface Needs {
 
 /** Adapts the pinned wheels, if they have a cuDNN. */
 export async function chooseWheels(wheels: readonly Wheel[]): Promise<Needs> {
-  const usual = wheels.find(({ name }) => name === cudnnForOlderGpus.name);
-  if (usual === undefined) return { wheels };
+  const defaultWheel = wheels.find(({ name }) => name === cudnnForOlderGpus.name);
+  if (defaultWheel === undefined) return { wheels };
   // Images are often built on machines without a GPU.
   const gpus = (await installedGpus(process.env).catch(() => [])).flatMap(
     ({ name, driver, computeCapability }) =>
       computeCapability === undefined ? [] : [{ name, driver, computeCapability }],
   );
   const older = gpus.find(
-    ({ computeCapability }) => !cudnnFits(usual.version, computeCapability),
+    ({ computeCapability }) => !cudnnFits(defaultWheel.version, computeCapability),
   )?.name;
   const chosen = {
     wheels:
       older === undefined
         ? wheels
-        : wheels.map((wheel) => (wheel === usual ? cudnnForOlderGpus : wheel)),
+        : wheels.map((wheel) => (wheel === defaultWheel ? cudnnForOlderGpus : wheel)),
     older,
   };
   for (const { name, driver, computeCapability } of gpus) {

@@ -47,13 +47,13 @@ export async function install(request: Request, context: Context): Promise<void>
   const { kind, force } = request;
   const { log, signal } = context;
   const { needs, wheels, isMetBy, obtain } = await makePlan(request, context);
-  const place = join(storeDirectory(), kind);
+  const target = join(storeDirectory(), kind);
   await exclusively(kind, async () => {
     const wasIncomplete = await supplyPackages(kind, log);
     const current = force ? undefined : await wholeRecord(kind);
     if (current !== undefined && isMetBy(current))
       return log.info(
-        `${wasIncomplete ? 'Done' : 'Nothing to do'}: ${place} is TensorFlow ${current.tensorflow}.`,
+        `${wasIncomplete ? 'Done' : 'Nothing to do'}: ${target} is TensorFlow ${current.tensorflow}.`,
       );
     const record = await replaceFolder(
       kind,
@@ -70,7 +70,7 @@ export async function install(request: Request, context: Context): Promise<void>
         };
       },
     );
-    log.info(`Done: ${place} is TensorFlow ${record.tensorflow}.`);
+    log.info(`Done: ${target} is TensorFlow ${record.tensorflow}.`);
     if (kind === 'cuda' && !record.gpu)
       log.info(
         `No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`,

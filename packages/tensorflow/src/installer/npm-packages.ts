@@ -72,14 +72,14 @@ async function pack(names: readonly (keyof typeof npmPins)[], directory: string)
     ? run('npm', args, options)
     : run(`npm ${args.join(' ')}`, [], { ...options, shell: true }));
   if (outcome.ok) return;
-  const said =
+  const output =
     /npm error (?!code|errno|syscall|type|A complete log)(.+)/.exec(outcome.errors)?.[1] ??
     outcome.errors.trim().split('\n')[0];
   const reason = outcome.missing
     ? 'there is no npm on the PATH'
     : outcome.timedOut
       ? `not within ${downloadMinutes} minutes`
-      : said;
+      : output;
   const wanted = `${names[0]}@${npmPins[names[0]!][0]}`;
   throw new Failure(
     `npm could not download ${wanted} (${reason}); add that package to your project, without its install script.`,

@@ -7,10 +7,10 @@ import { Failure } from './failure.ts';
  * The paths, in the order of loading. They lie in `DIR/lib` (TensorFlow's C library) or in `DIR`
  * (the `tensorflow` of Python).
  */
-export async function findOwnLibraries(given: string): Promise<string[]> {
-  const root = await realpath(given).catch(() => undefined);
+export async function findOwnLibraries(path: string): Promise<string[]> {
+  const root = await realpath(path).catch(() => undefined);
   if (root === undefined)
-    throw new Failure(`--libtensorflow: there is no folder ${resolve(given)}.`);
+    throw new Failure(`--libtensorflow: there is no folder ${resolve(path)}.`);
   for (const directory of [join(root, 'lib'), root]) {
     const names = await readdir(directory).catch((): string[] => []);
     const pick = (stem: string): string | undefined =>

@@ -35,7 +35,7 @@ export function readPipSettings(environment: NodeJS.ProcessEnv): PipSettings {
     (valueOf(name) ?? fallback)
       .split(/\s+/)
       .filter(Boolean)
-      .map((place) => urlOf(place, name));
+      .map((location) => urlOf(location, name));
   const hasNoIndex = /^(1|true|yes|on)$/i.test(valueOf('no-index') ?? '');
   return {
     links: placesOf('find-links'),
@@ -98,10 +98,10 @@ function parseConfig(text: string): Map<string, string> {
   return values;
 }
 
-function urlOf(place: string, setting: string): URL {
-  if (!/^(https?|file):/i.test(place))
-    return pathToFileURL(place.replace(/^~(?=[/\\])/, homedir()));
-  if (URL.canParse(place)) return new URL(place);
+function urlOf(location: string, setting: string): URL {
+  if (!/^(https?|file):/i.test(location))
+    return pathToFileURL(location.replace(/^~(?=[/\\])/, homedir()));
+  if (URL.canParse(location)) return new URL(location);
   throw new Failure(
     `pip's setting ${setting} is no valid address; correct it, in pip's files or in the environment.`,
   );

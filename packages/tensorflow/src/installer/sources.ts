@@ -110,11 +110,11 @@ async function trusted(
 }
 
 /**
- * Creates the function that sends GET requests to package indexes. `places`: their user names and
+ * Creates the function that sends GET requests to package indexes. `locations`: their user names and
  * passwords go with requests to the same origin. `fetch` drops them at a redirect to another.
  */
 function createGet(
-  places: readonly URL[],
+  locations: readonly URL[],
   environment: NodeJS.ProcessEnv,
   certificates: string[] | undefined,
   signal: AbortSignal,
@@ -123,7 +123,7 @@ function createGet(
   return async (address, headers, timeoutMs) => {
     const network = networks.get(address.origin) ?? openNetwork(address, environment, certificates);
     networks.set(address.origin, network);
-    const user = [address, ...places].find(
+    const user = [address, ...locations].find(
       ({ origin, username }) => origin === address.origin && username !== '',
     );
     const authorization = user && {

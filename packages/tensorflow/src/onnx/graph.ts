@@ -89,10 +89,10 @@ export class Graph {
   /** Adds a node with results of these types. */
   node(
     node: Omit<NodeData, 'inputs' | 'outputs'>,
-    given: readonly (Value | undefined)[],
+    operands: readonly (Value | undefined)[],
     types: readonly ElementType[],
   ): Value[] {
-    const inputs = given.map((each) => each?.name ?? '');
+    const inputs = operands.map((each) => each?.name ?? '');
     const key = JSON.stringify([node, inputs]);
     if (!this.#nodes.has(key))
       this.#nodes.set(key, { ...node, inputs, outputs: types.map(() => this.#newName()) });

@@ -68,12 +68,12 @@ function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
   const last = steps.at(-1)!;
   for (const [step, { operations }] of steps.entries())
     for (let index = 0; index < Math.max(operations.length, first.operations.length); index += 1) {
-      const [usual = 'nothing', own = 'nothing'] = [
+      const [expected = 'nothing', own = 'nothing'] = [
         first.operations[index]?.kernel,
         operations[index]?.kernel,
       ];
-      if (own !== usual)
-        unlike(`run different operations: step 0 has ${usual} where step ${step} has ${own}`);
+      if (own !== expected)
+        unlike(`run different operations: step 0 has ${expected} where step ${step} has ${own}`);
     }
   const { inBody, tables } = bodyNames(steps, constants);
   const body = first.operations.map(({ kernel, inputs, results }, index): Operation => {
@@ -102,7 +102,7 @@ function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
     if (!hasOneType([tensor, next])) unlike(`change the shape or type of '${name}'`);
     return {
       first: tensor,
-      given: { ...tensor, id: givenId(name) },
+      given: { ...tensor, id: stateId(name) },
       next,
       last: last.after[name]!,
     };
@@ -110,7 +110,7 @@ function loopOf(steps: readonly Step[], constants: Trace['constants']): Loop {
   return { steps: steps.length, state, body, tables };
 }
 
-const givenId = (name: string): string => `state ${name}`;
+const stateId = (name: string): string => `state ${name}`;
 
 const hasOneType = (
   tensors: readonly (TracedTensor | undefined)[],
@@ -144,7 +144,7 @@ function bodyNames(steps: readonly Step[], constants: Trace['constants']) {
     const name = Object.keys(steps[0]!.before).find((each) =>
       uses.every(({ id }, step) => steps[step]!.before[each]?.id === id),
     );
-    if (name !== undefined) return { ...first, id: givenId(name) };
+    if (name !== undefined) return { ...first, id: stateId(name) };
     const id = `table ${tables.length}`;
     const rows = uses.map((use) => ({
       ...(constants.get(use.id) ?? unlike('take different tensors from outside the loop')),

@@ -12,7 +12,7 @@ import { declared, translate } from './translate.ts';
 /** An input of a model, and how it becomes an input of the function. */
 export interface ModelInput {
   readonly port: Port;
-  readonly convert: (graph: Graph, given: Value) => Value;
+  readonly convert: (graph: Graph, input: Value) => Value;
 }
 
 /** An output of a model, and how it is made of the function's results. */

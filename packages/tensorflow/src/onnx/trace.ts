@@ -166,11 +166,13 @@ function traceOnce(tf: Tf, inputs: Tensors, run: (inputs: Tensors) => Tensors): 
     const operations = steps.flatMap((step): Operation[] => {
       if ('values' in step) return [];
       const { names, attributes, types } = step.call;
-      const given = step.inputs.flatMap((use, index) =>
+      const operands = step.inputs.flatMap((use, index) =>
         use === undefined ? [] : [[names?.[index] ?? index, traced(use)] as const],
       );
       const made = step.results.map((slot, index) => ({ id: String(slot), ...types[index]! }));
-      return [{ kernel: step.name, inputs: Object.fromEntries(given), attributes, results: made }];
+      return [
+        { kernel: step.name, inputs: Object.fromEntries(operands), attributes, results: made },
+      ];
     });
     return {
       inputs: Object.fromEntries(
@@ -201,9 +203,9 @@ function traceOnce(tf: Tf, inputs: Tensors, run: (inputs: Tensors) => Tensors): 
 /** Leaves out what neither the outputs nor a loop depend on. */
 function pruned({ inputs, constants, operations, outputs }: Trace): Trace {
   const needed = new Set(Object.values(outputs).map(({ id }) => id));
-  const kept = operations.toReversed().filter(({ kernel, inputs: given, results }) => {
+  const kept = operations.toReversed().filter(({ kernel, inputs: operands, results }) => {
     const isNeeded = kernel === loopMark || results.some(({ id }) => needed.has(id));
-    if (isNeeded) for (const { id } of Object.values(given)) needed.add(id);
+    if (isNeeded) for (const { id } of Object.values(operands)) needed.add(id);
     return isNeeded;
   });
   const read = Object.entries(inputs).filter(([, { id }]) => needed.has(id));

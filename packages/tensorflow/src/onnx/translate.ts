@@ -126,9 +126,9 @@ function addLoop(outer: Scope, { steps, state, body, tables }: Loop): void {
     ...operandOf(outer, each.first),
     shape: declared(each.first.shape),
   }));
-  const last = outer.graph.loop(steps, first, (graph, given) => {
+  const last = outer.graph.loop(steps, first, (graph, carried) => {
     const scope = { ...outer, graph, known: new Map(outer.known) };
-    state.forEach((each, index) => define(scope, each.given, given[index]!));
+    state.forEach((each, index) => define(scope, each.given, carried[index]!));
     for (const table of tables) defineConstant(scope, table, steps);
     for (const operation of body) addOperation(scope, operation);
     return state.map(({ next }) => operandOf(scope, next));

@@ -57,11 +57,11 @@ export function onNumbers<T extends TensorInfo>(
   resultType: DataType,
   { run, cast, free }: Steps<T>,
 ): T | undefined {
-  const given = Object.entries(inputs).filter(
+  const operands = Object.entries(inputs).filter(
     (entry): entry is [string, T] => entry[1] !== undefined && types.includes(entry[1].dtype),
   );
-  if (given.length === 0) return undefined;
-  const numbers = given.map(([name, input]) => [name, cast(input, 'float32')] as const);
+  if (operands.length === 0) return undefined;
+  const numbers = operands.map(([name, input]) => [name, cast(input, 'float32')] as const);
   const result = run({ ...inputs, ...Object.fromEntries(numbers) } as Record<string, T>);
   for (const [, each] of numbers) free(each);
   if (result.dtype === resultType) return result;

@@ -73,13 +73,13 @@ function broadcast(a: readonly number[], b: readonly number[]): number[] | undef
 function sourceIndex(index: number, target: readonly number[], source: readonly number[]): number {
   let rest = index;
   let stride = 1;
-  let place = 0;
+  let offset = 0;
   for (let axis = target.length - 1; axis >= 0; axis -= 1) {
     const length = target[axis] ?? 1;
     const sourceLength = source[axis - target.length + source.length] ?? 1;
-    if (sourceLength !== 1) place += (rest % length) * stride;
+    if (sourceLength !== 1) offset += (rest % length) * stride;
     stride *= sourceLength;
     rest = Math.floor(rest / length);
   }
-  return place;
+  return offset;
 }

@@ -31,9 +31,9 @@ test("sums of rows have the bits of TF.js's", () => {
 });
 
 test('rows that were looked up get their gradients added up, one after the other', () => {
-  const places = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 1, maxLength: 40 });
+  const offsets = fc.array(fc.integer({ min: 0, max: 4 }), { minLength: 1, maxLength: 40 });
   fc.assert(
-    fc.property(places, fc.integer({ min: 1, max: 1e6 }), (indices, seed) => {
+    fc.property(offsets, fc.integer({ min: 1, max: 1e6 }), (indices, seed) => {
       const dy = tf.randomNormal([indices.length, 3], 0, 1e3, 'float32', seed);
       const lookUp = (table: Tensor): Tensor => tf.gather(table, tf.tensor1d(indices, 'int32'));
       const found = tf.tidy(() =>
@@ -81,14 +81,14 @@ test('repeating along any axes puts each number where it belongs', () => {
       );
       const wanted = Array.from({ length: tiled.size }, (_, index) => {
         let rest = index;
-        let place = 0;
+        let offset = 0;
         let stride = 1;
         for (const { size, count } of axes.toReversed()) {
-          place += ((rest % (size * count)) % size) * stride;
+          offset += ((rest % (size * count)) % size) * stride;
           rest = Math.floor(rest / (size * count));
           stride *= size;
         }
-        return place;
+        return offset;
       });
       assert.deepEqual([...tiled.dataSync()], wanted);
       tiled.dispose();

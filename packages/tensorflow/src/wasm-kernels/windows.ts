@@ -112,7 +112,7 @@ function repairMaxPooling(tf: Tf): void {
     const elements = host.view(x);
     const maxima = host.view(result);
     maximumPlaces(geometry, elements).forEach(
-      (place, window) => (maxima[window] = elements[place]!),
+      (offset, window) => (maxima[window] = elements[offset]!),
     );
     return result;
   });
@@ -125,7 +125,7 @@ function repairMaxPooling(tf: Tf): void {
     const changes = host.view(dy);
     const sums = host.view(result).fill(0);
     maximumPlaces(geometry, host.view(input)).forEach(
-      (place, window) => (sums[place]! += changes[window]!),
+      (offset, window) => (sums[offset]! += changes[window]!),
     );
     return result;
   };
@@ -149,16 +149,16 @@ function repairMaxPooling(tf: Tf): void {
  */
 function maximumPlaces(geometry: Geometry, elements: Float32Array): Int32Array {
   const { inChannels: channels, outShape } = geometry;
-  const places = new Int32Array(elementCount(outShape)).fill(-1);
+  const offsets = new Int32Array(elementCount(outShape)).fill(-1);
   visit(geometry, (input, output) => {
     for (let channel = 0; channel < channels; channel += 1) {
-      const place = input * channels + channel;
+      const offset = input * channels + channel;
       const window = output * channels + channel;
-      const best = places[window]!;
-      if (best < 0 || elements[place]! > elements[best]!) places[window] = place;
+      const best = offsets[window]!;
+      if (best < 0 || elements[offset]! > elements[best]!) offsets[window] = offset;
     }
   });
-  return places;
+  return offsets;
 }
 
 /**

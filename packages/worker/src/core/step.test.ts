@@ -84,12 +84,12 @@ describe('worker core', () => {
     for (const [index, { phase, samplePosition }] of ahead.entries()) {
       const [effect] = step(state, start(index + 1), 0);
       assert.ok(effect?.do === 'compute');
-      const given = effect.order;
+      const order = effect.order;
       assert.deepEqual(
-        [given.phase, given.samplePosition, given.shards],
+        [order.phase, order.samplePosition, order.shards],
         [phase, samplePosition, shards],
       );
-      const [answer] = step(state, answerTo(given.workId, fence(1, given.round)), 0);
+      const [answer] = step(state, answerTo(order.workId, fence(1, order.round)), 0);
       assert.ok(answer?.do === 'answer' && answer.isPosted);
     }
     // Once more, and one that was never handed out.

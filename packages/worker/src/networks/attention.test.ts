@@ -54,7 +54,7 @@ test('attention by kernels leaves nothing behind, and is not differentiated twic
   const tensors = tf.memory().numTensors;
   const x = normal(tf, [1, 3, 24], 0);
   const slope = (at: Tensor): Tensor =>
-    tf.sum(tf.grad((given) => tf.sum(layer.apply(given) as Tensor))(at));
+    tf.sum(tf.grad((input) => tf.sum(layer.apply(input) as Tensor))(at));
   tf.tidy(() => void slope(x));
   assert.throws(() => tf.grad(slope)(x), /cannot be differentiated twice/);
   x.dispose();

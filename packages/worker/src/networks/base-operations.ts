@@ -39,10 +39,10 @@ export function baseOperations(
    * With a gradient of its own, since TF.js would keep the widened matrix for the backward pass.
    */
   const product = (x: Tensor, found: FrozenWeight, isTransposed: boolean): Tensor =>
-    tf.customGrad((given) => {
-      const { shape } = given as Tensor;
+    tf.customGrad((input) => {
+      const { shape } = input as Tensor;
       const rows =
-        shape.length === 2 ? (given as Tensor) : tf.reshape(given as Tensor, [-1, shape.at(-1)!]);
+        shape.length === 2 ? (input as Tensor) : tf.reshape(input as Tensor, [-1, shape.at(-1)!]);
       const isSliced =
         found.unpack !== undefined && found.shape[0]! * found.shape[1]! > largestWhole;
       const result = isSliced

@@ -125,8 +125,8 @@ function normalizeByOps(
   const rows = input.size / channels;
   const run = (name: string, inputs: Record<string, Tensor>): Tensor[] =>
     tf.engine().runKernel(name, inputs, { epsilon });
-  const normalizeInput = tf.customGrad((...given) => {
-    const [x, scale, offset, save] = given as unknown as [
+  const normalizeInput = tf.customGrad((...inputs) => {
+    const [x, scale, offset, save] = inputs as unknown as [
       Tensor,
       Tensor,
       Tensor,

@@ -32,16 +32,16 @@ const recipe = defineRecipe({
 });
 const { net } = await buildNetworks(tf, recipe);
 const weights = net!.split(initialFlat(net!.manifest, 1, 0));
-const pictures = tf.randomNormal([2, 6, 6, 2], 0, 1, 'float32', 3);
+const images = tf.randomNormal([2, 6, 6, 2], 0, 1, 'float32', 3);
 
 /** How often each convolution kernel runs for the gradients of a loss with respect to `of`. */
-async function kernelsFor(of: 'weights' | 'pictures'): Promise<Record<string, number>> {
-  const score = (given: readonly Tensor[], image: Tensor): Tensor =>
-    tf.sum(net!.withWeights(given)(image));
+async function kernelsFor(of: 'weights' | 'images'): Promise<Record<string, number>> {
+  const score = (inputs: readonly Tensor[], image: Tensor): Tensor =>
+    tf.sum(net!.withWeights(inputs)(image));
   const { kernels } = await tf.profile(() =>
     of === 'weights'
-      ? tf.grads((...given) => score(given, pictures))([...weights])
-      : tf.grad((image) => score(weights, image))(pictures),
+      ? tf.grads((...inputs) => score(inputs, images))([...weights])
+      : tf.grad((image) => score(weights, image))(images),
   );
   const counted: Record<string, number> = {};
   for (const { name } of kernels)
@@ -53,7 +53,7 @@ test('no gradient of a convolution is computed that nobody asks for', async () =
   // Of the images, none; of the weights, none but these.
   const ofWeights = await kernelsFor('weights');
   assert.deepEqual([ofWeights['Conv2DBackpropInput'], ofWeights['Conv2DBackpropFilter']], [1, 2]);
-  const ofImages = await kernelsFor('pictures');
+  const ofImages = await kernelsFor('images');
   assert.deepEqual(
     [ofImages['Conv2DBackpropInput'], ofImages['Conv2DBackpropFilter']],
     [2, undefined],
@@ -62,9 +62,9 @@ test('no gradient of a convolution is computed that nobody asks for', async () =
 
 test('a convolution is that of TF.js', () => {
   const [kernel, bias, other] = weights as [Tensor, Tensor, Tensor];
-  const image = pictures as ReturnType<typeof tf.tensor4d>;
+  const image = images as ReturnType<typeof tf.tensor4d>;
   const hidden = tf.add(tf.conv2d(image, kernel as typeof image, 1, 'valid'), bias) as typeof image;
   const wanted = tf.tanh(tf.conv2d(hidden, other as typeof image, 2, 'same'));
-  const found: Tensor = net!.withWeights(weights)(pictures);
+  const found: Tensor = net!.withWeights(weights)(images);
   assert.deepEqual([...found.dataSync()], [...wanted.dataSync()]);
 });

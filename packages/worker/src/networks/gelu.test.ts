@@ -28,7 +28,7 @@ test("GELU is TF.js's, with its gradient", async () => {
 });
 
 test('GELU can be differentiated twice', () => {
-  const slopeAt = (x: Tensor): Tensor => tf.grad((given) => tf.sum(ours.apply(given) as Tensor))(x);
+  const slopeAt = (x: Tensor): Tensor => tf.grad((input) => tf.sum(ours.apply(input) as Tensor))(x);
   const [second] = tf
     .grad((x) => tf.sum(slopeAt(x)))(tf.tensor1d([0.5]))
     .dataSync();

@@ -43,8 +43,8 @@ export function applyModel(
       isMissingKernel(error)
     )
       throw error;
-    const given = inputs.map(({ shape }) => `[${shape.join(', ')}]`).join(', ');
-    error.message = `${error.message.replace(/\.$/, '')}. Network '${name}' takes ${inputsOf(model)}, and was given ${given}`;
+    const shapes = inputs.map(({ shape }) => `[${shape.join(', ')}]`).join(', ');
+    error.message = `${error.message.replace(/\.$/, '')}. Network '${name}' takes ${inputsOf(model)}, and was given ${shapes}`;
     throw error;
   }
 }
@@ -53,10 +53,10 @@ export function applyModel(
 const isMissingKernel = ({ message }: Error): boolean =>
   /^Kernel '\w+' not registered/.test(message);
 
-function fits(wanted: readonly (number | null)[], given: readonly number[]): boolean {
+function fits(wanted: readonly (number | null)[], actual: readonly number[]): boolean {
   return (
-    given.length === wanted.length &&
-    wanted.every((size, axis) => size === null || size === given[axis])
+    actual.length === wanted.length &&
+    wanted.every((size, axis) => size === null || size === actual[axis])
   );
 }
 

@@ -20,15 +20,19 @@ export function refuse(where: string, problem: string): never {
 }
 
 /**
- * Throws 'recipe-invalid' if a network cannot be trained reproducibly. `given`: names from the
+ * Throws 'recipe-invalid' if a network cannot be trained reproducibly. `explicitNames`: names from the
  * recipe that look like TF.js's own.
  */
-export function checkNetwork(model: LayersModel, where: string, given: ReadonlySet<string>): void {
+export function checkNetwork(
+  model: LayersModel,
+  where: string,
+  explicitNames: ReadonlySet<string>,
+): void {
   for (const layer of layersOf(model)) {
     const refuseLayer: Refuse = (problem) =>
       refuse(`${where}, layer '${layer.name}' (${layer.getClassName()})`, problem);
     checkLayer(layer, refuseLayer);
-    if (hasAutomaticName(layer) && !given.has(layer.name))
+    if (hasAutomaticName(layer) && !explicitNames.has(layer.name))
       refuseLayer(
         "has no name of its own, and parameters are stored by name: give it one, as in tf.layers.dense({ name: 'hidden1', ... })",
       );

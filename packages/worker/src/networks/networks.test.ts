@@ -408,8 +408,8 @@ test('weights are visible by name, and are those that gradients reach', async ()
   const apply = net!.withWeights(weights);
   assert.deepEqual(Object.keys(apply.weights), ['only/kernel', 'only/bias']);
   assert.equal(apply.weights['only/kernel'], weights[0]);
-  const grads = tf.grads((...given) =>
-    tf.sum(tf.square(net!.withWeights(given).weights['only/kernel']!)),
+  const grads = tf.grads((...inputs) =>
+    tf.sum(tf.square(net!.withWeights(inputs).weights['only/kernel']!)),
   )(weights.slice(0, 1));
   assert.deepEqual([...grads[0]!.dataSync()], Array(6).fill(6));
 });

@@ -106,7 +106,7 @@ async function buildNetwork(
   isPrivate: boolean,
 ): Promise<Network> {
   const where = subjectOf(recipe, `network '${name}'`);
-  const [model, given] = await buildModel(tf, recipe, name, where);
+  const [model, explicitNames] = await buildModel(tf, recipe, name, where);
   const variables = model.trainableWeights as unknown as LayerVariable[];
   const regularizers = variables.map((variable) => settingsOf(variable)?.regularizer);
   let current: Pass = plainPass;
@@ -136,7 +136,7 @@ async function buildNetwork(
   const manifest: Manifest = {
     ...layout,
     ...state,
-    topology: topologyOf(model, given),
+    topology: topologyOf(model, explicitNames),
     ...exportedFields(recipe),
   };
   return {
@@ -177,13 +177,13 @@ async function buildNetwork(
 /** Builds and checks a network's model. Returns it with the names that its builder has given. */
 async function buildModel(tf: Tf, recipe: Recipe, name: string, where: string) {
   const build = (): Promise<LayersModel> => callBuilder(tf, recipe, name, where);
-  const [model, given] = await notingSettings(tf, async () => {
+  const [model, explicitNames] = await notingSettings(tf, async () => {
     const built = await build();
-    return [built, await givenNames(built, build)] as const;
+    return [built, await explicitNamesOf(built, build)] as const;
   });
-  checkNetwork(model, where, given);
+  checkNetwork(model, where, explicitNames);
   checkWeights(model, where);
-  return [model, given] as const;
+  return [model, explicitNames] as const;
 }
 
 /** Has a layer compute in the way of this version of the arithmetic (`composed-layers.ts`). */
@@ -221,7 +221,7 @@ function withNamedWeights(call: object, { parameters, state }: Manifest, all: We
  * Finds names that look automatic and come from the recipe, as from a model.json: a second build
  * gives the same ones.
  */
-async function givenNames(
+async function explicitNamesOf(
   model: LayersModel,
   build: () => Promise<LayersModel>,
 ): Promise<ReadonlySet<string>> {

@@ -78,10 +78,10 @@ function normalized(tf: Tf, kernel: Tensor, u: Tensor, report: (next: Tensor) =>
   const { shape } = kernel;
   const last = shape.at(-1)!;
   // `u` is given as well, so that its tensor lives as long as this one's tape.
-  const divide = tf.customGrad((weights, given, save) => {
+  const divide = tf.customGrad((weights, storedVector, save) => {
     const keep = save as (tensors: Tensor[]) => void;
     const matrix = (weights as Tensor).reshape<ReturnType<Tf['tensor2d']>>([-1, last]);
-    const v = unit(tf, tf.matMul(matrix, (given as Tensor).reshape([last, 1])));
+    const v = unit(tf, tf.matMul(matrix, (storedVector as Tensor).reshape([last, 1])));
     const image = tf.matMul(matrix, v, true, false);
     const sigma = length(tf, image);
     const next = tf.div(image, sigma);

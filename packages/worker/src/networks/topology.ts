@@ -11,13 +11,13 @@ import type { LayersModel, Manifest, Recipe } from '@lockstep/shared';
  */
 export function topologyOf(
   model: LayersModel,
-  given: ReadonlySet<string> = new Set(),
+  explicitNames: ReadonlySet<string> = new Set(),
 ): Record<string, unknown> {
   const topology = JSON.parse(model.toJSON() as unknown as string) as Record<string, unknown>;
   const names = new Set<string>();
   const automatic = new Map<string, string>();
   visitNames(topology, (name, className) => {
-    if (isAutomaticName(name, className) && !given.has(name)) automatic.set(name, '');
+    if (isAutomaticName(name, className) && !explicitNames.has(name)) automatic.set(name, '');
     else names.add(name);
   });
   for (const name of automatic.keys()) automatic.set(name, renumbered(name, names));

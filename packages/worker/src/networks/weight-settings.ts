@@ -144,8 +144,8 @@ function constraintFor(
     rate?: number;
     axis?: number;
   };
-  const { axis: given = 0, rate = 1 } = config;
-  const axis = given < 0 ? shape.length + given : given;
+  const { axis: configuredAxis = 0, rate = 1 } = config;
+  const axis = configuredAxis < 0 ? shape.length + configuredAxis : configuredAxis;
   const norm = (min: number, max: number) =>
     axis in shape ? ({ constraint: { kind: 'norm', min, max, rate, axis } } as const) : undefined;
   const known: Readonly<Record<string, { readonly constraint: Constraint } | undefined>> = {

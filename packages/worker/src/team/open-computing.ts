@@ -29,9 +29,11 @@ export interface WorkerBackend {
  * Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or
  * `data-invalid`.
  */
-export async function openComputing(given: Options, log: Logger): Promise<WorkerBackend> {
+export async function openComputing(workerOptions: Options, log: Logger): Promise<WorkerBackend> {
   const processes =
-    given.processes === 0 ? await processesFor(given.backend, process.env) : given.processes;
+    workerOptions.processes === 0
+      ? await processesFor(workerOptions.backend, process.env)
+      : workerOptions.processes;
   const {
     data: path,
     pictureSize,
@@ -42,7 +44,7 @@ export async function openComputing(given: Options, log: Logger): Promise<Worker
     columns,
     sheet,
     decimal,
-  } = given;
+  } = workerOptions;
   const flags = {
     pictureSize,
     fields,
@@ -53,11 +55,11 @@ export async function openComputing(given: Options, log: Logger): Promise<Worker
   };
   // Most workers read no data, and its formats take time to load.
   const data = path === undefined ? undefined : await import('../compute/own-samples.ts');
-  const request = await data?.prepareOwnData({ ...flags, path: path! }, given.runConfig);
+  const request = await data?.prepareOwnData({ ...flags, path: path! }, workerOptions.runConfig);
   let own: OwnData | undefined;
   const { loaded, ...opened } = await (processes === 1
-    ? openHere(given)
-    : openWithTeam({ ...given, processes }, log));
+    ? openHere(workerOptions)
+    : openWithTeam({ ...workerOptions, processes }, log));
   for (const { backend, reason, level } of loaded.skipped)
     log[level](`Backend ${backend} was skipped: ${reason}`);
   if (loaded.remark !== undefined) log.warn(loaded.remark);
@@ -66,7 +68,7 @@ export async function openComputing(given: Options, log: Logger): Promise<Worker
     device: processes === 1 ? loaded.device : `${processes} x ${loaded.device}`,
     dataSha256: () => own?.sha256,
     async createCompute(run) {
-      const recipe = await findRecipe(run.recipe, given.recipe);
+      const recipe = await findRecipe(run.recipe, workerOptions.recipe);
       own = await data?.openOwnData(request!, run, recipe, log);
       const compute = await opened.createCompute(run, recipe);
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);

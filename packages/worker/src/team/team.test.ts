@@ -62,8 +62,8 @@ function play(
   meets: (question: TeamRequest, index: number) => 'end' | 'hang' | LockstepError | undefined,
   change: (answer: NonNullable<Answer>, index: number) => Answer = (answer) => answer,
 ) {
-  const said: string[] = [];
-  const log = plainLogger((sentence) => said.push(sentence));
+  const logged: string[] = [];
+  const log = plainLogger((sentence) => logged.push(sentence));
   let started = 0;
   const start = (): TeamProcess => {
     const index = started;
@@ -94,7 +94,7 @@ function play(
       clock,
       log,
     });
-  return { said, open };
+  return { logged, open };
 }
 
 function withWeights(compute: Compute): Compute {
@@ -135,18 +135,18 @@ describe('a team', () => {
 
   test('gives up a process that comes to nothing three times, and says why none can compute', async () => {
     const failure = new LockstepError('compute-failed', 'The GPU has no memory left.');
-    const { open, said } = play(({ ask }) => (ask === 'compute' ? failure : undefined));
+    const { open, logged } = play(({ ask }) => (ask === 'compute' ? failure : undefined));
     const team = withWeights(await (await open(2)).createCompute(run));
     await assert.rejects(
       team.gradient({ phase: 1, round: 0, shards: [0, 1], samples: new Uint8Array() }),
       { message: failure.message },
     );
     assert.equal(
-      said.filter((sentence) => sentence === `${failure.message} The others compute its shards.`)
+      logged.filter((sentence) => sentence === `${failure.message} The others compute its shards.`)
         .length,
       6,
     );
-    assert.equal(said.filter((sentence) => sentence.endsWith('is not started again.')).length, 2);
+    assert.equal(logged.filter((sentence) => sentence.endsWith('is not started again.')).length, 2);
   });
 
   test('ends at once if a process cannot load or prepare, and says so without a stack', async () => {
@@ -174,17 +174,17 @@ describe('a team', () => {
   });
 
   test('kills a process that hangs, and the others compute its shards', async () => {
-    const patience: number[] = [];
+    const timeoutsMs: number[] = [];
     const clock: Clock = {
       nowMs: () => 0,
       after(delayMs, callback) {
-        patience.push(delayMs);
+        timeoutsMs.push(delayMs);
         const timer = setImmediate(callback);
         return { cancel: () => clearImmediate(timer) };
       },
     };
     let hangs = true;
-    const { open, said } = play(({ ask }, index) => {
+    const { open, logged } = play(({ ask }, index) => {
       if (ask !== 'compute' || index !== 1 || !hangs) return undefined;
       hangs = false;
       return 'hang';
@@ -192,7 +192,7 @@ describe('a team', () => {
     const team = withWeights(await (await open(3, clock)).createCompute(run));
     const job = { phase: 1, round: 0, shards: [0, 1, 2], samples: new Uint8Array() };
     assert.deepEqual(await team.gradient(job), await alone.gradient(job));
-    assert.equal(patience[0], 60_000);
-    assert.match(said[0]!, /^Process 1 of this worker has ended/);
+    assert.equal(timeoutsMs[0], 60_000);
+    assert.match(logged[0]!, /^Process 1 of this worker has ended/);
   });
 });

@@ -96,8 +96,8 @@ function createTeamCompute(team: PreparedTeam): Compute {
     number += 1;
     return { weights, samples, averages, number };
   };
-  const byOne = async (task: Task, given: Partial<Inputs>): Promise<Float32Array> => {
-    const inputs = inputsOf(given);
+  const byOne = async (task: Task, partial: Partial<Inputs>): Promise<Float32Array> => {
+    const inputs = inputsOf(partial);
     const { flats } = await askAny(members, (member) => member.compute(task, inputs));
     // The flat lies in the memory of the process, which writes there again.
     return flats[0]!.slice();
@@ -142,9 +142,9 @@ function createTeamCompute(team: PreparedTeam): Compute {
       shards.forEach(() => shardDone?.());
       return outcomes;
     },
-    generate(given) {
+    generate(request) {
       // A team sends no tokens ahead of its answer.
-      const { averages = {}, samples, onToken: _, onProgress: __, ...job } = given;
+      const { averages = {}, samples, onToken: _, onProgress: __, ...job } = request;
       return byOne({ task: 'generate', ...job }, { averages, ...(samples && { samples }) });
     },
     describe: ({ averages = {}, samples, count }) =>

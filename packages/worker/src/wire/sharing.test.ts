@@ -50,8 +50,8 @@ test(
     coordinator.greet('worker', sharing.offer);
     sharing.open(first);
     assert.ok(sharing.hasMailbox());
-    const heard = new Promise((resolve) => coordinator.listen(resolve));
+    const received = new Promise((resolve) => coordinator.listen(resolve));
     assert.ok(sharing.post([Uint8Array.of(1)]));
-    assert.equal(await heard, 'worker');
+    assert.equal(await received, 'worker');
   },
 );

@@ -194,11 +194,11 @@ export function verdictOf(
     (to.atMs - from.atMs) / 1000 / (to.steps - from.steps);
   const pace = (seconds: number): string =>
     Number.isFinite(seconds) ? `${seconds.toPrecision(2)} s a step` : 'no step';
-  const usual = secondsPerStep(start, calm);
+  const baselineSeconds = secondsPerStep(start, calm);
   const disturbed = secondsPerStep(calm, end);
   const slower =
-    Number.isFinite(usual) && Number.isFinite(disturbed)
-      ? ` (${(disturbed / usual).toFixed(1)} times)`
+    Number.isFinite(baselineSeconds) && Number.isFinite(disturbed)
+      ? ` (${(disturbed / baselineSeconds).toFixed(1)} times)`
       : '';
   const repeated =
     end.repeated === calm.repeated
@@ -206,7 +206,7 @@ export function verdictOf(
       : `${since('repeated', 'step')} repeated after a resume`;
   return [
     `Faults: ${counted(faults.kill, 'kill')}, ${counted(faults.stop, 'stop')}, ${counted(faults.delay, 'delay')} of workers.`,
-    `Training went on from step ${calm.steps} to step ${end.steps}: ${pace(usual)} before, ${pace(disturbed)} during${slower}; the longest time without a step was ${(longestGapMs / 1000).toFixed(1)} s.`,
+    `Training went on from step ${calm.steps} to step ${end.steps}: ${pace(baselineSeconds)} before, ${pace(disturbed)} during${slower}; the longest time without a step was ${(longestGapMs / 1000).toFixed(1)} s.`,
     `Workers were lost ${since('left', 'time')} and joined ${since('joined', 'time')}; ${since('reassigned', 'shard')} of lost workers went to others.`,
     `No step was lost, and ${repeated}.`,
   ];

@@ -150,7 +150,7 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
   /** `cuda` answers for each GPU. */
   const linesWith = async (cards: readonly Card[], cuda: (gpu: number) => BackendFinding) => {
     const environment = await machine(cards);
-    const said: string[] = [];
+    const logged: string[] = [];
     const check = async (name: string, { gpu = '' }): Promise<BackendFinding> =>
       name === 'cuda'
         ? cuda(Number(gpu))
@@ -162,10 +162,10 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
       environment,
       gpus,
       builds: { cuda: build },
-      logLine: (sentence) => said.push(sentence),
+      logLine: (sentence) => logged.push(sentence),
       check,
     });
-    return { working: found.working, lines: found.findings.map(describeFinding), said };
+    return { working: found.working, lines: found.findings.map(describeFinding), logged };
   };
 
   test('without GPUs: those of the processor', async () => {
@@ -217,11 +217,11 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
   });
 
   test('says that a GPU without machine code takes long', async () => {
-    const { said } = await linesWith([{ name: 'B200', computeCapability: '10.0' }], () => ({
+    const { logged } = await linesWith([{ name: 'B200', computeCapability: '10.0' }], () => ({
       device: 'B200',
       fingerprint: 'a',
     }));
-    assert.match(said.join('\n'), /half an hour/);
+    assert.match(logged.join('\n'), /half an hour/);
   });
 });
 

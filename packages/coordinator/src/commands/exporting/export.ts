@@ -37,7 +37,7 @@ import { checkLoads } from '../trained/load-model.ts';
 import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
 import { checkEmpty, fillDirectory } from './export-directory.ts';
-import { exportLanguageModel, usualFormat } from './language-model.ts';
+import { exportLanguageModel, defaultFormatOf } from './language-model.ts';
 import { exportForOnnx } from './onnx/export-onnx.ts';
 
 const exportTable = {
@@ -85,10 +85,10 @@ const lockstepModule = 'authoring.js';
 const recipeFile = 'recipe.js';
 
 const refusalsOfLlama = {
-  tfjs: (usual: string) =>
-    `TensorFlow.js cannot load a fine-tuned Llama. Use --format ${usual}, or gguf to run it in Node.`,
-  onnx: (usual: string) =>
-    `A fine-tuned Llama is not exported to ONNX. Use --format gguf for a GGUF file, which runs as widely, or ${usual}.`,
+  tfjs: (defaultFormat: string) =>
+    `TensorFlow.js cannot load a fine-tuned Llama. Use --format ${defaultFormat}, or gguf to run it in Node.`,
+  onnx: (defaultFormat: string) =>
+    `A fine-tuned Llama is not exported to ONNX. Use --format gguf for a GGUF file, which runs as widely, or ${defaultFormat}.`,
 };
 
 export async function exportModel(argv: readonly string[]): Promise<number> {
@@ -110,11 +110,12 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
   if (dtype === 'q8_0' && asked !== 'gguf')
     throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
   const run = await readTrainedRun(request, log);
-  const usual = usualFormat(run);
-  const format = asked ?? usual ?? 'tfjs';
+  const defaultFormat = defaultFormatOf(run);
+  const format = asked ?? defaultFormat ?? 'tfjs';
   if (format !== 'tfjs' && format !== 'onnx')
     await exportLanguageModel(run, { directory, format, dtype }, log);
-  else if (usual !== undefined) throw new LockstepError('usage', refusalsOfLlama[format](usual));
+  else if (defaultFormat !== undefined)
+    throw new LockstepError('usage', refusalsOfLlama[format](defaultFormat));
   else if ((dtype ?? 'float32') !== 'float32')
     throw new LockstepError(
       'usage',
@@ -125,8 +126,8 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
 }
 
 async function exportForTfjs(directory: string, run: TrainedRun, log: Logger): Promise<void> {
-  const exportsIn = (place: string): readonly Export[] =>
-    exportsOf({ modelPath: join(place, 'model') }, trainedNetworks(run.checkpoint));
+  const exportsIn = (directory: string): readonly Export[] =>
+    exportsOf({ modelPath: join(directory, 'model') }, trainedNetworks(run.checkpoint));
   const exported = exportsIn(directory);
   for (const { directory: path, manifest, weights, state } of exported)
     await checkLoads(basename(path), filesOf(manifest, weights, state));

@@ -71,7 +71,7 @@ export type LanguageModelFormat = keyof typeof formats;
  * The format that holds what a run has trained and no more. Undefined if it has not fine-tuned a
  * language model.
  */
-export function usualFormat(run: TrainedRun): LanguageModelFormat | undefined {
+export function defaultFormatOf(run: TrainedRun): LanguageModelFormat | undefined {
   const network = adapterNetworkOf(run);
   return network && (adapterOf(network.manifest)!.lora ? 'peft' : 'safetensors');
 }

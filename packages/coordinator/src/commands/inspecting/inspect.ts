@@ -4,7 +4,7 @@
  */
 import { encodeDrawings, encodePlayable, type RecipeMedia, withOutput } from '@lockstep/outputs';
 import {
-  checkGiven,
+  checkOptionValues,
   dataInputs,
   filePath,
   LockstepError,
@@ -105,7 +105,7 @@ export async function inspect(argv: readonly string[]): Promise<number> {
     out: typedOut,
     ...typed
   } = await parseCommandLine(argv, inspectTable, usage);
-  const { count = ownTable.count.default, out } = checkGiven(ownTable, {
+  const { count = ownTable.count.default, out } = checkOptionValues(ownTable, {
     count: typedCount,
     out: typedOut,
   });

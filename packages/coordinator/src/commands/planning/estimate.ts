@@ -121,16 +121,17 @@ function quantities(cluster: Cluster, { isHostOneWorker }: Arrangement) {
   };
 }
 
-function inStar(given: Quantities, arrangement: Arrangement): Estimate {
-  const { hosts, gpus, parameters, phases, bytesOf, own, single, model, workers, away } = given;
+function inStar(quantities: Quantities, arrangement: Arrangement): Estimate {
+  const { hosts, gpus, parameters, phases, bytesOf, own, single, model, workers, away } =
+    quantities;
   const { isHostOneWorker } = arrangement;
   const elements = workers * away * parameters;
   const weightBytes = elements * bytesOf.weight;
   const gradientBytes = elements * bytesOf.gradient;
-  const linkSeconds = (8 * (gradientBytes + weightBytes)) / given.linkBitsPerSecond;
+  const linkSeconds = (8 * (gradientBytes + weightBytes)) / quantities.linkBitsPerSecond;
   // Each worker reads the weights from shared memory and writes a gradient.
   const copySeconds = hosts === 1 || isHostOneWorker ? 2 * model * single.added : 0;
-  const stagingSeconds = given.gpuCopies === true ? model * stagedSecondsPerByte : 0;
+  const stagingSeconds = quantities.gpuCopies === true ? model * stagedSecondsPerByte : 0;
   const workerSeconds =
     copySeconds + stagingSeconds + (isHostOneWorker ? (gpus - 1) * model * own.added : 0);
   const exchangeSeconds = hosts > 1 ? 2 * model * single.message : 0;
@@ -152,7 +153,7 @@ function inStar(given: Quantities, arrangement: Arrangement): Estimate {
     updatingSeconds,
     messageSeconds,
     stepSeconds:
-      given.computeSeconds +
+      quantities.computeSeconds +
       tripSeconds +
       workerSeconds +
       Math.max(linkSeconds, coordinatorSeconds, exchangeSeconds),
@@ -161,7 +162,7 @@ function inStar(given: Quantities, arrangement: Arrangement): Estimate {
   };
 }
 
-function inMesh(given: Quantities, arrangement: Arrangement): Estimate {
+function inMesh(quantities: Quantities, arrangement: Arrangement): Estimate {
   const {
     hosts,
     gpus,
@@ -175,11 +176,11 @@ function inMesh(given: Quantities, arrangement: Arrangement): Estimate {
     workers,
     away,
     isOnCpus = false,
-  } = given;
+  } = quantities;
   // Each worker sends its slices of the gradient, and then its slice of the sum to all. It receives
   // as much meanwhile.
   const gradientBytes = 2 * hostWorkers * away * parameters * bytesOf.gradient;
-  const linkSeconds = (8 * gradientBytes) / given.linkBitsPerSecond;
+  const linkSeconds = (8 * gradientBytes) / quantities.linkBitsPerSecond;
   const others = (workers - 1) / workers;
   // A host that is one worker adds its GPUs' gradients itself: each copies its gradient down, and
   // the sum up.
@@ -209,7 +210,7 @@ function inMesh(given: Quantities, arrangement: Arrangement): Estimate {
     updatingSeconds,
     messageSeconds: 0,
     stepSeconds:
-      given.computeSeconds +
+      quantities.computeSeconds +
       tripSeconds +
       workerSeconds +
       Math.max(linkSeconds, exchangeSeconds) +

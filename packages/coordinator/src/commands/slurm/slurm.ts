@@ -36,8 +36,8 @@ export async function slurm(
   // Prints the help and ends, also outside of a job.
   if (options.includes('--help')) await parseCommandLine(options);
   const task = taskOf(process.env, role);
-  const { typed: given, ...source } = await parseCommandLine(options);
-  const typed = { ...(await parseCommandLine(coordinatorDefaults(task))).typed, ...given };
+  const { typed: flags, ...source } = await parseCommandLine(options);
+  const typed = { ...(await parseCommandLine(coordinatorDefaults(task))).typed, ...flags };
   // --backend is for workers. The coordinator refuses it without --spawn.
   const { backend = optionTable.backend.default, ...own } = typed;
   const commandLine = { ...source, typed: own };

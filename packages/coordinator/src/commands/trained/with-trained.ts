@@ -9,7 +9,7 @@ import {
 } from '@lockstep/outputs';
 import {
   backendChoices,
-  checkGiven,
+  checkOptionValues,
   choice,
   createLogger,
   defaultsOf,
@@ -74,7 +74,7 @@ export async function readCommandFlags<Table extends OptionTable>(
     own,
     ...outputKinds.map(({ flags }) => flags[command]),
   );
-  const typed = checkGiven(table, await parseCommandLine(argv, table, usage));
+  const typed = checkOptionValues(table, await parseCommandLine(argv, table, usage));
   const isForKind = (name: string): boolean =>
     name === 'count' || name === 'seed' || !(name in own);
   return {

@@ -20,7 +20,7 @@ const status: Status = {
 };
 
 /** Nothing here waits for long: a connection that should have ended and has not is a failure. */
-const patience = { timeout: 20_000 };
+const timeLimit = { timeout: 20_000 };
 const bigLength = 32 * 1024 * 1024;
 const big: Route = {
   about: 'more than the buffers of a socket hold',
@@ -80,7 +80,7 @@ async function raw(
 
 test(
   'every path is served by GET, with its length, unstored and unsniffed',
-  patience,
+  timeLimit,
   async (context) => {
     const { url, port } = await start(context);
     assert.equal(url, `http://127.0.0.1:${port}`);
@@ -95,7 +95,7 @@ test(
   },
 );
 
-test('HEAD has the headers of GET and no body', patience, async (context) => {
+test('HEAD has the headers of GET and no body', timeLimit, async (context) => {
   const { url } = await start(context);
   const head = await fetch(`${url}/status`, { method: 'HEAD' });
   const get = await fetch(`${url}/status`);
@@ -104,7 +104,7 @@ test('HEAD has the headers of GET and no body', patience, async (context) => {
   assert.equal(head.headers.get('content-length'), String((await get.text()).length));
 });
 
-test('other methods are refused and their bodies are not read', patience, async (context) => {
+test('other methods are refused and their bodies are not read', timeLimit, async (context) => {
   const server = await start(context);
   for (const method of ['POST', 'PUT', 'DELETE', 'OPTIONS', 'PATCH']) {
     const response = await fetch(`${server.url}/metrics`, { method });
@@ -128,7 +128,7 @@ test('other methods are refused and their bodies are not read', patience, async 
 
 test(
   'an unknown path is answered with the known ones, further routes included',
-  patience,
+  timeLimit,
   async (context) => {
     const { url } = await start(context, {
       routes: { '/more': { about: 'one more', answer: () => plain(200, 'more') } },
@@ -146,7 +146,7 @@ test(
 
 test(
   'a route that fails answers 500 without details, tells the log once, and harms nothing else',
-  patience,
+  timeLimit,
   async (context) => {
     const registry = new Registry();
     registry.metrics = () => Promise.reject(new Error('secret detail'));
@@ -169,7 +169,7 @@ test(
 
 test(
   'a name that a web site may have pointed here is refused, but for what machines ask',
-  patience,
+  timeLimit,
   async (context) => {
     const server = await start(context);
     const ask = async (path: string): Promise<string> =>
@@ -212,7 +212,7 @@ test('is served under the name of --metrics-url, to which its links lead', async
 
 test(
   'with a token: programs show it, a browser comes through a link that works once, and health is open',
-  patience,
+  timeLimit,
   async (context) => {
     const token = 'a-token-of-some-length';
     const links: string[] = [];
@@ -256,7 +256,7 @@ test(
 
 test(
   'of more browsers than there is room for, the first has to come again',
-  patience,
+  timeLimit,
   async (context) => {
     const server = await start(context, { token: 'a-token-of-some-length' });
     const cookies: string[] = [];
@@ -275,7 +275,7 @@ test(
   },
 );
 
-test('malformed requests are refused and harm nothing', patience, async (context) => {
+test('malformed requests are refused and harm nothing', timeLimit, async (context) => {
   const server = await start(context);
   for (const text of [
     '\r\n\r\nnonsense\r\n\r\n',
@@ -292,7 +292,7 @@ test('malformed requests are refused and harm nothing', patience, async (context
 
 test(
   'who asks for metrics more than twenty times in a second is refused, late, and on no other path',
-  patience,
+  timeLimit,
   async (context) => {
     const clock = { nowMs: 0 };
     const { url } = await start(context, { nowMs: () => clock.nowMs, limits: { refusalMs: 100 } });
@@ -315,7 +315,7 @@ test(
 
 test(
   'a client that is refused is not read until then: what it sends on costs nothing',
-  patience,
+  timeLimit,
   async (context) => {
     let asked = 0;
     const route: Route = {
@@ -337,7 +337,7 @@ test(
   },
 );
 
-test('a port in use is refused with the flag to change', patience, async (context) => {
+test('a port in use is refused with the flag to change', timeLimit, async (context) => {
   const { port } = await start(context);
   await assert.rejects(start(context, { port }), {
     code: 'address-in-use',
@@ -345,7 +345,7 @@ test('a port in use is refused with the flag to change', patience, async (contex
   });
 });
 
-test('clients that are slow to ask are cut off', patience, async (context) => {
+test('clients that are slow to ask are cut off', timeLimit, async (context) => {
   const server = await start(context, {
     limits: { headersMs: 30, requestMs: 60, checkEveryMs: 10 },
   });
@@ -357,7 +357,7 @@ test('clients that are slow to ask are cut off', patience, async (context) => {
 
 test(
   'clients that do not take their answer, or whose answer does not come, are cut off',
-  { ...patience, skip: process.platform === 'win32' && 'Windows buffers an answer of any size' },
+  { ...timeLimit, skip: process.platform === 'win32' && 'Windows buffers an answer of any size' },
   async (context) => {
     const server = await start(context, {
       routes: { '/big': big, '/never': never },
@@ -375,7 +375,7 @@ test(
   },
 );
 
-test('connections beyond the limit are dropped', patience, async (context) => {
+test('connections beyond the limit are dropped', timeLimit, async (context) => {
   const server = await start(context, { limits: { connections: 2 } });
   const held = [await raw(context, server), await raw(context, server)];
   const third = await raw(context, server, 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n');
@@ -385,7 +385,7 @@ test('connections beyond the limit are dropped', patience, async (context) => {
 
 test(
   'closing cuts silent, idle and stuck clients, frees the port, and may be repeated',
-  { ...patience, skip: process.platform === 'win32' && 'Windows buffers an answer of any size' },
+  { ...timeLimit, skip: process.platform === 'win32' && 'Windows buffers an answer of any size' },
   async (context) => {
     const server = await start(context, { routes: { '/big': big, '/never': never } });
     const silent = await raw(context, server);

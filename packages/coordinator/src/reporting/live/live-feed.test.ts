@@ -11,7 +11,7 @@ import { pageRoutes } from './page-routes.ts';
 import { createRunView, type RunView } from './run-view.ts';
 import { writtenRun } from './testing.ts';
 
-const patience = { timeout: 30_000 };
+const timeLimit = { timeout: 30_000 };
 
 async function serve(t: TestContext, runs: readonly RunView[], warnings: string[] = []) {
   const warn = (sentence: string): void => void warnings.push(sentence);
@@ -60,7 +60,7 @@ async function listenTo(t: TestContext, url: string) {
 
 test(
   'a page hears everything of every run, then what is new, then how it ended',
-  patience,
+  timeLimit,
   async (t) => {
     const one = await writtenRun(t);
     const two = await writtenRun(t);
@@ -89,8 +89,8 @@ test(
 );
 
 test(
-  'the end waits for a page that fetches the last pictures, until it leaves',
-  patience,
+  'the end waits for a page that fetches the last images, until it leaves',
+  timeLimit,
   async (t) => {
     const run = await writtenRun(t);
     const { url, feed } = await serve(t, [createRunView(run.path)]);
@@ -111,7 +111,7 @@ test(
 
 test(
   'pages beyond the bound are refused, and there is room again when one closes',
-  patience,
+  timeLimit,
   async (t) => {
     const run = await writtenRun(t);
     const { url } = await serve(t, [createRunView(run.path)]);
@@ -131,7 +131,7 @@ test(
   },
 );
 
-test('a page that does not take what it is told is cut off', patience, async (t) => {
+test('a page that does not take what it is told is cut off', timeLimit, async (t) => {
   stayAlive(t);
   const events = Array.from({ length: 50_000 }, (_, index) => ({
     time: 't',
@@ -149,7 +149,7 @@ test('a page that does not take what it is told is cut off', patience, async (t)
   await once(unread, 'close');
 });
 
-test('the end does not wait for such a page for ever', patience, async (t) => {
+test('the end does not wait for such a page for ever', timeLimit, async (t) => {
   stayAlive(t);
   const view: RunView = {
     path: '/',
@@ -165,7 +165,7 @@ test('the end does not wait for such a page for ever', patience, async (t) => {
   await once(unread, 'close');
 });
 
-test('a directory that cannot be read is told once, and heals', patience, async (t) => {
+test('a directory that cannot be read is told once, and heals', timeLimit, async (t) => {
   const warnings: string[] = [];
   let fails = true;
   const run = await writtenRun(t);
@@ -181,7 +181,7 @@ test('a directory that cannot be read is told once, and heals', patience, async 
   assert.deepEqual(warnings, ['the live page cannot read the run: EIO']);
 });
 
-test('pictures and texts are served by run and step, and nothing else is', patience, async (t) => {
+test('images and texts are served by run and step, and nothing else is', timeLimit, async (t) => {
   const run = await writtenRun(t);
   await run.grid(250, 'png bytes');
   await run.text(250, '<b>Grüße');
@@ -220,7 +220,7 @@ test('pictures and texts are served by run and step, and nothing else is', patie
 
 test(
   'the page comes with its program and style, and a policy that lets in nothing else',
-  patience,
+  timeLimit,
   async (t) => {
     const run = await writtenRun(t);
     const { url } = await serve(t, [createRunView(run.path)]);

@@ -29,8 +29,8 @@ export function pageRoutes(runs: readonly RunView[], feed: LiveFeed): Routes {
     '/icon.svg': { about: 'its icon', answer: () => asset('icon.svg', 'image/svg+xml') },
     '/events': { about: 'what it shows, as server-sent events', stream: feed.connect },
     '/grids/': {
-      about: `images: ${kinds.pictures.example}`,
-      answer: (path) => sample(runs, path, 'pictures'),
+      about: `images: ${kinds.images.example}`,
+      answer: (path) => sample(runs, path, 'images'),
     },
     '/texts/': {
       about: `texts: ${kinds.texts.example}`,
@@ -63,7 +63,7 @@ const mediaTypes: Readonly<Record<string, string>> = {
 const gridEndings = ['png', ...Object.keys(playableTypes)];
 
 const kinds = {
-  pictures: {
+  images: {
     path: new RegExp(String.raw`^/grids/(\d{1,4})/(step-\d{6,15}\.(${gridEndings.join('|')}))$`),
     example: '/grids/0/step-000250.png',
     folders: gridFolders,

@@ -363,7 +363,7 @@ test(
         input: await metrics.registry.metrics(),
         encoding: 'utf8',
       });
-      assert.deepEqual({ status, said: stdout + stderr }, { status: 0, said: '' });
+      assert.deepEqual({ status, logged: stdout + stderr }, { status: 0, logged: '' });
     }
   },
 );

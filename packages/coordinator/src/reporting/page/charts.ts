@@ -114,18 +114,18 @@ export function createCharts() {
   // The charts of a kind stand together, however many it comes to need.
   const groups = kinds.map((kind) => ({
     kind,
-    place: element('div', { className: 'chart-group' }),
+    container: element('div', { className: 'chart-group' }),
     charts: [] as Chart[],
   }));
-  byId('charts').append(...groups.map(({ place }) => place));
+  byId('charts').append(...groups.map(({ container }) => container));
   const redraw = (): void =>
     groups.flatMap(({ charts }) => charts).forEach((chart) => chart.redraw());
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', redraw);
   return {
     draw(runs: readonly Run[]): void {
-      for (const { kind, place, charts } of groups) {
+      for (const { kind, container, charts } of groups) {
         const byAxis = namesByAxis(kind, runs);
-        while (charts.length < byAxis.length) charts.push(createChart(kind, place));
+        while (charts.length < byAxis.length) charts.push(createChart(kind, container));
         charts.forEach((chart, index) => chart.draw(runs, byAxis[index] ?? []));
       }
     },
@@ -134,13 +134,13 @@ export function createCharts() {
 
 type Chart = ReturnType<typeof createChart>;
 
-function createChart(kind: ChartKind, place: HTMLElement) {
+function createChart(kind: ChartKind, container: HTMLElement) {
   const figure = element('figure', { className: 'chart' });
   const caption = element('figcaption');
   const plot = element('div', { className: 'plot' });
   plot.setAttribute('role', 'img');
   figure.append(caption, plot);
-  place.append(figure);
+  container.append(figure);
   let lines: Line[] = [];
   let shape = '';
   let uplot: UPlot | undefined;

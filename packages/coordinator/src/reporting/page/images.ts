@@ -44,15 +44,15 @@ export function createImages() {
     fetch: createPreload(),
     draw(now: readonly Run[]): void {
       runs = now;
-      figures = keepChildren(byId('pictures'), runs.length, () => copyOf('picture'));
+      figures = keepChildren(byId('images'), runs.length, () => copyOf('image'));
       setText(
-        byId('pictures-title'),
+        byId('images-title'),
         runs.some(writes) ? 'Texts' : runs.some(({ head }) => head.preview) ? 'Samples' : 'Images',
       );
       const shown = steps[slider.valueAsNumber] ?? 0;
       steps = [...new Set(runs.flatMap(stepsOf))].toSorted((a, b) => a - b);
       byId('scrubber').hidden = steps.length < 2;
-      byId('no-pictures').hidden = steps.length > 0;
+      byId('no-images').hidden = steps.length > 0;
       const newest = Math.max(0, steps.length - 1);
       const same = steps.findLastIndex((step) => step <= shown);
       slider.max = String(newest);

@@ -13,7 +13,7 @@ const stallCheckMs = 1_000;
 
 const runs: (Run | undefined)[] = [];
 const charts = createCharts();
-const pictures = createImages();
+const images = createImages();
 const watchForStalls = createStallWatch();
 let isConnected = false;
 let waitMs = retryMs.first;
@@ -34,7 +34,7 @@ function draw(): void {
     const known = knownRuns();
     if (known.length === 0) return;
     drawSummary(known, isConnected);
-    pictures.draw(known);
+    images.draw(known);
     charts.draw(known);
   });
 }
@@ -59,7 +59,7 @@ function connect(): void {
     takeMessage(runs, message);
     // A hidden page draws nothing, and the coordinator may be gone when it is shown: so images
     // are fetched here.
-    const fetched = pictures.fetch(knownRuns());
+    const fetched = images.fetch(knownRuns());
     if (message.isLast === true) void fetched.then(leave);
     draw();
   });

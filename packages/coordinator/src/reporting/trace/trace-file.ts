@@ -24,7 +24,7 @@ export interface TraceFileOptions {
  * Most events in a file: 100 MB, which viewers still open with ease, or a million steps with four
  * workers.
  */
-const usualEvents = 1_000_000;
+const defaultMaxEvents = 1_000_000;
 
 /**
  * Longest time that events wait to be written. To serialise them together takes a third of the
@@ -83,7 +83,7 @@ export function createTraceFile(path: string, options: TraceFileOptions) {
 /** Begins the file, and appends events to it in batches, up to `maximumEvents`. */
 function createEventWriter(
   path: string,
-  { clock, log, maximumEvents = usualEvents }: TraceFileOptions,
+  { clock, log, maximumEvents = defaultMaxEvents }: TraceFileOptions,
 ) {
   const originMs = clock.nowMs();
   const startedAt = new Date().toISOString();

@@ -21,9 +21,9 @@ async function gpusOf(
 ) {
   await writeFile(join(folder, 'nvidia-smi'), `#!/bin/sh\n${script}\n`);
   await chmod(join(folder, 'nvidia-smi'), 0o755);
-  const said: string[] = [];
+  const lines: string[] = [];
   const logLine = (level: string) => (sentence: UserMessage | string) =>
-    void said.push(`${level}: ${printed(sentence)}`);
+    void lines.push(`${level}: ${printed(sentence)}`);
   const log: Logger = {
     debug: () => {},
     info: logLine('info'),
@@ -31,7 +31,7 @@ async function gpusOf(
     error: logLine('error'),
   };
   const gpus = await gpusForWorkers({ backend, workers }, { PATH: folder }, log, async () => fault);
-  return { count: gpus.length, said };
+  return { count: gpus.length, said: lines };
 }
 
 const two = "printf '%s\\n' 'GPU 0: L4 (UUID: GPU-0a)' 'GPU 1: L4 (UUID: GPU-0b)'";

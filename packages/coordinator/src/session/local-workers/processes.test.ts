@@ -13,7 +13,7 @@ function supervised(count = 1) {
   let nowMs = 0;
   let timers: { atMs: number; callback: () => void }[] = [];
   const lives: { pid: number; end: (end: End) => void }[] = [];
-  const said: string[] = [];
+  const logged: string[] = [];
   const failures: Failure[] = [];
   const givenUp: Failure[] = [];
   const clock = {
@@ -34,7 +34,7 @@ function supervised(count = 1) {
     clock,
   };
   const workers = startLocalWorkers(
-    { ...options, logLine: (sentence) => said.push(printed(sentence)) },
+    { ...options, logLine: (sentence) => logged.push(printed(sentence)) },
     (_worker, _launcher, _log, _say, ended) => {
       const pid = 100 + lives.length;
       const life = { pid, end: ended };
@@ -49,7 +49,7 @@ function supervised(count = 1) {
     },
   );
   return {
-    said,
+    logged,
     failures,
     givenUp,
     lives,
@@ -73,7 +73,7 @@ function supervised(count = 1) {
 
 describe('supervision of local workers', () => {
   test('a worker whose work never counts is given up after six restarts, however long it lives', () => {
-    const { said, failures, lives, end, pass, takesPart } = supervised();
+    const { logged, failures, lives, end, pass, takesPart } = supervised();
     for (let life = 0; life < 7; life += 1) {
       takesPart();
       pass(31_000);
@@ -85,7 +85,7 @@ describe('supervision of local workers', () => {
       failures[0]!.reason,
       /^Worker local-0 cannot run \(SIGABRT\)\. See its log, [/\\]logs[/\\]local-0\.log\.$/,
     );
-    assert.equal(said.length, 6);
+    assert.equal(logged.length, 6);
   });
 
   test('one that somebody has stopped is not started again, and the run does not wait for it', () => {
@@ -112,15 +112,15 @@ describe('supervision of local workers', () => {
   });
 
   test('one that lacks memory is named with advice, and started again only if it had computed', () => {
-    const { said, givenUp, lives, pass, takesPart } = supervised(2);
+    const { logged, givenUp, lives, pass, takesPart } = supervised(2);
     takesPart(1);
     const killed = { ...crash, how: 'killed for lack of memory', lackedMemory: true };
     lives[1]!.end(killed);
     pass(250);
     lives[2]!.end(killed);
     pass(60_000);
-    assert.deepEqual([lives.length, givenUp.length, said.length], [3, 1, 2]);
-    for (const sentence of said)
+    assert.deepEqual([lives.length, givenUp.length, logged.length], [3, 1, 2]);
+    for (const sentence of logged)
       assert.match(
         sentence,
         /^Worker local-1 ended \(killed for lack of memory\).* lower --workers/,
@@ -128,7 +128,7 @@ describe('supervision of local workers', () => {
   });
 
   test('one whose work counts is started again for ever, later and later while it ends often', () => {
-    const { said, failures, lives, end, pass, takesPart } = supervised();
+    const { logged, failures, lives, end, pass, takesPart } = supervised();
     for (let life = 0; life < 20; life += 1) {
       takesPart(1);
       pass(1000);
@@ -137,26 +137,26 @@ describe('supervision of local workers', () => {
     }
     assert.deepEqual(failures, []);
     assert.equal(lives.length, 21);
-    assert.match(said[0]!, / in 0\.25 s\.$/);
-    assert.match(said[9]!, / in 30 s\.$/);
+    assert.match(logged[0]!, / in 0\.25 s\.$/);
+    assert.match(logged[9]!, / in 30 s\.$/);
     takesPart(1);
     pass(300_000);
     end();
-    assert.match(said.at(-1)!, / in 0\.25 s\.$/);
+    assert.match(logged.at(-1)!, / in 0\.25 s\.$/);
   });
 
   test('one that was let go and does not come back is killed and started again', () => {
-    const { said, lives, pass, takesPart, isAway } = supervised();
+    const { logged, lives, pass, takesPart, isAway } = supervised();
     takesPart();
     pass(1_000_000);
     isAway();
     pass(4000);
     takesPart();
     pass(1_000_000);
-    assert.deepEqual(said, [], 'one that comes back is left alone');
+    assert.deepEqual(logged, [], 'one that comes back is left alone');
     isAway();
     pass(5250);
-    assert.deepEqual(said, [
+    assert.deepEqual(logged, [
       'Worker local-0 has not said anything for 5 s; killing it.',
       'Worker local-0 ended (SIGKILL); starting it again in 0.25 s.',
     ]);
@@ -164,20 +164,20 @@ describe('supervision of local workers', () => {
   });
 
   test('one that loses its connection while it prepares has as long as one that has not connected yet', () => {
-    const { said, pass, takesPart, isAway } = supervised();
+    const { logged, pass, takesPart, isAway } = supervised();
     takesPart(0, false);
     isAway();
     pass(119_000);
-    assert.deepEqual(said, []);
+    assert.deepEqual(logged, []);
     pass(1000);
-    assert.match(said[0]!, /^Worker local-0 has not said anything for 120 s; killing it\.$/);
+    assert.match(logged[0]!, /^Worker local-0 has not said anything for 120 s; killing it\.$/);
   });
 
   test('one that never says HELLO is killed too', () => {
-    const { said, pass } = supervised();
+    const { logged, pass } = supervised();
     pass(119_000);
-    assert.deepEqual(said, []);
+    assert.deepEqual(logged, []);
     pass(1000);
-    assert.match(said[0]!, /^Worker local-0 has not said anything for 120 s; killing it\.$/);
+    assert.match(logged[0]!, /^Worker local-0 has not said anything for 120 s; killing it\.$/);
   });
 });

@@ -84,10 +84,10 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
     return supervise(worker, logPath, options, startProcess, (end) => {
       left -= 1;
       const wasStopped = end.code === 0 || end.code === errorTable.stopped.exitCode;
-      const usual = wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`;
+      const defaultReason = wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`;
       const reason =
         (end.failure && fromReason(end.failure)) ??
-        (end.lackedMemory === true ? memoryAdvice(left + 1) : usual);
+        (end.lackedMemory === true ? memoryAdvice(left + 1) : defaultReason);
       const failure = end.failure ?? {
         code: 'workers-missing',
         ...toReason(

@@ -73,10 +73,8 @@ export function describeForRecipe(
       hasCounts,
     );
     const own = Object.entries(specs).filter(([, { names }]) => hasCounts || names !== undefined);
-    const given = { ...exact, data: { ...exact.data, ...Object.fromEntries(own) }, columns };
-    return most > 1 && JSON.stringify(given).length > maximumCharacters
-      ? describe(most >> 1)
-      : given;
+    const args = { ...exact, data: { ...exact.data, ...Object.fromEntries(own) }, columns };
+    return most > 1 && JSON.stringify(args).length > maximumCharacters ? describe(most >> 1) : args;
   };
   return { given: describe(wanted.bins) };
 }

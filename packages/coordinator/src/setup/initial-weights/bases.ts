@@ -10,8 +10,8 @@ import {
   type BaseSpec,
   commandFor,
   exists,
-  type GivenBase,
-  givenSchema,
+  type PretrainedBase,
+  argumentsSchema,
   LockstepError,
   maximumBaseFiles,
   objectIn,
@@ -42,10 +42,13 @@ const specsOf = ({ recipe }: BaseSources): [string, BaseSpec][] =>
  * @example
  * (await givenBase(source, say))?.config['model_type']; // 'llama'
  */
-export async function givenBase(source: InitSource, log: Logger): Promise<GivenBase | undefined> {
+export async function readPretrainedBase(
+  source: InitSource,
+  log: Logger,
+): Promise<PretrainedBase | undefined> {
   if (source.kind === 'run')
-    return givenSchema.safeParse((await aboutRun(source.directory))['given']).data?.base;
-  return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.place, log);
+    return argumentsSchema.safeParse((await aboutRun(source.directory))['given']).data?.base;
+  return readBaseConfig(source.kind === 'adapter' ? source.adapter.base : source.nameOrPath, log);
 }
 
 /** Reads a run's metadata from its config.json, unchecked. */
@@ -61,17 +64,17 @@ async function aboutRun(directory: string): Promise<Readonly<Record<string, unkn
  */
 export function baseNamedBy(
   sources: BaseSources,
-): { readonly name: string; readonly place: string } | undefined {
+): { readonly name: string; readonly nameOrPath: string } | undefined {
   const specs = specsOf(sources);
   if (sources.source === undefined || specs.length === 0) return undefined;
-  const { kind, name: named, place } = sources.source;
+  const { kind, name: named, nameOrPath } = sources.source;
   if (named !== undefined)
-    return specs.some(([name]) => name === named) ? { name: named, place } : undefined;
+    return specs.some(([name]) => name === named) ? { name: named, nameOrPath } : undefined;
   if (kind !== 'published') return undefined;
   const open = specs.length === 1 ? specs : specs.filter(([, { from }]) => from === undefined);
-  if (open.length === 1) return { name: open[0]![0], place };
+  if (open.length === 1) return { name: open[0]![0], nameOrPath };
   const names = specs.map(([name]) => name);
-  const advice = `say which one it is, as in --init-from ${names[0]}=${place}`;
+  const advice = `say which one it is, as in --init-from ${names[0]}=${nameOrPath}`;
   throw new LockstepError(
     'usage',
     `The recipe '${sources.recipe.name}' has the bases ${names.join(', ')}: ${advice}.`,
@@ -79,7 +82,7 @@ export function baseNamedBy(
 }
 
 /** Where a recipe says that a base is. A path is relative to the recipe's file. */
-function placeOf({ from }: BaseSpec, { recipeFile }: BaseSources): string | undefined {
+function nameOrPathOf({ from }: BaseSpec, { recipeFile }: BaseSources): string | undefined {
   return from === undefined || isRemote(from) ? from : resolve(dirname(recipeFile ?? '.'), from);
 }
 
@@ -88,7 +91,7 @@ function placeOf({ from }: BaseSpec, { recipeFile }: BaseSources): string | unde
  * names another.
  */
 export function firstNamedBase(sources: BaseSources): string | undefined {
-  return specsOf(sources).flatMap(([, spec]) => placeOf(spec, sources) ?? [])[0];
+  return specsOf(sources).flatMap(([, spec]) => nameOrPathOf(spec, sources) ?? [])[0];
 }
 
 /**
@@ -112,19 +115,20 @@ export async function findBases(
   const adapter = stored === undefined && source?.kind === 'adapter' ? source.adapter : undefined;
   const bases: Record<string, RunBase> = {};
   for (const [name, spec] of specs) {
-    const place = named?.name === name ? named.place : (placeOf(spec, sources) ?? adapter?.base);
+    const nameOrPath =
+      named?.name === name ? named.nameOrPath : (nameOrPathOf(spec, sources) ?? adapter?.base);
     const before = known?.[name];
     const advice = `name it with --init-from ${specs.length === 1 ? '' : `${name}=`}hf:OWNER/NAME, or with a folder that has model.safetensors`;
     if (before !== undefined)
       bases[name] = await findAgain(
         name,
         before,
-        named?.name === name ? place : undefined,
-        place,
+        named?.name === name ? nameOrPath : undefined,
+        nameOrPath,
         log,
       );
-    else if (place !== undefined)
-      log.info(sentenceOn(name, place, (bases[name] = await describeBase(place, log))));
+    else if (nameOrPath !== undefined)
+      log.info(sentenceOn(name, nameOrPath, (bases[name] = await describeBase(nameOrPath, log))));
     else
       throw new LockstepError(
         'usage',
@@ -143,8 +147,8 @@ export async function findBases(
 
 function sentenceOn(
   name: string,
-  place: string,
-  { sha256, source = place, files }: RunBase,
+  nameOrPath: string,
+  { sha256, source = nameOrPath, files }: RunBase,
 ): string {
   const size = sizeText(files.reduce((sum, { bytes }) => sum + bytes, 0));
   return `The base '${name}' is ${source}, and stays frozen: ${size}, SHA-256 ${sha256.slice(0, 12)}.`;
@@ -170,13 +174,13 @@ export async function withOwnCopies(bases: RunBases, directory: string): Promise
 
 /**
  * Finds the files of a base that a run began with. `named`: where `--init-from` says that it is;
- * `place`: that, or the recipe's.
+ * `nameOrPath`: that, or the recipe's.
  */
 async function findAgain(
   name: string,
   base: RunBase,
   named: string | undefined,
-  place: string | undefined,
+  nameOrPath: string | undefined,
   log: Logger,
 ): Promise<RunBase> {
   const refuse = (problem: string): never => {
@@ -204,8 +208,8 @@ async function findAgain(
     else if (await exists(file.path))
       refuse(`has changed: ${file.path} is not the file that the run began with`);
     else
-      return place !== undefined && (await exists(place))
-        ? at(place)
+      return nameOrPath !== undefined && (await exists(nameOrPath))
+        ? at(nameOrPath)
         : refuse(`is gone: there is no ${file.path}`);
   }
   return { ...base, files };

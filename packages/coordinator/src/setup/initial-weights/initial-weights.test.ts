@@ -33,8 +33,10 @@ const weight = (name: string, ...values: number[]): NamedWeight => ({
   shape: [values.length],
   values: Float32Array.from(values),
 });
-const given = (networks: Readonly<Record<string, readonly NamedWeight[]>>): InitialWeights => ({
-  place: 'old',
+const initialWeightsOf = (
+  networks: Readonly<Record<string, readonly NamedWeight[]>>,
+): InitialWeights => ({
+  nameOrPath: 'old',
   sha256: '',
   networks: new Map(Object.entries(networks)),
 });
@@ -54,7 +56,7 @@ test('weights and state are taken by name, from whichever flat they were in, and
     ),
     head: manifest([['a', 1]]),
   };
-  const source = given({
+  const source = initialWeightsOf({
     base: [
       weight('b', 3, 4),
       weight('frozen', 5),
@@ -79,7 +81,7 @@ test('weights and state are taken by name, from whichever flat they were in, and
   );
   assert.equal(isWhole, false);
   assert.equal(
-    takeWeights(given({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole,
+    takeWeights(initialWeightsOf({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole,
     true,
   );
 });
@@ -87,7 +89,7 @@ test('weights and state are taken by name, from whichever flat they were in, and
 test('another shape is refused, with file, network, weight and both shapes', () => {
   assert.throws(
     () =>
-      takeWeights(given({ base: [weight('a', 1), weight('b', 1, 2)] }), {
+      takeWeights(initialWeightsOf({ base: [weight('a', 1), weight('b', 1, 2)] }), {
         base: manifest([
           ['a', 1],
           ['b', 3],
@@ -103,17 +105,20 @@ test('another shape is refused, with file, network, weight and both shapes', () 
 
 test('a source that gives nothing is refused, with the names on both sides', () => {
   const many = Array.from({ length: 27 }, (_, index) => weight(`w${index}`, 0));
-  assert.throws(() => takeWeights(given({ old: many }), { base: manifest([['a', 1]]) }), {
-    code: 'init-invalid',
-    message:
-      /none of its weights \(old: w0, .*old: w23 and 3 more\) has the name of one in the recipe \(base: a\)/,
-  });
+  assert.throws(
+    () => takeWeights(initialWeightsOf({ old: many }), { base: manifest([['a', 1]]) }),
+    {
+      code: 'init-invalid',
+      message:
+        /none of its weights \(old: w0, .*old: w23 and 3 more\) has the name of one in the recipe \(base: a\)/,
+    },
+  );
 });
 
 test('what an optimizer remembers goes where its weights go, and another kind of optimizer is refused', () => {
   const remembered = [weight('old', 4, 5), weight('a/cell/b', 6)];
   const source = {
-    ...given({ net: [weight('old', 1, 2), weight('a/cell/b', 3)] }),
+    ...initialWeightsOf({ net: [weight('old', 1, 2), weight('a/cell/b', 3)] }),
     optimizers: new Map([['net', { kind: 'sgd', slots: { velocity: remembered }, scalars: {} }]]),
   };
   const layout: [string, number][] = [

@@ -27,7 +27,7 @@ export interface InitialOptimizer {
 }
 
 export interface InitialWeights {
-  readonly place: string;
+  readonly nameOrPath: string;
   /** Hash of every name, shape and value: equal hashes give equal runs. */
   readonly sha256: string;
   readonly networks: ReadonlyMap<string, readonly NamedWeight[]>;
@@ -42,11 +42,11 @@ export interface InitialWeights {
  * no name is the same.
  */
 export function takeWeights(
-  { place, networks, architecture, axes, optimizers }: InitialWeights,
+  { nameOrPath, networks, architecture, axes, optimizers }: InitialWeights,
   manifests: Manifests,
 ) {
   const refuse = (problem: string): never => {
-    throw new LockstepError('init-invalid', `--init-from ${place}: ${problem}`);
+    throw new LockstepError('init-invalid', `--init-from ${nameOrPath}: ${problem}`);
   };
   const pairs = Object.entries(manifests).map(([network, manifest]) => {
     const weights = networks.get(network) ?? [];
@@ -54,23 +54,23 @@ export function takeWeights(
       network,
       manifest,
       weights,
-      given: matchNames(weights, manifest),
+      matches: matchNames(weights, manifest),
       wanted: parametersOf(manifest),
     };
   });
   const pairOf = (network: string) => pairs.find((pair) => pair.network === network)!;
-  for (const { network, manifest, given, wanted } of pairs) {
-    const difference = given.size > 0 && differenceOf(architecture, manifest.topology, network);
+  for (const { network, manifest, matches, wanted } of pairs) {
+    const difference = matches.size > 0 && differenceOf(architecture, manifest.topology, network);
     if (difference) refuse(difference);
     for (const parameter of wanted) {
-      const found = given.get(parameter.name);
+      const found = matches.get(parameter.name);
       if (found === undefined || fits(found, parameter, axes)) continue;
       refuse(
         `network '${network}', weight '${parameter.name}' has the shape [${found.shape.join(', ')}] there and [${parameter.shape.join(', ')}] in the recipe. Give its layer another name in the recipe, so that it starts anew, or make the shapes equal.`,
       );
     }
   }
-  if (pairs.every(({ given }) => given.size === 0)) {
+  if (pairs.every(({ matches }) => matches.size === 0)) {
     const there = namesOf([...networks]);
     const here = namesOf(pairs.map(({ network, wanted }) => [network, wanted]));
     refuse(
@@ -82,7 +82,7 @@ export function takeWeights(
   const unused = others.length === 0 ? '' : ` Not used: ${others.join(', ')}.`;
   const rest = `${optimizers === undefined ? '' : ' Its optimizers go on.'}${unused}${describeNew(axes)}`;
   return {
-    sentence: `Starting from the weights of ${place}: ${parts.join('; ')}.${rest}`,
+    sentence: `Starting from the weights of ${nameOrPath}: ${parts.join('; ')}.${rest}`,
     /**
      * Whether every weight of the recipe was taken from the source, and none of the source was left
      * out.
@@ -90,9 +90,9 @@ export function takeWeights(
     isWhole: others.length === 0 && pairs.every(isTakenWhole),
     /** Overwrites the randomly drawn weights of a network with the given ones. */
     fill(network: string, weights: Float32Array, state: Float32Array | undefined): void {
-      const { manifest, given } = pairOf(network);
-      copy(manifest.parameters, given, weights, axes);
-      if (state !== undefined) copy(manifest.state!.parameters, given, state, axes);
+      const { manifest, matches } = pairOf(network);
+      copy(manifest.parameters, matches, weights, axes);
+      if (state !== undefined) copy(manifest.state!.parameters, matches, state, axes);
     },
     /**
      * Gives an optimizer what the source's optimizer remembers (--init-optimizer). Throws
@@ -101,7 +101,7 @@ export function takeWeights(
     restore(network: string, optimizer: Optimizer): void {
       const before = optimizers?.get(network);
       if (before === undefined) return;
-      const { manifest, given } = pairOf(network);
+      const { manifest, matches } = pairOf(network);
       const start = optimizer.state().slots;
       const [was, is] = [before.slots, start].map(
         (slots) => Object.keys(slots).toSorted().join(', ') || 'without memory',
@@ -113,7 +113,7 @@ export function takeWeights(
       const slots = Object.fromEntries(
         Object.entries(start).map(([slot, flat]) => [
           slot,
-          filledSlot(flat, before.slots[slot]!, manifest.parameters, given, axes),
+          filledSlot(flat, before.slots[slot]!, manifest.parameters, matches, axes),
         ]),
       );
       optimizer.restore({ slots, scalars: before.scalars });
@@ -145,14 +145,14 @@ function filledSlot(
   flat: Float32Array,
   values: readonly NamedWeight[],
   parameters: readonly Parameter[],
-  given: Matches,
+  matches: Matches,
   axes: readonly Axis[] | undefined,
 ): Float32Array {
   const byName = new Map(values.map((weight) => [weight.name, weight]));
   const filled = flat.slice();
   copy(
     parameters,
-    new Map([...given].map(([name, weight]) => [name, byName.get(weight.name)])),
+    new Map([...matches].map(([name, weight]) => [name, byName.get(weight.name)])),
     filled,
     axes,
   );
@@ -161,22 +161,22 @@ function filledSlot(
 
 function copy(
   parameters: readonly Parameter[],
-  given: ReadonlyMap<string, NamedWeight | undefined>,
+  matches: ReadonlyMap<string, NamedWeight | undefined>,
   flat: Float32Array,
   axes: readonly Axis[] | undefined,
 ): void {
   for (const { name, shape, offset } of parameters) {
-    const weight = given.get(name);
+    const weight = matches.get(name);
     if (weight === undefined) continue;
-    const place = placementOf({ name, shape, offset }, weight.shape, axes);
-    if (place === undefined) flat.set(weight.values.subarray(0, elementCount(shape)), offset);
+    const placement = placementOf({ name, shape, offset }, weight.shape, axes);
+    if (placement === undefined) flat.set(weight.values.subarray(0, elementCount(shape)), offset);
     else
       copyByNames(
         weight.values,
         weight.shape,
         flat.subarray(offset, offset + elementCount(shape)),
         shape,
-        place,
+        placement,
       );
   }
 }
@@ -251,30 +251,30 @@ function settingsOf(topology: unknown, wanted: string): Setting[] {
 
 interface Pair {
   readonly weights: readonly NamedWeight[];
-  readonly given: Matches;
+  readonly matches: Matches;
   readonly wanted: readonly Parameter[];
 }
 
 /** A given weight may be taken twice: by its layer, and by a copy of that. */
-function isTakenWhole({ weights, given, wanted }: Pair): boolean {
-  return given.size === wanted.length && new Set(given.values()).size === weights.length;
+function isTakenWhole({ weights, matches, wanted }: Pair): boolean {
+  return matches.size === wanted.length && new Set(matches.values()).size === weights.length;
 }
 
 /**
  * Says how many weights a network takes: 'takes 6 of 8 (missing, so newly initialized:
  * logits/kernel, logits/bias; not used: old/kernel)'.
  */
-function described({ weights, given, wanted }: Pair): string {
-  const absent = wanted.filter(({ name }) => !given.has(name)).map(({ name }) => name);
-  const used = new Set(given.values());
+function described({ weights, matches, wanted }: Pair): string {
+  const absent = wanted.filter(({ name }) => !matches.has(name)).map(({ name }) => name);
+  const used = new Set(matches.values());
   const unused = weights.filter((weight) => !used.has(weight)).map(({ name }) => name);
   const rows = wanted.find(
-    (weight) => given.has(weight.name) && hasSpareRows(given.get(weight.name)!, weight),
+    (weight) => matches.has(weight.name) && hasSpareRows(matches.get(weight.name)!, weight),
   );
   const notes = [
     ...(rows === undefined
       ? []
-      : [`of ${rows.name} the first ${rows.shape[0]} of ${given.get(rows.name)!.shape[0]} rows`]),
+      : [`of ${rows.name} the first ${rows.shape[0]} of ${matches.get(rows.name)!.shape[0]} rows`]),
     ...(absent.length > 0 && absent.length < wanted.length
       ? [`missing, so newly initialized: ${nameFirst(absent, maximumNamed)}`]
       : []),

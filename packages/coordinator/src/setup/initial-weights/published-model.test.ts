@@ -87,18 +87,18 @@ test('a folder, its file and its index give the same weights', async (t) => {
 test('a recipe that sees fewer positions takes the first, and one that sees more is refused', async (t) => {
   const folder = scratchDirectory(t);
   writeSafetensors(join(folder, 'model.safetensors'), { 'wpe.weight': float32([3, 1], 1, 2, 3) });
-  const given = await readInitFrom(folder, ['net'], silent);
-  assert.throws(() => takeWeights(given, { net: manifestWith(4) }), {
+  const initial = await readInitFrom(folder, ['net'], silent);
+  assert.throws(() => takeWeights(initial, { net: manifestWith(4) }), {
     message: /has the shape \[3, 1\] there and \[4, 1\] in the recipe/,
   });
-  const { sentence, isWhole, fill, release } = takeWeights(given, { net: manifestWith(2) });
+  const { sentence, isWhole, fill, release } = takeWeights(initial, { net: manifestWith(2) });
   const weights = new Float32Array(2);
   fill('net', weights, undefined);
   assert.deepEqual([...weights], [1, 2]);
   assert.match(sentence, /: net takes all 1 \(of positions\/embeddings the first 2 of 3 rows\)\.$/);
   assert.equal(isWhole, true);
   release();
-  assert.equal(given.networks.get('net')![0]!.values.length, 0);
+  assert.equal(initial.networks.get('net')![0]!.values.length, 0);
 });
 
 test('an architecture that no shape shows is compared with the recipe, and another one refused', async (t) => {

@@ -46,7 +46,7 @@ export async function readWeights(
   withOptimizer = false,
   basePaths: readonly string[] = [],
 ): Promise<InitialWeights> {
-  const { kind, name, pinnedPlace: place } = source;
+  const { kind, name, pinnedNameOrPath: nameOrPath } = source;
   const path = await localPath(source, log);
   await stat(path).catch(() => missing(path));
   if (kind === 'run' && name !== undefined)
@@ -67,7 +67,7 @@ export async function readWeights(
     for (const { name, values } of weights)
       if (!Number.isFinite(squaredNorm(values)))
         invalid(path, `weight '${name}' of network '${network}' holds numbers that are not finite`);
-  return { ...found, ...(isRemote(place) ? { place } : {}), sha256: hashOf(found) };
+  return { ...found, ...(isRemote(nameOrPath) ? { nameOrPath } : {}), sha256: hashOf(found) };
 }
 
 async function missing(path: string): Promise<never> {
@@ -111,7 +111,7 @@ async function readRun(
       values: flat.subarray(offset, offset + elementCount(shape)),
     }));
   const found = {
-    place: `${path} (step ${cursor.step})`,
+    nameOrPath: `${path} (step ${cursor.step})`,
     networks: new Map(
       networks.map(({ name, manifest, weights, state }) => [
         name,
@@ -137,15 +137,21 @@ async function readRun(
 
 async function readModel(
   source: InitSource,
-  place: string,
+  nameOrPath: string,
   networks: readonly string[],
   basePaths: readonly string[],
 ): Promise<UnhashedWeights> {
-  if ((await ggufAt(place)) !== undefined)
-    invalid(place, 'a GGUF file is a frozen base, and this recipe has none. Give --recipe llama');
+  if ((await ggufAt(nameOrPath)) !== undefined)
+    invalid(
+      nameOrPath,
+      'a GGUF file is a frozen base, and this recipe has none. Give --recipe llama',
+    );
   const named = source.name;
   const adapter = source.kind === 'adapter' ? source.adapter : undefined;
-  const path = adapter === undefined && (await isDirectory(place)) ? await modelIn(place) : place;
+  const path =
+    adapter === undefined && (await isDirectory(nameOrPath))
+      ? await modelIn(nameOrPath)
+      : nameOrPath;
   // `adaptLlama` wants its network to have this name.
   const network = named ?? (networks.length === 1 ? networks[0] : adapter && 'adapter');
   if (network === undefined || !networks.includes(network)) {
@@ -159,11 +165,14 @@ async function readModel(
     );
   }
   if (adapter !== undefined)
-    return { place, networks: new Map([[network, await readPeftWeights(adapter, basePaths)]]) };
+    return {
+      nameOrPath,
+      networks: new Map([[network, await readPeftWeights(adapter, basePaths)]]),
+    };
   const { weights, ...rest } = isPublishedModel(path)
     ? await readPublishedModel(path)
     : { weights: await readLayersModel(path) };
-  return { place: path, networks: new Map([[network, weights]]), ...rest };
+  return { nameOrPath: path, networks: new Map([[network, weights]]), ...rest };
 }
 
 async function modelIn(folder: string): Promise<string> {
@@ -174,9 +183,9 @@ async function modelIn(folder: string): Promise<string> {
 
 function hashOf({ networks, optimizers = new Map() }: UnhashedWeights): string {
   const hash = createHash('sha256');
-  const add = (place: string, weights: readonly NamedWeight[]): void => {
+  const add = (prefix: string, weights: readonly NamedWeight[]): void => {
     for (const { name, shape, values } of weights) {
-      hash.update(`${JSON.stringify([place, name, shape])}\n`);
+      hash.update(`${JSON.stringify([prefix, name, shape])}\n`);
       hash.update(new Uint8Array(values.buffer, values.byteOffset, values.byteLength));
     }
   };

@@ -50,8 +50,8 @@ test('a resumed run looks for its source only without a checkpoint, or if anothe
   const run = (initFrom: string): Base => ({ path: 'config.json', file: { initFrom } });
   const old = run(resolve('runs/old'));
   assert.equal(await sourceOf('runs/old', old), undefined);
-  assert.equal((await sourceOf('runs/old', { ...old, isUntrained: true }))?.place, 'runs/old');
-  assert.equal((await sourceOf('runs/moved', old))?.place, 'runs/moved');
+  assert.equal((await sourceOf('runs/old', { ...old, isUntrained: true }))?.nameOrPath, 'runs/old');
+  assert.equal((await sourceOf('runs/moved', old))?.nameOrPath, 'runs/moved');
   const pinned = run(`hf:someone/tiny@${'a'.repeat(40)}`);
   assert.equal(await sourceOf('hf:someone/tiny', pinned), undefined);
 });

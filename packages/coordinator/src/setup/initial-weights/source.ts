@@ -15,8 +15,8 @@ import type { Base } from '../../options/resolve-options.ts';
 import { parseCheckpointName } from '../../storage/checkpoint/name.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 
-/** What lies at `place`, which is a path or `hf:OWNER/NAME`. */
-export type ModelLocation = { readonly place: string } & (
+/** What lies at `nameOrPath`, which is a path or `hf:OWNER/NAME`. */
+export type ModelLocation = { readonly nameOrPath: string } & (
   | {
       /** A run directory, or one of its checkpoints. */
       readonly kind: 'run';
@@ -26,7 +26,7 @@ export type ModelLocation = { readonly place: string } & (
       /** A LoRA adapter of PEFT. */
       readonly kind: 'adapter';
       readonly adapter: PeftAdapter;
-      /** `place`, or the folder into which it was downloaded. */
+      /** `nameOrPath`, or the folder into which it was downloaded. */
       readonly path: string;
     }
   | {
@@ -44,8 +44,8 @@ export type InitSource = ModelLocation & {
   readonly text: string;
   /** The network or base of `NAME=PLACE`. Undefined for a place alone. */
   readonly name: string | undefined;
-  /** `place`, with the commit of a model from the hub. */
-  readonly pinnedPlace: string;
+  /** `nameOrPath`, with the commit of a model from the hub. */
+  readonly pinnedNameOrPath: string;
   /** The value for config.json, which means the same in any directory and at any time. */
   readonly canonical: string;
 };
@@ -63,21 +63,28 @@ export async function resolveInitFrom(
 ): Promise<InitSource | undefined> {
   if (initFrom === undefined) return undefined;
   const text = withRecordedCommit(initFrom, resumed?.file.initFrom);
-  const { name, place } = parseInitFrom(text);
-  if (resumed !== undefined && !needsSource(resumed, canonicalText(name, place))) return undefined;
-  const location = await locateModel(place, log);
-  const pinnedPlace = await pinRevision(place, log);
-  return { ...location, text, name, pinnedPlace, canonical: canonicalText(name, pinnedPlace) };
+  const { name, nameOrPath } = parseInitFrom(text);
+  if (resumed !== undefined && !needsSource(resumed, canonicalText(name, nameOrPath)))
+    return undefined;
+  const location = await locateModel(nameOrPath, log);
+  const pinnedNameOrPath = await pinRevision(nameOrPath, log);
+  return {
+    ...location,
+    text,
+    name,
+    pinnedNameOrPath,
+    canonical: canonicalText(name, pinnedNameOrPath),
+  };
 }
 
 /** Splits a value of `--init-from`, which is `NAME=PLACE` or a place alone. */
-export function parseInitFrom(text: string): Pick<InitSource, 'name' | 'place'> {
-  const [, name, place = text] = /^([A-Za-z][A-Za-z0-9_-]{0,63})=(.+)$/s.exec(text) ?? [];
-  return { name, place };
+export function parseInitFrom(text: string): Pick<InitSource, 'name' | 'nameOrPath'> {
+  const [, name, nameOrPath = text] = /^([A-Za-z][A-Za-z0-9_-]{0,63})=(.+)$/s.exec(text) ?? [];
+  return { name, nameOrPath };
 }
 
-function canonicalText(name: string | undefined, place: string): string {
-  const absolute = isRemote(place) ? place : resolve(place);
+function canonicalText(name: string | undefined, nameOrPath: string): string {
+  const absolute = isRemote(nameOrPath) ? nameOrPath : resolve(nameOrPath);
   return name === undefined ? absolute : `${name}=${absolute}`;
 }
 
@@ -86,7 +93,7 @@ function canonicalText(name: string | undefined, place: string): string {
  * still means when the branch has moved.
  */
 function withRecordedCommit(text: string, recorded: unknown): string {
-  if (typeof recorded !== 'string' || !isRemote(parseInitFrom(text).place)) return text;
+  if (typeof recorded !== 'string' || !isRemote(parseInitFrom(text).nameOrPath)) return text;
   const isAnotherCommit =
     /@[0-9a-f]{40}$/.test(text) || recorded.split('@')[0] !== text.split('@')[0];
   return isAnotherCommit ? text : recorded;
@@ -103,16 +110,16 @@ function needsSource({ file, isUntrained }: Base, canonical: string): boolean {
 }
 
 /** Finds out what lies at a path or at `hf:OWNER/NAME`. An adapter at the hub is downloaded. */
-export async function locateModel(place: string, log: Logger): Promise<ModelLocation> {
-  const path = isRemote(place) ? await fetchAdapter(place, log) : place;
-  if (path === undefined) return { kind: 'published', place };
+export async function locateModel(nameOrPath: string, log: Logger): Promise<ModelLocation> {
+  const path = isRemote(nameOrPath) ? await fetchAdapter(nameOrPath, log) : nameOrPath;
+  if (path === undefined) return { kind: 'published', nameOrPath };
   const directory = await findRunDirectory(path);
-  if (directory !== undefined) return { kind: 'run', place, directory };
+  if (directory !== undefined) return { kind: 'run', nameOrPath, directory };
   const adapter = await findPeftAdapter(path);
-  if (adapter !== undefined) return { kind: 'adapter', place, adapter, path };
+  if (adapter !== undefined) return { kind: 'adapter', nameOrPath, adapter, path };
   const isLayersModel =
     !isPublishedModel(path) && (path.endsWith('.json') || (await exists(join(path, 'model.json'))));
-  return { kind: isLayersModel ? 'layersModel' : 'published', place };
+  return { kind: isLayersModel ? 'layersModel' : 'published', nameOrPath };
 }
 
 /** Returns the run directory that a path is, or is a checkpoint of. Undefined for anything else. */
@@ -127,5 +134,5 @@ async function findRunDirectory(path: string): Promise<string | undefined> {
 /** Returns the path of a model's files. One from the hub is downloaded, unless it is cached. */
 export async function localPath(location: ModelLocation, log: Logger): Promise<string> {
   if (location.kind === 'adapter') return location.path;
-  return isRemote(location.place) ? fetchModel(location.place, log) : location.place;
+  return isRemote(location.nameOrPath) ? fetchModel(location.nameOrPath, log) : location.nameOrPath;
 }

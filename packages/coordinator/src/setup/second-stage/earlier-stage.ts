@@ -29,7 +29,7 @@ export const inheritedTopic = 'inherited';
 
 export interface EarlierRun {
   /** Its directory or checkpoint, as `--init-from` names it. */
-  readonly place: string;
+  readonly nameOrPath: string;
   readonly options: Options;
   readonly about: RunMetadata;
 }
@@ -53,7 +53,7 @@ export async function readEarlierRun(source: InitSource): Promise<EarlierRun | u
   if (!(await exists(path))) return undefined;
   const file = (await readRunConfig(source.directory)) as ConfigFile;
   return {
-    place: source.place,
+    nameOrPath: source.nameOrPath,
     options: fileOptions({ path, file }),
     about: readRunMetadata(file),
   };
@@ -124,18 +124,22 @@ export async function inheritOptions(
     ...(takesData ? (['data'] as const) : []),
     ...(isSamePlace ? readingOptions : []),
   ] as const;
-  const usual = defaultsOf(optionTable);
+  const defaults = defaultsOf(optionTable);
   const taken = names.filter(
-    (name) => options[name] === usual[name] && earlier[name] !== usual[name],
+    (name) => options[name] === defaults[name] && earlier[name] !== defaults[name],
   );
   for (const name of taken) {
-    const place = earlier[name]!;
-    if ((name !== 'recipe' && name !== 'data') || !isAbsolute(place) || (await exists(place)))
+    const nameOrPath = earlier[name]!;
+    if (
+      (name !== 'recipe' && name !== 'data') ||
+      !isAbsolute(nameOrPath) ||
+      (await exists(nameOrPath))
+    )
       continue;
     const flag = flagOf(name);
     throw new LockstepError(
       `${name}-invalid`,
-      `The run ${source.text} has ${flag} ${place}, which no longer exists: give its new location, or another, with ${flag}.`,
+      `The run ${source.text} has ${flag} ${nameOrPath}, which no longer exists: give its new location, or another, with ${flag}.`,
     );
   }
   const inherited = Object.fromEntries(taken.map((name) => [name, earlier[name]!]));
@@ -144,13 +148,13 @@ export async function inheritOptions(
 }
 
 export function describeInherited(
-  { place }: Pick<EarlierRun, 'place'>,
+  { nameOrPath }: Pick<EarlierRun, 'nameOrPath'>,
   inherited: Readonly<Record<string, string>>,
 ): string {
   const flags = Object.entries(inherited).map(
     ([name, value]) => `${flagOf(name)} ${shellWord(value)}`,
   );
-  return `As in the run ${place}: ${flags.join(' ')}.`;
+  return `As in the run ${nameOrPath}: ${flags.join(' ')}.`;
 }
 
 /**

@@ -9,7 +9,7 @@ import {
   defaultRecipes,
 } from '@lockstep/models';
 import {
-  type GivenBase,
+  type PretrainedBase,
   LockstepError,
   type MemoryNeed,
   type Needs,
@@ -44,8 +44,8 @@ export async function configureModel(
   const sources = { recipe: trial.recipe, recipeFile: trial.file, source: context.source };
   const fitted = fit?.given ?? trial.given;
   const rows = await planTokenRows(fitted, needs, sources, description.tokenizer, context.log);
-  const given = rows.given ?? fitted;
-  const loaded = given === trial.given ? trial : definition.make(given);
+  const args = rows.given ?? fitted;
+  const loaded = args === trial.given ? trial : definition.make(args);
   return { ...loaded, needs, description, shards: fit?.shards, bases: rows.bases };
 }
 
@@ -55,17 +55,17 @@ export async function configureModel(
  */
 function makeTrial(
   definition: RecipeDefinition,
-  given: RecipeArguments | undefined,
-  base: GivenBase | undefined,
+  args: RecipeArguments | undefined,
+  base: PretrainedBase | undefined,
   source: InitSource | undefined,
 ): LoadedRecipe {
-  if (given === undefined || base === undefined || source === undefined)
-    return definition.make(given);
-  const loaded = definition.make({ ...given, base });
+  if (args === undefined || base === undefined || source === undefined)
+    return definition.make(args);
+  const loaded = definition.make({ ...args, base });
   const { name, text } = source;
   const { bases } = loaded.recipe;
   if (bases === undefined || (name !== undefined && !Object.hasOwn(bases, name)))
-    return definition.make(given);
+    return definition.make(args);
   checkBaseConfig(text, base);
   return loaded;
 }

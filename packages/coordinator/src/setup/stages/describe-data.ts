@@ -11,7 +11,7 @@ import {
 } from '@lockstep/data';
 import {
   elementCount,
-  type GivenBase,
+  type PretrainedBase,
   LockstepError,
   type Needs,
   type RecipeArguments,
@@ -103,14 +103,14 @@ async function describeSamples(
     const options = { epsilon, delta, needs, settings, heldOut, secret, log };
     const { given: described, statisticsNoise } = describeForRecipe(dataset, options);
     const label = needs.classes === true ? classesOfRows(dataset) : undefined;
-    const given =
+    const args =
       label === undefined ? described : { ...described, data: { ...described.data, label } };
-    if (needs.classes === true && given.data.label.classes === 1) refuseOneClass(dataset);
-    const target = given.target?.field ?? flags.target;
+    if (needs.classes === true && args.data.label.classes === 1) refuseOneClass(dataset);
+    const target = args.target?.field ?? flags.target;
     const targetSetting = typeof needs.target === 'string' &&
       target !== undefined && { [needs.target]: target };
     return {
-      given: { ...given, settings: { ...withFieldNames(settings, dataset), ...targetSetting } },
+      given: { ...args, settings: { ...withFieldNames(settings, dataset), ...targetSetting } },
       resolvedFlags: pickResolved(flags),
       // From now on the recipe has the format of media, so no later opening says how it was chosen.
       decisions: (dataset.decisions ?? []).filter(({ topic }) => topic === formatTopic),
@@ -124,7 +124,7 @@ async function describeSamples(
 /** Describes chats or texts that are packed into rows for the pretrained model `base`. */
 async function describePackedRows(
   { flags, needs, settings }: DescriptionRequest,
-  base: GivenBase | undefined,
+  base: PretrainedBase | undefined,
   listings: Listings,
   { source, log }: PlanContext,
 ): Promise<OwnDescription> {
@@ -146,8 +146,8 @@ async function describePackedRows(
   const request = { ...requestOf({ ...flags, tokenizer: tokenizer?.path }, 'train'), packing };
   const dataset = await loadDataset(await planData(request, listings), { logLine: log.info });
   try {
-    const given = { ...givenData(dataset), settings, base };
-    return { given, resolvedFlags: pickResolved(flags), decisions: [], tokenizer };
+    const args = { ...givenData(dataset), settings, base };
+    return { given: args, resolvedFlags: pickResolved(flags), decisions: [], tokenizer };
   } finally {
     dataset.close();
   }

@@ -94,9 +94,9 @@ async function checkInitialWeights(
   { data }: Flags,
   { dataset }: PlannedTraining,
 ): Promise<void> {
-  let ancestor: Pick<InitSource, 'text' | 'place'> = source;
+  let ancestor: Pick<InitSource, 'text' | 'nameOrPath'> = source;
   for (let generation = 0; generation < longestAncestry; generation += 1) {
-    const config = await findRunConfig(ancestor.place);
+    const config = await findRunConfig(ancestor.nameOrPath);
     if (config === undefined) return;
     const about = readRunMetadata(config);
     const hasSameFiles =
@@ -120,14 +120,14 @@ async function checkInitialWeights(
       refuse(`--init-from ${subject} was trained on the same data, ${spent}. ${advice}`);
     }
     if (typeof config.initFrom !== 'string') return;
-    ancestor = { text: config.initFrom, place: parseInitFrom(config.initFrom).place };
+    ancestor = { text: config.initFrom, nameOrPath: parseInitFrom(config.initFrom).nameOrPath };
   }
 }
 
-/** Reads the config.json of the run that `place` is, or is a checkpoint or a model of. */
-async function findRunConfig(place: string): Promise<ConfigFile | undefined> {
+/** Reads the config.json of the run that `path` is, or is a checkpoint or a model of. */
+async function findRunConfig(path: string): Promise<ConfigFile | undefined> {
   for (const up of ['', '..', '../..', '../../..']) {
-    const config: ConfigFile = (await readRunConfig(join(place, up)).catch(() => undefined)) ?? {};
+    const config: ConfigFile = (await readRunConfig(join(path, up)).catch(() => undefined)) ?? {};
     if (readRunMetadata(config).datasetSha256 !== undefined) return config;
   }
   return undefined;

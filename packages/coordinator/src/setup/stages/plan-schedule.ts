@@ -42,11 +42,11 @@ export function planSchedule(
   // A resumed run has the number of images in its config.json, or began without these scores.
   const suitsScores = stored === undefined && totalSteps >= 10 * fewestSteps;
   const qualityImages = countQualityImages(flags, recipe, dataset.count, suitsScores);
-  const usualInterval =
+  const standardInterval =
     qualityImages > 0
       ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(totalSteps / 10)))
       : defaultInterval(dataset, epochSteps, totalSteps);
-  const interval = flags.evaluateEvery ?? usualInterval;
+  const interval = flags.evaluateEvery ?? standardInterval;
   return {
     phases,
     totalSteps,

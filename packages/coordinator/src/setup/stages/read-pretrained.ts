@@ -1,11 +1,11 @@
 /** Reads the settings of the model or run that `--init-from` names, but not its weights. */
-import { givenBase } from '../initial-weights/bases.ts';
+import { readPretrainedBase } from '../initial-weights/bases.ts';
 import type { PlanContext, Pretrained } from '../plan.ts';
 import { readEarlierStage } from '../second-stage/earlier-stage.ts';
 
 export async function readPretrained({ source, log }: PlanContext): Promise<Pretrained> {
   return {
-    base: source && (await givenBase(source, log)),
+    base: source && (await readPretrainedBase(source, log)),
     earlier: source && (await readEarlierStage(source)),
   };
 }

@@ -119,31 +119,31 @@ interface Content {
 async function upload(
   aws: typeof Aws,
   client: Aws.S3Client,
-  place: { readonly Bucket: string; readonly Key: string },
+  object: { readonly Bucket: string; readonly Key: string },
   { file, start, end, partBytes }: Content,
 ): Promise<void> {
   if (end - start <= partBytes)
     return void (await client.send(
-      new aws.PutObjectCommand({ ...place, Body: await readAt(file, start, end) }),
+      new aws.PutObjectCommand({ ...object, Body: await readAt(file, start, end) }),
     ));
   const step = Math.max(partBytes, Math.ceil((end - start) / maximumParts));
-  const { UploadId } = await client.send(new aws.CreateMultipartUploadCommand(place));
+  const { UploadId } = await client.send(new aws.CreateMultipartUploadCommand(object));
   try {
     const Parts: Aws.CompletedPart[] = [];
     for (let from = start; from < end; from += step) {
       const PartNumber = Parts.length + 1;
       const Body = await readAt(file, from, Math.min(end, from + step));
       const { ETag } = await client.send(
-        new aws.UploadPartCommand({ ...place, UploadId, PartNumber, Body }),
+        new aws.UploadPartCommand({ ...object, UploadId, PartNumber, Body }),
       );
       Parts.push({ PartNumber, ETag });
     }
     await client.send(
-      new aws.CompleteMultipartUploadCommand({ ...place, UploadId, MultipartUpload: { Parts } }),
+      new aws.CompleteMultipartUploadCommand({ ...object, UploadId, MultipartUpload: { Parts } }),
     );
   } catch (error) {
     // Otherwise the parts would be stored, and paid for.
-    await client.send(new aws.AbortMultipartUploadCommand({ ...place, UploadId })).catch(() => {});
+    await client.send(new aws.AbortMultipartUploadCommand({ ...object, UploadId })).catch(() => {});
     throw error;
   }
 }

@@ -20,20 +20,20 @@ export async function restoreRun(directory: string, bucket: Bucket): Promise<boo
   const objects = (await bucket.list()).map((name) => ({ name, ...pieceOf(name) }));
   if (objects.length === 0) return false;
   await makeDirectory(directory);
-  const place = join(directory, `${temporaryPrefix}restored`);
-  await removeDirectory(place);
+  const staging = join(directory, `${temporaryPrefix}restored`);
+  await removeDirectory(staging);
   await onDisk(directory, async () => {
     for (const { name, file, start } of objects.toSorted((a, b) => a.start - b.start)) {
-      const path = join(place, ...file.split('/').filter((part) => part !== '..'));
+      const path = join(staging, ...file.split('/').filter((part) => part !== '..'));
       await mkdir(dirname(path), { recursive: true });
       const size = (await stat(path).catch(() => undefined))?.size ?? 0;
       // Other pieces are left from before they were joined.
       if (start === size)
         await pipeline(await bucket.get(name), createWriteStream(path, { flags: 'a' }));
     }
-    for (const name of await readdir(place))
-      await renamePatiently(join(place, name), join(directory, name));
+    for (const name of await readdir(staging))
+      await renamePatiently(join(staging, name), join(directory, name));
   });
-  await removeDirectory(place);
+  await removeDirectory(staging);
   return true;
 }

@@ -12,14 +12,14 @@ const line = (step: number, metrics: Record<string, number>, evaluation = 'test'
 });
 
 function judged(metric: string, values: readonly number[], patience?: number, name = 'accuracy') {
-  const said: string[] = [];
+  const logged: string[] = [];
   const options = {
     metric,
     patience,
     totalSteps: 99,
     lastEvaluation: 'test',
     better: () => {},
-    log: plainLogger((sentence) => said.push(sentence)),
+    log: plainLogger((sentence) => logged.push(sentence)),
   };
   const lines = values.map((value, index) => line(index + 1, { [name]: value }));
   const best = createBest(options, []);
@@ -27,7 +27,7 @@ function judged(metric: string, values: readonly number[], patience?: number, na
     best,
     options,
     lines,
-    said,
+    logged,
     verdicts: lines.map((each) => Object.keys(best.take(each)).join()),
   };
 }
@@ -47,19 +47,19 @@ test('the highest or the lowest counts, as it is asked for; an equal one is no b
   ]);
   assert.deepEqual(judged('accuracy:min', [0.5, 0.7, 0.4]).verdicts, ['isBest', '', 'isBest']);
   assert.match(
-    judged('accuracy:max', [0.5]).said[0]!,
+    judged('accuracy:max', [0.5]).logged[0]!,
     /^The highest accuracy so far: the checkpoint of step 1 is kept/,
   );
 });
 
 test('patience counts evaluations in a row, and a resumed run knows all of it again', () => {
-  const { best, options, lines, verdicts, said } = judged(
+  const { best, options, lines, verdicts, logged } = judged(
     'accuracy:max',
     [0.5, 0.4, 0.6, 0.5, 0.6],
     2,
   );
   assert.deepEqual(verdicts, ['isBest', '', 'isBest', '', 'isEnough']);
-  assert.match(said.at(-1)!, /2 evaluations in a row were no better than that of step 3/);
+  assert.match(logged.at(-1)!, /2 evaluations in a row were no better than that of step 3/);
   for (const known of [best, createBest(options, lines)]) {
     assert.equal(known.found()?.step, 3);
     assert.deepEqual([known.endedWith(5), known.endedWith(6)], [true, false]);
@@ -73,11 +73,11 @@ test('patience counts evaluations in a row, and a resumed run knows all of it ag
 });
 
 test('of several evaluations the first that has the metric counts, and one that none has ends the run', () => {
-  const { options, said } = judged('accuracy:max', []);
+  const { options, logged } = judged('accuracy:max', []);
   const best = createBest({ ...options, lastEvaluation: 'train' }, []);
   assert.deepEqual(best.take(line(1, { accuracy: 0.5 })), { isBest: true });
   assert.deepEqual(best.take(line(1, { accuracy: 0.9 }, 'train')), {});
-  assert.equal(said.length, 1);
+  assert.equal(logged.length, 1);
   const { refusal } = best.take(line(2, { loss: 1 }, 'train'));
   assert.match(
     refusal!.reason,
@@ -90,6 +90,6 @@ test('of several evaluations the first that has the metric counts, and one that 
   ];
   for (const other of others) {
     assert.deepEqual(other.take(line(2, { loss: 1 }, 'train')), {});
-    assert.match(said.pop()!, /no evaluation has it/);
+    assert.match(logged.pop()!, /no evaluation has it/);
   }
 });

@@ -7,11 +7,14 @@ import { bundledProgram } from '../../../../../test/bundled-program.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 /** In a process of its own, as coordinators are: the path that it claims in `place/runs`. */
-async function claim(place: string, recipe: string): Promise<{ path: string; firstMade: string }> {
+async function claim(
+  scratch: string,
+  recipe: string,
+): Promise<{ path: string; firstMade: string }> {
   const program = `import { claimRunDirectory } from ${JSON.stringify(new URL('run-directory.ts', import.meta.url).href)};
     console.log(JSON.stringify(await claimRunDirectory(process.argv[1], new Date(Date.UTC(2026, 0, 2, 3, 4, 5)))));`;
   const child = spawn(process.execPath, [...(await bundledProgram(program)), recipe], {
-    cwd: place,
+    cwd: scratch,
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   let output = '';
@@ -21,27 +24,27 @@ async function claim(place: string, recipe: string): Promise<{ path: string; fir
 }
 
 test('processes that begin in one second get directories of their own, and one of them has made runs/', async (t) => {
-  const place = scratchDirectory(t);
+  const scratch = scratchDirectory(t);
   const claims = await Promise.all(
-    Array.from({ length: 5 }, () => claim(place, './my recipe.mjs')),
+    Array.from({ length: 5 }, () => claim(scratch, './my recipe.mjs')),
   );
   const names = ['', '-2', '-3', '-4', '-5'].map((suffix) => `my-recipe-20260102-030405${suffix}`);
   assert.deepEqual(
     claims.map(({ path }) => path).toSorted(),
-    names.map((name) => join(place, 'runs', name)),
+    names.map((name) => join(scratch, 'runs', name)),
   );
-  assert.deepEqual(readdirSync(join(place, 'runs')).toSorted(), names);
-  assert.ok(claims.some(({ firstMade }) => firstMade === join(place, 'runs')));
+  assert.deepEqual(readdirSync(join(scratch, 'runs')).toSorted(), names);
+  assert.ok(claims.some(({ firstMade }) => firstMade === join(scratch, 'runs')));
   for (const { path, firstMade } of claims)
-    assert.ok(firstMade === path || firstMade === join(place, 'runs'), firstMade);
+    assert.ok(firstMade === path || firstMade === join(scratch, 'runs'), firstMade);
 });
 
 test('what exists already is never taken, whether a file or an empty directory', async (t) => {
-  const place = scratchDirectory(t);
-  mkdirSync(join(place, 'runs', 'gan-20260102-030405'), { recursive: true });
-  writeFileSync(join(place, 'runs', 'gan-20260102-030405-2'), '');
-  const { path, firstMade } = await claim(place, 'gan');
-  assert.equal(path, join(place, 'runs', 'gan-20260102-030405-3'));
+  const scratch = scratchDirectory(t);
+  mkdirSync(join(scratch, 'runs', 'gan-20260102-030405'), { recursive: true });
+  writeFileSync(join(scratch, 'runs', 'gan-20260102-030405-2'), '');
+  const { path, firstMade } = await claim(scratch, 'gan');
+  assert.equal(path, join(scratch, 'runs', 'gan-20260102-030405-3'));
   assert.equal(firstMade, path);
   assert.ok(existsSync(path));
 });

@@ -57,19 +57,19 @@ describe('a new run directory', () => {
   });
 
   test('that never began is removed, with the directories made for it, but with nothing of others', async (t) => {
-    const place = scratchDirectory(t);
-    const refused = await createRunDirectory(join(place, 'runs', 'one'), {});
+    const scratch = scratchDirectory(t);
+    const refused = await createRunDirectory(join(scratch, 'runs', 'one'), {});
     await refused.recordStart({});
     await refused.close();
     await refused.remove();
-    assert.deepEqual(readdirSync(place), []);
+    assert.deepEqual(readdirSync(scratch), []);
 
-    mkdirSync(join(place, 'mine', 'grids'), { recursive: true });
-    writeFileSync(join(place, 'mine', 'grids', 'cat.png'), '');
-    const beside = await createRunDirectory(join(place, 'mine'), {});
+    mkdirSync(join(scratch, 'mine', 'grids'), { recursive: true });
+    writeFileSync(join(scratch, 'mine', 'grids', 'cat.png'), '');
+    const beside = await createRunDirectory(join(scratch, 'mine'), {});
     await beside.close();
     await beside.remove();
-    assert.deepEqual(readdirSync(place, { recursive: true }), [
+    assert.deepEqual(readdirSync(scratch, { recursive: true }), [
       'mine',
       join('mine', 'grids'),
       join('mine', 'grids', 'cat.png'),

@@ -60,10 +60,10 @@ export function createReturns(trainer: Pick<Trainer, 'model' | 'segments'>) {
       if (segment === undefined || message.segment !== arrival.segments) return undefined;
       const values = yield* readModelSegment(message, frames, carrier, segment);
       if (values === undefined) return 'damaged';
-      const place = arrival.flats[segment.array]!.subarray(segment.start, segment.end);
-      place.set(values);
+      const target = arrival.flats[segment.array]!.subarray(segment.start, segment.end);
+      target.set(values);
       free(values);
-      arrival.checksum.add(new Uint8Array(place.buffer, place.byteOffset, place.byteLength));
+      arrival.checksum.add(new Uint8Array(target.buffer, target.byteOffset, target.byteLength));
       return (arrival.segments += 1);
     },
     /** Hands over a model that has arrived. Undefined if segments of it are missing. */

@@ -26,8 +26,8 @@ export const points = defineRecipe(({ data, samples }) => {
   const [name, spec] = Object.entries<DataSpec>(data).find(isFloat) ?? ['image', data.image];
   const { mean, deviation } = 'dtype' in spec ? spec : {};
   const length = elementCount(spec.shape);
-  const constant = (tf: Tf, values: NumberSpec['mean'], usual: number): Tensor =>
-    values === undefined ? tf.scalar(usual) : tf.tensor(values as number[]).flatten();
+  const constant = (tf: Tf, values: NumberSpec['mean'], fallback: number): Tensor =>
+    values === undefined ? tf.scalar(fallback) : tf.tensor(values as number[]).flatten();
   const standardized = (tf: Tf, rows: Tensor): Tensor =>
     tf.div(
       tf.sub(tf.reshape(rows, [-1, length]), constant(tf, mean, 0)),

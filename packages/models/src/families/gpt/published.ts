@@ -37,11 +37,11 @@ const activations = new Map(
 
 export const published: PublishedForm = {
   modelTypes: ['gpt2'],
-  translation(given, refuse) {
-    for (const [name, usual] of Object.entries(defaults))
-      if (given[name] !== undefined && typeof given[name] !== typeof usual)
-        refuse(`${name}: it must be a ${typeof usual}`);
-    const config: Config = { ...(given['model_type'] === 'gpt2' ? defaults : {}), ...given };
+  translation(json, refuse) {
+    for (const [name, defaultValue] of Object.entries(defaults))
+      if (json[name] !== undefined && typeof json[name] !== typeof defaultValue)
+        refuse(`${name}: it must be a ${typeof defaultValue}`);
+    const config: Config = { ...(json['model_type'] === 'gpt2' ? defaults : {}), ...json };
     const {
       n_head: heads,
       activation_function: activation,

@@ -161,8 +161,8 @@ export function mergeAdapter(
   const { tokens = [] } = adapter;
   trained(tokenDeltaName(name))?.forEach((delta, index, { length }) => {
     const width = length / tokens.length;
-    const place = (tokens[Math.floor(index / width)]! - firstRow) * width + (index % width);
-    if (place >= 0 && place < weight.length) weight[place]! += delta;
+    const offset = (tokens[Math.floor(index / width)]! - firstRow) * width + (index % width);
+    if (offset >= 0 && offset < weight.length) weight[offset]! += delta;
   });
   const [a, b] = loraNames(name).map(trained);
   if (a === undefined || b === undefined) return weight;

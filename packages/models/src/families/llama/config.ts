@@ -80,10 +80,10 @@ export function languageConfigOf(json: Json): Json {
   };
   // Either place may say that there is an output matrix. If there is none after all, that is
   // noticed, and an unused one would not be.
-  const said = [json, text as Json]
+  const declared = [json, text as Json]
     .map((each) => each['tie_word_embeddings'])
     .filter((each) => typeof each === 'boolean');
-  const tying = said.length === 0 ? {} : { tie_word_embeddings: !said.includes(false) };
+  const tying = declared.length === 0 ? {} : { tie_word_embeddings: !declared.includes(false) };
   return { ...text, ...tying, architectures: [architectureOf(text)?.className] };
 }
 
@@ -99,16 +99,16 @@ export function parseLlamaConfig(json: unknown, where: string): LlamaConfig {
     );
   };
   if (!isObject(json)) return refuse('is not an object of settings');
-  const given = languageConfigOf(json);
+  const languageConfig = languageConfigOf(json);
   const architecture =
-    architectureOf(given) ??
+    architectureOf(languageConfig) ??
     refuse(
-      `has the model_type ${JSON.stringify(given['model_type'])}, and only ${Object.keys(architectures).join(', ')} are implemented. Give --init-from such a model: Llama 3, Qwen 2.5 or 3, Gemma 3, Phi-3 or 4, Mistral, Ministral 3, or SmolLM2 or 3`,
+      `has the model_type ${JSON.stringify(languageConfig['model_type'])}, and only ${Object.keys(architectures).join(', ')} are implemented. Give --init-from such a model: Llama 3, Qwen 2.5 or 3, Gemma 3, Phi-3 or 4, Mistral, Ministral 3, or SmolLM2 or 3`,
     );
   refuseOtherModels(json, refuse);
-  refuseUnimplemented(given, architecture, refuse);
+  refuseUnimplemented(languageConfig, architecture, refuse);
   // For these two, null is a value: no groups of heads, and no window.
-  const stated = Object.entries(given).filter(([name, value]) =>
+  const stated = Object.entries(languageConfig).filter(([name, value]) =>
     value === null ? ['num_key_value_heads', 'sliding_window'].includes(name) : value !== undefined,
   );
   const settings: Json = { ...architecture.defaults, ...Object.fromEntries(stated) };
@@ -126,7 +126,7 @@ export function parseLlamaConfig(json: unknown, where: string): LlamaConfig {
     );
   if (headSize % 2 !== 0) refuse(`has heads of the odd size ${headSize}, and RoPE rotates pairs`);
   return {
-    modelType: given['model_type'] as ModelType,
+    modelType: languageConfig['model_type'] as ModelType,
     isMultimodal: isMultimodal(json),
     vocabSize: whole('vocab_size'),
     hiddenSize,
@@ -166,13 +166,13 @@ function refuseOtherModels(json: Json, refuse: Refuse): void {
 /** Refuses other values of the settings of which one is implemented. */
 function refuseUnimplemented(json: Json, { fixed, traits }: Architecture, refuse: Refuse): void {
   const { activation } = { ...llamaTraits, ...traits };
-  const usual = {
+  const defaults = {
     hidden_act: activation,
     attention_dropout: 0,
     use_sliding_window: false,
     rope_interleaved: false,
   };
-  for (const [name, only] of Object.entries({ ...usual, ...fixed }))
+  for (const [name, only] of Object.entries({ ...defaults, ...fixed }))
     if ((json[name] ?? only) !== only)
       refuse(
         `has ${name} ${JSON.stringify(json[name])}, and only ${JSON.stringify(only)} is implemented. Give --init-from another model`,

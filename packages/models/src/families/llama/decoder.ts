@@ -148,12 +148,12 @@ export function createDecoder(
 
 function features(
   model: Model,
-  { tokens, positions: given, segments, prompts }: Sequences,
+  { tokens, positions: explicitPositions, segments, prompts }: Sequences,
 ): Tensor {
   const { tf, config, trained, recompute } = model;
   const [rows, length] = tokens.shape as [number, number];
   const indices = tf.tile(tf.expandDims(tf.range(0, length, 1, 'int32'), 0), [rows, 1]);
-  const positions = given ?? indices;
+  const positions = explicitPositions ?? indices;
   const ofKeys = (numbers: Tensor): Tensor => tf.expandDims(tf.cast(numbers, 'float32'), 1);
   let isVisible = tf.lessEqual(ofKeys(indices), column(tf, indices));
   if (segments !== undefined) {

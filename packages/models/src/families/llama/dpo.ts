@@ -50,8 +50,8 @@ export function preferences(
 }
 
 export const dpo = defineRecipe(
-  (given) => {
-    const { base, settings } = given;
+  (args) => {
+    const { base, settings } = args;
     if (!(settings.beta > 0)) throw new Error(`beta is a number above 0, not ${settings.beta}`);
     const model = adaptLlama(base?.config ?? noModel, {
       ...settings,
@@ -60,8 +60,8 @@ export const dpo = defineRecipe(
     });
     // Rows, their batches and what is generated are those of supervised fine-tuning.
     const supervised = llama({
-      ...given,
-      data: { indices: given.data.label, ...given.data },
+      ...args,
+      data: { indices: args.data.label, ...args.data },
       settings: { ...settings, lora: true },
     });
     const { segments, indices } = supervised.data!;
@@ -132,7 +132,7 @@ export const dpo = defineRecipe(
   },
   {
     ...llamaNeeds,
-    packedRows: (given) => ({ ...llamaNeeds.packedRows!(given), hasPairs: true }),
+    packedRows: (args) => ({ ...llamaNeeds.packedRows!(args), hasPairs: true }),
     untrainedTokens: 'tokens',
   },
 );

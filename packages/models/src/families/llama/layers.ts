@@ -92,9 +92,9 @@ export function linear(pass: Pass, modules: readonly string[], x: Tensor): Tenso
   const allA = join(tf, matrices, 0);
   saved[`${modules[0]} A`] = allA;
   const thins = split(tf, tf.mul(tf.matMul(x, allA, false, true), loraScale), loras.length, 1);
-  for (const [place, { index, b, thin }] of loras.entries()) {
-    saved[thin] = thins[place]!;
-    outputs[index] = tf.add(outputs[index]!, tf.matMul(thins[place]!, saved[b]!, false, true));
+  for (const [position, { index, b, thin }] of loras.entries()) {
+    saved[thin] = thins[position]!;
+    outputs[index] = tf.add(outputs[index]!, tf.matMul(thins[position]!, saved[b]!, false, true));
   }
   return outputs;
 }
@@ -115,8 +115,8 @@ export function linearBack(pass: Pass, modules: readonly string[], dys: readonly
   const dThins = loras.map(({ index, b }) => tf.matMul(dys[index]!, saved[b]!));
   const dThin = tf.mul(join(tf, dThins, 1), loraScale);
   const dAs = split(tf, tf.matMul(dThin, x, true), loras.length, 0);
-  for (const [place, { index, a, b, thin }] of loras.entries()) {
-    gradients[a] = dAs[place]!;
+  for (const [position, { index, a, b, thin }] of loras.entries()) {
+    gradients[a] = dAs[position]!;
     gradients[b] = tf.matMul(dys[index]!, saved[thin]!, true);
   }
   return sum(tf, [...terms, tf.matMul(dThin, saved[`${modules[0]} A`]!)]);
@@ -175,8 +175,8 @@ export function applyWithGradient(
 ): Tensor {
   const { tf } = context;
   const { trained, constants = {}, recompute = false } = operands;
-  const operation = tf.customGrad((...given) => {
-    const save = given.at(-1) as (tensors: Tensor[]) => void;
+  const operation = tf.customGrad((...inputs) => {
+    const save = inputs.at(-1) as (tensors: Tensor[]) => void;
     const pass = startPass(context, { ...constants, ...trained });
     const value = forward(pass, input);
     const kept = recompute ? { ...constants, ...trained, input } : pass.saved;

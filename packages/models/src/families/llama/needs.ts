@@ -7,8 +7,8 @@ import { trainedParameters, trainingBytes } from './memory.ts';
 const configOf = ({ base }: Pick<RecipeArguments, 'base'>): LlamaConfig =>
   parseLlamaConfig(base?.config, 'The model of --init-from');
 const lengthOf = ({ data }: RecipeArguments): number => data['tokens']?.shape[0] ?? 1;
-const predictionsOf = (given: RecipeArguments): number =>
-  given.data['targets']?.shape[0] ?? lengthOf(given);
+const predictionsOf = (args: RecipeArguments): number =>
+  args.data['targets']?.shape[0] ?? lengthOf(args);
 
 /**
  * The needs of a recipe that uses `adaptLlama`: packed rows, and an estimate of its memory. They
@@ -22,29 +22,29 @@ const predictionsOf = (given: RecipeArguments): number =>
  */
 export const llamaNeeds: Pick<Needs, 'packedRows' | 'halfPrecision' | 'memory'> = {
   halfPrecision: true,
-  packedRows(given) {
-    const config = configOf(given);
-    checkSettings(given.settings, config);
-    return { length: Number(given.settings['context']) || undefined, maximum: config.maxPositions };
+  packedRows(args) {
+    const config = configOf(args);
+    checkSettings(args.settings, config);
+    return { length: Number(args.settings['context']) || undefined, maximum: config.maxPositions };
   },
   memory: {
     recompute: 'recompute',
-    bytes: (given, shard) =>
-      trainingBytes(configOf(given), {
+    bytes: (args, shard) =>
+      trainingBytes(configOf(args), {
         ...shard,
-        adapter: adapterFor(given.settings, configOf(given)),
-        bits: bitsFor(given.settings),
-        quantizedBytes: given.base?.quantizedBytes,
-        length: lengthOf(given),
-        predictions: predictionsOf(given),
-        recompute: given.settings['recompute'] === 'true',
+        adapter: adapterFor(args.settings, configOf(args)),
+        bits: bitsFor(args.settings),
+        quantizedBytes: args.base?.quantizedBytes,
+        length: lengthOf(args),
+        predictions: predictionsOf(args),
+        recompute: args.settings['recompute'] === 'true',
       }),
-    summary(given) {
-      const adapter = adapterFor(given.settings, configOf(given));
-      const trained = trainedParameters(configOf(given), adapter).toLocaleString('en');
-      const bits = bitsFor(given.settings);
+    summary(args) {
+      const adapter = adapterFor(args.settings, configOf(args));
+      const trained = trainedParameters(configOf(args), adapter).toLocaleString('en');
+      const bits = bitsFor(args.settings);
       const base =
-        given.base?.quantizedBytes === undefined
+        args.base?.quantizedBytes === undefined
           ? bits && `, on a base in ${bits} bits`
           : ', on the base as its file has quantized it';
       return adapter.lora
@@ -56,8 +56,8 @@ export const llamaNeeds: Pick<Needs, 'packedRows' | 'halfPrecision' | 'memory'> 
 };
 
 /** LoRA and fewer bits, each also with shorter rows. */
-function savings(given: RecipeArguments): [flags: string, given: RecipeArguments][] {
-  const { settings, base } = given;
+function savings(args: RecipeArguments): [flags: string, recipeArgs: RecipeArguments][] {
+  const { settings, base } = args;
   const lean =
     settings['lora'] === false || Number(settings['rank']) > 8
       ? { ...('lora' in settings && { lora: true }), rank: 8 }
@@ -67,16 +67,13 @@ function savings(given: RecipeArguments): [flags: string, given: RecipeArguments
       ? [8, 4].filter((bits) => bits < Number(settings['bits']))
       : [];
   const changes: Settings[] = [lean, ...fewerBits.map((bits) => ({ ...lean, bits }))];
-  const lengths = [
-    undefined,
-    ...[1024, 512, 256, 128].filter((length) => length < lengthOf(given)),
-  ];
+  const lengths = [undefined, ...[1024, 512, 256, 128].filter((length) => length < lengthOf(args))];
   return lengths.flatMap((context) =>
     changes.flatMap((change): [string, RecipeArguments][] => {
       const flags = Object.entries({ ...change, ...(context && { context }) }).map((each) =>
         each.join('='),
       );
-      const changed = { ...given, settings: { ...settings, ...change } };
+      const changed = { ...args, settings: { ...settings, ...change } };
       return flags.length === 0
         ? []
         : [
@@ -89,14 +86,14 @@ function savings(given: RecipeArguments): [flags: string, given: RecipeArguments
   );
 }
 
-function withRowsOf(length: number, given: RecipeArguments): RecipeArguments {
+function withRowsOf(length: number, args: RecipeArguments): RecipeArguments {
   const row = (size: number) => ({ shape: [size], dtype: 'int32' }) as const;
   return {
-    ...given,
+    ...args,
     data: {
-      ...given.data,
+      ...args.data,
       tokens: row(length),
-      targets: row(Math.min(length, predictionsOf(given))),
+      targets: row(Math.min(length, predictionsOf(args))),
     },
   };
 }

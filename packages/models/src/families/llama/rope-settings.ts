@@ -77,7 +77,7 @@ export function ropeScalingOf(rope: Json, sizes: Sizes, refuse: Refuse): RopeSca
   if (type !== 'yarn') return refuseSetting('rope_type' in rope ? 'rope_type' : 'type');
   if (rope['truncate'] === false) refuseSetting('truncate');
   const factor = positive('factor', sizes.maxPositions / originalMaxPositions);
-  const usual =
+  const defaults =
     rope['mscale'] && rope['mscale_all_dim']
       ? yarnAttentionFactor(factor, positive('mscale')) /
         yarnAttentionFactor(factor, positive('mscale_all_dim'))
@@ -90,7 +90,7 @@ export function ropeScalingOf(rope: Json, sizes: Sizes, refuse: Refuse): RopeSca
     originalMaxPositions,
     betaFast,
     betaSlow,
-    attentionFactor: positive('attention_factor', usual),
+    attentionFactor: positive('attention_factor', defaults),
   };
 }
 
@@ -116,7 +116,7 @@ function longRopeOf(
   const { positive } = readerOf(rope, refuse);
   const factor = maxPositions / originalMaxPositions;
   const stated = positive('factor', factor);
-  const usual =
+  const defaults =
     stated > 1 ? Math.sqrt(1 + portableLog(stated) / portableLog(originalMaxPositions)) : 1;
   const shortFactors = factors('short_factor');
   const longFactors = factors('long_factor');
@@ -126,6 +126,6 @@ function longRopeOf(
     originalMaxPositions,
     shortFactors,
     longFactors,
-    attentionFactor: positive('attention_factor', usual),
+    attentionFactor: positive('attention_factor', defaults),
   };
 }

@@ -4,7 +4,7 @@ import type { Json } from './architectures.ts';
 /** Throws, with what follows "its config.json" in a sentence. */
 export type Refuse = (problem: string) => never;
 
-type ReadNumber = (name: string, usual?: number) => number;
+type ReadNumber = (name: string, fallback?: number) => number;
 
 export const isObject = (value: unknown): value is Json =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
@@ -15,8 +15,8 @@ export function readerOf(
 ): { readonly whole: ReadNumber; readonly positive: ReadNumber } {
   const reader =
     (kind: string, fits: (value: number) => boolean): ReadNumber =>
-    (name, usual) => {
-      const value = json[name] ?? usual;
+    (name, fallback) => {
+      const value = json[name] ?? fallback;
       if (typeof value === 'number' && value > 0 && fits(value)) return value;
       return refuse(
         value === undefined

@@ -241,8 +241,8 @@ function network(tf: Tf, shape: readonly number[], classes: number, width: numbe
   const add = (name: string, ...terms: Features[]): Features =>
     layers.add({ name }).apply(terms) as Features;
   const noisy = tf.input({ name: 'noisy', shape: [...shape] });
-  const given = tf.input({ name: 'given', shape: [2 * frequencies + classes] });
-  let condition = chain(given, dense('condition', width), swish('condition-swish'));
+  const conditioning = tf.input({ name: 'given', shape: [2 * frequencies + classes] });
+  let condition = chain(conditioning, dense('condition', width), swish('condition-swish'));
 
   /**
    * Multiplies each channel by a factor that depends on the condition (Perez et al. 2018, "FiLM").
@@ -295,5 +295,5 @@ function network(tf: Tf, shape: readonly number[], classes: number, width: numbe
   for (const [index, block] of [whole, local, local, whole, local, local].entries())
     features = block(`block${index + 1}`, features);
   const clean = chain(gate('last', features), dense('clean', channels, 'zeros'));
-  return tf.model({ name: 'denoiser', inputs: [noisy, given], outputs: clean });
+  return tf.model({ name: 'denoiser', inputs: [noisy, conditioning], outputs: clean });
 }

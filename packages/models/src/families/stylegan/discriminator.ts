@@ -67,10 +67,10 @@ function hadamard(tf: Tf, rows: number, columns: number): Tensor {
  * the loss that follows.
  */
 export function reverseGradient(tf: Tf, values: Tensor, factor: Tensor): Tensor {
-  return tf.customGrad((given, scale, save) => {
+  return tf.customGrad((input, scale, save) => {
     (save as (tensors: Tensor[]) => void)([scale as Tensor]);
     return {
-      value: tf.clone(given as Tensor),
+      value: tf.clone(input as Tensor),
       gradFunc: (dy: Tensor, [saved]: Tensor[]) => [
         tf.mul(dy, tf.neg(saved!)),
         tf.zerosLike(saved!),

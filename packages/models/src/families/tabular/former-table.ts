@@ -33,9 +33,14 @@ interface Column extends GivenColumn {
   readonly offset: number;
 }
 
-export function formerTable({ data, samples, settings, columns: given }: RecipeArguments): Recipe {
+export function formerTable({
+  data,
+  samples,
+  settings,
+  columns: describedColumns,
+}: RecipeArguments): Recipe {
   // Without a table, the labels are one.
-  const found = given ?? [{ name: 'label', field: 'label', hasMissing: false }];
+  const found = describedColumns ?? [{ name: 'label', field: 'label', hasMissing: false }];
   const specOf = ({ field }: GivenColumn): NumberSpec => data[field] as NumberSpec;
   const columns = layOutColumns(found, specOf, Number(settings['bins']));
   const size = columns.reduce((sum, { cells }) => sum + cells.length, 0);

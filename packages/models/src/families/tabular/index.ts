@@ -7,7 +7,7 @@ import { table } from './table.ts';
 
 /** A stored run without the setting `degree` keeps the model that it began with. */
 const anyTable = defineRecipe(
-  (given) => ('degree' in given.settings ? table : formerTable)(given),
+  (args) => ('degree' in args.settings ? table : formerTable)(args),
   table.settings,
   table.needs,
 );

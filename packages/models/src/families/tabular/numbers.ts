@@ -21,7 +21,7 @@ import { denseNetwork } from '../../layers/dense-network.ts';
  * Name of the array to predict if the user names none. Without such an array, it is the last. Of a
  * table, Lockstep chooses the column.
  */
-const usualTargets = /^(target|label|class|y|price)$/i;
+const commonTargetNames = /^(target|label|class|y|price)$/i;
 /** About how many rows of the table a run reads in all epochs together. It has 5 to 200 epochs. */
 const rowsRead = 30_000;
 /** The most classes that are measured one by one: each takes two of an evaluation's 32 metrics. */
@@ -271,7 +271,7 @@ function targetAmong(columns: readonly Column[], wanted: string): Column {
     single.find(([name]) => find(name));
   const found =
     wanted === ''
-      ? (named((name) => usualTargets.test(name)) ?? single.at(-1))
+      ? (named((name) => commonTargetNames.test(name)) ?? single.at(-1))
       : (named((name) => name === wanted) ??
         named((name) => name.toLowerCase() === wanted.toLowerCase()));
   if (found !== undefined) return found;

@@ -65,9 +65,15 @@ interface Layout {
 
 export const table = defineRecipe(recipeFor, defaults, { columns: 'counts' });
 
-function recipeFor({ data, samples, settings, epsilon, columns: given }: RecipeArguments): Recipe {
+function recipeFor({
+  data,
+  samples,
+  settings,
+  epsilon,
+  columns: describedColumns,
+}: RecipeArguments): Recipe {
   // Without a table, the labels are one.
-  const columns = given ?? [
+  const columns = describedColumns ?? [
     {
       name: 'label',
       field: 'label',

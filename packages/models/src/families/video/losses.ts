@@ -65,7 +65,7 @@ export function reconstructionLoss(
  * Which frames are given, [n, frames, 1]: none in four of ten clips, the first ones in another
  * four, and any in the rest.
  */
-function givenFrames(tf: Tf, task: Tensor, share: Tensor, ofFrames: Tensor): Tensor {
+function knownFrames(tf: Tf, task: Tensor, share: Tensor, ofFrames: Tensor): Tensor {
   const frames = ofFrames.shape[1]!;
   const isBelow = (a: Tensor, b: Tensor | number): Tensor => tf.cast(tf.less(a, b), 'float32');
   const first = isBelow(tf.range(0, frames), tf.mul(share, 0.625 * frames));
@@ -102,18 +102,18 @@ export function flowLoss(
   );
   // Frames repeat one another, so a clip shows through much noise: most times are early.
   const time = tf.square(place!);
-  const given = givenFrames(tf, task!, share!, ofFrames!);
-  const mixture = blend(tf, tf.maximum(given, tf.expandDims(time, 2)), states, noise);
+  const isKnown = knownFrames(tf, task!, share!, ofFrames!);
+  const mixture = blend(tf, tf.maximum(isKnown, tf.expandDims(time, 2)), states, noise);
   const error = tf.sub(
     model.velocity(
       mixture,
       time,
-      given,
+      isKnown,
       tf.reshape(repeated(model.oneHot(label)), [-1, model.classes]),
     ),
     tf.sub(states, noise),
   );
-  return { loss: tf.mean(tf.square(tf.mul(error, tf.sub(1, given)))) };
+  return { loss: tf.mean(tf.square(tf.mul(error, tf.sub(1, isKnown)))) };
 }
 
 /**

@@ -72,14 +72,14 @@ export function modelOf(tf: Tf, networks: Networks, sizes: Sizes) {
     },
     /**
      * Predicts the velocity from noise towards the states of the frames. `time`: [n, 1], from 0
-     * (noise) to 1 (states). `given`: [n, frames, 1], 1 for the frames whose `mixture` is their
+     * (noise) to 1 (states). `isKnown`: [n, frames, 1], 1 for the frames whose `mixture` is their
      * state.
      */
-    velocity(mixture: Tensor, time: Tensor, given: Tensor, oneHot: Tensor): Tensor {
+    velocity(mixture: Tensor, time: Tensor, isKnown: Tensor, oneHot: Tensor): Tensor {
       const angles = tf.mul(time, tf.mul(tf.range(1, waveCount + 1), Math.PI / 2));
       // What is given has inputs of its own, so that the network need not tell it from noise.
       const parted = (part: Tensor): Tensor =>
-        tf.concat([tf.mul(part, tf.sub(1, given)), tf.mul(part, given), given], 2);
+        tf.concat([tf.mul(part, tf.sub(1, isKnown)), tf.mul(part, isKnown), isKnown], 2);
       const path = follows ? [parted(tf.slice(mixture, [0, 0, code]))] : [];
       return networks.flow(
         parted(mixture),

@@ -17,7 +17,7 @@ const stillWithin = 0.002;
 interface Guide {
   readonly states: Tensor;
   /** [n, frames, 1]: 1 for the frames that keep their states. */
-  readonly given: Tensor;
+  readonly isKnown: Tensor;
   readonly strength: number;
   /** Changes the states that a step predicts. */
   readonly correct: (states: Tensor) => Tensor;
@@ -28,21 +28,21 @@ function sampleStates(tf: Tf, model: Model, noise: Tensor, label: Tensor, guide?
   const { drawingSteps, temperature, frames } = model;
   const ones = tf.ones([noise.shape[0], 1]);
   const oneHot = model.oneHot(label);
-  const { given = tf.zeros([noise.shape[0], frames, 1]), strength = 1 } = guide ?? {};
+  const { isKnown = tf.zeros([noise.shape[0], frames, 1]), strength = 1 } = guide ?? {};
   const timeAt = (step: number): number => (1 - strength + (strength * step) / drawingSteps) ** 2;
   const start = tf.mul(noise, temperature * (1 - timeAt(0)));
-  const withGiven = (states: Tensor): Tensor =>
-    guide === undefined ? states : blend(tf, given, guide.states, states);
+  const withKnownFrames = (states: Tensor): Tensor =>
+    guide === undefined ? states : blend(tf, isKnown, guide.states, states);
   const first =
-    guide === undefined ? start : withGiven(tf.add(start, tf.mul(guide.states, timeAt(0))));
+    guide === undefined ? start : withKnownFrames(tf.add(start, tf.mul(guide.states, timeAt(0))));
   return iterate(tf, drawingSteps, first, (mixture, step) => {
     const time = timeAt(step);
     const next = timeAt(step + 1);
     const predicted = tf.add(
       mixture,
-      tf.mul(model.velocity(mixture, tf.mul(ones, time), given, oneHot), 1 - time),
+      tf.mul(model.velocity(mixture, tf.mul(ones, time), isKnown, oneHot), 1 - time),
     );
-    const states = withGiven(guide?.correct(predicted) ?? predicted);
+    const states = withKnownFrames(guide?.correct(predicted) ?? predicted);
     return tf.add(
       mixture,
       tf.mul(tf.sub(states, mixture), time < 1 ? (next - time) / (1 - time) : 0),
@@ -93,7 +93,7 @@ export function filledIn(
   label: Tensor,
   { clips, kept, strength, hasHoles }: Gaps,
 ): Tensor {
-  const given = tf.min(kept, 2);
+  const isKnown = tf.min(kept, 2);
   const correct = (states: Tensor): Tensor => {
     if (!hasHoles) return states;
     const predicted = model.decode(states);
@@ -104,11 +104,11 @@ export function filledIn(
   };
   const states = sampleStates(tf, model, tf.mul(noise, editingNoise), label, {
     states: model.encode(clips),
-    given,
+    isKnown,
     strength,
     correct,
   });
-  const centred = withDetails(tf, model.draw(states), model.centre(clips).centred, given);
+  const centred = withDetails(tf, model.draw(states), model.centre(clips).centred, isKnown);
   return blend(tf, kept, clips, model.place(centred, states));
 }
 
@@ -116,12 +116,12 @@ export function filledIn(
  * Adds what the autoencoder has lost of the nearest given frame, wherever the drawn frames show no
  * change. So backgrounds stay sharp.
  */
-function withDetails(tf: Tf, drawn: Tensor, clips: Tensor, given: Tensor): Tensor {
+function withDetails(tf: Tf, drawn: Tensor, clips: Tensor, isKnown: Tensor): Tensor {
   const [count, frames] = clips.shape as [number, number];
   const times = tf.range(0, frames);
   // Of two frames at the same distance, the earlier one is nearer.
   const distance = tf.abs(tf.sub(tf.expandDims(tf.sub(times, 0.25), 1), times));
-  const nearness = tf.mul(tf.sub(frames, distance), tf.reshape(given, [count, 1, frames]));
+  const nearness = tf.mul(tf.sub(frames, distance), tf.reshape(isKnown, [count, 1, frames]));
   const choice = tf.cast(
     tf.greaterEqual(nearness, tf.maximum(tf.max(nearness, 2, true), 0.5)),
     'float32',

@@ -13,18 +13,20 @@ const groundWithin = 0.1;
  * 2], in whole pixels.
  */
 export function subjectOffsets(tf: Tf, clips: Tensor, { frames, rows, columns }: Sizes): Tensor {
-  const places = Array.from(
+  const positions = Array.from(
     { length: rows * columns },
     (_, at) => [Math.floor(at / columns), at % columns] as const,
   );
-  const border = places.map(([y, x]) => Number(y % (rows - 1) === 0 || x % (columns - 1) === 0));
+  const border = positions.map(([y, x]) => Number(y % (rows - 1) === 0 || x % (columns - 1) === 0));
   const shares = tf.div(tf.tensor(border, [rows * columns, 1]), border.filter(Boolean).length);
   const ground = tf.sum(tf.mul(clips, shares), 2, true);
   const mass = tf.reshape(
     tf.relu(tf.sub(tf.mean(tf.abs(tf.sub(clips, ground)), 3), groundWithin)),
     [-1, rows * columns],
   );
-  const fromMiddle = tf.tensor(places.map(([y, x]) => [y - (rows - 1) / 2, x - (columns - 1) / 2]));
+  const fromMiddle = tf.tensor(
+    positions.map(([y, x]) => [y - (rows - 1) / 2, x - (columns - 1) / 2]),
+  );
   const offsets = tf.div(tf.matMul(mass, fromMiddle), tf.add(tf.sum(mass, 1, true), 1e-3));
   return tf.reshape(tf.floor(tf.add(offsets, 0.5)), [-1, frames, 2]);
 }
@@ -45,8 +47,8 @@ export function moved(
    * exchanged.
    */
   const along = (images: Tensor, offset: Tensor, length: number, other: number): Tensor => {
-    const places = tf.range(0, length);
-    const distance = tf.abs(tf.sub(tf.sub(tf.expandDims(places, 1), places), offset));
+    const positions = tf.range(0, length);
+    const distance = tf.abs(tf.sub(tf.sub(tf.expandDims(positions, 1), positions), offset));
     const weights = tf.relu(tf.sub(1, tf.minimum(distance, tf.abs(tf.sub(length, distance)))));
     const product = tf.matMul(weights, tf.reshape(images, [-1, length, other * channels]));
     return tf.transpose(tf.reshape(product, [-1, length, other, channels]), [0, 2, 1, 3]);

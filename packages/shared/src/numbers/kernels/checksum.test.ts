@@ -38,22 +38,22 @@ test('a checksum is that of the bytes, however they are cut and wherever they li
     where,
     fc.array(fc.nat(), { maxLength: 4 }),
     fc.nat(),
-    (content, place, cuts, at) => {
+    (content, offset, cuts, at) => {
       // Around the length of a block, where blocks are cut.
       const original = Buffer.concat(
-        place.isLong ? [Buffer.alloc(blockLength * 4 - 100, 7), content] : [content],
+        offset.isLong ? [Buffer.alloc(blockLength * 4 - 100, 7), content] : [content],
       );
-      const memory = place.isInArena
+      const memory = offset.isInArena
         ? new Uint8Array(inArena.buffer, inArena.byteOffset)
         : new Uint8Array(blockLength * 8);
-      const whole = memory.subarray(place.offset, place.offset + original.length);
+      const whole = memory.subarray(offset.offset, offset.offset + original.length);
       whole.set(original);
-      const places = [
+      const offsets = [
         0,
         ...cuts.map((cut) => cut % whole.length).toSorted((x, y) => x - y),
         whole.length,
       ];
-      const pieces = places.slice(1).map((end, index) => whole.subarray(places[index], end));
+      const pieces = offsets.slice(1).map((end, index) => whole.subarray(offsets[index], end));
       const expected = checksumReference(whole);
       assert.equal(checksum(pieces), expected);
       const bit = at % (whole.length * 8);

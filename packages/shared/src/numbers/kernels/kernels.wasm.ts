@@ -36,7 +36,7 @@ export interface Kernels {
   addTimesVector(target: number, matrix: number, neighbour: number, step: number, vector: number, count: number, depth: number): void;
   productScratchBytes(): number;
   multiply(target: number, start: number, a: number, aRow: number, aStep: number, b: number, bStep: number, bColumn: number, rows: number, depth: number, columns: number, scratch: number): void;
-  copyPatches(patches: number, pictures: number, height: number, width: number, channels: number, outHeight: number, outWidth: number, filterHeight: number, filterWidth: number, strideHeight: number, strideWidth: number, dilationHeight: number, dilationWidth: number, top: number, left: number, first: number, count: number, isBack: number): void;
+  copyPatches(patches: number, images: number, height: number, width: number, channels: number, outHeight: number, outWidth: number, filterHeight: number, filterWidth: number, strideHeight: number, strideWidth: number, dilationHeight: number, dilationWidth: number, top: number, left: number, first: number, count: number, isBack: number): void;
   quantizeSymmetric(codes: number, scales: number, values: number, groups: number): void;
   quantizeAffine(codes: number, scales: number, offsets: number, values: number, groups: number): void;
   adamax(weights: number, gradient: number, m: number, u: number, count: number, scale: number, b1: number, b2: number, c1: number, e: number, negativeRate: number): void;

@@ -70,11 +70,11 @@ export function createResidentFlats<Name extends string>(
 ) {
   const flatBytes = wholeLanes(length) * 4;
   const content = `The optimizer of a network of ${length} parameters (${names.join(', ')})`;
-  const place = beside && placeBeside(beside, names.length * wholeLanes(length));
+  const placement = beside && placeBeside(beside, names.length * wholeLanes(length));
   const workspace =
-    place?.workspace ??
+    placement?.workspace ??
     createWorkspace(content, names.length * flatBytes, beside !== undefined && fitsWindow(beside));
-  const addressOf = (index: number): number => (place?.start ?? restStart) + index * flatBytes;
+  const addressOf = (index: number): number => (placement?.start ?? restStart) + index * flatBytes;
   const byName = <T>(valueOf: (index: number) => T): Readonly<Record<Name, T>> =>
     Object.fromEntries(names.map((name, index) => [name, valueOf(index)])) as Record<Name, T>;
   return {

@@ -11,17 +11,17 @@ import { blockLength, reaches, scratch, workspaceOf } from './workspace.ts';
  * `rounded` says. `start` is where a block of that format begins.
  */
 export function sumPart(
-  given: Float32Array,
+  input: Float32Array,
   sources: readonly Float32Array[],
   rounded: Rounded,
   start: number,
   end: number,
 ): void {
-  const workspace = workspaceOf(given);
-  const target = workspace.view(given);
+  const workspace = workspaceOf(input);
+  const target = workspace.view(input);
   const { kernels, source } = workspace;
   const [first, ...others] = sources
-    .map((flat) => (flat === given ? target : workspace.view(flat)))
+    .map((flat) => (flat === input ? target : workspace.view(flat)))
     .map((flat) => ({ flat, isReached: reaches(workspace, flat) }));
   // Block by block, so that the target's block stays in the cache for all sources.
   for (let from = start, to = start; from < end; from = to) {

@@ -97,10 +97,10 @@ export function createArenaFor(lengths: readonly number[]): (length: number) => 
   const arena = { workspace, start: restStart };
   arenas.set(workspace.buffer, arena);
   return (length) => {
-    const place = takeFrom(arena, length);
-    return place === undefined
+    const placement = takeFrom(arena, length);
+    return placement === undefined
       ? new Float32Array(length)
-      : new Float32Array(workspace.buffer, place.start, length);
+      : new Float32Array(workspace.buffer, placement.start, length);
   };
 }
 

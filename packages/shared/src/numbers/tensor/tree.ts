@@ -92,9 +92,9 @@ export function foldSums<Sum>(
   shardCount: number,
   add: (left: Sum, right: Sum) => Sum,
 ): Sum {
-  const given = new Map(parts.map(({ node, flat }) => [nodeKey(node), flat]));
+  const flatsByNode = new Map(parts.map(({ node, flat }) => [nodeKey(node), flat]));
   const sumOf = (node: TreeNode): Sum =>
-    given.get(nodeKey(node)) ??
+    flatsByNode.get(nodeKey(node)) ??
     childrenOf(node, shardCount)
       .map(sumOf)
       .reduce((left, right) => add(left, right));

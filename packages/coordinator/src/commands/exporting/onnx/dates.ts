@@ -11,7 +11,7 @@ const daysPer400Years = 146_097;
 const daysPer4Years = 1461;
 
 /** From seconds since 1970, [n], to the features of these dates, [n, 5]. */
-export function dateFeaturesIn(graph: Graph, given: Value): Value {
+export function dateFeaturesIn(graph: Graph, input: Value): Value {
   const whole = (operator: string) => (x: Value, y: Value | number) => graph.op(operator, [x, y]);
   const plus = whole('Add');
   const times = whole('Mul');
@@ -19,7 +19,7 @@ export function dateFeaturesIn(graph: Graph, given: Value): Value {
   const remainder = whole('Mod');
   const float = (x: Value): Value => graph.cast(x, 'float32');
 
-  const seconds = plus(graph.cast(given, 'int64'), daysTo1970 * secondsPerDay);
+  const seconds = plus(graph.cast(input, 'int64'), daysTo1970 * secondsPerDay);
   const days = quotient(seconds, secondsPerDay);
   const ofDay = remainder(seconds, secondsPerDay);
   // In quarters of days, centuries and years have one length each (Neri & Schneider 2022,

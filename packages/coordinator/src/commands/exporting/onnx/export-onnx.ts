@@ -43,8 +43,8 @@ export async function exportForOnnx(
   const loaded = await loadNetworks(tf, run);
   try {
     const functions = functionsOf(tf, run, loaded);
-    const folderOf = (place: string, { name }: ExportedFunction): string =>
-      functions.length === 1 ? place : join(place, name);
+    const folderOf = (root: string, { name }: ExportedFunction): string =>
+      functions.length === 1 ? root : join(root, name);
     const lines = await fillDirectory(directory, async (staging) => {
       const written: string[] = [];
       for (const each of functions)

@@ -136,12 +136,12 @@ function sampler({ tf, run, call }: Source): ExportedFunction {
   return {
     name: 'generate',
     inputs,
-    run(given) {
+    run(inputs) {
       const all = isOneClass
-        ? { ...given, [condition!]: tf.zeros([countOf(given)], 'int32') }
-        : given;
+        ? { ...inputs, [condition!]: tf.zeros([countOf(inputs)], 'int32') }
+        : inputs;
       return {
-        result: tf.reshape(call(pictureGenerator(recipe)!, all), [countOf(given), ...spec.shape]),
+        result: tf.reshape(call(pictureGenerator(recipe)!, all), [countOf(inputs), ...spec.shape]),
       };
     },
     outputs: outputsOf(),
@@ -182,10 +182,10 @@ function network(name: string, model: LayersModel): ExportedFunction {
   return {
     name,
     inputs: Object.fromEntries(inputs.map((input) => [input.port.name, input])),
-    run(given) {
+    run(feeds) {
       const results = [
         model.apply(
-          inputs.map(({ port }) => given[port.name]!),
+          inputs.map(({ port }) => feeds[port.name]!),
           { training: false },
         ),
       ].flat() as Tensor[];

@@ -92,7 +92,7 @@ export function plainInput(port: Port, below = 2): Input {
   const isWhole = port.type === 'int32';
   return {
     port,
-    convert: (_, given) => given,
+    convert: (_, input) => input,
     example: madeUp(port.name, port.shape, (random) =>
       isWhole ? Math.floor(random * below) : random,
     ),
@@ -172,11 +172,11 @@ function bytesInput(
   const shape = image === undefined ? spec.shape : ['height', 'width', image.shape[2]];
   return {
     port: { name, type: 'uint8', shape: ['batch', ...shape], description: description ?? 'bytes' },
-    convert(graph, given) {
+    convert(graph, input) {
       const bytes =
         image === undefined
-          ? graph.cast(given, 'float32')
-          : graph.reshape(scaledIn(graph, given, image), [-1, ...spec.shape]);
+          ? graph.cast(input, 'float32')
+          : graph.reshape(scaledIn(graph, input, image), [-1, ...spec.shape]);
       return graph.op('Add', [graph.op('Mul', [bytes, (white - black) / 255]), black]);
     },
     example: madeUp(name, ['batch', ...(image?.shape ?? spec.shape)], (random) =>
@@ -222,13 +222,13 @@ function classInput(
   const description = `one of ${names.length} names, such as '${names[0]!}'${ofMissing === undefined ? '' : '; any other counts as missing'}`;
   return {
     port: { ...port, type: 'string', description },
-    convert(graph, given) {
+    convert(graph, input) {
       const table = {
         keys_strings: { strings: [...spellings.keys()] },
         values_int64s: [...spellings.values()],
         default_int64: ofMissing ?? -1,
       };
-      const index = graph.cast(graph.op('ai.onnx.ml.LabelEncoder', [given], table), 'int32');
+      const index = graph.cast(graph.op('ai.onnx.ml.LabelEncoder', [input], table), 'int32');
       return ofMissing === undefined
         ? unless(
             graph,
@@ -245,8 +245,8 @@ function classInput(
   };
 }
 
-const listOf = (values: number | readonly number[] | undefined, usual: number): number[] =>
-  [values ?? usual].flat();
+const listOf = (values: number | readonly number[] | undefined, fallback: number): number[] =>
+  [values ?? fallback].flat();
 const missingOf = ({ missing, mean }: NumberSpec): number[] =>
   listOf(missing === 'mean' ? mean : missing, NaN);
 const missingNote = ({ missing }: NumberSpec): string =>
@@ -286,7 +286,7 @@ function prepared(spec: NumberSpec, numbers: ArrayLike<number>): Float32Array {
 }
 
 /** A number near the usual ones of the `index`-th element. */
-function usualNumber(spec: NumberSpec, random: number, index: number): number {
+function typicalNumber(spec: NumberSpec, random: number, index: number): number {
   const means = listOf(spec.mean, 0);
   const deviations = listOf(spec.deviation, 1);
   return means[index % means.length]! + (2 * random - 1) * deviations[index % deviations.length]!;
@@ -296,9 +296,9 @@ function numberInput(name: string, spec: NumberSpec): Input {
   const shape = ['batch', ...spec.shape];
   return {
     port: { name, type: 'float32', shape, description: `as in the data${missingNote(spec)}` },
-    convert: (graph, given) => preparedIn(graph, name, spec, given, graph.op('IsNaN', [given])),
+    convert: (graph, input) => preparedIn(graph, name, spec, input, graph.op('IsNaN', [input])),
     example: madeUp(name, shape, (random, index) =>
-      Math.fround(usualNumber(spec, random, index % elementCount(spec.shape))),
+      Math.fround(typicalNumber(spec, random, index % elementCount(spec.shape))),
     ),
     read: (elements: ArrayLike<number>) => prepared(spec, elements),
   };
@@ -312,12 +312,16 @@ function dateInput(name: string, spec: NumberSpec): Input {
       shape: ['batch'],
       description: `a date, in seconds since 1970${missingNote(spec)}`,
     },
-    convert(graph, given) {
-      const isMissing = graph.reshape(graph.op('IsNaN', [graph.cast(given, 'float32')]), [-1, 1]);
-      return preparedIn(graph, name, spec, dateFeaturesIn(graph, given), isMissing);
+    convert(graph, input) {
+      const isMissing = graph.reshape(graph.op('IsNaN', [graph.cast(input, 'float32')]), [-1, 1]);
+      return preparedIn(graph, name, spec, dateFeaturesIn(graph, input), isMissing);
     },
     // The first feature of a date is its day.
-    example: madeUp(name, ['batch'], (random) => Math.round(usualNumber(spec, random, 0)) * 86_400),
+    example: madeUp(
+      name,
+      ['batch'],
+      (random) => Math.round(typicalNumber(spec, random, 0)) * 86_400,
+    ),
     read: (elements: readonly number[]) =>
       prepared(
         spec,

@@ -25,7 +25,7 @@ test('vectors become unit vectors at right angles', () => {
     for (const [other, b] of ways.entries()) near(dot(a, b), one === other ? 1 : 0);
 });
 
-test('the main directions are the singular vectors of what pictures do, the strongest first', () => {
+test('the main directions are the singular vectors of what images do, the strongest first', () => {
   const ways = orthonormal(latent.normals(8));
   // An image of three values, each along an axis of its own: the axes, by strength, are what must
   // be found.
@@ -38,7 +38,7 @@ test('the main directions are the singular vectors of what pictures do, the stro
   for (const direction of found) near(dot(direction, direction), 1);
 });
 
-test('a picture that never changes has directions too', () => {
+test('an image that never changes has directions too', () => {
   const ways = orthonormal(latent.normals(2));
   const still = ways.map(() => new Float32Array(4));
   for (const direction of mainDirections(ways, still, 6)) near(dot(direction, direction), 1);

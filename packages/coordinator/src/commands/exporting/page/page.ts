@@ -22,7 +22,7 @@ import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
 import { type Latent, latentOf } from './latent.ts';
 import { classesOf, loadModel, type Model } from './model.ts';
-import { showImage } from './picture.ts';
+import { showImage } from './image.ts';
 import { showPlaying } from './playing.ts';
 import { showStyleControls } from './styles.ts';
 import { showWriting } from './writing.ts';
@@ -111,7 +111,7 @@ function showControls(
   const label = byId('class') as HTMLSelectElement;
   const caption = byId('caption') as HTMLInputElement;
   const { classes, captions } = conditionOf(recipe);
-  const canvas = byId('picture') as HTMLCanvasElement;
+  const canvas = byId('image') as HTMLCanvasElement;
   let vector = latent.vectorOf(0);
   /**
    * Directions of latent space along which sliders move the current image; computed when one is

@@ -4,7 +4,7 @@ import { playableTypes, type RecipeMedia } from '@lockstep/outputs';
 import { conditionOf, type ExportedRun, type Recipe, textGenerator } from '@lockstep/shared';
 import { latentOf } from './latent.ts';
 import { classesOf, loadModel } from './model.ts';
-import { showImage } from './picture.ts';
+import { showImage } from './image.ts';
 import { loadWriter } from './writer.ts';
 
 const byId = (id: string): HTMLElement => document.getElementById(id)!;
@@ -87,9 +87,12 @@ async function ofLevels(recipe: Recipe, run: ExportedRun, media: RecipeMedia): P
 
 async function ofTokens(recipe: Recipe, run: ExportedRun, media: RecipeMedia): Promise<Generator> {
   const { backend, write } = await loadWriter(recipe, run);
-  const usual = media.medium.tokensOf!(media.format);
+  const defaults = media.medium.tokensOf!(media.format);
   // Somebody waits for it.
-  const writing = { ...usual, length: Math.min(usual.length, textGenerator(recipe)!.context) };
+  const writing = {
+    ...defaults,
+    length: Math.min(defaults.length, textGenerator(recipe)!.context),
+  };
   return {
     backend,
     async generate(seed) {

@@ -1,11 +1,11 @@
-// Draws some steps of a trace as an SVG: `node scripts/timeline-picture.mjs trace.json FIRST-STEP
+// Draws some steps of a trace as an SVG: `node scripts/timeline-image.mjs trace.json FIRST-STEP
 // LAST-STEP > image.svg`. For documents; Perfetto (ui.perfetto.dev) shows all of a trace, and
 // lets you zoom.
 import { readFileSync } from 'node:fs';
 
 const [path, first, last] = process.argv.slice(2);
 if (last === undefined)
-  throw new Error('usage: node scripts/timeline-picture.mjs trace.json FIRST-STEP LAST-STEP');
+  throw new Error('usage: node scripts/timeline-image.mjs trace.json FIRST-STEP LAST-STEP');
 const text = readFileSync(path, 'utf8');
 const events = JSON.parse(text.endsWith(']\n') ? text : `${text}]`);
 

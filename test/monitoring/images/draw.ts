@@ -186,9 +186,9 @@ function drawLines(
     parts.push(path(points, colour, 1.4));
   }
   const columns = Math.ceil(entries.length / legendLines);
-  entries.forEach(([index, { name }], place) => {
-    const x = box.x + (place % columns) * (box.w / columns);
-    const y = box.y + box.h - (legendLines - 1 - Math.floor(place / columns)) * 15;
+  entries.forEach(([index, { name }], position) => {
+    const x = box.x + (position % columns) * (box.w / columns);
+    const y = box.y + box.h - (legendLines - 1 - Math.floor(position / columns)) * 15;
     const { text: last, color } = displayed[index]!;
     parts.push(`<rect x="${fixed(x)}" y="${fixed(y - 8)}" width="12" height="4" fill="${color}"/>`);
     parts.push(

@@ -1,6 +1,6 @@
 /**
  * Draws every row of the dashboards into docs/images, with data that a real Prometheus scraped from
- * a real run: `npm run dashboards:pictures`. In the run, one of four workers is slow for a while
+ * a real run: `npm run dashboards:images`. In the run, one of four workers is slow for a while
  * (it is stopped four fifths of the time) and another is killed. Texts and colours are Grafana's,
  * so it needs `npm run grafana`.
  */
@@ -23,7 +23,7 @@ const slowTo = 650;
 const killAt = 900;
 const end = 1200;
 
-test('pictures', async (t) => {
+test('images', async (t) => {
   const settings = [
     '--recipe',
     'gan',

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { defineRecipe, type RecipeArguments, type Settings, settingsOf } from '@lockstep/shared';
 import { loadRecipe } from './recipe-file.ts';
 
-const file = fileURLToPath(new URL('../../../../test/fixtures/any-pictures.mjs', import.meta.url));
+const file = fileURLToPath(new URL('../../../../test/fixtures/any-images.mjs', import.meta.url));
 const photos = (settings: Settings): RecipeArguments => ({
   data: {
     image: { shape: [8, 6, 3], range: [0, 1] },
@@ -28,7 +28,7 @@ test('a recipe is called with what it is given, which its hash covers', async ()
   ) as RecipeArguments;
   assert.equal((await loadRecipe(file, () => turned)).hash, hash, 'in any order of names');
   assert.notEqual((await loadRecipe(file, () => photos({ width: 6 }))).hash, hash);
-  assert.notEqual((await loadRecipe(file)).hash, hash, 'MNIST has other pictures');
+  assert.notEqual((await loadRecipe(file)).hash, hash, 'MNIST has other images');
 });
 
 test('a recipe that cannot use the data says what the data has', async () => {
@@ -38,7 +38,7 @@ test('a recipe that cannot use the data says what the data has', async () => {
     {
       code: 'recipe-invalid',
       message:
-        /any-pictures\.mjs failed for this data in line 7: Cannot destructure.*The data has no fields\./,
+        /any-images\.mjs failed for this data in line 7: Cannot destructure.*The data has no fields\./,
     },
   );
 });

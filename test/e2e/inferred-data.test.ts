@@ -12,7 +12,7 @@ import { writeFiles } from '../../packages/data/src/testing.ts';
 import { start, startRun, startWorker, temporaryDirectory } from './harness.ts';
 import { cacheIn, trainHere } from './here.ts';
 
-const picture = (level: number): Buffer =>
+const image = (level: number): Buffer =>
   PNG.sync.write(
     Object.assign(new PNG({ width: 4, height: 4 }), {
       data: Buffer.alloc(64, Buffer.of(level, 0, 0, 255)),
@@ -22,7 +22,7 @@ const ids = [0, 1, 2, 3];
 
 /** Four images with a class and two captions each, in columns that only options can tell apart. */
 const files = {
-  ...Object.fromEntries(ids.map((id) => [`images/${id}.png`, picture(60 * id)])),
+  ...Object.fromEntries(ids.map((id) => [`images/${id}.png`, image(60 * id)])),
   'about.csv': Buffer.from(
     `file,shade,title\n${ids.flatMap((id) => ['red', 'dark'].map((word) => `${id}.png,${id < 2 ? 'dim' : 'bright'},${word}\n`)).join('')}`,
   ),
@@ -43,14 +43,14 @@ const recipe = `export default {
 };`;
 
 test('inspect shows decisions and samples, and says what it did not use', async (t) => {
-  const place = await temporaryDirectory(t);
-  cacheIn(t, join(place, 'cache'));
-  await writeFiles(place, { 'data.zip': zipSync(files) });
+  const scratch = await temporaryDirectory(t);
+  cacheIn(t, join(scratch, 'cache'));
+  await writeFiles(scratch, { 'data.zip': zipSync(files) });
   const inspect = async (code: number, ...args: string[]): Promise<string> => {
     const program = start(t, 'coordinator', [
       'inspect',
       '--data',
-      join(place, 'data.zip'),
+      join(scratch, 'data.zip'),
       ...args,
     ]);
     assert.equal((await program.exited).code, code, program.output());
@@ -66,29 +66,29 @@ test('inspect shows decisions and samples, and says what it did not use', async 
     '--recipe',
     'classifier',
     '--out',
-    join(place, 'samples.png'),
+    join(scratch, 'samples.png'),
   );
   assert.match(
     output,
     /Classes: 2, from the column 'shade' of about\.csv: bright, dim \(--labels\)\.\n +0 bright: 2 samples\n/,
   );
   assert.match(output, /images\/3\.png: image 4 x 4 x 3, mean level 60; label 0 \(bright\)/);
-  assert.ok(PNG.sync.read(await readFile(join(place, 'samples.png'))).width > 4 * 4);
+  assert.ok(PNG.sync.read(await readFile(join(scratch, 'samples.png'))).width > 4 * 4);
   await assert.rejects(
-    trainHere(t, { args: ['--recipe', 'classifier', '--data', join(place, 'data.zip')] }),
+    trainHere(t, { args: ['--recipe', 'classifier', '--data', join(scratch, 'data.zip')] }),
     /needs two classes or more.*--labels/,
   );
 });
 
 test('the captions that are chosen depend neither on a resume nor on who reads them', async (t) => {
-  const place = await temporaryDirectory(t);
-  cacheIn(t, join(place, 'cache'));
-  const data = join(place, 'data');
+  const scratch = await temporaryDirectory(t);
+  cacheIn(t, join(scratch, 'cache'));
+  const data = join(scratch, 'data');
   await writeFiles(data, files);
-  await writeFiles(place, { 'words.mjs': recipe });
+  await writeFiles(scratch, { 'words.mjs': recipe });
   const args = [
     '--recipe',
-    join(place, 'words.mjs'),
+    join(scratch, 'words.mjs'),
     '--data',
     data,
     ...choices,
@@ -109,9 +109,9 @@ test('the captions that are chosen depend neither on a resume nor on who reads t
 
   const run = await startRun(t, { args: [...args, '--steps', '6', '--workers', '3'] });
   // The first worker knows of the labels and captions only from the coordinator.
-  await startWorker(t, run, ['--data', data, '--recipe', join(place, 'words.mjs')]);
+  await startWorker(t, run, ['--data', data, '--recipe', join(scratch, 'words.mjs')]);
   const withConfig = ['--data', data, '--run-config', join(directory, 'config.json')];
-  await startWorker(t, run, [...withConfig, '--recipe', join(place, 'words.mjs')]);
-  await startWorker(t, run, ['--recipe', join(place, 'words.mjs')]);
+  await startWorker(t, run, [...withConfig, '--recipe', join(scratch, 'words.mjs')]);
+  await startWorker(t, run, ['--recipe', join(scratch, 'words.mjs')]);
   assert.deepEqual((await run.completed()).weightsSha256, weightsSha256);
 });

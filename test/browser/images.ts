@@ -1,6 +1,6 @@
 /**
  * Makes the images of the live page, the exported page and the timeline in docs/images:
- * `npm run page:pictures`. Best on a machine that does nothing else, since they show how fast it
+ * `npm run page:images`. Best on a machine that does nothing else, since they show how fast it
  * trains.
  */
 import assert from 'node:assert/strict';
@@ -20,7 +20,7 @@ import {
 import { serve, startBrowser } from './browser.ts';
 
 const desktop = { viewport: { width: 1280, height: 900 } };
-const pictures: Readonly<Record<string, BrowserContextOptions>> = {
+const variants: Readonly<Record<string, BrowserContextOptions>> = {
   light: desktop,
   phone: { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true },
 };
@@ -51,11 +51,11 @@ test('the live page in the last fifth of a run like that of npm start, and the p
   });
   await page.close();
   // All at once: the run may end before one is taken after the other.
-  const taking = Object.entries(pictures).map(async ([name, options]) => {
+  const taking = Object.entries(variants).map(async ([name, options]) => {
     const context = await browser.newContext({ ...options, bypassCSP });
     const image = await context.newPage();
     await image.goto(url);
-    await image.waitForFunction('document.querySelector("#pictures img")?.naturalWidth > 0');
+    await image.waitForFunction('document.querySelector("#images img")?.naturalWidth > 0');
     await image.screenshot({ path: imagePath(`live-page-${name}.png`), fullPage: true });
     await context.close();
   });
@@ -123,7 +123,7 @@ test('a timeline with a slow worker', async (t) => {
   const run = await startSleepers(t, { quick: 5, slow: 9 }, ['--steps', '40', '--trace']);
   await run.completed();
   const plot = [
-    join(root, 'scripts/timeline-picture.mjs'),
+    join(root, 'scripts/timeline-image.mjs'),
     join(run.directory, 'trace.json'),
     '30',
     '31',
