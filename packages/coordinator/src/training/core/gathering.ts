@@ -12,6 +12,7 @@ import {
 } from '@lockstep/shared';
 import { describe, missingWorkers } from './describe.ts';
 import { checkpoint, finish } from './end.ts';
+import { joinTimeoutsForData } from './plan.ts';
 import { recordOf } from './reports.ts';
 import { expectedWorkers, readyWorkers, type State } from './state.ts';
 
@@ -65,14 +66,18 @@ function regather(state: State, ready: number): void {
 
 /**
  * Trains with the workers that are ready after `--join-timeout`, or ends the run if they are too
- * few.
+ * few. It waits on for those that are hashing their data, up to `joinTimeoutsForData`.
  */
 export function endWaiting(state: State): void {
   const { plan } = state;
   const reason = msg`Waited for ${missingWorkers(state)} for ${Math.round(plan.joinTimeoutMs / 1000)} s (${option('joinTimeout')}).`;
   if (readyWorkers(state).length >= plan.minWorkers)
     return startTraining(state, msg`${reason} Continuing with the workers that are ready.`);
-  failForWorkers(state, { code: 'workers-missing', ...toReason(reason) });
+  const coming = [...state.workers.values()].filter((each) => each.isReady || each.readsData);
+  state.joinTimeoutsPassed += 1;
+  if (coming.length >= plan.minWorkers && state.joinTimeoutsPassed < joinTimeoutsForData)
+    state.joinDeadlineMs += plan.joinTimeoutMs;
+  else failForWorkers(state, { code: 'workers-missing', ...toReason(reason) });
 }
 
 export function failForWorkers(state: State, otherwise: Failure): void {
@@ -82,6 +87,7 @@ export function failForWorkers(state: State, otherwise: Failure): void {
 
 function startTraining(state: State, reason: UserMessage | string): void {
   state.stage = 'training';
+  state.joinTimeoutsPassed = 0;
   state.effects.push(recordOf('training', reason, state.cursor.round));
 }
 

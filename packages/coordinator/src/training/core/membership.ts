@@ -14,7 +14,7 @@ import {
 import { unassign } from './audit.ts';
 import type { Event } from './events.ts';
 import { isOwed } from './pace.ts';
-import { needsMesh } from './plan.ts';
+import { joinTimeoutsForData, needsMesh, type Plan } from './plan.ts';
 import type { LeaveReason, RefusalCode } from './reports.ts';
 import { recordOf } from './reports.ts';
 import { isIdle, shardsOwed, type State, type Worker } from './state.ts';
@@ -38,8 +38,8 @@ type Hello = Extract<Event, { type: 'hello' }>;
  * given before is forgotten.
  */
 export function greet(state: State, event: Hello): void {
-  const { type: _, region, readsData, ...identity } = event;
-  const { peer, name } = identity;
+  const { type: _, region, ...identity } = event;
+  const { peer, name, readsData } = identity;
   removeWorker(state, peer, 'disconnected', 'it connected again');
   if (state.workers.size >= maximumWorkers)
     return refuse(state, peer, 'refused', `The run has ${maximumWorkers} workers already.`);
@@ -71,7 +71,7 @@ export function greet(state: State, event: Hello): void {
     leaving: undefined,
     seat: lowestFreeSeat(state),
     isReady: false,
-    deadlineMs: state.nowMs + state.plan.workerTimeoutMs,
+    deadlineMs: state.nowMs + readyTimeoutMs(state.plan, readsData),
     holds: {},
     work: undefined,
     handedOut: undefined,
@@ -98,6 +98,10 @@ export function greet(state: State, event: Hello): void {
     ...mesh,
   } as const;
   state.effects.push({ do: 'welcome', message, region });
+}
+
+function readyTimeoutMs({ workerTimeoutMs, joinTimeoutMs }: Plan, readsData = false): number {
+  return Math.max(workerTimeoutMs, readsData ? joinTimeoutsForData * joinTimeoutMs : 0);
 }
 
 export function fenceOf({ plan: { runId, term }, cursor: { round } }: State, peer: PeerId): Fence {
@@ -134,7 +138,7 @@ export function takeRead(
   { from, ...read }: Extract<Event, { type: 'read' }>,
 ): void {
   if (worker.isReady) return;
-  worker.deadlineMs = state.nowMs + state.plan.workerTimeoutMs;
+  worker.deadlineMs = state.nowMs + readyTimeoutMs(state.plan, worker.readsData);
   if (state.plan.run.bases !== undefined)
     state.joinDeadlineMs = state.nowMs + state.plan.joinTimeoutMs;
   state.effects.push({ do: 'send-piece', to: from, read });
@@ -274,7 +278,9 @@ export function removeLateWorkers(state: State): void {
     const { work, deadlineMs, peer } = worker;
     if (isIdle(worker) || deadlineMs > nowMs) continue;
     const seconds = Math.round(
-      (work === undefined ? plan.workerTimeoutMs : deadlineMs - work.sinceMs) / 1000,
+      (work === undefined
+        ? readyTimeoutMs(plan, worker.readsData && !worker.isReady)
+        : deadlineMs - work.sinceMs) / 1000,
     );
     // A worker that is only slow or suspended says HELLO again after BYE.
     dismiss(state, peer, `No answer within ${seconds} s.`);

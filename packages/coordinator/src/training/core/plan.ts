@@ -101,3 +101,9 @@ export function needsMesh({ lending, run, auditRate }: Plan, kind: DeviceKind): 
   const { topology, prefersStar, isOpen = false } = lending;
   return topology === 'mesh' || (topology === 'auto' && !prefersStar && (kind === 'gpu' || isOpen));
 }
+
+/**
+ * How many times `--join-timeout` a worker with `--data` has for its READY. It reads all of its
+ * data for the SHA-256 first, and can send nothing meanwhile.
+ */
+export const joinTimeoutsForData = 10;

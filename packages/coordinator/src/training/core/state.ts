@@ -228,6 +228,8 @@ export class State {
   isPaused = false;
   /** Until when the run waits for workers, in the stages `gathering` and `starved`. */
   joinDeadlineMs: number;
+  /** How often this wait has passed that deadline, for workers that were hashing their data. */
+  joinTimeoutsPassed = 0;
   readonly isResumed: boolean;
   /**
    * When a resumed run starts without the workers that are missing; undefined while there are fewer

@@ -164,6 +164,24 @@ test('starts with fewer after --join-timeout if --min-workers are ready', () => 
   assert.deepEqual(kinds(effects), ['training', 'begin', 'assign']);
 });
 
+test('a worker that hashes its --data outlasts both timeouts, up to ten times --join-timeout', () => {
+  const afterHashing = (untilMs: number) => {
+    const state = create({ workersWanted: 1 });
+    step(state, { ...hello('a'), readsData: true } as Event, 0);
+    for (let nowMs = 0; nowMs <= untilMs; nowMs += 100) step(state, { type: 'tick' }, nowMs);
+    step(state, ready(state, 'a'), untilMs);
+    return state.stage;
+  };
+  assert.deepEqual([9900, 10_000].map(afterHashing), ['training', 'ended']);
+
+  const state = create({ workersWanted: 1 });
+  for (let nowMs = 0; nowMs <= 10_000; nowMs += 500) {
+    step(state, { ...hello('a'), readsData: true } as Event, nowMs);
+    step(state, { type: 'tick' }, nowMs);
+  }
+  assert.equal(state.stage, 'ended', 'one that starts over and over gains no time');
+});
+
 test('a resumed run goes on without those that are missing, ten seconds after there are enough', () => {
   const resumed = { manifestKey: 'm', fingerprint: 'f' };
   const state = create({ workersWanted: 3, minWorkers: 2, joinTimeoutMs: 600_000 }, resumed);
