@@ -112,19 +112,14 @@ test('no stage of setup/ imports another', () => {
 const isGuess = (file: string): boolean => /(^|\/)infer-[^/]+$/.test(file);
 const isLegacy = (file: string): boolean => roomOf(file) === 'legacy';
 
-/** The readers that meet files of which no spec knows, and so have their dialect guessed. */
-const readersOfNewFiles = [
-  // The rows for which `predict` answers.
-  'loading/new-samples.ts',
-  // The tables beside images and media.
-  'layouts/annotation-rows.ts',
-];
+/** The rows for which `predict` answers are in a file of which no spec knows. */
+const readerOfNewRows = 'loading/new-samples.ts';
 
 /** Imports by which a reader reaches a guess, or anything but an entry a former release's rule. */
 const guessesReached = (imports: readonly Import[]): Import[] =>
   imports.filter(({ from, to }) => {
     if (isEntry(from) || isLegacy(from)) return false;
-    const mayGuess = isGuess(from) || (readersOfNewFiles.includes(from) && roomOf(to) === 'tables');
+    const mayGuess = isGuess(from) || (from === readerOfNewRows && roomOf(to) === 'tables');
     return isLegacy(to) || (isGuess(to) && !mayGuess);
   });
 

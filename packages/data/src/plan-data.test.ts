@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { rename } from 'node:fs/promises';
+import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { zipSync } from 'fflate';
@@ -7,7 +7,8 @@ import { fromStored } from './legacy/stored-data.ts';
 import { datasetSpecSchema } from './loading/spec.ts';
 import { createFolders, numbered, storedBy } from './loading/testing.ts';
 import { loadDataset } from './plan-data.ts';
-import { npy } from './testing.ts';
+import { png } from './media/video/testing.ts';
+import { npy, samplesOf } from './testing.ts';
 
 const folder = await createFolders();
 const points = npy('<f4', [2, 2], Float32Array.of(1, 2, 3, 4));
@@ -37,6 +38,25 @@ test('files that have other names than in the spec are searched, and the log say
     [unpacked.fields[0]!.name, unpacked.computeSha256()],
     ['point', original.computeSha256()],
   );
+});
+
+test('a resume reads a table of labels by its stored dialect, until the table is replaced', async () => {
+  const image = png(1, 1, () => [0, 0, 0]);
+  const table = 'file,label\na.png,cat\nb.png,dog\nc.png,cat\n';
+  const path = await folder({
+    'a.png': image,
+    'b.png': image,
+    'c.png': image,
+    'labels.csv': table,
+  });
+  const stored = await storedBy({ path, split: 'train' });
+  const resume = async () => samplesOf(await loadDataset({ path, split: 'train', stored }));
+  assert.ok(stored.spec?.files.kind === 'samples');
+  // No guess would skip the first row.
+  stored.spec.files.dialects['labels.csv']!.layout!.firstLine = 3;
+  assert.deepEqual(await resume(), ['b.png: dog', 'c.png: cat']);
+  await writeFile(join(path, 'labels.csv'), table.replaceAll(',', ';'));
+  assert.deepEqual(await resume(), ['a.png: cat', 'b.png: dog', 'c.png: cat']);
 });
 
 test('a spec can neither name files outside --data, nor run a module that lies in it', async () => {

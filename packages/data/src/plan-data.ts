@@ -16,6 +16,7 @@ import {
   inferSpec,
   readerKindOf,
 } from './loading/infer-spec.ts';
+import { withReplacedAnnotations } from './loading/infer-survey.ts';
 import { withTestFiles } from './loading/infer-test-files.ts';
 import { openDataset } from './loading/open-dataset.ts';
 import type { DatasetSpec } from './loading/spec.ts';
@@ -38,7 +39,9 @@ export async function planData(
   const spec =
     stored === undefined
       ? await inferSpec(request, listings)
-      : (stored.spec ?? (await upgradeSpec(stored, request, listings)));
+      : stored.spec === undefined
+        ? await upgradeSpec(stored, request, listings)
+        : await withReplacedAnnotations(stored.spec, request.path, listings);
   const found = await findFiles(spec, request, listings);
   const plan =
     found === undefined

@@ -96,10 +96,10 @@ export const textRecipe = (length: number, classes = 256): Recipe =>
 
 /** Reads text with `loadDataset`, and returns that of both splits together. */
 export async function readText(path: string, more: Partial<PlanRequest> = {}): Promise<string> {
-  const values: number[] = [];
+  let values: number[] = [];
   for (const split of ['train', 'test'] as const) {
     const dataset = await loadDataset({ path, split, recipe: textRecipe(2), ...more });
-    values.push(...valuesOf(dataset));
+    values = values.concat(valuesOf(dataset));
     dataset.close();
   }
   // Samples have two tokens, the second of which is the first of the next sample.

@@ -1,6 +1,7 @@
 /** Infers the spec of chats from their training split: the size of rows, and the groups. */
 import type { DataRequest } from '../common/data-request.ts';
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
+import type { TableRules } from '../tables/infer-rules.ts';
 import { inferFormats } from '../text/infer-text.ts';
 import type { TextFiles } from '../text/text-files.ts';
 import { byPrompt, type Grouping, keysOf, splitChats } from './chat-splits.ts';
@@ -32,11 +33,12 @@ export async function inferChats(
   request: DataRequest,
   logLine?: (sentence: string) => void,
   rules: ChatRules = newRules,
-  isIndependent = request.isPrivate === true,
+  tableRules?: TableRules,
 ): Promise<ChatsSpec> {
-  const { recipe, holdOut, groupBy } = request;
+  const { recipe, holdOut, groupBy, isPrivate: isIndependent = false } = request;
   const hasPairs = readsPairs(request);
-  const reading = { formats: await inferFormats(files.paths), rules, hasPairs };
+  const formats = await inferFormats(files.paths, undefined, tableRules);
+  const reading = { formats, rules, hasPairs };
   const loaded = await loadChats(
     { ...reading, groupBy },
     files,

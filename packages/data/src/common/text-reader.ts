@@ -16,10 +16,10 @@ import { refuseData, unreadable } from './refuse-data.ts';
 /** Whether a text begins with an object on each line. Many such files are called .json. */
 export const areLinesOfJson = (start: string): boolean => /^\s*\{.*\}\s*\n\s*\{/.test(start);
 
-const startBytes = 2 ** 18;
+export const defaultStartBytes = 2 ** 18;
 
-/** Reads the first 256 KB of a file as text, whatever the file holds. */
-export async function startOfText(path: string): Promise<string> {
+/** Reads the first bytes of a file as text, whatever the file holds. */
+export async function startOfText(path: string, startBytes = defaultStartBytes): Promise<string> {
   let bytes = Buffer.alloc(0);
   for await (const piece of bytesOf(path, startBytes)) {
     if (piece !== undefined) bytes = Buffer.concat([bytes, piece]).subarray(0, startBytes);

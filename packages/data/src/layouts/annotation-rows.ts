@@ -5,13 +5,13 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { extname } from 'node:path';
-import { isJson, isImage } from '../common/file-kinds.ts';
+import { isImage, isJson, isJsonLines, isParquet } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
 import { readingFrom, refuseData } from '../common/refuse-data.ts';
-import { areLinesOfJson, readText, startOfText } from '../common/text-reader.ts';
+import { areLinesOfJson, readText } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
-import { inferRecordFormat } from '../tables/infer-format.ts';
 import { recordsOf } from '../tables/records.ts';
+import type { Dialect } from './spec.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
 
@@ -23,39 +23,27 @@ const maximumJsonBytes = 2 ** 28;
 const isRow = (value: unknown): value is Row =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/**
- * `isSample` tells whether a cell names a sample, by which a list without a row of names is
- * recognised. So is a list whose first name has one of the `endings`, or an image's. Throws
- * `data-invalid`.
- */
+/** Throws `data-invalid`. `endings`: those of the samples, if they count beside those of images. */
 export async function* rowsOf(
   file: ListedFile,
-  isSample: (cell: string) => boolean,
+  dialect: Dialect,
   endings?: ReadonlySet<string>,
 ): AsyncGenerator<Row> {
   if (isJson(file.name)) return yield* rowsOfJson(await jsonOf(file));
-  if (/\.(txt|csv|tsv|token|lst|list)$/i.test(file.name)) {
-    const [first = '', second = '', third = ''] = (await startOfText(file.path))
-      .trimStart()
-      .split('\n', 3);
-    const namesSample = (line: string): boolean => {
-      const name = rowOfLine(line, [], endings).file_name;
-      if (endings?.has(extname(name).toLowerCase()) === true) return true;
-      // A small number may count the rows.
-      return isImage(name.replace(/#\d+$/, '')) || (/\D|\d{5}/.test(name) && isSample(name));
-    };
-    // CelebA's lists begin with the number of their rows, and the names of their columns.
-    const hasHeader = /^\d+\s*$/.test(first) && !namesSample(second) && namesSample(third);
-    if (hasHeader || namesSample(first))
-      return yield* rowsOfLines(
-        file.path,
-        hasHeader ? second.trim().split(/\s+/) : undefined,
-        endings,
-      );
-  }
-  const format = await inferRecordFormat(file.path);
-  for await (const { value } of recordsOf(file.path, format)) if (isRow(value)) yield value;
+  if (dialect.list !== undefined) return yield* rowsOfLines(file.path, dialect.list.names, endings);
+  for await (const { value } of recordsOf(file.path, dialect)) if (isRow(value)) yield value;
 }
+
+/** Gets the dialect of a table, or undefined to pass it over. `isSample`: whether a cell names one. */
+export type DialectOf = (
+  file: ListedFile,
+  isSample: (cell: string) => boolean,
+  endings: ReadonlySet<string> | undefined,
+) => Promise<Dialect | undefined>;
+
+/** JSON and Parquet say themselves how they become rows. */
+export const hasDialect = (name: string): boolean =>
+  !isJson(name) && !isJsonLines(name) && !isParquet(name);
 
 /** Reads a list. `names`: those of its last columns, if it begins with two lines about itself. */
 export async function* rowsOfLines(
@@ -78,7 +66,7 @@ export async function* rowsOfLines(
  * Splits a line that begins with the name of a file: `1.jpg,a red disc`, `1.jpg 7`, `cats/1`. A
  * caption may contain the separator.
  */
-function rowOfLine(
+export function rowOfLine(
   line: string,
   names: readonly string[] = [],
   endings?: ReadonlySet<string>,

@@ -7,7 +7,16 @@ import { LockstepError } from '@lockstep/shared';
 import { isAbout, isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { partIn } from '../common/split-names.ts';
-import { jsonOf, type Row, rowsOf, rowsOfLines, textsOf, wholeText } from './annotation-rows.ts';
+import {
+  type DialectOf,
+  hasDialect,
+  jsonOf,
+  type Row,
+  rowsOf,
+  rowsOfLines,
+  textsOf,
+  wholeText,
+} from './annotation-rows.ts';
 import { createMatcher, type MatchFile } from './file-matcher.ts';
 import type { Columns, Conventions } from './spec.ts';
 
@@ -49,6 +58,7 @@ export async function findAnnotations(
   samples: readonly ListedFile[],
   others: readonly ListedFile[],
   conventions: Conventions,
+  dialectOf: DialectOf,
 ): Promise<Annotations> {
   const found: Annotation[] = [];
   const damaged = new Map<string, LockstepError>();
@@ -80,7 +90,7 @@ export async function findAnnotations(
     if (pattern !== undefined) await add(pattern, readSidecars(pattern, files, sampleOf));
     else
       for (const file of files.filter(({ name }) => mayBeTable(name)))
-        await add(file.name, readTable(file, match, endings));
+        await add(file.name, readTable(file, match, endings, dialectOf));
   }
   await addNumberedLists(candidates, found, add);
   await addParallelLists(candidates, found, match, add);
@@ -232,10 +242,14 @@ async function readTable(
   file: ListedFile,
   match: MatchFile,
   endings: ReadonlySet<string> | undefined,
+  dialectOf: DialectOf,
 ): Promise<Annotation | undefined> {
   const sampleIn = (cell: unknown): ListedFile | undefined =>
     match(textsOf(cell)[0] ?? '', file.name);
-  const reading = rowsOf(file, (cell) => sampleIn(cell) !== undefined, endings);
+  const isSample = (cell: string): boolean => sampleIn(cell) !== undefined;
+  const dialect = hasDialect(file.name) ? await dialectOf(file, isSample, endings) : {};
+  if (dialect === undefined) return undefined;
+  const reading = rowsOf(file, dialect, endings);
   const first: Row[] = [];
   for (let next = await reading.next(); next.done !== true; next = await reading.next())
     if (first.push(next.value) === sampledRows) break;

@@ -1,5 +1,6 @@
 /** Sorts the files of a folder into samples, what belongs to them, and what describes them. */
 import { type FileList, filesOf, type ListedFile } from '../common/file-list.ts';
+import type { DialectOf } from './annotation-rows.ts';
 import { type Annotations, findAnnotations } from './annotations.ts';
 import { findCompanions } from './companions.ts';
 import { createFoldersOf } from './folder-names.ts';
@@ -21,6 +22,7 @@ export async function surveyOf(
   candidates: readonly ListedFile[],
   kind: SampleKind,
   conventions: Conventions,
+  dialectOf: DialectOf,
 ): Promise<FileInventory> {
   const companions = conventions.skipsCompanions
     ? findCompanions(candidates, kind, conventions)
@@ -29,7 +31,7 @@ export async function surveyOf(
   const own = new Set(filesOf(candidates));
   const samples = candidates.filter((file) => !leftOut.has(file));
   const others = list.files.filter((file) => !own.has(file));
-  const annotations = await findAnnotations(samples, others, conventions);
+  const annotations = await findAnnotations(samples, others, conventions, dialectOf);
   const all = {
     path: list.path,
     kind,

@@ -1,5 +1,6 @@
 /** The part of a spec that says where the splits, classes and captions of sample files are. */
 import { z } from 'zod';
+import { recordFormat } from '../tables/spec.ts';
 
 const columnsSchema = z.object({
   tables: z.array(z.string()).readonly(),
@@ -53,6 +54,17 @@ export const layoutSpecSchema = z.object({
   groupBy: z.string(),
 });
 export type LayoutSpec = z.infer<typeof layoutSpecSchema>;
+
+const dialectSchema = recordFormat.extend({
+  /** For a list, whose lines begin with a sample's name. `names`: those of its last columns. */
+  list: z.object({ names: z.array(z.string()).optional() }).optional(),
+});
+/** How a text or a workbook that describes samples becomes rows. */
+export type Dialect = z.infer<typeof dialectSchema>;
+
+/** The dialect of each such file by its name, with the SHA-256 of the file that it is of. */
+export const dialectsSchema = z.record(z.string(), dialectSchema.extend({ sha256: z.string() }));
+export type Dialects = z.infer<typeof dialectsSchema>;
 
 /**
  * The conventions that sort the files of a folder. They apply to each file, so a spec names them

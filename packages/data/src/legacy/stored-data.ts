@@ -64,3 +64,13 @@ export function formerGroupBy(run: FormerRun, { groupBy }: DataChoices): string 
   if (keeps(run, 'splitsGroups')) return noGroups;
   return storedValue(run, groupsTopic, z.string()) ?? groupBy;
 }
+
+/** Returns a request with the privacy and the groups that a former run has stored. */
+export const asStored = <Request extends DataChoices>(
+  run: FormerRun,
+  request: Request,
+): Request => ({
+  ...request,
+  isPrivate: wasIndependent(run),
+  groupBy: formerGroupBy(run, request),
+});

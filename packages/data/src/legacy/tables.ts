@@ -8,9 +8,9 @@ import { readTable } from '../tables/read-table.ts';
 import { type KnownTable, type TableFiles, tableLayout, type TableSpec } from '../tables/spec.ts';
 import { tableSchema } from '../tables/table-schema.ts';
 import { type FormerRun, keeps, storedValue } from './former-rules.ts';
-import { formerGroupBy, type StoredData, wasIndependent } from './stored-data.ts';
+import { asStored, type StoredData } from './stored-data.ts';
 
-export function tableRulesOf(run: FormerRun | undefined): TableRules {
+export function tableRulesOf(run: StoredData | undefined): TableRules {
   return {
     findsTablesInText: !keeps(run, 'missesTablesInText'),
     findsSpaces: !keeps(run, 'missesSpaces'),
@@ -18,6 +18,8 @@ export function tableRulesOf(run: FormerRun | undefined): TableRules {
     findsSparseUnits: !keeps(run, 'missesSparseUnits'),
     findsRepeatedWords: !keeps(run, 'takesWordsForNames'),
     keepsRowsWhole: !keeps(run, 'cutsRows'),
+    // Runs of 0.9.0 have the edition of new runs, and differ from them by having no spec.
+    findsLongRows: run === undefined || run.spec !== undefined,
     checksPixelNames: !keeps(run, 'takesAllForPixels'),
     findsLastLabel: !keeps(run, 'missesLastLabel'),
     stripsUnits: !keeps(run, 'takesUnitsForWords'),
@@ -64,11 +66,7 @@ export async function upgradeTable(
     const pixels = await inferPixels(table, furtherColumns, request, rules);
     if (pixels !== undefined) return pixels;
   }
-  const asStored = {
-    ...request,
-    isPrivate: wasIndependent(run),
-    groupBy: formerGroupBy(run, request),
-  };
+
   const known = schema?.columns.length === table.names.length ? schema : undefined;
-  return inferColumns(table, files, asStored, rules, known);
+  return inferColumns(table, files, asStored(run, request), rules, known);
 }

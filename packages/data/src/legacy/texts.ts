@@ -4,11 +4,12 @@ import { inferChats } from '../chats/infer-chats.ts';
 import { type ChatRules, rulesSchema } from '../chats/rules.ts';
 import type { ChatsSpec, KnownChats } from '../chats/spec.ts';
 import type { DataRequest } from '../common/data-request.ts';
+import { currentTableRules } from '../tables/infer-rules.ts';
 import { inferText } from '../text/infer-text.ts';
 import type { TextSpec } from '../text/spec.ts';
 import type { TextFiles } from '../text/text-files.ts';
 import { type FormerRun, keeps, storedValue } from './former-rules.ts';
-import { formerGroupBy, type StoredData, wasIndependent } from './stored-data.ts';
+import { asStored, type StoredData } from './stored-data.ts';
 import { tableRulesOf } from './tables.ts';
 
 export async function upgradeText(
@@ -45,7 +46,13 @@ export async function upgradeChats(
   request: DataRequest,
   logLine?: (sentence: string) => void,
 ): Promise<ChatsSpec> {
-  const asStored = { ...request, groupBy: formerGroupBy(run, request) };
-  const spec = await inferChats(files, asStored, logLine, chatRulesOf(run), wasIndependent(run));
+  const tableRules = { ...currentTableRules, findsLongRows: false };
+  const spec = await inferChats(
+    files,
+    asStored(run, request),
+    logLine,
+    chatRulesOf(run),
+    tableRules,
+  );
   return { ...spec, ...knownChatsOf(run) };
 }

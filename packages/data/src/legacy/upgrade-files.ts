@@ -15,12 +15,13 @@ import {
 } from '../layouts/spec.ts';
 import { splitOf, trainingSplitOf } from '../layouts/splits.ts';
 import type { FileInventory } from '../layouts/file-inventory.ts';
+import { inferSurvey } from '../loading/infer-survey.ts';
 import { type FormerRun, keeps, storedValue } from './former-rules.ts';
 import { tableRulesOf } from './tables.ts';
 import { inferFiles, inferLayoutOf, inferSelection } from '../loading/infer-files.ts';
 import { type Search, searchFor, type SearchRules } from '../loading/infer-search.ts';
 import { type GuessedFiles, inferOneFile, inferSplits } from '../loading/infer-splits.ts';
-import { isPlainFile, surveyData } from '../loading/list-data.ts';
+import { isPlainFile } from '../loading/list-data.ts';
 import type { Candidates, SampleFiles } from '../loading/spec.ts';
 import { findShallowly } from './shallow-files.ts';
 import { formerGroupBy } from './stored-data.ts';
@@ -52,8 +53,9 @@ export async function upgradeFiles(
   if ('files' in guessed && guessed.files.kind !== 'samples') return guessed;
   const { selection, candidates } = 'files' in guessed ? (guessed.files as SampleFiles) : guessed;
   const surveyed = { selection, candidates, conventions: conventionsOf(run, candidates, request) };
-  const layout = upgradeLayout(run, await surveyData(path, surveyed, listings), candidates, search);
-  return { files: { kind: 'samples', ...surveyed, layout } };
+  const survey = await inferSurvey(path, surveyed, listings);
+  const layout = upgradeLayout(run, survey, candidates, search);
+  return { files: { kind: 'samples', ...surveyed, dialects: survey.dialects, layout } };
 }
 
 /** Follows the run's decision on its files. A run on one file or on the bundled MNIST has none. */

@@ -11,7 +11,7 @@ import { readLayout } from '../layouts/layout.ts';
 import type { SampleSet, SampleSets } from '../layouts/sample-set.ts';
 import { describeFiles } from './describe-files.ts';
 import { findBeside, findNamed, type FoundSplits } from './find-splits.ts';
-import { isPlainFile, surveyData } from './list-data.ts';
+import { isPlainFile, surveyBySpec } from './list-data.ts';
 import type { DatasetSpec, ListedSplit, SampleFiles } from './spec.ts';
 
 /** The splits of data with a file for each sample. */
@@ -75,7 +75,7 @@ async function findSamples(
   listings: Listings,
 ): Promise<FoundSamples | undefined> {
   const { candidates, layout: spec } = files;
-  const survey = await surveyData(path, files, listings);
+  const survey = await surveyBySpec(path, files, listings);
   return listings.once(['samples', path, files, holdOut, hasCaptions], () => {
     const layout = readLayout(survey, spec, holdOut);
     const { train, test } = layout;

@@ -39,7 +39,8 @@ import {
   inferOneFile,
   inferSplits,
 } from './infer-splits.ts';
-import { isNpy, isPlainFile, listData, surveyData } from './list-data.ts';
+import { inferSurvey } from './infer-survey.ts';
+import { isNpy, isPlainFile, listData } from './list-data.ts';
 import type { Candidates, Selection } from './spec.ts';
 
 /**
@@ -84,13 +85,16 @@ async function inferAny(search: Search): Promise<GuessedFiles> {
   const isOneFile = await isPlainFile(path, selection.unpacksParquet);
   const conventions = { ...allConventions, skipsCompanions: search.include === undefined };
   const surveyAs: SurveyAs = (candidates) =>
-    surveyData(path, { selection, candidates, conventions }, listings);
+    inferSurvey(path, { selection, candidates, conventions }, listings);
   const candidates =
     (await guessMedia(list, search, surveyAs)) ??
     (isOneFile ? undefined : await guessSamples(list, search, selection, surveyAs));
   if (candidates !== undefined) {
-    const layout = inferLayoutOf(await surveyAs(candidates), candidates, search);
-    return { files: { kind: 'samples', selection, candidates, conventions, layout } };
+    const survey = await surveyAs(candidates);
+    const files = { selection, candidates, conventions, dialects: survey.dialects };
+    return {
+      files: { kind: 'samples', ...files, layout: inferLayoutOf(survey, candidates, search) },
+    };
   }
   if (isOneFile) {
     await checkNoMedia(path, list.files);
@@ -137,7 +141,7 @@ export function inferLayoutOf(
   return inferLayout(survey, { ...search, labels }, withCaptions);
 }
 
-type SurveyAs = (candidates: Candidates) => Promise<FileInventory>;
+type SurveyAs = (candidates: Candidates) => ReturnType<typeof inferSurvey>;
 
 /** Finds the medium that the recipe needs or, while there is no recipe, the one that the files are. */
 async function guessMedia(

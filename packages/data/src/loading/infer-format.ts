@@ -57,7 +57,8 @@ async function holdsText({ path, wanted, table, rules }: Search): Promise<boolea
     /\.(?<!json\.)gz$/i.test(path)
   )
     return false;
-  if (isTable(path)) return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path));
+  if (isTable(path))
+    return wanted === 'text' || (table?.isPreferred !== true && holdsTexts(path, rules.tables));
   if (!isTextual(await startOfText(path))) return false;
   return (
     wanted === 'text' ||

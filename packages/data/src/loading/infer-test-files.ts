@@ -4,7 +4,7 @@ import type { DataRequest } from '../common/data-request.ts';
 import { isTextTable } from '../common/file-kinds.ts';
 import type { TableRules } from '../tables/infer-rules.ts';
 import { inferTestTable } from '../tables/infer-test-table.ts';
-import { describesTestFiles, identityOf } from '../tables/table.ts';
+import { describesTestFiles, sha256OfFiles } from '../tables/table.ts';
 import { inferFormats } from '../text/infer-text.ts';
 import { fieldIn } from '../text/text-dataset.ts';
 import type { DataPlan } from './find-files.ts';
@@ -60,5 +60,5 @@ async function inferTestReader(
   const formats = await (reader.kind === 'chats'
     ? inferFormats(paths)
     : inferFormats(paths, fieldIn(textsOfSplit(found, 'test'), fields).from, rules));
-  return { ...reader, test: { sha256: (await identityOf(paths)).computeSha256(), formats } };
+  return { ...reader, test: { sha256: await sha256OfFiles(paths), formats } };
 }

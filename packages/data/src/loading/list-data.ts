@@ -8,10 +8,11 @@ import { checkPath } from '../common/folder.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { someFiles } from '../common/wording.ts';
+import type { DialectOf } from '../layouts/annotation-rows.ts';
 import { imageKind } from '../layouts/sample-kind.ts';
 import { type FileInventory, surveyOf } from '../layouts/file-inventory.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
-import { surveyMedia } from '../media/survey-media.ts';
+import { sampleKindOf, sourcesOf } from '../media/survey-media.ts';
 import type { SampleFiles, Selection } from './spec.ts';
 
 /** Whether `--data` names a single file of data, and no folder or archive. Throws `data-invalid`. */
@@ -67,21 +68,40 @@ function only(list: FileList, include: string | undefined, path: string): FileLi
 
 export const isNpy = (name: string): boolean => /\.npy$/i.test(name);
 
+/** The part of a spec that says which files are surveyed. */
+export type Surveyed = Pick<SampleFiles, 'selection' | 'candidates' | 'conventions'>;
+
 /** Sorts the selected files into samples, their companions and annotations. */
-export function surveyData(
+export async function surveyData(
   path: string,
-  { selection, candidates, conventions }: Omit<SampleFiles, 'kind' | 'layout'>,
+  { selection, candidates, conventions }: Surveyed,
+  dialectOf: DialectOf,
   listings: Listings,
 ): Promise<FileInventory> {
-  return listings.once(['survey', path, selection, candidates, conventions], async () => {
-    const list = await listData(path, selection, listings);
-    if (candidates.format === 'media')
-      return surveyMedia(list, mediumNamed(candidates.medium), candidates.isAsked, conventions);
-    const isSample =
-      candidates.format === 'sample-arrays' ? isNpy : candidates.hasNetpbm ? isAnyImage : isImage;
-    const files = list.files.filter(({ name }) => isSample(name));
-    return surveyOf(list, files, imageKind, conventions);
-  });
+  const list = await listData(path, selection, listings);
+  if (candidates.format === 'media') {
+    const medium = mediumNamed(candidates.medium);
+    const sources = await sourcesOf(medium, list.files, candidates.isAsked, conventions);
+    return surveyOf(list, sources, sampleKindOf(medium, conventions), conventions, dialectOf);
+  }
+  const isSample =
+    candidates.format === 'sample-arrays' ? isNpy : candidates.hasNetpbm ? isAnyImage : isImage;
+  const files = list.files.filter(({ name }) => isSample(name));
+  return surveyOf(list, files, imageKind, conventions, dialectOf);
+}
+
+/** Surveys the files as a spec says. `known`: the survey from which the spec has just been made. */
+export function surveyBySpec(
+  path: string,
+  files: Surveyed & Pick<SampleFiles, 'dialects'>,
+  listings: Listings,
+  known?: FileInventory,
+): Promise<FileInventory> {
+  const { selection, candidates, conventions, dialects } = files;
+  return listings.once(
+    ['survey', path, selection, candidates, conventions, dialects],
+    async () => known ?? surveyData(path, files, async ({ name }) => dialects[name], listings),
+  );
 }
 
 /**

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { arraysSpecSchema } from '../arrays/spec.ts';
 import { chatsSpecSchema } from '../chats/spec.ts';
 import { imagesSpecSchema } from '../images/spec.ts';
-import { conventionsSchema, layoutSpecSchema } from '../layouts/spec.ts';
+import { conventionsSchema, dialectsSchema, layoutSpecSchema } from '../layouts/spec.ts';
 import { mediaSpecSchema } from '../media/spec.ts';
 import { tableSpecSchema } from '../tables/spec.ts';
 import { textSpecSchema } from '../text/spec.ts';
@@ -40,6 +40,7 @@ const sampleFilesSchema = z.object({
   selection: selectionSchema,
   candidates: candidatesSchema,
   conventions: conventionsSchema,
+  dialects: dialectsSchema,
   layout: layoutSpecSchema,
 });
 export type SampleFiles = z.infer<typeof sampleFilesSchema>;

@@ -12,6 +12,7 @@ import { refuseData } from '../common/refuse-data.ts';
 import { counted, sized } from '../common/wording.ts';
 import { findAnnotations } from '../layouts/annotations.ts';
 import { areThumbnails, belongingTo } from '../layouts/belongings.ts';
+import { inferDialect } from '../layouts/infer-dialect.ts';
 import { allConventions } from '../layouts/spec.ts';
 import { media } from './kinds.ts';
 import type { Medium, Source } from './medium.ts';
@@ -129,7 +130,7 @@ async function withoutAnnotations(
   sources: readonly Source[],
   files: readonly ListedFile[],
 ): Promise<ListedFile[]> {
-  const { found } = await findAnnotations(sources, files, allConventions);
+  const { found } = await findAnnotations(sources, files, allConventions, inferDialect);
   const naming = new Set(found.flatMap((each) => (each.rows.length > 0 ? each.files : [])));
   return files.filter((file) => !naming.has(file));
 }

@@ -1,8 +1,9 @@
 /** Guesses how a file becomes rows or records: its sheet, its separator, and its names. */
 import { shellWord, unixAdvice } from '@lockstep/shared';
-import { isJson, isJsonLines, isParquet, isWorkbook } from '../common/file-kinds.ts';
+import { statFile } from '../common/data-file.ts';
+import { isJson, isJsonLines, isParquet, isTextTable, isWorkbook } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import { startOfText } from '../common/text-reader.ts';
+import { defaultStartBytes, startOfText } from '../common/text-reader.ts';
 import { csvTable, loadCsv } from './csv-table.ts';
 import { inferSheetLayout, inferTextLayout, sampledRows } from './infer-layout.ts';
 import { currentTableRules, type TableRules } from './infer-rules.ts';
@@ -11,7 +12,7 @@ import { recordOf, recordsOf } from './records.ts';
 import type { RecordFormat, TableLayout } from './spec.ts';
 import { refuseTable, type Table } from './table.ts';
 import { markIn } from './table-numbers.ts';
-import { createRowReader, namesIn, type Row } from './table-rows.ts';
+import { createRowReader, maximumRow, namesIn, type Row } from './table-rows.ts';
 import { loadWorkbook, sheetCalled, sheetTable } from './xlsx-table.ts';
 
 /** The most characters from which the layout of a table is guessed. */
@@ -77,12 +78,22 @@ interface TableStart {
   readonly rows: readonly Row[];
 }
 
-/** Finds the columns of a table in a file of text, and reads its first rows. Undefined without any. */
+/**
+ * Finds the columns of a table in a file of text, and reads its first rows. Undefined without any.
+ * Reads on until a row of data is whole, unless the file may be a text of one long line.
+ */
 export async function startOfTable(
   path: string,
   rules: TableRules = currentTableRules,
 ): Promise<TableStart | undefined> {
-  const start = await startOfText(path);
+  const mostBytes = rules.findsLongRows && isTextTable(path) ? maximumRow : defaultStartBytes;
+  for (let bytes = defaultStartBytes; ; bytes *= 8) {
+    const table = tableInStart(path, await startOfText(path, bytes), rules);
+    if (table?.rows[0] || bytes >= mostBytes || bytes >= (await statFile(path)).size) return table;
+  }
+}
+
+function tableInStart(path: string, start: string, rules: TableRules): TableStart | undefined {
   const zero = start.indexOf('\0');
   if (zero >= 0)
     refuseData(
@@ -114,7 +125,7 @@ export async function firstRecords(
   if (!isParquet(path) && !isWorkbook(path)) {
     const start = await startOfTable(path, rules);
     if (start === undefined) return [];
-    // The first row may be longer than the start of the file. The names are known all the same.
+    // Without a whole row, the names are known all the same.
     return (start.rows.length === 0 ? [{ cells: [] }] : start.rows).map(({ cells }) =>
       recordOf(start.names, cells),
     );

@@ -12,6 +12,8 @@ export const currentTableRules = {
   findsRepeatedWords: true,
   /** In a table of texts, a row with a line break in quotes stays whole. */
   keepsRowsWhole: true,
+  /** The first row of a table of texts may be longer than 256 KiB. */
+  findsLongRows: true,
   /** A table with names holds pixels only if the names say so. */
   checksPixelNames: true,
   /** The label in a table of pixels without names may be its last column. */

@@ -12,7 +12,7 @@ import { currentTableRules, type TableRules } from './infer-rules.ts';
 import type { TableRequest } from './infer-table.ts';
 import { lineOfTotals } from './infer-totals.ts';
 import type { TableFiles, TableSpec } from './spec.ts';
-import { firstRowOf, identityOf } from './table.ts';
+import { firstRowOf, sha256OfFiles } from './table.ts';
 import { findColumns, namesBy } from './table-schema.ts';
 
 /** Returns the spec with its `test`, for `files.test`. Throws `data-invalid`. */
@@ -24,7 +24,7 @@ export async function inferTestTable(
 ): Promise<TableSpec> {
   const table = await sniffTable(paths, request.table?.sheet, rules);
   await firstRowOf(table);
-  const file = { ...table.format, sha256: (await identityOf(paths)).computeSha256() };
+  const file = { ...table.format, sha256: await sha256OfFiles(paths) };
   if (spec.kind === 'pixel-table') {
     const furtherColumns = inferFurtherColumns(table);
     if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))

@@ -134,11 +134,12 @@ async function* rowsOfText(
   { layout, cutsRows }: RecordFormat,
 ): AsyncGenerator<FileRecord> {
   if (layout === undefined) return;
-  const start = createRowReader(path, { ...layout, firstLine: 1 }).read(await startOfText(path));
-  const names = namesIn(start, layout) ?? refuseChangedTable(path);
-  const reader = createRowReader(path, layout, cutsRows);
+  const reader = createRowReader(path, { ...layout, firstLine: layout.topLine }, cutsRows);
+  let names: readonly string[] | undefined;
   for await (const piece of readText(path))
     for (const { line, cells } of reader.read(piece)) {
+      names ??= namesIn([{ line, cells }], layout) ?? refuseChangedTable(path);
+      if (line < layout.firstLine) continue;
       const place = `${path}: line ${line}`;
       const count = filled(cells);
       if (count > names.length && !cutsRows)

@@ -33,7 +33,7 @@ interface RowReader {
 }
 
 /** The most characters of a row. A longer one is a mistake: a quotation mark that is not closed. */
-const maximumRow = 2 ** 27;
+export const maximumRow = 2 ** 27;
 
 /** Splits a table's text into rows. `path` is for messages. `cutsRows`: see `recordFormat`. */
 export function createRowReader(

@@ -124,12 +124,16 @@ export async function identityOf(
   return { stamp, computeSha256: () => sha256Of(files()) };
 }
 
+/** Throws `data-invalid`. */
+export const sha256OfFiles = async (paths: readonly string[]): Promise<string> =>
+  (await identityOf(paths)).computeSha256();
+
 /** Whether the test part of a spec was inferred from these files, as they are now. */
 export async function describesTestFiles(
   { test }: { readonly test?: { readonly sha256: string } | undefined },
   paths: readonly string[],
 ): Promise<boolean> {
-  return test !== undefined && test.sha256 === (await identityOf(paths)).computeSha256();
+  return test !== undefined && test.sha256 === (await sha256OfFiles(paths));
 }
 
 /** Quotes a cell or a name in a message: on one line, and cut if it is long. */

@@ -60,8 +60,8 @@ async function inferColumn(path: string, field: string, rules: TableRules): Prom
 /**
  * Whether a table holds texts rather than numbers: columns called input and output may hold either.
  */
-export async function holdsTexts(path: string): Promise<boolean> {
-  const records = await firstRecords(path);
+export async function holdsTexts(path: string, { findsLongRows }: TableRules): Promise<boolean> {
+  const records = await firstRecords(path, { ...currentTableRules, findsLongRows });
   const column = textColumn(records, defaultTextField);
   if (column === undefined || (column !== defaultTextField && areMeasurements(records)))
     return false;

@@ -8,6 +8,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { fromStored } from '../legacy/stored-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
 import { loadDataset } from '../plan-data.ts';
 import {
@@ -229,4 +230,26 @@ test('an object of which nobody could say what is to be learned is refused with 
     read(await place({ 'a.csv': 'id,text\n1,"a\n' })),
     refused(/opens a cell in line 2, and none closes it/),
   );
+});
+
+test('a table is read whose first row is longer than the start from which its layout is guessed', async () => {
+  const long = 'word '.repeat(60_000).trim();
+  for (const [table, fields] of [
+    [`text\n${long}\nshort\n`, undefined],
+    [`id,text\n1,"${long}"\n2,short\n`, undefined],
+    [`1,${long}\n2,short\n`, 'tokens=column2'],
+  ]) {
+    const path = join(await place({ 'a.csv': table! }), 'a.csv');
+    assert.equal(await read(path, { fields }), `${long}\0short\0`);
+    assert.equal((await describeData(path)).kind, 'text');
+  }
+});
+
+test('a run of 0.9.0 goes on without a table whose first row was too long for it', async () => {
+  const path = await place({
+    'a.csv': `text\n${'word '.repeat(60_000)}\n`,
+    'b.csv': 'text\nshort\n',
+  });
+  const stored = fromStored({ data: { reading: 7, decisions: [] } });
+  assert.equal(await read(path, { stored }), 'short');
 });

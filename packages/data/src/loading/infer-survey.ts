@@ -1,0 +1,54 @@
+/** Surveys data with a file for each sample, and guesses the dialects of the tables that name them. */
+import type { ListedFile } from '../common/file-list.ts';
+import type { Listings } from '../common/listings.ts';
+import type { DialectOf } from '../layouts/annotation-rows.ts';
+import type { FileInventory } from '../layouts/file-inventory.ts';
+import { inferDialect } from '../layouts/infer-dialect.ts';
+import type { Dialect, Dialects } from '../layouts/spec.ts';
+import { sha256OfFiles } from '../tables/table.ts';
+import { listData, surveyBySpec, surveyData, type Surveyed } from './list-data.ts';
+import type { DatasetSpec, SampleFiles } from './spec.ts';
+
+/** Returns the survey, with the dialects by which `surveyBySpec` repeats it. */
+export function inferSurvey(
+  path: string,
+  files: Surveyed,
+  listings: Listings,
+): Promise<FileInventory & Pick<SampleFiles, 'dialects'>> {
+  const { selection, candidates, conventions } = files;
+  return listings.once(['inferred survey', path, selection, candidates, conventions], async () => {
+    const guessed = new Map<ListedFile, Dialect>();
+    const guess: DialectOf = async (file, isSample, endings) => {
+      guessed.set(file, await inferDialect(file, isSample, endings));
+      return guessed.get(file);
+    };
+    const survey = await surveyData(path, files, guess, listings);
+    const { found, damaged } = survey.annotations;
+    const tables = new Set([...found.map(({ name }) => name), ...damaged.keys()]);
+    const dialects: Dialects = {};
+    for (const [file, dialect] of guessed)
+      if (tables.has(file.name))
+        dialects[file.name] = { ...dialect, sha256: await sha256OfFiles([file.path]) };
+    return { ...(await surveyBySpec(path, { ...files, dialects }, listings, survey)), dialects };
+  });
+}
+
+/**
+ * Guesses the dialects of a spec again if one of its tables has been replaced. That may have been
+ * saved in another way, and give the same samples.
+ */
+export async function withReplacedAnnotations(
+  spec: DatasetSpec,
+  path: string | undefined,
+  listings: Listings,
+): Promise<DatasetSpec> {
+  const { files } = spec;
+  if (files.kind !== 'samples' || path === undefined) return spec;
+  for (const file of (await listData(path, files.selection, listings)).files) {
+    const known = Object.hasOwn(files.dialects, file.name) && files.dialects[file.name]!.sha256;
+    if (!known || known === (await sha256OfFiles([file.path]))) continue;
+    const { dialects } = await inferSurvey(path, files, listings);
+    return { ...spec, files: { ...files, dialects } };
+  }
+  return spec;
+}
