@@ -14,7 +14,7 @@ export type { DataRequest, TableChoices } from './common/data-request.ts';
 export { hasTestSplit, openDataset } from './loading/open-dataset.ts';
 export { scaleInto } from './images/resize.ts';
 export { type PictureSpec, readPicture, readImageSize } from './images/read-image.ts';
-export { isBlackAndWhite, numbersIn, readAs } from './common/reading.ts';
+export { isBlackAndWhite, numbersIn, readAs, readColumns } from './common/reading.ts';
 export {
   batchBytes,
   checkFields,
@@ -49,10 +49,10 @@ export {
   tokenizerConfigName,
 } from './chats/chat-format.ts';
 export type { ChatFacts } from './common/dataset.ts';
-export { UnfitDataError } from './common/refuse-data.ts';
+export { checkPath, UnfitDataError } from './common/refuse-data.ts';
 export { type ClassOrder, classOrderTopic } from './common/class-order.ts';
 export { choicesAsIn } from './loading/earlier-table.ts';
-export { checkPath } from './common/folder.ts';
+
 export { createListings, type Listings } from './common/listings.ts';
 export type { DataPlan } from './loading/find-files.ts';
 export { type DatasetSpec, datasetSpecSchema } from './loading/spec.ts';
@@ -71,7 +71,6 @@ export {
   mediumOf,
   type RecipeMedium,
 } from './media/recipe-medium.ts';
-export { readColumns } from './common/read-columns.ts';
 
 // The formats of media and their codecs, with which the package `outputs` writes samples.
 export { grouped } from './common/file-list.ts';

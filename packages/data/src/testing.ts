@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { LockstepError, portablePath, type Recipe } from '@lockstep/shared';
-import { type Dataset, fieldBytes } from './common/dataset.ts';
-import { numbersIn } from './common/reading.ts';
+import type { Dataset } from './common/dataset.ts';
+import { readField } from './common/reading.ts';
 import { sentenceOf } from './common/understanding.ts';
 import { newestReading } from './legacy/former-rules.ts';
 import { fromStored, type StoredData, toStored } from './legacy/stored-data.ts';
+import type { DataPlan } from './loading/find-files.ts';
 import { loadDataset, planData, type PlanRequest } from './plan-data.ts';
 
 export function npy(type: string, shape: readonly number[], elements: NodeJS.TypedArray): Buffer {
@@ -74,18 +75,20 @@ export function valuesOf(
   name = dataset.fields[0]!.name,
 ): number[] {
   const field = dataset.fields.find((each) => each.name === name)!;
-  const out = new Uint8Array(dataset.count * fieldBytes(field));
   const ids = Uint32Array.from({ length: dataset.count }, (_, id) => id);
-  dataset.read(name, ids, out);
-  return [...numbersIn(field.dtype, out)];
+  return [...readField(dataset, field, ids)];
+}
+
+/** What a new run with this plan stores, as a resume gets it from config.json. */
+export function storedOf({ spec }: DataPlan): StoredData {
+  const data = toStored({ reading: newestReading, decisions: [], spec });
+  return fromStored({ data: JSON.parse(JSON.stringify(data)) });
 }
 
 /** Loads a data set, with what a new run on it stores. */
 export async function loadAsRun(request: PlanRequest): Promise<Dataset & { stored: StoredData }> {
   const plan = await planData(request);
-  const dataset = await loadDataset(plan);
-  const data = toStored({ reading: newestReading, decisions: [], spec: plan.spec });
-  return { ...dataset, stored: fromStored({ data: JSON.parse(JSON.stringify(data)) }) };
+  return { ...(await loadDataset(plan)), stored: storedOf(plan) };
 }
 
 export const textRecipe = (length: number, classes = 256): Recipe =>
@@ -135,9 +138,8 @@ export function samplesOf(dataset: Dataset, random = 0): string[] {
     const words = dataset.fields
       .filter(({ names }) => names !== undefined)
       .map((field) => {
-        const out = new Uint8Array(fieldBytes(field));
-        dataset.read(field.name, Uint32Array.of(id), out, Uint32Array.of(random));
-        return Array.from(numbersIn('int32', out), (index) => field.names![index])
+        const classes = readField(dataset, field, Uint32Array.of(id), Uint32Array.of(random));
+        return Array.from(classes, (index) => field.names![index])
           .join(' ')
           .trim();
       });

@@ -28,7 +28,7 @@ function formatIn(bytes: Uint8Array = new Uint8Array()): Omit<SampleColumn, 'nam
   const image = formatOf(bytes);
   if (image !== undefined) return { kind: 'image', ending: image.ending };
   const start = Buffer.from(bytes.subarray(0, 64)).toString('latin1');
-  for (const { kind, signatures = {} } of media)
+  for (const { kind, signatures } of media)
     for (const [ending, signature] of Object.entries(signatures))
       if (signature.test(start)) return { kind, ending };
   return undefined;

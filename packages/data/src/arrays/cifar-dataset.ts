@@ -83,27 +83,19 @@ export async function openCifar(
             pixels[to + pixel * channels + channel] = bytes[from + channel * plane + pixel]!;
       }
     }
-    const columns = [
-      columnInMemory(
-        { name: 'image', shape: [side, side, channels], dtype: 'uint8' },
-        directory,
-        pixels,
-      ),
-    ];
-    for (const [index, name] of labels.entries())
-      columns.push(
-        columnInMemory(
-          { name, shape: [], dtype: 'uint8', ...(await classNames(name, directory)) },
-          directory,
-          values[index]!,
-        ),
-      );
-    return fileDataset({
-      source: `${version}'s binary files in ${directory}`,
-      count,
-      files,
-      columns,
-    });
+    const image: Field = { name: 'image', shape: [side, side, channels], dtype: 'uint8' };
+    const columns = [columnInMemory(image, directory, pixels)];
+    for (const [index, name] of labels.entries()) {
+      const field: Field = {
+        name,
+        shape: [],
+        dtype: 'uint8',
+        ...(await classNames(name, directory)),
+      };
+      columns.push(columnInMemory(field, directory, values[index]!));
+    }
+    const source = `${version}'s binary files in ${directory}`;
+    return fileDataset({ source, count, files, columns });
   });
 }
 

@@ -10,7 +10,7 @@ import { adviceToRead } from '../common/cache.ts';
 import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../common/data-file.ts';
 import { type Dataset, distinguished, type Split, type UnusableField } from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
-import type { Folder } from '../common/folder.ts';
+import { isNpy } from '../common/file-kinds.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfArray } from '../common/split-names.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
@@ -36,13 +36,12 @@ export function openNpy(spec: ArraysSpec, path: string): Promise<Dataset> {
 /** Opens a split of the .npy files in a folder. `isOfSplit`: the folder holds this split alone. */
 export async function openNpyFolder(
   spec: ArraysSpec,
-  { path, files: names }: Pick<Folder, 'path' | 'files'>,
+  path: string,
+  names: readonly string[],
   split: Split,
   isOfSplit: boolean,
 ): Promise<Dataset> {
-  const arrays = new Map(
-    names.filter((name) => /\.npy$/i.test(name)).map((name) => [nameOf(name), name]),
-  );
+  const arrays = new Map(names.filter(isNpy).map((name) => [nameOf(name), name]));
   const chosen = arraysOf(split, [...arrays.keys()], isOfSplit, !spec.findsSplitsInNames);
   if (chosen.length === 0)
     noSplit(
@@ -134,11 +133,8 @@ function arraysOf(
   ignoresNames: boolean,
 ): NamedArray[] {
   const arrays = names.map((storedName): NamedArray => {
-    const { part, field: name } = (ignoresNames ? undefined : partOfArray(storedName)) ?? {
-      part: undefined,
-      field: storedName,
-    };
-    return { name, storedName, part };
+    const found = ignoresNames ? undefined : partOfArray(storedName);
+    return { name: found?.field ?? storedName, storedName, part: found?.part };
   });
   const parts = arrays.map(({ part }) => part);
   const chosen = partFor(split, parts);

@@ -27,44 +27,30 @@ export class NoSamples extends LockstepError {}
 const maximumHeaderBytes = 65_536;
 
 interface ElementType {
-  readonly bytes: number;
   readonly dtype: DataType;
   readonly get: (view: DataView, offset: number, isLittle: boolean) => number;
-  /** Whether elements of this type need no conversion if they are little-endian. */
-  readonly isNative?: true;
 }
 
 /**
- * How NumPy's types are read, by letter and size. Wide integers are refused if int32 cannot hold
- * them; float64 is rounded to float32.
+ * How NumPy's types are read, by letter and size in bytes. Wide integers are refused if int32
+ * cannot hold them; float64 is rounded to float32.
  */
 const types: Readonly<Record<string, ElementType>> = {
-  b1: { bytes: 1, dtype: 'uint8', get: (view, at) => view.getUint8(at), isNative: true },
-  u1: { bytes: 1, dtype: 'uint8', get: (view, at) => view.getUint8(at), isNative: true },
-  i1: { bytes: 1, dtype: 'int32', get: (view, at) => view.getInt8(at) },
-  u2: { bytes: 2, dtype: 'int32', get: (view, at, little) => view.getUint16(at, little) },
-  i2: { bytes: 2, dtype: 'int32', get: (view, at, little) => view.getInt16(at, little) },
-  u4: { bytes: 4, dtype: 'int32', get: (view, at, little) => view.getUint32(at, little) },
-  i4: {
-    bytes: 4,
-    dtype: 'int32',
-    get: (view, at, little) => view.getInt32(at, little),
-    isNative: true,
-  },
-  u8: {
-    bytes: 8,
-    dtype: 'int32',
-    get: (view, at, little) => Number(view.getBigUint64(at, little)),
-  },
-  i8: { bytes: 8, dtype: 'int32', get: (view, at, little) => Number(view.getBigInt64(at, little)) },
-  f4: {
-    bytes: 4,
-    dtype: 'float32',
-    get: (view, at, little) => view.getFloat32(at, little),
-    isNative: true,
-  },
-  f8: { bytes: 8, dtype: 'float32', get: (view, at, little) => view.getFloat64(at, little) },
+  b1: { dtype: 'uint8', get: (view, at) => view.getUint8(at) },
+  u1: { dtype: 'uint8', get: (view, at) => view.getUint8(at) },
+  i1: { dtype: 'int32', get: (view, at) => view.getInt8(at) },
+  u2: { dtype: 'int32', get: (view, at, little) => view.getUint16(at, little) },
+  i2: { dtype: 'int32', get: (view, at, little) => view.getInt16(at, little) },
+  u4: { dtype: 'int32', get: (view, at, little) => view.getUint32(at, little) },
+  i4: { dtype: 'int32', get: (view, at, little) => view.getInt32(at, little) },
+  u8: { dtype: 'int32', get: (view, at, little) => Number(view.getBigUint64(at, little)) },
+  i8: { dtype: 'int32', get: (view, at, little) => Number(view.getBigInt64(at, little)) },
+  f4: { dtype: 'float32', get: (view, at, little) => view.getFloat32(at, little) },
+  f8: { dtype: 'float32', get: (view, at, little) => view.getFloat64(at, little) },
 };
+
+/** Matches the types whose elements need no conversion. */
+const native = /^(.[bu]1|[^>][if]4)$/;
 
 export function readNpyHeader(file: DataFile): NpyHeader {
   const { path, size } = file;
@@ -99,7 +85,8 @@ export function readNpyHeader(file: DataFile): NpyHeader {
       `its type is '${descr}'; ${Object.keys(types).join(', ')} can be read. ${descr === '|O' ? raggedAdvice : "Save x.astype('float32') or 'int32'"}`,
       /^[<>|=]?[OSUVMm]/.test(descr) ? NoSamples : LockstepError,
     );
-  const { bytes, dtype, get, isNative } = type;
+  const { dtype, get } = type;
+  const bytes = Number(descr[2]);
   const wanted = elementCount(shape) * bytes;
   const found = size - offset;
   if (found !== wanted)
@@ -107,17 +94,10 @@ export function readNpyHeader(file: DataFile): NpyHeader {
       `its shape ${shape.join(' x ')} needs ${wanted} bytes after the header, found ${found}${found < wanted ? ': it is truncated' : ''}`,
     );
   const isLittle = !descr.startsWith('>');
-  const needsNoConversion = isNative === true && (isLittle || bytes === 1);
-  const storedAs = needsNoConversion
+  const storedAs = native.test(descr)
     ? undefined
     : { bytes, get: (view: DataView, at: number) => get(view, at, isLittle) };
-  return {
-    shape,
-    dtype,
-    isBoolean: descr.endsWith('b1') || undefined,
-    storedAs,
-    offset,
-  };
+  return { shape, dtype, isBoolean: descr.endsWith('b1') || undefined, storedAs, offset };
 }
 
 /** Parses and checks the dimensions in a header: `60000, 28, 28`. */

@@ -3,19 +3,11 @@
  * tables and of other trainers into the one that `exampleOf` reads: messages with `content`,
  * `reasoning_content` and `tool_calls`. What is not known is left for it to read or refuse.
  */
+import { conversationNames } from '../text/texts-of-files.ts';
 import { isObject, type Json, jsonText, parsedCell, presentIn } from './exact-json.ts';
 
-/**
- * Names of the fields that hold whole conversations, the parts of a task in their order, and its
- * answer.
- */
-export const conversationNames = [
-  'messages',
-  'conversations',
-  'conversation',
-  'dialog',
-  'dialogue',
-];
+/** Names of the fields that hold the parts of a task in their order, and its answer. */
+
 export const taskNames = [
   'instruction',
   'prompt',

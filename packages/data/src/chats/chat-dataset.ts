@@ -9,7 +9,7 @@ import { checkedField } from '../common/file-dataset.ts';
 import { expectedTrainingCount } from '../common/private-reading.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
-import type { TextFiles } from '../text/text-files.ts';
+import type { TextFiles } from '../text/spec.ts';
 import type { OpenOptions } from '../text/token-file.ts';
 import { splitChats } from './chat-splits.ts';
 import {
@@ -64,7 +64,7 @@ export async function openChats(
     );
   const packed = options.isPrivate ? unpacked(own, size) : pack(own.flatMap(sequencesIn), size);
   const dataset = {
-    ...rowsOf(packed, size, size.predictsAll, examples.format.tokenizer.vocabulary),
+    ...rowsOf(packed, size, examples.format.tokenizer.vocabulary),
     source: `the ${examples.chats.length > 0 ? 'chats' : 'text'} in ${examples.source}`,
     chats: {
       hasTestSplit: heldOut?.length !== 0,
@@ -99,14 +99,13 @@ function notesOn(examples: Examples, chats: readonly Chat[], isIndependent: bool
 function shown({ format }: Examples, sequence: Sequence): string[] {
   const { rejected } = sequence;
   const first = `The model gets this, and learns ⟦what is marked⟧: ${marked(format, sequence)}`;
-  const start = rejected?.counts.indexOf(1);
-  const answer = rejected && {
+  if (rejected === undefined) return [first];
+  const start = rejected.counts.indexOf(1);
+  const answer = {
     tokens: rejected.tokens.subarray(start),
     counts: rejected.counts.subarray(start),
   };
-  return answer === undefined
-    ? [first]
-    : [first, `It learns to prefer that to ${marked(format, answer)}`];
+  return [first, `It learns to prefer that to ${marked(format, answer)}`];
 }
 
 const unpublishedSystemPrompt =
@@ -163,11 +162,10 @@ function promptsOf({ format }: Examples, chats: readonly Chat[]): ChatFacts['pro
 
 function rowsOf(
   { rows, shared }: PackedRow,
-  size: RowSize,
-  predictsAll: boolean,
+  size: ChatsSpec['rows'],
   vocabulary: number,
 ): Omit<Dataset, 'source'> {
-  const { length, predictions } = size;
+  const { length, predictions, predictsAll } = size;
   const classes = {
     tokens: vocabulary,
     positions: length,

@@ -2,10 +2,10 @@
  * How a model wants chats written: its chat template, and the tokens that begin a text and end a
  * turn.
  */
-import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { decodeText, exists, textEndings, type Tokenizer } from '@lockstep/shared';
-import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { readWhole } from '../common/data-file.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import { type StoredTokenizer, tokenizerOf } from '../text/stored-tokenizer.ts';
 import type { Conversation, Message } from './conversation.ts';
 import { type CompiledTemplate, compileTemplate } from './jinja.ts';
@@ -16,10 +16,7 @@ export const tokenizerConfigName = 'tokenizer_config.json';
 type Token = string | { readonly content: string } | null | undefined;
 
 export interface TokenizerConfig {
-  readonly chat_template?:
-    | string
-    | readonly { readonly name: string; readonly template: string }[]
-    | null;
+  readonly chat_template?: string | Templates | null;
   readonly bos_token?: Token;
   readonly eos_token?: Token;
 }
@@ -33,16 +30,10 @@ export async function readTokenizerConfig({
 }: Pick<StoredTokenizer, 'path'>): Promise<TokenizerConfig> {
   const read = async (name: string): Promise<string | undefined> => {
     const file = join(dirname(path), name);
-    return (await exists(file))
-      ? decodeText(
-          await readFile(file).catch((cause: unknown) => unreadable(file, cause, '--init-from')),
-        )
-      : undefined;
+    return (await exists(file)) ? decodeText(readWhole(file, '--init-from')) : undefined;
   };
-  const [json = '{}', template] = [
-    await read(tokenizerConfigName),
-    await read('chat_template.jinja'),
-  ];
+  const json = (await read(tokenizerConfigName)) ?? '{}';
+  const template = await read('chat_template.jinja');
   try {
     return {
       ...(JSON.parse(json) as object),
@@ -174,9 +165,9 @@ export async function chatFormatOf(
     config,
     rules,
   );
-  const templates = templatesOf(config);
+
   const tokens = { bos_token: bos ?? '', eos_token: eos ?? '' };
-  const render = await rendererOf(templates, tokens, dirname(stored.path), rules);
+  const render = await rendererOf(config, tokens, dirname(stored.path), rules);
   const written = config.chat_template
     ? render({ messages: [question, answer] }, false, 'A question with its answer')
     : '';
@@ -192,7 +183,9 @@ export async function chatFormatOf(
     .split(answer.content)[0]!
     .replace(/<think>.*| $/s, '');
   const isMarked = end !== undefined && added.some(({ content }) => between.includes(content));
-  const sources = templates.map(({ template }) => template).join('\n');
+  const sources = templatesOf(config)
+    .map(({ template }) => template)
+    .join('\n');
   return {
     tokenizer,
     special,
@@ -254,15 +247,18 @@ function templatesOf({ chat_template: given }: TokenizerConfig): Templates {
   return typeof given === 'string' ? [{ name: 'default', template: given }] : (given ?? []);
 }
 
+export const templateNamed = (config: TokenizerConfig, wanted: string): string | undefined =>
+  templatesOf(config).find(({ name }) => name === wanted)?.template;
+
 async function rendererOf(
-  templates: Templates,
+  config: TokenizerConfig,
   tokens: object,
   folder: string,
   rules: ChatRules,
 ): Promise<ChatFormat['render']> {
   const { Template } = await import('@huggingface/jinja');
   const compiled = (wanted: string): CompiledTemplate | undefined => {
-    const source = templates.find(({ name }) => name === wanted)?.template;
+    const source = templateNamed(config, wanted);
     try {
       return source ? compileTemplate(Template, source, rules.rendersAsPython) : undefined;
     } catch (cause) {

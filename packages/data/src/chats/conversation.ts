@@ -4,15 +4,10 @@
  */
 import { shellWord } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
+import { conversationNames } from '../text/texts-of-files.ts';
 import { isObject, type Json, jsonText, presentIn } from './exact-json.ts';
 import { type ChatRules, newRules } from './rules.ts';
-import {
-  answerNames,
-  conversationNames,
-  severalRejected,
-  taskNames,
-  canonicalRecord,
-} from './canonical-record.ts';
+import { answerNames, canonicalRecord, severalRejected, taskNames } from './canonical-record.ts';
 
 export interface ToolCall {
   readonly type: 'function';

@@ -3,7 +3,7 @@ import type { DataRequest } from '../common/data-request.ts';
 import { fewestGuessedGroups, noGroups } from '../common/groups.ts';
 import type { TableRules } from '../tables/infer-rules.ts';
 import { inferFormats } from '../text/infer-text.ts';
-import type { TextFiles } from '../text/text-files.ts';
+import type { TextFiles } from '../text/spec.ts';
 import { byPrompt, type Grouping, keysOf, splitChats } from './chat-splits.ts';
 import {
   commonSystemPrompt,

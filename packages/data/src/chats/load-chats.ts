@@ -2,8 +2,7 @@
 import type { ReadingRecipe, ReadOptions } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
-import { withFormats } from '../text/spec.ts';
-import type { TextFiles } from '../text/text-files.ts';
+import { type TextFiles, withFormats } from '../text/spec.ts';
 import { groupFieldOf } from './chat-splits.ts';
 import { cutToFit, roomOf, type RowSize } from './packing.ts';
 import { type Chat, type Examples, readExamples } from './read-examples.ts';

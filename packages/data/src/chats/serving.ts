@@ -1,5 +1,5 @@
 /** The facts that other programs need to write prompts as training did. */
-import type { ChatFormat, TokenizerConfig } from './chat-format.ts';
+import { type ChatFormat, templateNamed, type TokenizerConfig } from './chat-format.ts';
 import type { Conversation } from './conversation.ts';
 import { withReasoningPlaced } from './reasoning.ts';
 import { type ThoughtTags, usualTags } from './rules.ts';
@@ -25,13 +25,11 @@ export interface ServedChat {
  */
 export function servedChatOf(
   format: ChatFormat,
-  { chat_template: given }: TokenizerConfig,
+  config: TokenizerConfig,
   { hasCallsAsText = false, hasReasoningInTags = false }: KnownChats = {},
 ): ServedChat | undefined {
-  const named = (wanted: string): string | undefined =>
-    Array.isArray(given) ? given.find(({ name }) => name === wanted)?.template : undefined;
-  const usual = typeof given === 'string' ? given : named('default');
-  const forTools = named('tool_use');
+  const usual = templateNamed(config, 'default');
+  const forTools = templateNamed(config, 'tool_use');
   if (!usual) return undefined;
   const own =
     forTools === undefined ? usual : `{% if tools %}${forTools}{% else %}${usual}{% endif %}`;

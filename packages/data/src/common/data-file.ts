@@ -3,12 +3,12 @@
  * so, and are unpacked in memory.
  */
 import { createHash } from 'node:crypto';
-import { closeSync, openSync, readSync, type Stats } from 'node:fs';
-import { readFile, stat } from 'node:fs/promises';
+import { closeSync, openSync, readFileSync, readSync, type Stats } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 import { shellWord, unixAdvice } from '@lockstep/shared';
-import { readingFrom, refuseData, unreadable } from './refuse-data.ts';
+import { checkPath, readingFrom, refuseData, unreadable } from './refuse-data.ts';
 
 /**
  * Files up to this size are kept in memory, and larger ones are read from the disk. MNIST's take 47
@@ -40,10 +40,26 @@ export interface DataFile {
 
 /** Throws `data-invalid` unless `path` is an ordinary file. */
 export async function statFile(path: string): Promise<Stats> {
-  const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
+  const facts = await checkPath(path);
   // Reading a pipe could block forever.
   if (!facts.isFile()) refuseData(`${path}: this is not a file. Check the path given to --data.`);
   return facts;
+}
+
+/** Reads a whole file. Throws `data-invalid`, naming the `flag` that gave the path. */
+export const readWhole = (path: string, flag?: string): Buffer =>
+  readingFrom(path, () => readFileSync(path), flag);
+
+/** Reads from `position` on into `buffer`, and returns the part of it that was filled. */
+export function readPart(path: string, buffer: Buffer, position: number): Buffer {
+  return readingFrom(path, () => {
+    const descriptor = openSync(path, 'r');
+    try {
+      return buffer.subarray(0, readSync(descriptor, buffer, 0, buffer.length, position));
+    } finally {
+      closeSync(descriptor);
+    }
+  });
 }
 
 export async function openDataFile(path: string): Promise<DataFile> {

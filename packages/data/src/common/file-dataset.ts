@@ -38,11 +38,11 @@ export function columnInMemory(
 
 interface FileDataset extends Pick<Dataset, 'source' | 'count'> {
   /** The files of the data set, in the order in which they are hashed. */
-  readonly files: readonly DataFile[];
+  readonly files?: readonly DataFile[];
   readonly columns: readonly Column[];
 }
 
-export function fileDataset({ source, count, files, columns }: FileDataset): Dataset {
+export function fileDataset({ source, count, files = [], columns }: FileDataset): Dataset {
   const fields = columns.map(({ field }) => field);
   return {
     source,

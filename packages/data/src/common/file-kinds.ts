@@ -20,6 +20,8 @@ export const isOtherImage = (name: string): boolean =>
 
 export const archiveEnding = /\.(zip|tar|tgz|tar\.gz)$/i;
 
+export const isNpy = (name: string): boolean => /\.npy$/i.test(name);
+export const isNpz = (name: string): boolean => /\.npz$/i.test(name);
 export const isPlainText = (name: string): boolean => /\.(txt(\.gz)?|md)$/i.test(name);
 export const isJsonLines = (name: string): boolean => /\.(jsonl|ndjson)(\.gz)?$/i.test(name);
 export const isJson = (name: string): boolean => /\.json(\.gz)?$/i.test(name);

@@ -72,6 +72,11 @@ export async function listFiles(path: string, read: ReadFolder = readFolder): Pr
   return list;
 }
 
+/** Throws the error of a folder that cannot be listed, since samples may be in it. */
+export function checkReadable({ unreadable }: FileList): void {
+  for (const error of unreadable.values()) throw error;
+}
+
 /** A run directory may lie in the folder of its data. The images that it generates are not data. */
 const isRun = ({ files, folders }: Folder): boolean =>
   files.includes('config.json') && folders.includes('checkpoints');

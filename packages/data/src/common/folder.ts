@@ -1,5 +1,4 @@
 /** Lists a folder without hidden files and those that operating systems create. Follows links. */
-import type { Stats } from 'node:fs';
 import { readdir, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unreadable } from './refuse-data.ts';
@@ -61,7 +60,3 @@ export async function foldersBelow(
       found.push(each);
   return found;
 }
-
-/** Returns what `stat` says of a path. Throws `data-invalid` if there is nothing. */
-export const checkPath = (path: string): Promise<Stats> =>
-  stat(path).catch((cause: unknown) => unreadable(path, cause));

@@ -4,6 +4,7 @@
  */
 import type { DataChoices } from './data-request.ts';
 import type { Dataset } from './dataset.ts';
+import { grouped } from './file-list.ts';
 import { hashOfContent } from './private-reading.ts';
 import { refuseData } from './refuse-data.ts';
 import type { Decision } from './understanding.ts';
@@ -85,10 +86,7 @@ function chooseGroups(groups: readonly Group[], share: number): Group[] {
   const shuffled = groups
     .filter(({ size }) => size > 0)
     .sort((a, b) => a.label - b.label || a.hash - b.hash || (a.key < b.key ? -1 : 1));
-  const byClass: Group[][] = [];
-  for (const group of shuffled)
-    if (byClass.at(-1)?.[0]!.label === group.label) byClass.at(-1)!.push(group);
-    else byClass.push([group]);
+  const byClass = [...grouped(shuffled, ({ label }) => label).values()];
   const chosen: Group[] = [];
   // What a class could not give, the next one does: small classes add up to the share.
   let owed = 0;

@@ -18,6 +18,18 @@ export function numbersIn(
   return new Type(buffer as ArrayBuffer, byteOffset, byteLength / Type.BYTES_PER_ELEMENT);
 }
 
+/** Reads a field of the samples `ids` into a new array of the field's type. */
+export function readField(
+  dataset: Pick<Dataset, 'read'>,
+  field: Field,
+  ids: Uint32Array,
+  random?: Uint32Array,
+): Numbers {
+  const bytes = new Uint8Array(ids.length * fieldBytes(field));
+  dataset.read(field.name, ids, bytes, random);
+  return numbersIn(field.dtype, bytes);
+}
+
 /**
  * Whether two shapes hold the same elements in the same order, as 28 x 28 and 784 do, but not 3 x
  * 32 x 32 and 32 x 32 x 3.
@@ -79,9 +91,7 @@ export function readAs(
     dataset.read(field.name, ids, out, random);
     return fillMissing(field, input, out);
   }
-  const stored = new Uint8Array(ids.length * fieldBytes(field));
-  dataset.read(field.name, ids, stored, random);
-  const from = numbersIn(field.dtype, stored);
+  const from = readField(dataset, field, ids, random);
   const to = numbersIn(input.dtype, out);
   const refuse = (row: number, problem: string): never =>
     refuseData(
@@ -140,4 +150,17 @@ function toClasses(
       );
     to[row] = label;
   }
+}
+
+/** Reads a field in all rows. Returns an array of values for each element of the field. */
+export function readColumns(
+  table: Pick<Dataset, 'count' | 'read'>,
+  field: Field,
+): (Float32Array | Int32Array)[] {
+  const ids = Uint32Array.from({ length: table.count }, (_, id) => id);
+  const values = readField(table, field, ids) as Float32Array | Int32Array;
+  const width = elementCount(field.shape);
+  return Array.from({ length: width }, (_, element) =>
+    values.filter((_each, index) => index % width === element),
+  );
 }

@@ -1,4 +1,6 @@
 /** Errors about data, with the code `data-invalid`. */
+import type { Stats } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { LockstepError, unixAdvice } from '@lockstep/shared';
 
 /**
@@ -42,12 +44,22 @@ export function unreadable(path: string, cause: unknown, flag = '--data'): never
 }
 
 /** Returns the result of `read`, which reads from the file `path`. */
-export function readingFrom<T>(path: string, read: () => T): T {
+export function readingFrom<T>(path: string, read: () => T, flag?: string): T {
   try {
     return read();
   } catch (cause) {
-    return unreadable(path, cause);
+    return unreadable(path, cause, flag);
   }
+}
+
+/** Returns what `stat` says of a path. Throws `data-invalid` if there is nothing. */
+export const checkPath = (path: string, flag?: string): Promise<Stats> =>
+  stat(path).catch((cause: unknown) => unreadable(path, cause, flag));
+
+/** For `catch`: returns an error that is meant for the user, and throws all others. */
+export function asRefusal(error: unknown): LockstepError {
+  if (error instanceof LockstepError) return error;
+  throw error;
 }
 
 /** Joins names for a message. Shows nine of more than ten. */

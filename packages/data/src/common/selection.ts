@@ -58,10 +58,7 @@ export function withHeldOut(
   split: Split,
   isByContent = false,
 ): Dataset {
-  const splits =
-    dataset.groups !== undefined
-      ? splitsByGroups(dataset.groups, share, isByContent)
-      : (isByContent ? splitsByContent : splitsByPosition)(dataset, share);
+  const splits = splitsOf(dataset, share, isByContent);
   const heldOut = splits.test.length;
   if (heldOut === 0 || heldOut === dataset.count)
     refuseData(
@@ -111,24 +108,22 @@ export function withGroupsOfField(dataset: Dataset, name: string | undefined): D
   };
 }
 
-function splitsByPosition({ count }: Dataset, share: number): Record<Split, Uint32Array> {
-  const order = permutation(0, streams.permutation, 0, count);
-  const heldOut = Math.round(share * count);
-  return { train: order.subarray(heldOut).toSorted(), test: order.subarray(0, heldOut).toSorted() };
-}
-
-function splitsByGroups(
-  { keys, classes }: NonNullable<Dataset['groups']>,
+function splitsOf(
+  dataset: Dataset,
   share: number,
   isIndependent: boolean,
 ): Record<Split, Uint32Array> {
-  return splitsBy(heldOutGroups(keys, share, { classes, isIndependent }));
-}
-
-function splitsByContent(dataset: Dataset, share: number): Record<Split, Uint32Array> {
-  const hashOf = hasherOf(dataset);
-  const hashes = Float64Array.from({ length: dataset.count }, (_, id) => hashOf(id));
-  return splitsBy(heldOutByContent(hashes, share));
+  const { groups, count } = dataset;
+  if (groups !== undefined)
+    return splitsBy(heldOutGroups(groups.keys, share, { classes: groups.classes, isIndependent }));
+  if (isIndependent) {
+    const hashOf = hasherOf(dataset);
+    const hashes = Float64Array.from({ length: count }, (_, id) => hashOf(id));
+    return splitsBy(heldOutByContent(hashes, share));
+  }
+  const order = permutation(0, streams.permutation, 0, count);
+  const heldOut = Math.round(share * count);
+  return { train: order.subarray(heldOut).toSorted(), test: order.subarray(0, heldOut).toSorted() };
 }
 
 function splitsBy(isHeldOut: readonly boolean[]): Record<Split, Uint32Array> {

@@ -38,3 +38,7 @@ export function fileGroups(files: readonly ListedFile[]): string[] {
 }
 
 export const someFiles = (files: readonly ListedFile[]): string => nameFirst(fileGroups(files), 4);
+
+/** Drops the items whose condition does not hold: `present([isLong && sentence])`. */
+export const present = <Item>(items: readonly (Item | false | undefined)[]): Item[] =>
+  items.filter((item): item is Item => item !== false && item !== undefined);

@@ -3,8 +3,9 @@ import { exampleCount, mostWords, sha256, wordsOf } from '@lockstep/shared';
 import type { DataRequest } from '../common/data-request.ts';
 import { type Dataset, distinguished, type Field } from '../common/dataset.ts';
 import { columnInMemory, fileDataset } from '../common/file-dataset.ts';
+import { readField } from '../common/reading.ts';
 import { shortList } from '../common/refuse-data.ts';
-import { counted } from '../common/wording.ts';
+import { counted, present } from '../common/wording.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 
 export const captionField = 'caption';
@@ -56,12 +57,8 @@ export function withCaptions(images: Dataset, set: SampleSet, training: SampleSe
   // The first row of each sample, and the end of the last one's.
   const starts = [0];
   for (const own of ofSamples) starts.push(starts.at(-1)! + own.length);
-  const encoded = fileDataset({
-    source: set.directory,
-    count: texts.length,
-    files: [],
-    columns: [columnInMemory(field, set.directory, rows)],
-  });
+  const columns = [columnInMemory(field, set.directory, rows)];
+  const encoded = fileDataset({ source: set.directory, count: texts.length, columns });
   const content = [vocabulary, [...rows], ...(texts.length === images.count ? [] : [starts])];
   return {
     ...distinguished(images, `with captions ${sha256(JSON.stringify(content))}`),
@@ -109,41 +106,27 @@ function notesOn(
   const learned = new Set(vocabulary.words);
   const rare = new Set(texts.flatMap((text) => wordsOf(text).filter((word) => !learned.has(word))));
   const long = texts.filter((text) => wordsOf(text).length > mostWords).length;
-  return [
-    ...(without.length === 0
-      ? []
-      : [
-          `${counted(without.length, 'image has', 'images have')} no caption: ${shortList(without)}.`,
-        ]),
-    ...(rare.size === 0
-      ? []
-      : [
-          `${counted(rare.size, 'word is', 'words are')} left out of the captions: ${shortList([...rare])}.`,
-        ]),
-    ...(long === 0
-      ? []
-      : [
-          `${counted(long, 'caption is', 'captions are')} longer than ${mostWords} words, and read up to there.`,
-        ]),
-  ];
+  return present([
+    without.length > 0 &&
+      `${counted(without.length, 'image has', 'images have')} no caption: ${shortList(without)}.`,
+    rare.size > 0 &&
+      `${counted(rare.size, 'word is', 'words are')} left out of the captions: ${shortList([...rare])}.`,
+    long > 0 &&
+      `${counted(long, 'caption is', 'captions are')} longer than ${mostWords} words, and read up to there.`,
+  ]);
 }
 
 /**
  * The captions of a few samples, at equal distances in the data set. Grids of generated images are
  * drawn for them.
  */
-export function exampleCaptions({
-  fields,
-  count,
-  read,
-}: Pick<Dataset, 'fields' | 'count' | 'read'>): number[][] {
-  const length = fields.find(({ name }) => name === captionField)!.shape[0]!;
-  const ids = Uint32Array.from({ length: Math.min(exampleCount, count) }, (_, index) =>
-    Math.floor(((index + 0.5) * count) / exampleCount),
-  );
-  const rows = new Int32Array(ids.length * length);
-  read(captionField, ids, new Uint8Array(rows.buffer));
-  return Array.from(ids, (_, row) => [...rows.subarray(row * length, (row + 1) * length)]);
+export function exampleCaptions(dataset: Pick<Dataset, 'fields' | 'count' | 'read'>): number[][] {
+  const { fields, count } = dataset;
+  const field = fields.find(({ name }) => name === captionField)!;
+  return Array.from({ length: Math.min(exampleCount, count) }, (_, index) => {
+    const id = Math.floor(((index + 0.5) * count) / exampleCount);
+    return [...readField(dataset, field, Uint32Array.of(id))];
+  });
 }
 
 /** Whether a recipe reads captions. One that is not known yet may. */

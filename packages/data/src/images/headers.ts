@@ -1,22 +1,17 @@
 /** Reads the header of each image of a split, and sums them up. */
-import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
+import { readPart, readWhole } from '../common/data-file.ts';
 import { grouped, type ListedFile } from '../common/file-list.ts';
 import type { Listings } from '../common/listings.ts';
-import { readingFrom } from '../common/refuse-data.ts';
 import { collecting } from '../common/unusable-files.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
+import type { Extent } from './formats/format.ts';
 import { type FileHeader, isAnimated, imageHeader, storedHeader, wholeHeader } from './images.ts';
 import type { ImagesSpec } from './spec.ts';
 
 /** The facts about all images that a reader needs before it decodes one. Plain JSON. */
 export interface HeaderSummary {
   /** Each size that occurs, with the number of its images, and the first of them. */
-  readonly sizes: readonly {
-    readonly width: number;
-    readonly height: number;
-    readonly count: number;
-    readonly path: string;
-  }[];
+  readonly sizes: readonly (Extent & { readonly count: number; readonly path: string })[];
   readonly areGrey: boolean;
   /** The usual endings of the formats that occur. */
   readonly formats: readonly string[];
@@ -79,16 +74,3 @@ const end = Buffer.alloc(16);
 
 /** The first bytes of a file, until the next call. Throws `data-invalid`. */
 export const readStart = (path: string): Buffer => readPart(path, start, 0);
-
-function readPart(path: string, buffer: Buffer, position: number): Buffer {
-  return readingFrom(path, () => {
-    const descriptor = openSync(path, 'r');
-    try {
-      return buffer.subarray(0, readSync(descriptor, buffer, 0, buffer.length, position));
-    } finally {
-      closeSync(descriptor);
-    }
-  });
-}
-
-export const readWhole = (path: string): Uint8Array => readingFrom(path, () => readFileSync(path));

@@ -3,7 +3,7 @@
  * classes and captions.
  */
 import { createHash } from 'node:crypto';
-import { maximumResidentBytes } from '../common/data-file.ts';
+import { maximumResidentBytes, readWhole } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
 import { checkedField } from '../common/file-dataset.ts';
 import type { Listings } from '../common/listings.ts';
@@ -18,7 +18,7 @@ import {
 import { counted } from '../common/wording.ts';
 import { type SampleSet, type SampleSets, withoutFiles } from '../layouts/sample-set.ts';
 import { withCaptions } from './caption-field.ts';
-import { type HeaderSummary, readHeaders, readWhole, summarizeHeaders } from './headers.ts';
+import { type HeaderSummary, readHeaders, summarizeHeaders } from './headers.ts';
 import { withLabels } from './label-field.ts';
 import { commonSize } from './image-size.ts';
 import { createDecoder, type DecodeImage, formatWithEnding } from './images.ts';

@@ -1,23 +1,8 @@
 /** The size to which images are scaled: that of `--picture-size`, of the recipe, or their own. */
-import { dataInputs, type DataSpecs } from '@lockstep/shared';
+import { dataInputs, type DataSpecs, type RealSpec } from '@lockstep/shared';
 import { refuseData } from '../common/refuse-data.ts';
-
-export interface ImageSize {
-  readonly width: number;
-  readonly height: number;
-  /** Whether images are cropped to the proportions of this size; otherwise they are stretched. */
-  readonly isCropped: boolean;
-  /**
-   * Number of colour channels: 1 for grey, 3 for colours. Undefined: 1 if all images are grey,
-   * otherwise 3.
-   */
-  readonly channels?: 1 | 3 | undefined;
-}
-
-export interface Extent {
-  readonly width: number;
-  readonly height: number;
-}
+import type { Extent } from './formats/format.ts';
+import type { ImageSize } from './spec.ts';
 
 /** The part of an image that is scaled, in pixels. */
 export interface Part extends Extent {
@@ -42,6 +27,17 @@ export function sizeGiven(
     isCropped: height === undefined,
     channels: inRecipe?.channels,
   };
+}
+
+/** The shape to which a model's images were scaled. Undefined if its input is no image. */
+export function scalingFor(
+  real: RealSpec,
+  pictureSize: string | undefined,
+): { shape: [number, number, number]; isCropped: boolean } | undefined {
+  const size = sizeGiven(pictureSize, { real });
+  return (
+    size?.channels && { shape: [size.height, size.width, size.channels], isCropped: size.isCropped }
+  );
 }
 
 /** The size of the images that a recipe reads; undefined if it has fields of several shapes. */

@@ -1,13 +1,15 @@
 /** Decides which images cannot be used, and to which size the others are scaled. */
+import { readWhole } from '../common/data-file.ts';
 import type { DataRequest } from '../common/data-request.ts';
 import { inferUnusable } from '../common/infer-unusable.ts';
 import type { Listings } from '../common/listings.ts';
 import { collecting } from '../common/unusable-files.ts';
 import type { SampleSets } from '../layouts/sample-set.ts';
-import { readHeaders, readWhole } from './headers.ts';
-import { type Extent, type ImageSize, sizeGiven } from './image-size.ts';
+import type { Extent } from './formats/format.ts';
+import { readHeaders } from './headers.ts';
+import { sizeGiven } from './image-size.ts';
 import { createDecoder } from './images.ts';
-import type { ImagesSpec } from './spec.ts';
+import type { ImageSize, ImagesSpec } from './spec.ts';
 
 /** Throws `data-invalid` if many images cannot be used. */
 export async function inferImages(

@@ -10,7 +10,7 @@ export function withLabels(samples: Dataset, { directory, labels }: SampleSet): 
   const { classes, numbers, areFolders } = labels;
   const field: Field = { name: 'label', shape: [], dtype: 'int32', names: classes };
   const columns = [columnInMemory(field, directory, Int32Array.from(numbers))];
-  const stored = fileDataset({ source: directory, count: samples.count, files: [], columns });
+  const stored = fileDataset({ source: directory, count: samples.count, columns });
   return {
     ...(areFolders
       ? samples

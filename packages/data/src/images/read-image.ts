@@ -2,12 +2,11 @@
  * Reads an image for a trained network, exactly as training reads the images of a folder: a
  * difference would cost accuracy unnoticed.
  */
-import { readFile } from 'node:fs/promises';
 import { elementCount, LockstepError, realRows } from '@lockstep/shared';
+import { readWhole } from '../common/data-file.ts';
 import type { ImageFormat } from './formats/format.ts';
 import { createDecoder, type DecodeImage, wholeHeader } from './images.ts';
 import { scaleInto } from './resize.ts';
-import { unreadable } from '../common/refuse-data.ts';
 
 /**
  * The images that a network takes as its input, as the image field of its recipe describes them.
@@ -54,9 +53,7 @@ export async function readPicture(
       'usage',
       `An image's shape is [height, width, channels], with 1 or 3 channels, not [${shape.join(', ')}].`,
     );
-  const bytes = await readFile(path).catch((cause: unknown) =>
-    unreadable(path, cause, 'readPicture'),
-  );
+  const bytes = readWhole(path, 'readPicture');
   const { format } = wholeHeader(path, bytes);
   if (!decoders.has(format)) decoders.set(format, createDecoder([format]));
   const decode = await decoders.get(format)!;
@@ -75,9 +72,6 @@ export async function readPicture(
 export async function readImageSize(
   path: string,
 ): Promise<{ readonly width: number; readonly height: number }> {
-  const { width, height } = wholeHeader(
-    path,
-    await readFile(path).catch((cause: unknown) => unreadable(path, cause, 'readPicture')),
-  );
+  const { width, height } = wholeHeader(path, readWhole(path, 'readPicture'));
   return { width, height };
 }

@@ -3,20 +3,17 @@
  * field `image` or `x`, and `label`.
  */
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { readNpyHeader } from '../arrays/npy.ts';
-import { residentFile } from '../common/data-file.ts';
+import { readWhole, residentFile } from '../common/data-file.ts';
 import { type Dataset, type Field, fieldBytes } from '../common/dataset.ts';
 import { checkedField, type Column, fileDataset } from '../common/file-dataset.ts';
 import type { ListedFile } from '../common/file-list.ts';
-import { readingFrom, refuseData } from '../common/refuse-data.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import type { SampleSet } from '../layouts/sample-set.ts';
 import { withLabels } from './label-field.ts';
 
-const bytesOf = ({ path }: ListedFile): Buffer => readingFrom(path, () => readFileSync(path));
-
 /** The array in a file, as a column with one sample. */
-function columnOf({ path }: ListedFile, bytes: Uint8Array): Column {
+function columnOf({ path }: ListedFile, bytes = readWhole(path)): Column {
   const file = residentFile(path, bytes);
   const { shape, dtype, isBoolean, storedAs, offset } = readNpyHeader(file);
   const name = dtype === 'uint8' && shape.length > 1 ? 'image' : 'x';
@@ -32,8 +29,8 @@ const described = ({ shape, dtype }: Field): string => `${shape.join(' x ')} ${d
 
 export function openSampleArrays(set: SampleSet): Dataset {
   const { directory, files, notes } = set;
-  const { field } = columnOf(files[0]!, bytesOf(files[0]!));
-  const checked = (file: ListedFile, bytes: Uint8Array): Column => {
+  const { field } = columnOf(files[0]!);
+  const checked = (file: ListedFile, bytes?: Buffer): Column => {
     const column = columnOf(file, bytes);
     if (described(column.field) === described(field)) return column;
     return refuseData(
@@ -55,7 +52,7 @@ export function openSampleArrays(set: SampleSet): Dataset {
     computeSha256() {
       const hash = createHash('sha256');
       for (const file of files) {
-        const bytes = bytesOf(file);
+        const bytes = readWhole(file.path);
         checked(file, bytes);
         hash.update(`${file.name}\n`).update(bytes);
       }
@@ -66,12 +63,7 @@ export function openSampleArrays(set: SampleSet): Dataset {
         checkedField({ fields: [field], count: files.length }, name, ids, out),
       );
       ids.forEach((id, row) => {
-        const one = fileDataset({
-          source: directory,
-          count: 1,
-          files: [],
-          columns: [checked(files[id]!, bytesOf(files[id]!))],
-        });
+        const one = fileDataset({ source: directory, count: 1, columns: [checked(files[id]!)] });
         one.read(name, Uint32Array.of(0), out.subarray(row * size, (row + 1) * size));
       });
     },

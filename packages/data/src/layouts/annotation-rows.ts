@@ -3,11 +3,11 @@
  * other trainers give such files.
  */
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
 import { extname } from 'node:path';
+import { readWhole } from '../common/data-file.ts';
 import { isImage, isJson, isJsonLines, isParquet } from '../common/file-kinds.ts';
 import type { ListedFile } from '../common/file-list.ts';
-import { readingFrom, refuseData } from '../common/refuse-data.ts';
+import { refuseData } from '../common/refuse-data.ts';
 import { areLinesOfJson, readText } from '../common/text-reader.ts';
 import { sized } from '../common/wording.ts';
 import { recordsOf } from '../tables/records.ts';
@@ -99,7 +99,7 @@ export function rowOfLine(
  * each of a million samples.
  */
 export async function wholeText(path: string): Promise<string> {
-  const bytes = readingFrom(path, () => readFileSync(path));
+  const bytes = readWhole(path);
   if (isUtf8(bytes) && !bytes.includes(0)) return new TextDecoder().decode(bytes);
   let text = '';
   for await (const piece of readText(path)) text += piece;

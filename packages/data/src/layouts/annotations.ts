@@ -6,6 +6,7 @@ import { extname } from 'node:path';
 import { LockstepError } from '@lockstep/shared';
 import { isAbout, isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
+import { asRefusal } from '../common/refuse-data.ts';
 import { partIn } from '../common/split-names.ts';
 import {
   type DialectOf,
@@ -71,8 +72,7 @@ export async function findAnnotations(
       found.push(annotation);
       damaged.delete(name);
     } catch (error) {
-      if (!(error instanceof LockstepError)) throw error;
-      damaged.set(name, error);
+      damaged.set(name, asRefusal(error));
     }
   };
   const match = createMatcher(samples, conventions);

@@ -2,7 +2,7 @@
  * Finds files that belong to another of their kind, and are no samples: masks, thumbnails, originals of
  * converted files, and copies of folders.
  */
-import { closeSync, openSync, readSync } from 'node:fs';
+import { readPart } from '../common/data-file.ts';
 import {
   baseOf,
   filesOf,
@@ -11,7 +11,6 @@ import {
   type ListedFile,
   withoutEnding,
 } from '../common/file-list.ts';
-import { readingFrom } from '../common/refuse-data.ts';
 import type { SampleKind } from './sample-kind.ts';
 import type { Conventions } from './spec.ts';
 
@@ -149,14 +148,6 @@ function inCopiedFolders(
 /** Some bytes from the middle of a sample's first file. */
 function middleOf(sample: ListedFile): Buffer {
   const { path, size } = filesOf([sample])[0]!;
-  const bytes = Buffer.alloc(Math.min(size, 65_536));
-  readingFrom(path, () => {
-    const descriptor = openSync(path, 'r');
-    try {
-      readSync(descriptor, bytes, 0, bytes.length, Math.floor((size - bytes.length) / 2));
-    } finally {
-      closeSync(descriptor);
-    }
-  });
-  return bytes;
+  const length = Math.min(size, 65_536);
+  return readPart(path, Buffer.alloc(length), Math.floor((size - length) / 2));
 }

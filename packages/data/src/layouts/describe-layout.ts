@@ -3,7 +3,7 @@ import { nameFirst } from '@lockstep/shared';
 import type { FileList, ListedFile } from '../common/file-list.ts';
 import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
-import { counted, fileGroups, shownName, someFiles } from '../common/wording.ts';
+import { counted, fileGroups, present, shownName, someFiles } from '../common/wording.ts';
 import { textsOf } from './annotation-rows.ts';
 import { type Annotation, type Annotations, areBoxes } from './annotations.ts';
 import { describeCaptions } from './captions.ts';
@@ -90,14 +90,8 @@ function onCompanions(companions: ReadonlyMap<string, readonly ListedFile[]>): D
   const reasons = [...companions].map(([reason, files]) => `${someFiles(files)}: ${reason}`);
   if (reasons.length === 0) return [];
   const details = fileGroups([...companions.values()].flat());
-  return [
-    {
-      topic: 'companions',
-      option: "--include '*' reads them",
-      details,
-      summary: `Not samples, since they belong to others: ${reasons.join('; ')}.`,
-    },
-  ];
+  const summary = `Not samples, since they belong to others: ${reasons.join('; ')}.`;
+  return [{ topic: 'companions', option: "--include '*' reads them", details, summary }];
 }
 
 function onSplits({ splits }: LayoutSpec, { train, test, holdOut }: Layout): Decision {
@@ -184,27 +178,25 @@ function onUnused(
     rows.slice(0, 100).some(([, row]) => areBoxes(textsOf(row['text']).join(' ')));
   const advice = unused.every(holdsBoxes)
     ? 'These are boxes or outlines of objects, which are not read'
-    : [
-        ...(hasColumns
-          ? [
-              `--labels FILE:COLUMN${hasCaptions ? ' or --captions FILE:COLUMN' : ''} reads a column`,
-            ]
-          : []),
-        ...(areSplits ? ['--splits train=FILE,test=FILE reads lists'] : []),
-      ].join(', and ');
+    : present([
+        hasColumns &&
+          `--labels FILE:COLUMN${hasCaptions ? ' or --captions FILE:COLUMN' : ''} reads a column`,
+        areSplits && '--splits train=FILE,test=FILE reads lists',
+      ]).join(', and ');
   // Notes in prose are no tables, and need not be.
   const errors = [...damaged]
     .filter(([name]) => !name.endsWith('.txt') || name.includes('*'))
     .map(([, error]) => error.message);
   const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;
-  return [
-    ...(named.length === 0 ? [] : [{ topic: 'unused', isWarning: true, details: named, summary }]),
-    ...(errors.length === 0
-      ? []
-      : [
-          { topic: 'damaged', isWarning: true, details: errors, summary: `Not used: ${errors[0]}` },
-        ]),
-  ];
+  return present([
+    named.length > 0 && { topic: 'unused', isWarning: true, details: named, summary },
+    errors.length > 0 && {
+      topic: 'damaged',
+      isWarning: true,
+      details: errors,
+      summary: `Not used: ${errors[0]}`,
+    },
+  ]);
 }
 
 /** Warns of files whose names promise labels, in formats that are not read. */

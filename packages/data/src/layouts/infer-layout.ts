@@ -3,6 +3,7 @@
  * says, or else a guess.
  */
 import type { DataChoices } from '../common/data-request.ts';
+import { checkReadable } from '../common/file-list.ts';
 import { noGroups } from '../common/groups.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { wordsOfName } from './file-names.ts';
@@ -23,7 +24,7 @@ import {
 } from './infer-labels.ts';
 import { guessSplits, type SplitChoice, splitsNamed } from './infer-splits.ts';
 import { classesOf, type LabelMap, labelsOf } from './labels.ts';
-import { checkReadable, readTestSplit, shareHeldOut } from './layout.ts';
+import { readTestSplit, shareHeldOut } from './layout.ts';
 import type { CaptionSource, LayoutSpec } from './spec.ts';
 import { describeSplit, type Samples, splitOf, trainingSplitOf } from './splits.ts';
 import type { FileInventory } from './file-inventory.ts';

@@ -1,7 +1,8 @@
 /** Reads the splits, classes, captions and groups of sample files from where a spec says. */
 import { join } from 'node:path';
-import { type FileList, folderOf, type ListedFile } from '../common/file-list.ts';
+import { checkReadable, folderOf, type ListedFile } from '../common/file-list.ts';
 import { shortList } from '../common/refuse-data.ts';
+import { present } from '../common/wording.ts';
 import { captionsOf } from './captions.ts';
 import { classesOf, type LabelMap, labelsOf, testLabelsOf } from './labels.ts';
 import { type Grouping, groupingOf } from './sample-groups.ts';
@@ -51,11 +52,6 @@ export function readLayout(
   return { train: { ...train, set }, test, classes, holdOut, grouping };
 }
 
-/** Throws the error of a folder that cannot be listed, since samples may be in it. */
-export function checkReadable({ unreadable }: FileList): void {
-  for (const error of unreadable.values()) throw error;
-}
-
 /** The share that is held out: that of `--hold-out`, or the default of data without a test split. */
 export const shareHeldOut = (
   { kind }: Samples,
@@ -95,13 +91,11 @@ function layOut(
   const areFolders =
     sources.labels === 'folders' &&
     read.every((file) => folderOf(file.name).includes(`${labels.get(file)}/`));
-  const notes = [];
-  if (missing.length > 0)
-    notes.push(`${directory} has no samples of these classes: ${shortList(missing)}.`);
-  if (added.length > 0)
-    notes.push(
+  const notes = present([
+    missing.length > 0 && `${directory} has no samples of these classes: ${shortList(missing)}.`,
+    added.length > 0 &&
       `${directory} has classes that the training split lacks, numbered after its own: ${shortList(added)}.`,
-    );
+  ]);
   const set: SampleSet = {
     directory,
     prefix,

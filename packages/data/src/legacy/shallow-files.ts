@@ -3,7 +3,7 @@
  * be improved.
  */
 import { basename } from 'node:path';
-import { isGzipText, isTable, isText } from '../common/file-kinds.ts';
+import { isGzipText, isNpz, isTable, isText } from '../common/file-kinds.ts';
 import type { Folder } from '../common/folder.ts';
 import { readsCaptions } from '../images/caption-field.ts';
 import { findInFolder, findTexts, isArrays } from '../loading/infer-format.ts';
@@ -28,7 +28,7 @@ export async function findShallowly(given: Search, run: FormerRun): Promise<Gues
   const isOther = ({ files }: Folder): boolean =>
     files.some(
       (name) =>
-        (isArrays(name) && !/\.npz$/i.test(name)) ||
+        (isArrays(name) && !isNpz(name)) ||
         (wanted === 'numbers' && isTable(name) && isVisible(name)),
     );
   if ((await findTexts(search)) === undefined) {

@@ -1,6 +1,6 @@
 /** Makes the spec of a table from what a former release has stored, and the rules that it had. */
-import { LockstepError } from '@lockstep/shared';
 import { z } from 'zod';
+import { asRefusal } from '../common/refuse-data.ts';
 import { sniffTable } from '../tables/infer-format.ts';
 import type { TableRules } from '../tables/infer-rules.ts';
 import { inferColumns, inferPixels, type TableRequest } from '../tables/infer-table.ts';
@@ -52,12 +52,9 @@ export async function upgradeTable(
   const rules = tableRulesOf(run);
   const { schema, layout, isLabelLast = false } = knownTableOf(run);
   const sniffed = await sniffTable(files.train, schema?.sheet ?? request.table?.sheet, rules);
-  const stored =
-    layout &&
-    (await readTable(files.train, { ...sniffed.format, layout }).catch((error: unknown) => {
-      if (error instanceof LockstepError) return undefined;
-      throw error;
-    }));
+  const read =
+    layout && (await readTable(files.train, { ...sniffed.format, layout }).catch(asRefusal));
+  const stored = read instanceof Error ? undefined : read;
   const table = stored ?? sniffed;
   if (schema === undefined) {
     const furtherColumns = storedValue(run, 'further columns', z.array(z.int())) ?? [];

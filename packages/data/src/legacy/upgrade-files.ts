@@ -1,9 +1,9 @@
 /** Makes the `files` of a spec from the decisions of a run that 0.9.0 or an earlier release began. */
 import { z } from 'zod';
 import type { DataRequest } from '../common/data-request.ts';
-import { checkPath } from '../common/folder.ts';
 import { noGroups } from '../common/groups.ts';
 import type { Listings } from '../common/listings.ts';
+import { checkPath } from '../common/refuse-data.ts';
 import { guessTestLabels } from '../layouts/infer-labels.ts';
 import { classesOf, labelsOf } from '../layouts/labels.ts';
 import {

@@ -4,7 +4,7 @@
  */
 import type { TableChoices } from '../common/data-request.ts';
 import type { KnownTable } from '../tables/spec.ts';
-import { type ColumnSchema, findColumns, targetOf } from '../tables/table-schema.ts';
+import { type ColumnSchema, findColumns, namesOf, targetOf } from '../tables/table-schema.ts';
 
 const typeOf = ({ role, type }: ColumnSchema): string => (role === 'ignored' ? 'ignore' : type);
 
@@ -25,10 +25,7 @@ export function choicesAsIn(
     (targetOf(before) === undefined) !== (targetOf(now) === undefined)
   )
     return {};
-  const places = findColumns(
-    before.columns.map(({ name }) => name),
-    now.columns.map(({ name }) => name),
-  );
+  const places = findColumns(namesOf(before.columns), namesOf(now.columns));
   const pairs = before.columns.flatMap((was, index) =>
     places[index]! < 0 ? [] : [{ was, is: now.columns[places[index]!]! }],
   );

@@ -12,8 +12,8 @@ import {
   type RecipeArguments,
 } from '@lockstep/shared';
 import { captionField, exampleCaptions, isCaption } from '../images/caption-field.ts';
-import { type Dataset, type Field, fieldBytes, idsInPortions } from '../common/dataset.ts';
-import { type Numbers, numbersIn } from '../common/reading.ts';
+import { type Dataset, type Field, idsInPortions } from '../common/dataset.ts';
+import { type Numbers, readField } from '../common/reading.ts';
 import { refuseData } from '../common/refuse-data.ts';
 
 /** The most characters of a data set's description, which travels in the header of a message. */
@@ -112,15 +112,9 @@ function specOf(field: Field, dataset: ReadableDataset): DataSpec {
 }
 
 /** Reads all values of a field, in portions that begin with a whole sample. */
-function* valuesOf(field: Field, { count, read }: ReadableDataset): Generator<Numbers> {
-  for (const ids of idsInPortions(
-    count,
-    Math.max(1, Math.floor(portion / elementCount(field.shape))),
-  )) {
-    const bytes = new Uint8Array(ids.length * fieldBytes(field));
-    read(field.name, ids, bytes);
-    yield numbersIn(field.dtype, bytes);
-  }
+function* valuesOf(field: Field, dataset: ReadableDataset): Generator<Numbers> {
+  const size = Math.max(1, Math.floor(portion / elementCount(field.shape)));
+  for (const ids of idsInPortions(dataset.count, size)) yield readField(dataset, field, ids);
 }
 
 /**

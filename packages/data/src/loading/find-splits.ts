@@ -6,21 +6,16 @@ import type { Listings } from '../common/listings.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { partOfFile, testFileBeside, testNamesFor } from '../common/split-names.ts';
 import type { Decision } from '../common/understanding.ts';
-import type { TextFiles } from '../text/text-files.ts';
+import type { TextFiles } from '../text/spec.ts';
 import { expandNames } from './compact-names.ts';
 import { describeFiles } from './describe-files.ts';
 import { isPlainFile, listData, pathOfName } from './list-data.ts';
 import { hasTrainingAlone } from './readers.ts';
 import type { Format, NamedSplit, NamedSplits } from './spec.ts';
 
-/** The files of a split. Plain JSON. */
-export interface SplitFiles {
-  readonly format: Format;
+/** A split of a spec, with paths in place of its names. Plain JSON. */
+export interface SplitFiles extends Omit<NamedSplit, 'names'> {
   readonly paths: readonly string[];
-  /** The folder of the files. Of texts: the folder or file that messages name. */
-  readonly place?: string | undefined;
-  /** Whether the files hold this split alone. */
-  readonly isOfSplit: boolean;
 }
 
 export interface FoundSplits {

@@ -7,9 +7,11 @@ import { archivesToOpen, withInnerArchives } from '../archives/infer-archives.ts
 import {
   isAbout,
   isAnyImage,
-  isNetpbm,
-  isParquet,
   isImage,
+  isNetpbm,
+  isNpy,
+  isNpz,
+  isParquet,
   isTable,
 } from '../common/file-kinds.ts';
 import {
@@ -40,7 +42,7 @@ import {
   inferSplits,
 } from './infer-splits.ts';
 import { inferSurvey } from './infer-survey.ts';
-import { isNpy, isPlainFile, listData } from './list-data.ts';
+import { isPlainFile, listData } from './list-data.ts';
 import type { Candidates, Selection } from './spec.ts';
 
 /**
@@ -204,7 +206,7 @@ function areImagesTheData(
   if (annotations.found.some(({ rows, firstName = '' }) => rows.length > 0 || isImage(firstName)))
     return true;
   if (
-    arrays.some(({ name }) => !name.includes('/') && !/\.npz$/i.test(name)) ||
+    arrays.some(({ name }) => !name.includes('/') && !isNpz(name)) ||
     bytesOf(arrays) > bytesOf(samples)
   )
     return false;

@@ -10,9 +10,10 @@ import {
   adviceOn,
   formatsRead,
   isAbout,
+  isImage,
+  isNpy,
   isOtherFormat,
   isParquet,
-  isImage,
   isTable,
   isText,
 } from '../common/file-kinds.ts';
@@ -25,7 +26,6 @@ import { holdsTexts } from '../text/infer-text.ts';
 import { type GuessedSplit, type Search, visibleFolder } from './infer-search.ts';
 import { isTableOfSplit, splitFolders, tableFor, tablesOf } from './infer-split-files.ts';
 import { textsInFolder } from './infer-texts.ts';
-import { isNpy } from './list-data.ts';
 import { type ArrayFormat, arrayFormatOf, hasTrainingAlone, isFoundInFolders } from './readers.ts';
 import type { Format } from './spec.ts';
 

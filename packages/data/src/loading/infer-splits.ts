@@ -1,10 +1,17 @@
 /** Guesses which texts, tables or arrays in a folder are the data, however deep they lie. */
 import { basename, extname, join, relative } from 'node:path';
-import { LockstepError, portablePath } from '@lockstep/shared';
+import { portablePath } from '@lockstep/shared';
 import { isIdx } from '../arrays/idx-dataset.ts';
 import { adviceToRead } from '../common/cache.ts';
 import type { Split } from '../common/dataset.ts';
-import { adviceOn, isAbout, isOtherFormat, isOtherImage, isTable } from '../common/file-kinds.ts';
+import {
+  adviceOn,
+  isAbout,
+  isNpz,
+  isOtherFormat,
+  isOtherImage,
+  isTable,
+} from '../common/file-kinds.ts';
 import {
   baseOf,
   bytesOf,
@@ -14,7 +21,7 @@ import {
   type ListedFile,
   matching,
 } from '../common/file-list.ts';
-import { refuseData } from '../common/refuse-data.ts';
+import { asRefusal, refuseData } from '../common/refuse-data.ts';
 import { partIn, partOfFolder, testNamesFor } from '../common/split-names.ts';
 import { someFiles } from '../common/wording.ts';
 import { checkNoMedia } from '../media/infer-medium.ts';
@@ -98,10 +105,9 @@ export async function nameSplits(
     isOfSplit,
   });
   const train = await guessSplit('train');
-  const test = await guessSplit('test').then(named, (error: unknown) => {
-    if (error instanceof LockstepError) return { refusal: error.message };
-    throw error;
-  });
+  const test = await guessSplit('test').then(named, (error: unknown) => ({
+    refusal: asRefusal(error).message,
+  }));
   const { textEntries, testsBeside } = train;
   return {
     files: { kind: 'splits', selection, train: named(train), test, textEntries },
@@ -158,7 +164,7 @@ function folderOfData(path: string, names: readonly string[]): string {
 }
 
 function checkNoSpreadArchives(path: string, names: readonly string[]): void {
-  const areArchives = names.every((name) => /\.npz$/i.test(name) && name.includes('/'));
+  const areArchives = names.every((name) => isNpz(name) && name.includes('/'));
   const isSpread = names.some(
     (name) => folderOf(name) !== folderOf(names[0]!) && partIn(name) === undefined,
   );

@@ -3,7 +3,7 @@
  * data as it is. `new-samples.ts` reads it so.
  */
 import { type DataInput, LockstepError } from '@lockstep/shared';
-import { sizeGiven } from '../images/image-size.ts';
+import { scalingFor } from '../images/image-size.ts';
 import { type ExportedColumn, exportedColumn } from '../tables/exported-schema.ts';
 import {
   type ModelColumn,
@@ -34,13 +34,8 @@ export function originOfInput(
 ): InputOrigin {
   const { spec } = input;
   if ('range' in spec) {
-    const size = sizeGiven(pictureSize, { real: spec });
-    if (size?.channels === undefined) return { kind: 'array' };
-    return {
-      kind: 'image',
-      shape: [size.height, size.width, size.channels],
-      isCropped: size.isCropped,
-    };
+    const scaling = scalingFor(spec, pictureSize);
+    return scaling === undefined ? { kind: 'array' } : { kind: 'image', ...scaling };
   }
   try {
     const column = modelColumns([input], known.schema, fields)[0]!;

@@ -2,11 +2,10 @@
 import { stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { listArchive, withArchives } from '../archives/open-archives.ts';
-import { archiveEnding, isAnyImage, isParquet, isImage } from '../common/file-kinds.ts';
+import { archiveEnding, isAnyImage, isImage, isNpy, isParquet } from '../common/file-kinds.ts';
 import { type FileList, listedFile, matching } from '../common/file-list.ts';
-import { checkPath } from '../common/folder.ts';
 import type { Listings } from '../common/listings.ts';
-import { refuseData } from '../common/refuse-data.ts';
+import { checkPath, refuseData } from '../common/refuse-data.ts';
 import { someFiles } from '../common/wording.ts';
 import type { DialectOf } from '../layouts/annotation-rows.ts';
 import { imageKind } from '../layouts/sample-kind.ts';
@@ -65,8 +64,6 @@ function only(list: FileList, include: string | undefined, path: string): FileLi
     );
   return { ...list, files, empty: list.empty.filter(isIn) };
 }
-
-export const isNpy = (name: string): boolean => /\.npy$/i.test(name);
 
 /** The part of a spec that says which files are surveyed. */
 export type Surveyed = Pick<SampleFiles, 'selection' | 'candidates' | 'conventions'>;

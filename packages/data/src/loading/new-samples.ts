@@ -12,10 +12,10 @@ import {
   elementCount,
 } from '@lockstep/shared';
 import { hasRecords, isAnyImage, isTable } from '../common/file-kinds.ts';
-import { listFiles } from '../common/file-list.ts';
-import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { checkReadable, type ListedFile, listedFile, listFiles } from '../common/file-list.ts';
+import { asRefusal, checkPath, refuseData } from '../common/refuse-data.ts';
 import { isTextual, startOfText } from '../common/text-reader.ts';
-import { sizeGiven } from '../images/image-size.ts';
+import { scalingFor } from '../images/image-size.ts';
 import { readPicture } from '../images/read-image.ts';
 import { withDateOrdersOf } from '../tables/infer-date-orders.ts';
 import { withMarksOf } from '../tables/infer-decimal-marks.ts';
@@ -81,7 +81,7 @@ export function sampleSourceFor(
 
 /** Tables in text have many endings: `adult.test`, `pendigits.tes`. */
 async function isTableFile(path: string): Promise<boolean> {
-  const facts = await stat(path).catch((cause: unknown) => unreadable(path, cause));
+  const facts = await checkPath(path);
   return (
     facts.isFile() && (isTable(path) || (!hasRecords(path) && isTextual(await startOfText(path))))
   );
@@ -167,31 +167,21 @@ async function* samplesOf(
 }
 
 function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): SampleSource {
-  const size = sizeGiven(pictureSize, { real: spec });
-  if (size?.channels === undefined)
+  const scaling = scalingFor(spec, pictureSize);
+  if (scaling === undefined)
     throw new LockstepError(
       'usage',
       `The model reads bytes of shape [${spec.shape.join(', ')}], which are no image.`,
     );
-  const format = {
-    shape: [size.height, size.width, size.channels],
-    range: spec.range,
-    isCropped: size.isCropped,
-  };
+
   const read = async (path: string): Promise<ModelSample> => ({
-    values: [await readPicture(path, format)],
+    values: [await readPicture(path, { ...scaling, range: spec.range })],
     unread: [],
   });
 
-  async function* imagesOf(
-    files: readonly (readonly [name: string, path: string])[],
-  ): AsyncGenerator<NewSample> {
-    for (const [name, path] of files) {
-      const sample = await read(path).catch((error: unknown) =>
-        error instanceof LockstepError ? error : Promise.reject(error as Error),
-      );
-      yield { place: name, cells: [name], sample };
-    }
+  async function* imagesOf(files: readonly ListedFile[]): AsyncGenerator<NewSample> {
+    for (const { name, path } of files)
+      yield { place: name, cells: [name], sample: await read(path).catch(asRefusal) };
   }
 
   return {
@@ -199,7 +189,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
       if (await isTableFile(path)) return openPixels(path, sheet, spec, known);
       const files = (await stat(path)).isDirectory()
         ? await imagesBelow(path)
-        : [[basename(path), path] as const];
+        : [listedFile(basename(path), path)];
       if (files.length === 0)
         refuseData(
           `${path} holds no images, and the model answers for images. Give --data a folder with some.`,
@@ -241,10 +231,8 @@ async function openPixels(
   };
 }
 
-async function imagesBelow(path: string): Promise<(readonly [name: string, path: string])[]> {
-  const { files, unreadable: errors } = await listFiles(path);
-  for (const error of errors.values()) throw error;
-  return files
-    .filter(({ name }) => isAnyImage(name))
-    .map((file) => [file.name, file.path] as const);
+async function imagesBelow(path: string): Promise<ListedFile[]> {
+  const list = await listFiles(path);
+  checkReadable(list);
+  return list.files.filter(({ name }) => isAnyImage(name));
 }

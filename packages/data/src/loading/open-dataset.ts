@@ -1,12 +1,11 @@
 /** Opens a split of a data set as its spec says. Nothing that this file imports guesses. */
-import { LockstepError } from '@lockstep/shared';
 import { openChats } from '../chats/chat-dataset.ts';
 import { withClassOrder, withNamedCategories } from '../common/class-order.ts';
 import type { ReadOptions } from '../common/data-request.ts';
 import type { Dataset, Split } from '../common/dataset.ts';
 import { checkGroupBy } from '../common/groups.ts';
 import { independentReading } from '../common/private-reading.ts';
-import { refuseData } from '../common/refuse-data.ts';
+import { asRefusal, refuseData } from '../common/refuse-data.ts';
 import { withGroupsOfField, withHeldOut, withNames } from '../common/selection.ts';
 import { readsCaptions } from '../images/caption-field.ts';
 import { type ImageSets, openImages } from '../images/image-dataset.ts';
@@ -126,13 +125,10 @@ export async function hasTestSplit(plan: DataPlan): Promise<boolean> {
   if (found.kind === 'samples') return found.test !== undefined;
   if (spec.files.kind === 'mnist') return true;
   if (found.train.format === 'module') return false;
-  try {
-    // Only its content tells whether an .npz file has the split, or a table the column that is
-    // predicted.
-    (await openSplitFiles({ ...plan, split: 'test' }, found, {})).close();
-    return true;
-  } catch (error) {
-    if (error instanceof LockstepError) return false;
-    throw error;
-  }
+  // Only its content tells whether an .npz file has the split, or a table the column that is
+  // predicted.
+  const test = await openSplitFiles({ ...plan, split: 'test' }, found, {}).catch(asRefusal);
+  if (test instanceof Error) return false;
+  test.close();
+  return true;
 }

@@ -7,7 +7,7 @@ import { isIdx, openIdx, openIdxFiles } from '../arrays/idx-dataset.ts';
 import { openNpy, openNpyFolder, openNpz, openNpzFiles } from '../arrays/npy-dataset.ts';
 import type { ArraysSpec } from '../arrays/spec.ts';
 import type { Dataset, Split } from '../common/dataset.ts';
-import { isModule } from '../common/file-kinds.ts';
+import { isModule, isNpy, isNpz } from '../common/file-kinds.ts';
 import { openModule } from './module-dataset.ts';
 
 /** `paths`: the files of the split. `folder`, `names`: where they are, and what they are called. */
@@ -42,19 +42,19 @@ const readers = {
   },
   cifar: { open: (_, { folder, names }) => openCifar(cifarAmong(names)!, folder, names) },
   npz: {
-    reads: (name) => /\.npz$/i.test(name),
+    reads: isNpz,
     isFoundInFolders: true,
     open: (spec, { paths }, split) => openNpz(spec, paths[0]!, split),
   },
   npzFiles: { open: (spec, { folder, names }, split) => openNpzFiles(spec, folder, names, split) },
   npy: {
-    reads: (name) => /\.npy$/i.test(name),
+    reads: isNpy,
     hasOneSplit: true,
     open: (spec, { paths }) => openNpy(spec, paths[0]!),
   },
   npyFolder: {
     open: (spec, { folder, names, isOfSplit }, split) =>
-      openNpyFolder(spec, { path: folder, files: names }, split, isOfSplit),
+      openNpyFolder(spec, folder, names, split, isOfSplit),
   },
   module: { reads: isModule, open: (_, { paths }, split) => openModule(paths[0]!, split) },
 } satisfies Readonly<Record<string, Reader>>;

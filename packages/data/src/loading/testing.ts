@@ -5,15 +5,14 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import type { DataRequest } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { newestReading } from '../legacy/former-rules.ts';
-import { fromStored, type StoredData, toStored } from '../legacy/stored-data.ts';
+import type { StoredData } from '../legacy/stored-data.ts';
 import { melodyFile } from '../media/music/testing.ts';
 import { tone } from '../media/sound/testing.ts';
 import { png } from '../media/video/testing.ts';
 import { writeGif } from '../media/video/write-gif.ts';
 import { encodeWav } from '../media/wav.ts';
 import { planData } from '../plan-data.ts';
-import { writeFiles } from '../testing.ts';
+import { storedOf, writeFiles } from '../testing.ts';
 
 export interface TestedKind {
   readonly name: 'images' | 'sound' | 'music' | 'video';
@@ -82,9 +81,7 @@ export async function createFolders(): Promise<(files: Files) => Promise<string>
 
 /** What a new run of this request stores, as a resume gets it from config.json. */
 export async function storedBy(request: DataRequest): Promise<StoredData> {
-  const { spec } = await planData(request);
-  const data = toStored({ reading: newestReading, decisions: [], spec });
-  return fromStored({ data: JSON.parse(JSON.stringify(data)) });
+  return storedOf(await planData(request));
 }
 
 /** The names of the files that give a data set's samples. */

@@ -3,9 +3,10 @@
  * that people could expect otherwise.
  */
 import { commandFor, shellWord } from '@lockstep/shared';
+import { grouped } from '../common/file-list.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
-import { counted } from '../common/wording.ts';
+import { counted, present } from '../common/wording.ts';
 import type { ColumnTableSpec, PixelTableSpec } from './spec.ts';
 import { quoted, type Table } from './table.ts';
 import type { TableColumn, TableColumns } from './table-columns.ts';
@@ -57,7 +58,7 @@ export function decisionsOnColumns(
     .filter(({ role }) => role === 'ignored')
     .map(({ name, why }) => `${quoted(name)} ${why}`);
   const read = new Map(columns.map((column) => [column.schema, column]));
-  const decisions: (Decision | false | undefined)[] = [
+  return present<Decision>([
     otherSheets.length > 0 && {
       topic: 'sheet',
       summary: `The sheet ${quoted(table.format.sheet!)} is read, and not ${shortList(otherSheets.map(quoted))}.`,
@@ -86,8 +87,7 @@ export function decisionsOnColumns(
       summary: `${isMostLeftOut ? 'Most of the table is left out' : 'Left out'}: ${[...ignored.slice(0, mostRemarks), ...andMore(ignored)].join('; ')}.`,
     },
     totals && decisionOnTotals(table, totals.line, !totals.isLeftOut),
-  ];
-  return decisions.filter((decision) => typeof decision === 'object');
+  ]);
 }
 
 function inputsByType({ columns }: TableSchema): string[] {
@@ -248,9 +248,8 @@ function onLetterCase({
   field: { names = [] },
 }: TableColumn): string | undefined {
   const plain = (word: string): string => word.toLowerCase().replace(/\.$/, '');
-  const counts = new Map<string, number>();
-  for (const word of names) counts.set(plain(word), (counts.get(plain(word)) ?? 0) + 1);
-  const alike = names.filter((word) => counts.get(plain(word))! > 1);
+  const spellings = grouped(names, plain);
+  const alike = names.filter((word) => spellings.get(plain(word))!.length > 1);
   if (alike.length === 0) return undefined;
   return `In the column ${quoted(name)}, these classes differ only in letter case or a final point: ${shortList(alike.map(quoted))}. If they are the same, write them alike.`;
 }

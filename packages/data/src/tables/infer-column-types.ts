@@ -17,6 +17,12 @@ export const fewNumbers = 20;
 /** The most categories of an input. Each is an input of the network. */
 export const maximumCategories = 1000;
 
+export const ignoredByOption = {
+  role: 'ignored',
+  why: 'is left out by --columns',
+  reason: 'option',
+} as const;
+
 export function columnOf(
   { table, rules }: Evidence,
   profile: ColumnProfile,
@@ -30,8 +36,7 @@ export function columnOf(
       ? typeOf(profile, choices, rules)
       : (chosen.split('-')[0] as ColumnSchema['type']);
   if (type === 'text') return { name, type, role: 'ignored', why: whyUnreadable(table, profile) };
-  if (chosen === 'ignore')
-    return { name, type, role: 'ignored', why: 'is left out by --columns', reason: 'option' };
+  if (chosen === 'ignore') return { name, type, ...ignoredByOption };
   const column: ColumnSchema = {
     name,
     type,

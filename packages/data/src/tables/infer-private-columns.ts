@@ -7,7 +7,7 @@ import { shellWord } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import type { ColumnProfile } from './column-profile.ts';
-import { isIdentifierName } from './infer-column-types.ts';
+import { ignoredByOption, isIdentifierName } from './infer-column-types.ts';
 import { type ChosenType, wordsOf } from './infer-evidence.ts';
 import type { ColumnRules } from './infer-schema.ts';
 import { mostClassesOf } from './infer-target.ts';
@@ -70,6 +70,7 @@ export async function privateRulesFor(
     columnOf(profile, index, chosen) {
       const { winner, margin } = count(ballots[index]!.votes, chosen);
       const { type, ...details } = typeOf(winner, chosen);
+      if (chosen === 'ignore') return { name: profile.name, type, ...ignoredByOption };
       const column: ColumnSchema = {
         name: profile.name,
         type,
@@ -77,14 +78,7 @@ export async function privateRulesFor(
         ...(mark === ',' && { decimal: ',' }),
         ...details,
       };
-      if (chosen === 'ignore')
-        return {
-          name: column.name,
-          type: column.type,
-          role: 'ignored',
-          why: 'is left out by --columns',
-          reason: 'option',
-        };
+
       margins[index] = margin;
       checkAssumptions(table, column, profile, ballots[index]!);
       return column;

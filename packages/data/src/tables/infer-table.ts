@@ -1,8 +1,8 @@
 /** Infers the spec of a table from its training split: pixels, or columns with their types. */
-import { LockstepError } from '@lockstep/shared';
 import type { DataKind } from '../common/data-kind.ts';
 import type { DataRequest, TableChoices } from '../common/data-request.ts';
 import { isParquet } from '../common/file-kinds.ts';
+import { asRefusal } from '../common/refuse-data.ts';
 import { type ColumnProfile, profileColumns } from './column-profile.ts';
 import { areFewWithUnit, hasRaggedZeros } from './infer-column-types.ts';
 import { decimalMarksOf } from './infer-decimal-marks.ts';
@@ -127,12 +127,8 @@ async function namesBeside(
 ): Promise<Pick<Evidence, 'testNames' | 'answerNames'>> {
   if (test.length === 0) return {};
   const namesIn = async (paths: readonly string[], sheet?: string) => {
-    try {
-      return (await sniffTable(paths, sheet)).names;
-    } catch (error) {
-      if (error instanceof LockstepError) return undefined;
-      throw error;
-    }
+    const table = await sniffTable(paths, sheet).catch(asRefusal);
+    return table instanceof Error ? undefined : table.names;
   };
   return {
     testNames: await namesIn(test, format.sheet),

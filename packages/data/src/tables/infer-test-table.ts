@@ -13,7 +13,7 @@ import type { TableRequest } from './infer-table.ts';
 import { lineOfTotals } from './infer-totals.ts';
 import type { TableFiles, TableSpec } from './spec.ts';
 import { firstRowOf, sha256OfFiles } from './table.ts';
-import { findColumns, namesBy } from './table-schema.ts';
+import { findColumns, namesBy, namesOf } from './table-schema.ts';
 
 /** Returns the spec with its `test`, for `files.test`. Throws `data-invalid`. */
 export async function inferTestTable(
@@ -32,10 +32,7 @@ export async function inferTestTable(
     return { ...spec, test: { ...file, furtherColumns } };
   }
   const { schema, layout } = spec;
-  const indexes = findColumns(
-    schema.columns.map(({ name }) => name),
-    namesBy(schema, table),
-  );
+  const indexes = findColumns(namesOf(schema.columns), namesBy(schema, table));
   if (indexes[schema.columns.findIndex(({ role }) => role === 'target')] === -1)
     refuseUnanswered(table, schema, 'has no column');
   const separator = rules.findsCodes ? layout?.separator : undefined;

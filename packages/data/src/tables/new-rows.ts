@@ -22,6 +22,7 @@ import {
   fieldNames,
   findColumns,
   namesBy,
+  namesOf,
   type TableSchema,
 } from './table-schema.ts';
 
@@ -67,12 +68,7 @@ export function modelColumns(
     const name = formerNames.get(field) ?? field;
     const stored =
       columns[fieldNames(columns).indexOf(name)] ??
-      columns[
-        findColumns(
-          [name],
-          columns.map((each) => each.name),
-        )[0]!
-      ];
+      columns[findColumns([name], namesOf(columns))[0]!];
     const refuse = (problem: string): never => {
       throw new LockstepError(
         'usage',

@@ -204,7 +204,7 @@ function fieldsOf(
 function datasetOf({ path, stamp, computeSha256 }: Table, columns: readonly Column[]): Dataset {
   const count = columns[0]!.file.size / fieldBytes(columns[0]!.field);
   return {
-    ...fileDataset({ source: `the table ${path}`, count, files: [], columns }),
+    ...fileDataset({ source: `the table ${path}`, count, columns }),
     stamp,
     computeSha256,
   };

@@ -75,11 +75,7 @@ export function dateOf(cell: string, order: DateOrder): number | undefined {
   const text = cell.replace(weekday, '').replace(/(?<=^\d{8}T)(\d\d)(\d\d)(\d\d)/, '$1:$2:$3');
   const found = time.exec(text);
   if (found === null) return dayOf(text, order);
-  const [hour, minute, second] = found.slice(1, 4).map((part) => Number(part) || 0) as [
-    number,
-    number,
-    number,
-  ];
+  const [hour = 0, minute = 0, second = 0] = found.slice(1, 4).map((part) => Number(part) || 0);
   const half = found[4]?.toLowerCase();
   const hours = half === undefined ? hour : (hour % 12) + (half === 'pm' ? 12 : 0);
   const day = found.index === 0 ? 0 : dayOf(text.slice(0, found.index), order);

@@ -33,16 +33,10 @@ export function markIn(cell: string): DecimalMark | 'both' | undefined {
   const digits = digitsOf(cell);
   const found = /^(\d*)([.,])(\d+)(e[+-]?\d+)?$/i.exec(digits);
   if (found !== null) {
-    const [, whole, mark, rest, exponent] = found as unknown as [
-      string,
-      string,
-      DecimalMark,
-      string,
-      string | undefined,
-    ];
+    const [, whole = '', mark, rest = '', exponent] = found;
     return /^[1-9]\d{0,2}$/.test(whole) && rest.length === 3 && exponent === undefined
       ? 'both'
-      : mark;
+      : (mark as DecimalMark);
   }
   if (/^\d{1,3}(\.\d{3})+(,\d*)?$/.test(digits)) return ',';
   return /^\d{1,3}(,\d{3})+(\.\d*)?$/.test(digits) ? '.' : undefined;

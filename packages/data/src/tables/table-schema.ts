@@ -3,6 +3,7 @@
  * and new rows are read by it. Exports carry it, and synthetic rows are written by it.
  */
 import { z } from 'zod';
+import { grouped } from '../common/file-list.ts';
 
 const columnSchema = z.object({
   /** The column's name, as the table has it. */
@@ -57,6 +58,9 @@ export type TableSchema = z.infer<typeof tableSchema>;
 export const targetOf = ({ columns }: TableSchema): ColumnSchema | undefined =>
   columns.find(({ role }) => role === 'target');
 
+export const namesOf = (columns: readonly ColumnSchema[]): string[] =>
+  columns.map(({ name }) => name);
+
 /** Names that mean something else to the functions of a recipe. */
 const reserved = new Set([
   'real',
@@ -101,11 +105,8 @@ const bare = (name: string): string =>
 export function findColumns(wanted: readonly string[], names: readonly string[]): number[] {
   const taken = new Set<number>();
   const finder = (keyOf: (name: string) => string): ((name: string) => number) => {
-    const indexes = new Map<string, number[]>();
-    names.forEach(
-      (name, index) =>
-        taken.has(index) || indexes.set(keyOf(name), [...(indexes.get(keyOf(name)) ?? []), index]),
-    );
+    const free = [...names.keys()].filter((index) => !taken.has(index));
+    const indexes = grouped(free, (index) => keyOf(names[index]!));
     return (name) => {
       const index = indexes.get(keyOf(name))?.shift() ?? -1;
       taken.add(index);
@@ -127,5 +128,5 @@ export function namesBy(
 ): readonly string[] {
   const own =
     names.length < columns.length ? columns.filter(({ role }) => role !== 'target') : columns;
-  return hasNames || own.length !== names.length ? names : own.map(({ name }) => name);
+  return hasNames || own.length !== names.length ? names : namesOf(own);
 }

@@ -1,8 +1,7 @@
 /** The interface of a table, whatever its format: named columns, and rows of cells as text. */
-import { stat } from 'node:fs/promises';
 import { openByPosition, sha256Of } from '../common/data-file.ts';
 import type { Dataset } from '../common/dataset.ts';
-import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { checkPath, refuseData } from '../common/refuse-data.ts';
 import type { TableFormat } from './spec.ts';
 import type { Row } from './table-rows.ts';
 
@@ -101,9 +100,7 @@ export function cellOf(value: unknown): string {
 export async function identityOf(
   paths: readonly string[],
 ): Promise<Pick<Table, 'stamp' | 'computeSha256'>> {
-  const facts = await Promise.all(
-    paths.map((path) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
-  );
+  const facts = await Promise.all(paths.map((path) => checkPath(path)));
   const stamp = paths
     .map((path, index) => `${path} ${facts[index]!.size} ${facts[index]!.mtimeMs}`)
     .join('\n');
@@ -127,14 +124,6 @@ export async function identityOf(
 /** Throws `data-invalid`. */
 export const sha256OfFiles = async (paths: readonly string[]): Promise<string> =>
   (await identityOf(paths)).computeSha256();
-
-/** Whether the test part of a spec was inferred from these files, as they are now. */
-export async function describesTestFiles(
-  { test }: { readonly test?: { readonly sha256: string } | undefined },
-  paths: readonly string[],
-): Promise<boolean> {
-  return test !== undefined && test.sha256 === (await sha256OfFiles(paths));
-}
 
 /** Quotes a cell or a name in a message: on one line, and cut if it is long. */
 export function quoted(text: string): string {

@@ -8,9 +8,8 @@ import { firstRecords, inferRecordFormat } from '../tables/infer-format.ts';
 import { isNumeric } from '../tables/infer-layout.ts';
 import { currentTableRules, type TableRules } from '../tables/infer-rules.ts';
 import { cellOf } from '../tables/table.ts';
-import type { FileFormat, TextSpec } from './spec.ts';
+import type { FileFormat, TextFiles, TextSpec } from './spec.ts';
 import { fieldIn } from './text-dataset.ts';
-import type { TextFiles } from './text-files.ts';
 import { defaultTextField, textOf, textOfRecord, type TextRecord } from './texts-of-files.ts';
 
 /** Throws `data-invalid`. */

@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import type { ReadOptions } from '../common/data-request.ts';
 import { recordFormat } from '../tables/spec.ts';
-import type { TextFiles } from './text-files.ts';
 
 const fileFormat = recordFormat.extend({
   /** The column of a table that holds its texts. */
@@ -28,6 +27,17 @@ export const textSpecSchema = textFormats.extend({
 export type FileFormat = z.infer<typeof fileFormat>;
 export type TextFormats = z.infer<typeof textFormats>;
 export type TextSpec = z.infer<typeof textSpecSchema>;
+
+/** The files of a split of texts or chats. */
+export interface TextFiles {
+  readonly source: string;
+  readonly paths: readonly string[];
+  /**
+   * Whether the test split has files of its own. Otherwise it is a part of the text in these files.
+   */
+  readonly isOfSplit: boolean;
+  readonly notes: readonly string[];
+}
 
 export interface TextFile extends FileFormat {
   readonly path: string;

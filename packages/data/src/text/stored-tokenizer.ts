@@ -1,5 +1,4 @@
 /** Reads the tokenizer that `--tokenizer` names: a file, or the folder of a model. */
-import { readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import {
   decodeText,
@@ -10,7 +9,8 @@ import {
   tokenizerName,
   tokenizerOfParts,
 } from '@lockstep/shared';
-import { refuseData, unreadable } from '../common/refuse-data.ts';
+import { readWhole } from '../common/data-file.ts';
+import { checkPath, refuseData } from '../common/refuse-data.ts';
 
 export interface StoredTokenizer {
   readonly path: string;
@@ -27,30 +27,25 @@ const advice = `Save one as ${tokenizerName}, in Python with AutoTokenizer.from_
 
 /** Reads a tokenizer's JSON and computes its SHA-256, without parsing it. Throws `data-invalid`. */
 export async function readTokenizer(path: string): Promise<StoredTokenizer> {
-  const read = async (file: string): Promise<string> =>
-    decodeText(
-      await readFile(file).catch((cause: unknown) => unreadable(file, cause, '--tokenizer')),
-    );
+  const read = (file: string): string => decodeText(readWhole(file, '--tokenizer'));
   const refuse = (file: string, problem: string): never => refuseData(`${file}: ${problem}`);
-  const isFolder = (
-    await stat(path).catch((cause: unknown) => unreadable(path, cause, '--tokenizer'))
-  ).isDirectory();
+  const isFolder = (await checkPath(path, '--tokenizer')).isDirectory();
   const folder = isFolder ? path : dirname(path);
   const file = isFolder ? join(path, tokenizerName) : path;
   const vocabulary = join(folder, vocabularyName);
   const merges = join(folder, mergesName);
   const isOlder = isFolder ? !(await exists(file)) : basename(path) === vocabularyName;
   if (isOlder && (await exists(vocabulary)) && (await exists(merges))) {
-    const json = tokenizerOfParts(await read(vocabulary), await read(merges));
+    const json = tokenizerOfParts(read(vocabulary), read(merges));
     if (json === undefined)
       return refuse(vocabulary, `this vocabulary is not one of bytes, as GPT-2's is. ${advice}`);
     return { path: vocabulary, json, sha256: sha256(json) };
   }
   if (isFolder && isOlder) refuse(path, `there is no ${tokenizerName} in this folder. ${advice}`);
-  const facts = await stat(file).catch((cause: unknown) => unreadable(file, cause, '--tokenizer'));
+  const facts = await checkPath(file, '--tokenizer');
   if (!facts.isFile() || facts.size > maximumBytes)
     refuse(file, `this is no ${tokenizerName}. Check the path given to --tokenizer.`);
-  const json = await read(file);
+  const json = read(file);
   return { path: file, json, sha256: sha256(json) };
 }
 

@@ -10,9 +10,8 @@ import { type Dataset, distinguished, type Field, type Split } from '../common/d
 import { checkedField } from '../common/file-dataset.ts';
 import { numbersIn } from '../common/reading.ts';
 import { refuseData, refuseForRecipe } from '../common/refuse-data.ts';
-import { type TextSpec, withFormats } from './spec.ts';
+import { type TextFiles, type TextSpec, withFormats } from './spec.ts';
 import { readTokenizer, type StoredTokenizer, tokenizerOf } from './stored-tokenizer.ts';
-import type { TextFiles } from './text-files.ts';
 import { hasRecords } from '../common/file-kinds.ts';
 import { defaultTextField, notesOnTexts } from './texts-of-files.ts';
 import { arrayFor, type OpenOptions, openTokens } from './token-file.ts';

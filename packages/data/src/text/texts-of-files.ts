@@ -6,6 +6,7 @@ import { nameFirst, shellWord } from '@lockstep/shared';
 import { hasRecords, isTextTable } from '../common/file-kinds.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { readText } from '../common/text-reader.ts';
+import { present } from '../common/wording.ts';
 import { recordsOf } from '../tables/records.ts';
 import type { TextFile } from './spec.ts';
 
@@ -63,19 +64,14 @@ export async function notesOnTexts(source: TextSource): Promise<string[]> {
     ),
   );
   const first = texts.find(Boolean);
-  return [
-    ...(first === undefined
-      ? []
-      : [`The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`]),
-    ...(unread.size === 0
-      ? []
-      : [
-          `Fields that are not learned: ${nameFirst([...unread], 8)} (--fields tokens=NAME reads another${isTextTable(path) ? '; --target COLUMN predicts a column instead' : ''}).`,
-        ]),
-    ...(unread.has('history')
-      ? ['A model for chats, given with --init-from, learns the earlier turns in history too.']
-      : []),
-  ];
+  return present([
+    first !== undefined &&
+      `The first text begins: ${JSON.stringify(first.slice(0, shownCharacters))}`,
+    unread.size > 0 &&
+      `Fields that are not learned: ${nameFirst([...unread], 8)} (--fields tokens=NAME reads another${isTextTable(path) ? '; --target COLUMN predicts a column instead' : ''}).`,
+    unread.has('history') &&
+      'A model for chats, given with --init-from, learns the earlier turns in history too.',
+  ]);
 }
 
 async function* textsOfRecords(file: TextFile, field: string): AsyncGenerator<string> {
@@ -97,7 +93,14 @@ async function* textsOfRecords(file: TextFile, field: string): AsyncGenerator<st
  */
 const asking = ['system', 'instruction', 'prompt', 'question', 'query', 'context', 'input'];
 const answering = ['output', 'response', 'completion', 'answer', 'reply'];
-const conversations = ['messages', 'conversations', 'conversation', 'dialog', 'dialogue'];
+/** Names of fields that hold whole conversations. */
+export const conversationNames = [
+  'messages',
+  'conversations',
+  'conversation',
+  'dialog',
+  'dialogue',
+];
 
 /**
  * Finds the text in a JSON object or a table's row. Undefined if there is no such field; empty if
@@ -109,7 +112,7 @@ export function textOfRecord(record: TextRecord, field: string): string | undefi
   if (field !== defaultTextField) return undefined;
   const valuesIn = (names: readonly string[]): unknown[] =>
     names.map((name) => valueIn(record, name)).filter((value) => value !== undefined);
-  const [conversation] = valuesIn(conversations);
+  const [conversation] = valuesIn(conversationNames);
   if (conversation !== undefined) {
     const system = valueIn(record, 'system');
     const first =

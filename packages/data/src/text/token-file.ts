@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { byteTokenizer, sha256, sizeText, type Tokenizer } from '@lockstep/shared';
 import { cacheFolder } from '../common/cache.ts';
 import { type DataFile, openByPosition, residentFile } from '../common/data-file.ts';
+import { checkPath } from '../common/refuse-data.ts';
 import { type TextSource, textsOf } from './texts-of-files.ts';
 import { createWriter, openCached } from '../common/cached-file.ts';
-import { unreadable } from '../common/refuse-data.ts';
 import type { TextSpec } from './spec.ts';
 
 interface Texts extends TextSource, Pick<TextSpec, 'endsTextAtMark'> {
@@ -61,9 +61,7 @@ export async function openTokens(
   texts: Texts,
   { logLine, recompute = false }: OpenOptions,
 ): Promise<DataFile> {
-  const facts = await Promise.all(
-    texts.files.map(({ path }) => stat(path).catch((cause: unknown) => unreadable(path, cause))),
-  );
+  const facts = await Promise.all(texts.files.map(({ path }) => checkPath(path)));
   const files = facts.map(
     ({ size, mtimeMs }, index) => `${JSON.stringify(texts.files[index])} ${size} ${mtimeMs}`,
   );

@@ -5,17 +5,18 @@
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 
-export interface RasterImage {
+export interface Extent {
   readonly width: number;
   readonly height: number;
+}
+
+export interface RasterImage extends Extent {
   /** The pixels, in four bytes each: red, green, blue and alpha. */
   readonly rgba: Uint8Array | Uint8ClampedArray;
 }
 
-export interface ImageHeader {
-  /** Width of the upright image, in pixels. */
-  readonly width: number;
-  readonly height: number;
+/** Its size is that of the upright image. */
+export interface ImageHeader extends Extent {
   readonly isGrey: boolean;
   /** How the stored pixels are turned upright, from 1 (not at all) to 8, as in EXIF. */
   readonly orientation: number;
@@ -45,10 +46,7 @@ export interface ImageFormat {
 }
 
 /** The result of a codec of @jsquash. */
-export type ImageData =
-  | { readonly width: number; readonly height: number; readonly data: Uint8ClampedArray }
-  | null
-  | undefined;
+export type ImageData = (Extent & { readonly data: Uint8ClampedArray }) | null | undefined;
 
 export function imageOf(decoded: ImageData): RasterImage {
   if (decoded === null || decoded === undefined) throw new Error('it cannot be decoded');

@@ -3,7 +3,7 @@
  * dependency, and loaded as it is published.
  */
 import { refuseData } from '../../common/refuse-data.ts';
-import { loadCodec, type RasterImage, type ImageFormat } from './format.ts';
+import { type Extent, type ImageFormat, loadCodec, type RasterImage } from './format.ts';
 import { endsWithBox, heifHeader } from './heif-header.ts';
 
 /** Functions of libheif return this in place of their result if they fail. */
@@ -12,7 +12,7 @@ interface Failure {
   readonly message?: string;
 }
 
-interface Channel extends Pick<RasterImage, 'width' | 'height'> {
+interface Channel extends Extent {
   readonly stride: number;
   readonly data: Uint8Array;
 }

@@ -1,5 +1,5 @@
 /** PBM, PGM and PPM, binary and plain: a header in ASCII, and the pixels row by row. */
-import type { RasterImage, ImageFormat } from './format.ts';
+import type { Extent, ImageFormat, RasterImage } from './format.ts';
 
 export const netpbm: ImageFormat = {
   ending: 'pnm',
@@ -11,9 +11,7 @@ export const netpbm: ImageFormat = {
   load: async () => decode,
 };
 
-interface Layout {
-  readonly width: number;
-  readonly height: number;
+interface Layout extends Extent {
   readonly channels: 1 | 3;
   readonly isPlain: boolean;
   /** A bitmap has a bit for each pixel, and 1 is black. */

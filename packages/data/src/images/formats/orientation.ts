@@ -2,7 +2,7 @@
  * The eight orientations of EXIF: phones store pixels as the sensor has them, and say how to turn
  * them.
  */
-import type { RasterImage } from './format.ts';
+import type { Extent, RasterImage } from './format.ts';
 
 /**
  * The orientation in EXIF data: tag 0x0112 of the first directory of its TIFF header (Exif 2.32,
@@ -29,11 +29,7 @@ export function exifOrientation(tiff: Uint8Array): number | undefined {
 }
 
 /** The size of a stored image once it is upright. */
-export const uprightSize = (
-  width: number,
-  height: number,
-  orientation: number,
-): Pick<RasterImage, 'width' | 'height'> =>
+export const uprightSize = (width: number, height: number, orientation: number): Extent =>
   orientation > 4 ? { width: height, height: width } : { width, height };
 
 export function turnUpright(stored: RasterImage, orientation: number): RasterImage {

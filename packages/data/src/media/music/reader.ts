@@ -1,6 +1,7 @@
 /** The part of music that reads files, and so runs in Node alone. */
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { LockstepError } from '@lockstep/shared';
+import { readWhole } from '../../common/data-file.ts';
 import { readingFrom } from '../../common/refuse-data.ts';
 import { EmptySource, type MediumReader, type Remark, UnusableSource } from '../medium.ts';
 import { isOf, type MusicFormat } from './format.ts';
@@ -15,8 +16,7 @@ export const mostFileMegabytes = 4;
 export function pieceAt(path: string, remark: Remark): Piece {
   if (readingFrom(path, () => statSync(path)).size > mostFileMegabytes * 1e6)
     throw new UnusableSource(`it is larger than ${mostFileMegabytes} MB, the most for a MIDI file`);
-  const file = readingFrom(path, () => readFileSync(path));
-  return readMidi(file, remark);
+  return readMidi(readWhole(path), remark);
 }
 
 function tokensAt(path: string, format: MusicFormat, remark: Remark): number[] {

@@ -137,17 +137,14 @@ export async function* piecesOf(
       }
       const isCutOff =
         start < cutAt && soundIn(stretch, sound.first, start + length)!.last < start + length / 2;
-      if (!isCutOff) yield resample(samples, start, lengthOf(format), rate, format.rate);
-      [count, hasLostEnd, cutAt] = [
-        count + (isCutOff ? 0 : 1),
-        hasLostEnd || isCutOff,
-        start + length,
-      ];
+      cutAt = start + length;
+      hasLostEnd ||= isCutOff;
+      if (isCutOff) continue;
+      yield resample(samples, start, lengthOf(format), rate, format.rate);
+      count += 1;
     }
-    [rest, cutAt] = [
-      { ...stretch, samples: samples.subarray(Math.max(0, kept)) },
-      cutAt - Math.max(0, kept),
-    ];
+    rest = { ...stretch, samples: samples.subarray(Math.max(0, kept)) };
+    cutAt -= Math.max(0, kept);
   }
   for await (const stretch of stretchesOf(recording, remark)) {
     if (count === 0 && stretch.rate < format.rate)

@@ -2,10 +2,11 @@
  * One interface for animations, films, rows of sprite sheets and folders of frames, and the way
  * from their frames to those of clips.
  */
-import type { RasterImage } from '../../images/formats/format.ts';
+import { UnusableFile } from '../../common/unusable-files.ts';
+import type { Extent, RasterImage } from '../../images/formats/format.ts';
 import { scaleInto } from '../../images/resize.ts';
 import { InterruptedSource, UnusableSource } from '../medium.ts';
-import { type Extent, frameBytes, type VideoFormat } from './format.ts';
+import { frameBytes, type VideoFormat } from './format.ts';
 
 /** One sequence of frames. Its size is the one in which it is shown. */
 export interface Footage extends Extent {
@@ -73,12 +74,9 @@ export function decoding<Result>(decode: () => Result): Result {
   try {
     return decode();
   } catch (cause) {
-    const {
-      message,
-      problem = cause instanceof RangeError ? 'it is truncated or damaged' : message,
-    } = cause as Error & {
-      problem?: string;
-    };
+    const message =
+      cause instanceof RangeError ? 'it is truncated or damaged' : (cause as Error).message;
+    const problem = cause instanceof UnusableFile ? cause.problem : message;
     const isOfSystem = Object.hasOwn(cause as Error, 'syscall');
     throw new (isOfSystem ? InterruptedSource : UnusableSource)(problem, { cause });
   }

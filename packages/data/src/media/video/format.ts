@@ -1,12 +1,8 @@
 /**
  * How video becomes numbers: a clip is a tall image of bytes, with its frames one below the other.
  */
+import type { Extent } from '../../images/formats/format.ts';
 import type { Sample } from '../medium.ts';
-
-export interface Extent {
-  readonly width: number;
-  readonly height: number;
-}
 
 /** `width` and `height` are those of a frame. */
 export interface VideoFormat extends Extent {

@@ -4,13 +4,12 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import type { Decode, RasterImage, ImageFormat } from '../../images/formats/format.ts';
+import type { Decode, Extent, ImageFormat, RasterImage } from '../../images/formats/format.ts';
 import { type FileHeader, isAnimated, layOverWhite, wholeHeader } from '../../images/images.ts';
 import { InterruptedSource, type Remark, type Source, UnusableSource } from '../medium.ts';
 import { animationOf } from './animation.ts';
 import { openFilm } from './film.ts';
 import { decoding, everyStep, type Footage } from './footage.ts';
-import type { Extent } from './format.ts';
 import { isFilm } from './names.ts';
 import { patchReader } from './patches.ts';
 import { animationsIn, cellOf } from './sheet.ts';

@@ -37,18 +37,10 @@ function gifPatches(Reader: typeof GifReader): ReadPatches {
       throw new Error('it is truncated or damaged', { cause });
     }
     return Array.from({ length: reader.numFrames() }, (_, index): Patch => {
-      const {
-        x: left,
-        y: top,
-        width,
-        height,
-        delay,
-        disposal,
-        data_offset: offset,
-      } = reader.frameInfo(index);
+      const { x, y, width, height, delay, disposal, data_offset: offset } = reader.frameInfo(index);
       return {
-        left,
-        top,
+        left: x,
+        top: y,
         width,
         height,
         delayMs: 10 * delay,
@@ -100,12 +92,10 @@ const apngPatches: ReadPatches = (bytes, decode) => {
       frames.at(-1)?.parts.push(data.subarray(type === 'fdAT' ? 4 : 0));
   }
   return frames.map(({ control, parts }): Patch => {
-    const [width, height, left, top] = [4, 8, 12, 16].map((at) => control.readUInt32BE(at)) as [
-      number,
-      number,
-      number,
-      number,
-    ];
+    const width = control.readUInt32BE(4);
+    const height = control.readUInt32BE(8);
+    const left = control.readUInt32BE(12);
+    const top = control.readUInt32BE(16);
     return {
       left,
       top,

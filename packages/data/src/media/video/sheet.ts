@@ -2,10 +2,9 @@
  * Sprite sheets: each row is an animation, without the empty cells at its end. A sheet of one
  * column is one animation.
  */
-import type { RasterImage } from '../../images/formats/format.ts';
+import type { Extent, RasterImage } from '../../images/formats/format.ts';
 import { UnusableSource } from '../medium.ts';
 import { everyStep, type Footage } from './footage.ts';
-import type { Extent } from './format.ts';
 
 /**
  * Bounds of a grid that is guessed: the side of a cell in pixels, and the frames of the longest

@@ -42,11 +42,9 @@ function centredOnSubject(frame: Uint8Array, side: number): Uint8Array {
       ground.reduce((sum, level, channel) => sum + Math.abs(frame[at + channel]! - level), 0) / 3 -
         groundWithin,
     );
-    [mass, down, right] = [
-      mass + own,
-      down + own * (y - (side - 1) / 2),
-      right + own * (x - (side - 1) / 2),
-    ];
+    mass += own;
+    down += own * (y - (side - 1) / 2);
+    right += own * (x - (side - 1) / 2);
   }
   const from = (place: number, moment: number): number =>
     (place + Math.round(moment / (mass || 1)) + side) % side;

@@ -2,9 +2,8 @@
  * Reads a YUV4MPEG2 stream of 8-bit 4:2:0 as RGB images. Sums are whole numbers and the rest is
  * plain float64, so bits are equal everywhere.
  */
-import type { RasterImage } from '../../images/formats/format.ts';
+import type { Extent, RasterImage } from '../../images/formats/format.ts';
 import { UnusableSource } from '../medium.ts';
-import type { Extent } from './format.ts';
 
 export interface Conversion {
   /** The size in which frames are shown. It differs from the stream's if pixels are not square. */

@@ -9,7 +9,7 @@ import type * as Mpeg from 'mpg123-decoder';
 import type * as Opus from 'opus-decoder';
 import { refuseData } from '../../../common/refuse-data.ts';
 import { type Remark, UnusableSource } from '../../medium.ts';
-import { type Audio, damaged, type OpenFile } from './audio.ts';
+import { type Audio, damaged, type Decoder, type OpenFile } from './audio.ts';
 import { oggPackets } from './ogg-packets.ts';
 
 /** Few bytes are decoded at a time, since silence unpacks to ten thousand times its size. */
@@ -100,14 +100,10 @@ async function* decodeWith(
   return count;
 }
 
-export async function* decodeMp3(
-  file: OpenFile,
-  start: number,
-  remark: Remark,
-): AsyncGenerator<Audio> {
+export const decodeMp3: Decoder = async function* (file, start, remark) {
   const { MPEGDecoder } = await load<typeof Mpeg>('mpg123-decoder', 'MP3');
   yield* decodeWith(new MPEGDecoder(), 'MP3', file, start, remark);
-}
+};
 
 /** Decodes bare frames, or FLAC in Ogg. */
 export async function* decodeFlacFrames(
@@ -119,11 +115,7 @@ export async function* decodeFlacFrames(
   return yield* decodeWith(new FLACDecoder(), 'FLAC', file, start, remark);
 }
 
-export async function* decodeFlac(
-  file: OpenFile,
-  start: number,
-  remark: Remark,
-): AsyncGenerator<Audio> {
+export const decodeFlac: Decoder = async function* (file, start, remark) {
   // Skips the blocks of metadata, in whose images the decoder would search for frames.
   let position = start + 4;
   for (let [isLast, count] = [false, 0]; !isLast; count += 1) {
@@ -137,29 +129,21 @@ export async function* decodeFlac(
   // checksum is wrong.
   if (count > 0 && count < file.read(start + 21, 5).readUIntBE(0, 5) % 0x10_0000_0000)
     remark(damaged);
-}
+};
 
-export async function* decodeVorbis(
-  file: OpenFile,
-  start: number,
-  remark: Remark,
-): AsyncGenerator<Audio> {
+export const decodeVorbis: Decoder = async function* (file, start, remark) {
   const { OggVorbisDecoder } = await load<typeof Vorbis>(
     '@wasm-audio-decoders/ogg-vorbis',
     'Ogg Vorbis',
   );
   yield* decodeWith(new OggVorbisDecoder(), 'Vorbis', file, start, remark);
-}
+};
 
 /**
  * The package ogg-opus-decoder would read the container too. It has 18 MB, and its parser fails on
  * tags with a cover.
  */
-export async function* decodeOpus(
-  file: OpenFile,
-  start: number,
-  remark: Remark,
-): AsyncGenerator<Audio> {
+export const decodeOpus: Decoder = async function* (file, start, remark) {
   const { OpusDecoder } = await load<typeof Opus>('opus-decoder', 'Opus');
   let decoder: Opus.OpusDecoder | undefined;
   for (const packet of oggPackets(file, start, remark)) {
@@ -170,7 +154,7 @@ export async function* decodeOpus(
     } else if (name !== 'OpusTags' && packet.length > 0)
       yield* await quietly('Opus', remark, () => decoder!.decodeFrame(packet));
   }
-}
+};
 
 /**
  * From the identification header (RFC 7845, section 5.1). More than two channels have a table of
