@@ -190,7 +190,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/data/src/images/resize.ts',
     find: 'first: offset + first,',
     replace: 'first: Math.min(offset, 0) + first,',
-    shownBy: unit('data/src/images/image-size', 'pictures of several sizes are cropped'),
+    shownBy: unit('data/src/images/image-size', 'images of several sizes are cropped'),
   },
   {
     name: 'a chat that is cut has one prediction too many',

@@ -56,14 +56,14 @@ export async function planData(
  */
 async function relocate(
   spec: DatasetSpec,
-  given: DataRequest,
+  original: DataRequest,
   listings: Listings,
 ): Promise<DataPlan> {
   listings.logLine?.(
-    `The files in ${given.path} have other names than those of the run, so they are searched.`,
+    `The files in ${original.path} have other names than those of the run, so they are searched.`,
   );
   const { fields, holdOut, groupBy, isPrivate } = spec;
-  const request = { ...given, fields, holdOut, groupBy, isPrivate };
+  const request = { ...original, fields, holdOut, groupBy, isPrivate };
   const guessed = await inferFilesAt(request, listings);
   const found = await findGuessed(guessed, request, listings);
   const kind = spec.reader.kind === 'pixel-table' ? 'table' : spec.reader.kind;
@@ -71,7 +71,7 @@ async function relocate(
     readerKindOf(guessed.files, request) === kind
       ? spec.reader
       : await inferReader(guessed, found, request, listings);
-  return planOf({ ...spec, files: guessed.files, reader }, found, given, listings);
+  return planOf({ ...spec, files: guessed.files, reader }, found, original, listings);
 }
 
 /** Plans a data set, and opens the request's split. */

@@ -14,7 +14,7 @@ function bytesIn(cell: unknown): Uint8Array | undefined {
   return bytes instanceof Uint8Array ? bytes : undefined;
 }
 
-const isBinary = ({ kind }: ParquetColumn): boolean => kind === 'picture' || kind === 'bytes';
+const isBinary = ({ kind }: ParquetColumn): boolean => kind === 'image' || kind === 'bytes';
 
 /** A column whose cells are files. `kind`: `image`, or that of a medium. */
 interface SampleColumn {
@@ -28,7 +28,7 @@ function formatIn(bytes: Uint8Array = new Uint8Array()): Omit<SampleColumn, 'nam
   const image = formatOf(bytes);
   if (image !== undefined) return { kind: 'image', ending: image.ending };
   const start = Buffer.from(bytes.subarray(0, 64)).toString('latin1');
-  for (const { kind, signatures } of media)
+  for (const { kind, signatures = {} } of media)
     for (const [ending, signature] of Object.entries(signatures))
       if (signature.test(start)) return { kind, ending };
   return undefined;

@@ -43,9 +43,9 @@ const dayMs = 24 * 60 * 60 * 1000;
 /** Whether a file holds other files: zip, tar, or Parquet with images or, if wanted, media. */
 export async function isArchive(file: ListedFile, wantsMedia: boolean): Promise<boolean> {
   if (!isParquet(file.name)) return archiveEnding.test(file.name);
-  const place = placeOf(file);
-  if (existsSync(place))
-    return wantsMedia || existsSync(join(place, basename(file.path), imagesMark));
+  const destination = destinationOf(file);
+  if (existsSync(destination))
+    return wantsMedia || existsSync(join(destination, basename(file.path), imagesMark));
   return (await sampleColumns(file.path)).some(({ kind }) => wantsMedia || kind === 'image');
 }
 
@@ -61,23 +61,23 @@ export function createUnpack(logLine?: (sentence: string) => void): Unpack {
   const budget = { packed: 0, unpacked: 0 };
   let hasLogged = false;
   return async (archive) => {
-    const place = placeOf(archive);
+    const destination = destinationOf(archive);
     if (!archive.path.startsWith(cache)) budget.packed += archive.size;
-    if (!existsSync(place)) {
+    if (!existsSync(destination)) {
       if (!hasLogged) logLine?.(`Unpacking ${archive.path} once, into ${cache}.`);
       hasLogged = true;
-      await unpackTo(place, archive, budget);
+      await unpackTo(destination, archive, budget);
     }
     try {
-      utimesSync(place, new Date(), new Date());
+      utimesSync(destination, new Date(), new Date());
     } catch {
       // A cache that cannot be written is not cleared either.
     }
-    return join(place, basename(archive.path));
+    return join(destination, basename(archive.path));
   };
 }
 
-const placeOf = ({ path, size, mtimeMs }: ListedFile): string =>
+const destinationOf = ({ path, size, mtimeMs }: ListedFile): string =>
   join(
     cacheFolder('unpacked'),
     sha256([unpackingOf(path), resolve(path), size, mtimeMs].join('\n')).slice(0, 16),
@@ -88,13 +88,13 @@ interface Budget {
   unpacked: number;
 }
 
-async function unpackTo(place: string, { path }: ListedFile, budget: Budget): Promise<void> {
-  const unfinished = `${place}.${process.pid}-${threadId}`;
+async function unpackTo(destination: string, { path }: ListedFile, budget: Budget): Promise<void> {
+  const unfinished = `${destination}.${process.pid}-${threadId}`;
   const target = createTarget(path, join(unfinished, basename(path)), budget);
   try {
     inCache(path, () => {
-      makeCacheFolder(dirname(place));
-      removeOld(dirname(place));
+      makeCacheFolder(dirname(destination));
+      removeOld(dirname(destination));
       rmSync(unfinished, { recursive: true, force: true });
       mkdirSync(join(unfinished, basename(path)), { recursive: true });
     });
@@ -103,12 +103,12 @@ async function unpackTo(place: string, { path }: ListedFile, budget: Budget): Pr
       target,
     );
     target.close();
-    inCache(path, () => renameSync(unfinished, place));
+    inCache(path, () => renameSync(unfinished, destination));
   } catch (cause) {
     target.close();
     rmSync(unfinished, { recursive: true, force: true });
     // Another process was faster.
-    if (existsSync(place)) return;
+    if (existsSync(destination)) return;
     if (cause instanceof LockstepError) throw cause;
     refuseData(
       `${path} cannot be unpacked: ${(cause as Error).message}. Fetch it again, or unpack it yourself and give --data the folder.`,

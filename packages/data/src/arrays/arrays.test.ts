@@ -27,7 +27,7 @@ const bytes = (count: number, first = 0): Buffer =>
     [count],
     Uint8Array.from({ length: count }, (_, index) => first + index),
   );
-const pictures = (count: number): Buffer =>
+const images = (count: number): Buffer =>
   npy('|u1', [count, 2, 2], new Uint8Array(4 * count).fill(200));
 const names = npy('<U4', [2], new Uint8Array(32));
 
@@ -104,7 +104,7 @@ describe('names', () => {
 
   test('--fields says which array is which', async () => {
     for (const dataset of await both(
-      { a: pictures(3), x: pictures(3), y: bytes(3) },
+      { a: images(3), x: images(3), y: bytes(3) },
       { fields: 'image=x,label=y' },
     )) {
       assert.deepEqual(
@@ -113,13 +113,13 @@ describe('names', () => {
       );
       assert.deepEqual(valuesOf(dataset, 'label'), [0, 1, 2]);
       const [other] = await both(
-        { a: pictures(3), x: pictures(3), y: bytes(3) },
+        { a: images(3), x: images(3), y: bytes(3) },
         { fields: 'image=a,label=y' },
       );
       assert.notEqual(dataset.computeSha256(), other!.computeSha256());
     }
     await assert.rejects(
-      both({ x: pictures(3), names }, { fields: 'image=z' }),
+      both({ x: images(3), names }, { fields: 'image=z' }),
       refused(/has no field 'z', but x\./),
     );
   });
@@ -127,7 +127,7 @@ describe('names', () => {
 
 describe('arrays that a recipe does not read', () => {
   const arrays = {
-    image: pictures(9),
+    image: images(9),
     label: bytes(9),
     classes: names,
     mean: npy('<f4', [3], new Float32Array(3)),
@@ -158,8 +158,8 @@ describe('arrays that a recipe does not read', () => {
     });
   }
 
-  test('are no pictures in place of damaged ones', async () => {
-    for (const dataset of await both({ image: pictures(9).subarray(0, -1), mask: pictures(9) }))
+  test('are no images in place of damaged ones', async () => {
+    for (const dataset of await both({ image: images(9).subarray(0, -1), mask: images(9) }))
       assert.throws(
         () => checkFields(reading({}, { shape: [4], range: [0, 1] }), dataset),
         refused(/image\.npy cannot be used: .* truncated/),
@@ -276,7 +276,7 @@ describe('values', () => {
     ]);
   });
 
-  test('pictures that would be nearly black are told of', async () => {
+  test('images that would be nearly black are told of', async () => {
     const inputs = dataInputs(reading(image));
     for (const [brightest, says] of [
       [1, /nearly black: of 2, the brightest pixel has 1 of 255/],
@@ -358,9 +358,9 @@ test('a share that is held out is the test split: drawn once for all seeds, each
 test('archives with the names of splits are one data set, also with an array each, as KMNIST has them', async () => {
   const archive = (array: Buffer): Uint8Array => zipSync({ 'arr_0.npy': array });
   await writeFiles(directory, {
-    'k49-train-imgs.npz': archive(pictures(3)),
+    'k49-train-imgs.npz': archive(images(3)),
     'k49-train-labels.npz': archive(npy('|u1', [3], Uint8Array.of(2, 0, 1))),
-    'k49-test-imgs.npz': archive(pictures(1)),
+    'k49-test-imgs.npz': archive(images(1)),
     'k49-test-labels.npz': archive(npy('|u1', [1], Uint8Array.of(1))),
   });
   const training = await loadDataset({ path: directory, split: 'train' });

@@ -117,7 +117,7 @@ test('images without labels are a dataset', async () => {
   assert.equal(dataset.computeSha256(), createHash('sha256').update(images).digest('hex'));
 });
 
-test('files of one to four dimensions are datasets: numbers, rows, grey pictures, colour pictures', async () => {
+test('files of one to four dimensions are datasets: numbers, rows, grey images, colour images', async () => {
   for (const shape of [[], [5], [1, 2], [1, 2, 3]]) {
     const dimensions = [2, ...shape].flatMap((each) => [0, 0, 0, each]);
     const length = elementCount(shape);

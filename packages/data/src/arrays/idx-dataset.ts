@@ -54,19 +54,19 @@ export function openIdxFiles(
  */
 export async function openIdx(
   split: Split,
-  given?: string,
+  folder?: string,
   set = '',
   isTransposed = false,
 ): Promise<Dataset> {
-  const directory = given ?? bundledMnist();
+  const directory = folder ?? bundledMnist();
   const images = await find(directory, set, split, 'images');
   if (images === undefined)
     refuseData(
-      `${directory}: the ${split === 'train' ? '' : `${split} `}images file is missing. Looked for ${usualNames(set, split, 'images').join(', ')}, plain or .gz. Point --data at a directory that holds ${split === 'train' ? 'training' : split} images.`,
+      `${directory}: the ${split === 'train' ? '' : `${split} `}images file is missing. Looked for ${standardNames(set, split, 'images').join(', ')}, plain or .gz. Point --data at a directory that holds ${split === 'train' ? 'training' : split} images.`,
     );
   const labels = await find(directory, set, split, 'labels');
   return withFiles(labels === undefined ? [images] : [images, labels], (files) => {
-    const dataset = datasetOf(given === undefined ? 'MNIST' : `IDX files in ${directory}`, files);
+    const dataset = datasetOf(folder === undefined ? 'MNIST' : `IDX files in ${directory}`, files);
     return isTransposed ? withTransposedImages(dataset) : dataset;
   });
 }
@@ -107,7 +107,7 @@ function labelsIn(file: DataFile): Column & { readonly count: number } {
   };
 }
 
-function usualNames(set: string, split: Split, kind: keyof typeof kinds): string[] {
+function standardNames(set: string, split: Split, kind: keyof typeof kinds): string[] {
   return prefixes[split].flatMap((prefix) =>
     kinds[kind].flatMap((ending) =>
       ['-', '.'].map((separator) => `${set}${prefix}-${kind}${separator}${ending}`),
@@ -126,8 +126,8 @@ async function find(
   kind: keyof typeof kinds,
 ): Promise<string | undefined> {
   const there = await readdir(directory).catch(() => []);
-  for (const usual of usualNames(set, split, kind).flatMap((name) => [name, `${name}.gz`])) {
-    const name = there.find((each) => each.toLowerCase() === usual.toLowerCase()) ?? usual;
+  for (const expected of standardNames(set, split, kind).flatMap((name) => [name, `${name}.gz`])) {
+    const name = there.find((each) => each.toLowerCase() === expected.toLowerCase()) ?? expected;
     for (const path of [join(directory, name), join(directory, name, name)]) {
       // After other errors, the file counts as found: opening it tells the reason.
       const isThere = await stat(path).then(

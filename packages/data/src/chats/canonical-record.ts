@@ -47,12 +47,12 @@ const objectOf = (value: unknown): Json => (isObject(value) ? presentIn(value) :
 const listOf = (value: unknown): unknown[] => [value ?? []].flat();
 
 /** `record`: with names in lower case, and with its empty fields. */
-export function canonicalRecord(given: Json): Json {
+export function canonicalRecord(raw: Json): Json {
   // OpenAI's preferences have the chat in `input`, and Vertex AI's batches in `request`.
   const holder = ['input', 'request'].find((name) =>
-    ['messages', 'contents'].some((inner) => inner in objectOf(given[name])),
+    ['messages', 'contents'].some((inner) => inner in objectOf(raw[name])),
   );
-  const { [holder ?? '']: held, ...outer } = given;
+  const { [holder ?? '']: held, ...outer } = raw;
   const entries = Object.entries({ ...objectOf(held), ...outer }).map(
     ([name, value]) => [name.toLowerCase(), value] as const,
   );
@@ -67,9 +67,9 @@ export function canonicalRecord(given: Json): Json {
     if (Array.isArray(turns)) record[name] = canonicalMessages(turns, tools);
   }
   if (areSeveralAnswers(record['rejected'], record['chosen']))
-    record[severalRejected] = record['rejected'].map((each) => usualField(each ?? '', tools));
+    record[severalRejected] = record['rejected'].map((each) => canonicalField(each ?? '', tools));
   for (const name of [...taskNames, ...answerNames, 'rejected'])
-    if (name in record) record[name] = usualField(record[name], tools);
+    if (name in record) record[name] = canonicalField(record[name], tools);
   // xLAM's answers are calls.
   const calls = listOf(parsedCell(record['answers']));
   if (calls.length > 0 && calls.every(isCall))
@@ -119,7 +119,7 @@ function areSeveralAnswers(rejected: unknown, chosen: unknown): rejected is unkn
  * A prompt or an answer: messages, or text. Other lists and objects are text too, as when a model
  * is to extract JSON.
  */
-function usualField(value: unknown, tools: readonly Json[]): unknown {
+function canonicalField(value: unknown, tools: readonly Json[]): unknown {
   const items = listOf(parsedCell(value));
   if (items.length > 0 && items.every(isMessage)) return canonicalMessages(items, tools);
   if (typeof value === 'string') return turnsOfTranscript(value) ?? value;
@@ -189,7 +189,7 @@ function canonicalCall(call: unknown, tools: readonly Json[]): unknown {
   const inner = objectOf(outer['function'] ?? outer);
   const { name } = inner;
   if (name === undefined) return call;
-  const given =
+  const raw =
     parsedCell(inner['arguments'] ?? inner['parameters'] ?? inner['input'] ?? inner['args']) ?? '';
   const described = tools
     .map((tool) => objectOf(tool['function']))
@@ -197,9 +197,9 @@ function canonicalCall(call: unknown, tools: readonly Json[]): unknown {
   const { properties } = objectOf(described?.['parameters']);
   const isGap = ([key, value]: [string, unknown]): boolean =>
     value === null && isObject(properties) && !(key in properties);
-  const own = isObject(given)
-    ? Object.fromEntries(Object.entries(given).filter((entry) => !isGap(entry)))
-    : given;
+  const own = isObject(raw)
+    ? Object.fromEntries(Object.entries(raw).filter((entry) => !isGap(entry)))
+    : raw;
   return {
     id: outer['call_id'] ?? outer['id'] ?? outer['toolUseId'],
     function: { name, arguments: own === '' ? {} : own },
@@ -293,7 +293,7 @@ function roleOf(turn: unknown): string | undefined {
  */
 function canonicalMessage(turn: Json, tools: readonly Json[]): Json[] {
   const {
-    role: given,
+    role: raw,
     from,
     content,
     value,
@@ -304,7 +304,7 @@ function canonicalMessage(turn: Json, tools: readonly Json[]): Json[] {
     function_calls,
     ...others
   } = presentIn(turn);
-  const speaker = given ?? from;
+  const speaker = raw ?? from;
   const said = content ?? value ?? ofGemini ?? refusal;
   const role = roleOf(turn) ?? 'assistant';
   if (resultRoles.test(role) && ofGemini === undefined)

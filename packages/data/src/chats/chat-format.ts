@@ -9,7 +9,7 @@ import { refuseData } from '../common/refuse-data.ts';
 import { type StoredTokenizer, tokenizerOf } from '../text/stored-tokenizer.ts';
 import type { Conversation, Message } from './conversation.ts';
 import { type CompiledTemplate, compileTemplate } from './jinja.ts';
-import { type ChatRules, newRules, type ThoughtTags, usualTags } from './rules.ts';
+import { type ChatRules, newRules, type ThoughtTags, defaultTags } from './rules.ts';
 
 export const tokenizerConfigName = 'tokenizer_config.json';
 
@@ -98,9 +98,9 @@ export interface ChatFormat {
   readonly writesResults: boolean;
   /**
    * Writes a conversation; with `asks`, followed by the beginning of an answer. Throws
-   * `data-invalid`, naming `place`.
+   * `data-invalid`, naming `location`.
    */
-  render(conversation: Conversation, asks: boolean, place: string): string;
+  render(conversation: Conversation, asks: boolean, location: string): string;
 }
 
 interface AddedToken {
@@ -230,10 +230,12 @@ function reasoningIn(
       render({ messages: [question, { ...answer, [name]: 'the thought' }] }, false, ''),
     )?.includes('the thought') === true;
   const field = newRules.reasoningFields.find((name) => source.includes(name) && writes(name));
-  const tags = [usualTags, ...reasoningTags].find((pair) =>
+  const tags = [defaultTags, ...reasoningTags].find((pair) =>
     pair.some((tag) => source.includes(tag)),
   );
-  return field !== undefined || tags !== undefined ? { field, tags: tags ?? usualTags } : undefined;
+  return field !== undefined || tags !== undefined
+    ? { field, tags: tags ?? defaultTags }
+    : undefined;
 }
 
 function writesResults(render: ChatFormat['render']): boolean {
@@ -243,8 +245,10 @@ function writesResults(render: ChatFormat['render']): boolean {
 
 type Templates = readonly { readonly name: string; readonly template: string }[];
 
-function templatesOf({ chat_template: given }: TokenizerConfig): Templates {
-  return typeof given === 'string' ? [{ name: 'default', template: given }] : (given ?? []);
+function templatesOf({ chat_template: template }: TokenizerConfig): Templates {
+  return typeof template === 'string'
+    ? [{ name: 'default', template: template }]
+    : (template ?? []);
 }
 
 export const templateNamed = (config: TokenizerConfig, wanted: string): string | undefined =>
@@ -268,15 +272,15 @@ async function rendererOf(
       );
     }
   };
-  const usual = compiled('default');
+  const standard = compiled('default');
   const forTools = compiled('tool_use');
-  return ({ messages, tools }, asks, place) => {
-    if (usual === undefined)
+  return ({ messages, tools }, asks, location) => {
+    if (standard === undefined)
       refuseData(
-        `${place} is a chat, and the model in ${folder} has no chat template. Give --init-from a model for chats, whose name usually ends in -Instruct, or put a chat_template.jinja beside its tokenizer.json.`,
+        `${location} is a chat, and the model in ${folder} has no chat template. Give --init-from a model for chats, whose name usually ends in -Instruct, or put a chat_template.jinja beside its tokenizer.json.`,
       );
     try {
-      return ((tools && forTools) ?? usual)({
+      return ((tools && forTools) ?? standard)({
         messages,
         tools: tools ?? null,
         add_generation_prompt: asks,
@@ -284,7 +288,7 @@ async function rendererOf(
       });
     } catch (cause) {
       return refuseData(
-        `${place}: the model's chat template refuses it: ${(cause as Error).message.replace(/\.$/, '')}. Change the chat.`,
+        `${location}: the model's chat template refuses it: ${(cause as Error).message.replace(/\.$/, '')}. Change the chat.`,
         cause,
       );
     }

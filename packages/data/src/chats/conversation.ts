@@ -66,13 +66,13 @@ const isTurn = (value: unknown): boolean => isObject(value) && ('role' in value 
 /** The fields of a record by their usual names, in lower case, without those that have no value. */
 function fieldsOf(
   value: unknown,
-  place: string,
+  location: string,
   { renames, rules = newRules }: RecordOptions,
 ): Json {
-  if (Array.isArray(value)) return fieldsOf({ messages: value }, place, { rules });
+  if (Array.isArray(value)) return fieldsOf({ messages: value }, location, { rules });
   if (!isObject(value))
-    refuseData(`${place} is not a JSON object with a chat, as in ${canonicalChat}.`);
-  const named = renames === undefined ? value : renamed(value, renames, place, rules);
+    refuseData(`${location} is not a JSON object with a chat, as in ${canonicalChat}.`);
+  const named = renames === undefined ? value : renamed(value, renames, location, rules);
   const lowered = Object.fromEntries(
     Object.entries(rules.translatesForms ? named : presentIn(named)).map(([name, each]) => [
       name.toLowerCase(),
@@ -82,11 +82,11 @@ function fieldsOf(
   return rules.translatesForms ? presentIn(canonicalRecord(lowered)) : lowered;
 }
 
-/** Reads one record. `place` names its file and line. Throws `data-invalid`. */
-export function exampleOf(value: unknown, place: string, reading: RecordOptions = {}): Example {
+/** Reads one record. `location` names its file and line. Throws `data-invalid`. */
+export function exampleOf(value: unknown, location: string, reading: RecordOptions = {}): Example {
   return (
-    exampleIn(fieldsOf(value, place, reading), place, reading) ??
-    refuseData(`${place} has no chat. ${adviceFor(value as Json)}`)
+    exampleIn(fieldsOf(value, location, reading), location, reading) ??
+    refuseData(`${location} has no chat. ${adviceFor(value as Json)}`)
   );
 }
 
@@ -94,14 +94,14 @@ export function exampleOf(value: unknown, place: string, reading: RecordOptions 
  * Reads a record of preferences. Without `chosen`, the last answer of its chat is the chosen one.
  * Throws `data-invalid`.
  */
-export function pairOf(value: unknown, place: string, reading: RecordOptions = {}): Pair {
+export function pairOf(value: unknown, location: string, reading: RecordOptions = {}): Pair {
   const { rules = newRules } = reading;
-  const record = fieldsOf(value, place, reading);
+  const record = fieldsOf(value, location, reading);
   const chatIn = (fields: Json): Conversation => {
-    const example = exampleIn(fields, place, reading);
+    const example = exampleIn(fields, location, reading);
     if (example !== undefined && 'messages' in example) return example;
     const problem = 'rejected' in record ? 'two answers, and no prompt for them' : 'no pair';
-    return refuseData(`${place} has ${problem}. ${pairAdviceFor(value)}`);
+    return refuseData(`${location} has ${problem}. ${pairAdviceFor(value)}`);
   };
   const several = rules.prefersChosen ? (record[severalRejected] as unknown[]) : undefined;
   const answers = several ?? ('rejected' in record ? [record['rejected']] : []);
@@ -119,14 +119,14 @@ const isAnswered = (turns: unknown): boolean =>
   Array.isArray(turns) && isObject(turns.at(-1)) && turns.at(-1).role === 'assistant';
 
 /** Undefined if the record has neither a chat nor a text. */
-function exampleIn(record: Json, place: string, reading: RecordOptions): Example | undefined {
+function exampleIn(record: Json, location: string, reading: RecordOptions): Example | undefined {
   const { rules = newRules } = reading;
   const remark = 'rejected' in record ? { remark: 'preference' as const } : {};
   const isRated =
     'completion' in record ||
     (conversationNames.some((name) => name in record) && rules.skipsDisliked);
   const disliked = record['label'] === false && isRated ? { remark: 'disliked' as const } : {};
-  const turns = turnsOf(record, place, rules);
+  const turns = turnsOf(record, location, rules);
   if (turns === undefined) {
     const text = record['text'] ?? record['tokens'] ?? record['chosen'];
     return typeof text === 'string' ? { text, ...remark } : undefined;
@@ -242,7 +242,7 @@ const otherNames = [
   'tokens',
 ];
 
-function renamed(record: Json, renames: string, place: string, rules: ChatRules): Json {
+function renamed(record: Json, renames: string, location: string, rules: ChatRules): Json {
   const pairs = renames.split(',').map((pair) => pair.split('=') as [string, string]);
   const ownName = (name: string): string | undefined =>
     Object.hasOwn(record, name)
@@ -255,7 +255,7 @@ function renamed(record: Json, renames: string, place: string, rules: ChatRules)
       );
     if (ownName(from) === undefined)
       refuseData(
-        `--fields ${renames}: ${place} has no field '${from}', but ${Object.keys(record).join(', ')}.`,
+        `--fields ${renames}: ${location} has no field '${from}', but ${Object.keys(record).join(', ')}.`,
       );
   }
   const sources = pairs.map(([, from]) => ownName(from)!);
@@ -274,13 +274,13 @@ const isContext = (name: string, value: unknown): boolean =>
   (/^(history|tools)$/i.test(name) && Array.isArray(parsedIfJson(value)));
 
 /** The turns of a record. Undefined if it has neither a conversation nor a task with its answer. */
-function turnsOf(record: Json, place: string, rules: ChatRules): Message[] | undefined {
+function turnsOf(record: Json, location: string, rules: ChatRules): Message[] | undefined {
   const valuesOf = (names: readonly string[]): unknown[] =>
     names.flatMap((name) => (name in record ? [record[name]] : []));
   const [listed] = valuesOf(conversationNames).map(parsedIfJson);
   if (listed !== undefined && !Array.isArray(listed))
-    refuseData(`${place}: its chat is not a list of messages. ${adviceFor(record)}`);
-  const whole = listed && messagesOf(listed, place);
+    refuseData(`${location}: its chat is not a list of messages. ${adviceFor(record)}`);
+  const whole = listed && messagesOf(listed, location);
   const hasAnswer = whole?.at(-1)?.role === 'assistant';
   const isReplaced = hasAnswer ? rules.prefersChosen && hasChosen(record) : 'chosen' in record;
   if (whole !== undefined && !isReplaced) return whole;
@@ -288,17 +288,17 @@ function turnsOf(record: Json, place: string, rules: ChatRules): Message[] | und
   if (answers.length === 0) return undefined;
   if (answers.length > 1 && answers[0] !== 'chosen')
     refuseData(
-      `${place} has several answers: ${answers.join(', ')}. Say which is to be learned, as in --fields prompt=NAME,completion=${answers[0]}.`,
+      `${location} has several answers: ${answers.join(', ')}. Say which is to be learned, as in --fields prompt=NAME,completion=${answers[0]}.`,
     );
-  const answer = asTurns(record[answers[0]!], 'assistant', place);
+  const answer = asTurns(record[answers[0]!], 'assistant', location);
   // The chosen one of two conversations may repeat the prompt.
   if (answer[0] !== undefined && answer[0].role !== 'assistant') return answer;
   const parts = valuesOf(taskNames);
   if (whole === undefined && parts.length === 0) return undefined;
-  const task = promptOf(whole, parts, place, rules);
+  const task = promptOf(whole, parts, location, rules);
   // Only the completion is learned, also if the prompt has answers in it.
   return [
-    ...historyOf(record, place),
+    ...historyOf(record, location),
     ...task.map((message) => ({ ...message, weight: 0 })),
     ...answer,
   ];
@@ -315,51 +315,51 @@ const hasChosen = ({ chosen, rejected }: Json): boolean =>
 function promptOf(
   chat: Message[] | undefined,
   parts: readonly unknown[],
-  place: string,
+  location: string,
   rules: ChatRules,
 ): Message[] {
   if (chat !== undefined && chat.at(-1)?.role !== 'assistant') return chat;
-  const textsOf = (): string[] => parts.map((part) => textOf(part, place)).filter(Boolean);
+  const textsOf = (): string[] => parts.map((part) => textOf(part, location)).filter(Boolean);
   const joined = (texts: readonly string[]): string =>
     (rules.readsPromptOnce ? [...new Set(texts)] : texts).join('\n\n');
-  const task = asTurns(parts.find(Array.isArray) ?? joined(textsOf()), 'user', place);
+  const task = asTurns(parts.find(Array.isArray) ?? joined(textsOf()), 'user', location);
   const asked = task.at(-1)?.content ?? '';
   return chat !== undefined && (asked === '' || chat.some(({ content }) => content === asked))
     ? chat.slice(0, -1)
     : task;
 }
 
-function asTurns(value: unknown, role: Message['role'], place: string): Message[] {
+function asTurns(value: unknown, role: Message['role'], location: string): Message[] {
   return [value].flat().some(isTurn)
-    ? messagesOf([value].flat(), place)
-    : [{ role, content: textOf(value, place) }];
+    ? messagesOf([value].flat(), location)
+    : [{ role, content: textOf(value, location) }];
 }
 
 /** Alpaca's earlier turns: pairs of a question and its answer. */
-function historyOf(record: Json, place: string): Message[] {
+function historyOf(record: Json, location: string): Message[] {
   const history = parsedIfJson(record['history'] || []);
   if (!Array.isArray(history))
-    refuseData(`${place}: its history is not a list. Make it [["question", "answer"], ...].`);
+    refuseData(`${location}: its history is not a list. Make it [["question", "answer"], ...].`);
   return history.flatMap((pair: unknown): Message[] =>
     Array.isArray(pair) && pair.length === 2
-      ? [...asTurns(pair[0], 'user', place), ...asTurns(pair[1], 'assistant', place)]
-      : messagesOf([pair], place),
+      ? [...asTurns(pair[0], 'user', location), ...asTurns(pair[1], 'assistant', location)]
+      : messagesOf([pair], location),
   );
 }
 
-function messagesOf(turns: readonly unknown[], place: string): Message[] {
+function messagesOf(turns: readonly unknown[], location: string): Message[] {
   return turns.flatMap((turn, index): Message | Message[] => {
     // LIMA has the texts alone, by turns, and Capybara a question with its answer.
     if (typeof turn === 'string')
       return { role: index % 2 === 0 ? 'user' : 'assistant', content: turn };
     if (isObject(turn) && 'input' in turn && 'output' in turn)
       return [
-        ...asTurns(turn['input'], 'user', place),
-        ...asTurns(turn['output'], 'assistant', place),
+        ...asTurns(turn['input'], 'user', location),
+        ...asTurns(turn['output'], 'assistant', location),
       ];
-    const where = `${place}, message ${index + 1}`;
+    const where = `${location}, message ${index + 1}`;
     const {
-      role: given,
+      role: raw,
       from,
       content,
       value,
@@ -367,7 +367,7 @@ function messagesOf(turns: readonly unknown[], place: string): Message[] {
       function_call,
       ...others
     } = isObject(turn) ? presentIn(turn) : ({} as Json);
-    const speaker = given ?? from;
+    const speaker = raw ?? from;
     if (typeof speaker !== 'string')
       refuseData(`${where} has no role. Make it {"role": "user", "content": "..."}.`);
     const role = (Object.keys(speakers) as Message['role'][]).find((each) =>
@@ -394,24 +394,24 @@ function messagesOf(turns: readonly unknown[], place: string): Message[] {
 }
 
 /** Templates take the arguments as an object, and OpenAI's files have them as text. */
-function toolCallOf(call: unknown, place: string): ToolCall {
+function toolCallOf(call: unknown, location: string): ToolCall {
   const { id, function: inner = call } = isObject(call) ? presentIn(call) : ({} as Json);
   if (!isObject(inner) || typeof inner['name'] !== 'string')
     refuseData(
-      `${place} has a tool call without a name. Make it {"function": {"name": "...", "arguments": {...}}}.`,
+      `${location} has a tool call without a name. Make it {"function": {"name": "...", "arguments": {...}}}.`,
     );
-  const given = parsedIfJson(inner['arguments'] ?? inner['parameters'] ?? {});
+  const raw = parsedIfJson(inner['arguments'] ?? inner['parameters'] ?? {});
   return {
     type: 'function',
     ...(id === undefined ? {} : { id }),
-    function: { name: inner['name'], arguments: given },
+    function: { name: inner['name'], arguments: raw },
   };
 }
 
 /**
  * Text, a list of parts with a text each, or another value of JSON, such as the result of a tool.
  */
-function textOf(value: unknown, place: string): string {
+function textOf(value: unknown, location: string): string {
   if (typeof value === 'string') return value;
   const isPart = (part: unknown): part is Json =>
     isObject(part) && typeof part['type'] === 'string';
@@ -421,7 +421,7 @@ function textOf(value: unknown, place: string): string {
   const other = value.find((part) => typeof textIn(part) !== 'string');
   if (other !== undefined)
     refuseData(
-      `${place} has a part of the type ${String(other['type'])}, and only text can be learned. Remove it.`,
+      `${location} has a part of the type ${String(other['type'])}, and only text can be learned. Remove it.`,
     );
   return value.map(textIn).join('');
 }

@@ -88,12 +88,12 @@ export const longestOf = (chats: readonly Chat[]): number =>
 /**
  * Cuts texts into windows that share one token, since the first token of a window is not predicted.
  */
-function windowsOf(texts: readonly Int32Array[], length: number, place: string): Chat[] {
+function windowsOf(texts: readonly Int32Array[], length: number, location: string): Chat[] {
   const counts = new Uint8Array(length + 1).fill(1, 1);
   return texts.flatMap((text) =>
     Array.from({ length: Math.ceil((text.length - 1) / length) }, (_, window) => {
       const tokens = text.subarray(window * length, (window + 1) * length + 1);
-      return { place, sequences: [{ tokens, counts: counts.subarray(0, tokens.length) }] };
+      return { location, sequences: [{ tokens, counts: counts.subarray(0, tokens.length) }] };
     }),
   );
 }
@@ -116,6 +116,6 @@ function fitted(
   const fate = tooLong[0]!.sequences[0]!.rejected
     ? 'They are left out, since a pair is not cut'
     : `${tooLong.length - leftOut} lose their end, and ${leftOut} are left out, since no answer begins in time`;
-  const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.place}. ${fate}. The longest has ${longestOf(tooLong)} tokens.`;
+  const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.location}. ${fate}. The longest has ${longestOf(tooLong)} tokens.`;
   return { chats, warning: [{ topic: 'long chats', summary, isWarning: true }] };
 }

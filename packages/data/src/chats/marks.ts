@@ -18,7 +18,7 @@ function numberIn(mark: unknown): number {
 }
 
 /** Fields that say nothing about what is to be learned. */
-const usualFields = new Set([
+const standardFields = new Set([
   'role',
   'content',
   'tool_calls',
@@ -59,7 +59,7 @@ export function withMarks(
       const isRead =
         isMark ||
         isReasoning ||
-        usualFields.has(name) ||
+        standardFields.has(name) ||
         templateWords.has(name) ||
         (name === 'name' && message.role === 'tool');
       if (!isRead && !/^(""|\[\]|\{\})$/.test(JSON.stringify(value))) remark('unread fields', name);

@@ -106,8 +106,8 @@ export function predictionsFor(sequences: readonly Sequence[], length: number): 
     counted += count;
     tokens += roomOf(sequence) - shared;
   }
-  const usual = (1.25 * (length - shared) * counted) / Math.max(1, tokens);
-  return Math.min(length, Math.ceil(Math.max(most, usual) / 8) * 8);
+  const average = (1.25 * (length - shared) * counted) / Math.max(1, tokens);
+  return Math.min(length, Math.ceil(Math.max(most, average) / 8) * 8);
 }
 
 /** Best fit, longest first. Each sequence must fit a row by itself. */
@@ -168,11 +168,11 @@ export function fieldsOfRow(
       fields.segments[index] = segment;
       if (pair !== undefined) fields.prompts[index] = pair[0];
       if (counts[position + 1] === 0) continue;
-      const place = predictsAll ? index : prediction++;
-      fields.indices[place] = index;
-      fields.targets[place] = tokens[position + 1]!;
-      fields.mask[place] = 1;
-      if (pair !== undefined) fields.answers[place] = pair[1];
+      const slot = predictsAll ? index : prediction++;
+      fields.indices[slot] = index;
+      fields.targets[slot] = tokens[position + 1]!;
+      fields.mask[slot] = 1;
+      if (pair !== undefined) fields.answers[slot] = pair[1];
     }
   };
   for (const [number, sequence] of row.entries()) {

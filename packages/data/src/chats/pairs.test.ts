@@ -166,7 +166,7 @@ test('in a private run, one more pair moves no other', async () => {
       split(
         chats.filter((chat) => chat !== left),
         { isPrivate: true },
-      ).training.map(({ place }) => place),
-      all.filter((chat) => chat !== left).map(({ place }) => place),
+      ).training.map(({ location }) => location),
+      all.filter((chat) => chat !== left).map(({ location }) => location),
     );
 });

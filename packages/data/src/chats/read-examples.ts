@@ -25,7 +25,7 @@ import { type Sequence, sequencesOf, sequencesOfPieces } from './sequences.ts';
 
 export interface Chat {
   /** Its file and line. */
-  readonly place: string;
+  readonly location: string;
   readonly sequences: readonly Sequence[];
   /** The beginning of the message before its first answer. */
   readonly question?: string;
@@ -100,9 +100,9 @@ async function tokenized(
     const tokens = await tokensOfText(format, pieces, count);
     if (tokens !== undefined) texts.push(tokens);
   };
-  const addRecord = async (value: unknown, place: string): Promise<void> => {
+  const addRecord = async (value: unknown, location: string): Promise<void> => {
     firstValue ??= value;
-    const read = readOne(format, value, place, reading, remarkOn(remarks, place));
+    const read = readOne(format, value, location, reading, remarkOn(remarks, location));
     const isNewShape = shapes.size < mostShapes && shapes.size < shapes.add(shapeOf(value)).size;
     if (read === undefined) return;
     if (isNewShape) for (const name of unreadFields(value, reading)) unread.add(name);
@@ -118,10 +118,10 @@ async function tokenized(
       );
     if (!hasRecords(path)) await addText(readText(path));
     else
-      for await (const { value, place } of recordsWithGaps(file, format)) {
+      for await (const { value, location } of recordsWithGaps(file, format)) {
         if ((recordCount += 1) % recordsPerReport === 0)
           logLine?.(`Tokenized ${recordCount} records of ${path}.`);
-        await addRecord(value, place);
+        await addRecord(value, location);
       }
   }
   const unpaired = remarks.get('no rejected');
@@ -170,10 +170,10 @@ async function* recordsWithGaps(
   const exactly = rules.keepsNumbers
     ? { parse: parseExactly, parquetValue: exactParquetValue }
     : undefined;
-  for await (const { value, place } of recordsOf(file.path, file, exactly)) {
+  for await (const { value, location } of recordsOf(file.path, file, exactly)) {
     const isFilled = rules.skipsBlankAnswers && isObject(value);
     if (isFilled) gaps ??= Object.fromEntries(Object.keys(value).map((name) => [name, null]));
-    yield { value: isFilled ? { ...gaps, ...value } : value, place };
+    yield { value: isFilled ? { ...gaps, ...value } : value, location };
   }
 }
 
@@ -181,28 +181,28 @@ async function* recordsWithGaps(
 function readRecord(
   format: ChatFormat,
   value: unknown,
-  place: string,
+  location: string,
   reading: RecordOptions,
   remark: Remark,
 ): Chat | string | undefined {
-  const given = exampleOf(value, place, reading);
-  if (given.remark !== undefined) remark(given.remark);
-  return given.remark === 'disliked' && !('text' in given)
+  const original = exampleOf(value, location, reading);
+  if (original.remark !== undefined) remark(original.remark);
+  return original.remark === 'disliked' && !('text' in original)
     ? undefined
-    : chatOf(format, given, place, remark);
+    : chatOf(format, original, location, remark);
 }
 
 /** A record with a sequence for each of its pairs. Undefined if it is left out. */
 function readPair(
   format: ChatFormat,
   value: unknown,
-  place: string,
+  location: string,
   reading: RecordOptions,
   remark: Remark,
 ): Chat | undefined {
-  const { chosen, rejected } = pairOf(value, place, reading);
+  const { chosen, rejected } = pairOf(value, location, reading);
   if (rejected.length !== 1) remark(rejected.length === 0 ? 'no rejected' : 'several rejected');
-  const pairs = rejected.flatMap((each) => paired(format, chosen, each, place, remark) ?? []);
+  const pairs = rejected.flatMap((each) => paired(format, chosen, each, location, remark) ?? []);
   return pairs[0] && { ...pairs[0], sequences: pairs.flatMap(({ sequences }) => sequences) };
 }
 
@@ -214,7 +214,7 @@ function paired(
   format: ChatFormat,
   chosen: Conversation,
   rejected: Conversation,
-  place: string,
+  location: string,
   remark: Remark,
 ): Chat | undefined {
   const said = (message: Message): string => jsonText({ ...message, weight: undefined });
@@ -231,7 +231,7 @@ function paired(
     const answered = messages.map((message, turn) =>
       turn < start ? { ...message, weight: 0 } : message,
     );
-    return chatOf(format, { messages: answered, tools }, place, remark) as Chat | undefined;
+    return chatOf(format, { messages: answered, tools }, location, remark) as Chat | undefined;
   });
   if (first === undefined || second === undefined) return undefined;
   if (first.sequences.length > 1 || second.sequences.length > 1) return leftOut('long pair');
@@ -240,21 +240,21 @@ function paired(
 
 function chatOf(
   format: ChatFormat,
-  given: Example,
-  place: string,
+  original: Example,
+  location: string,
   remark: Remark,
 ): Chat | string | undefined {
-  const example = 'text' in given ? given : withMarks(format, given, remark);
+  const example = 'text' in original ? original : withMarks(format, original, remark);
   const pieces = piecesOfFormatted(format, example, remark);
   if (pieces !== undefined)
     return {
-      place,
-      sequences: sequencesOfPieces(format, pieces, place),
+      location,
+      sequences: sequencesOfPieces(format, pieces, location),
       question: pieces[0]!.text.slice(-400),
     };
   if ('text' in example) return example.text;
-  const sequences = sequencesOf(format, example, place, remark);
-  if (sequences.length > 0) return { place, sequences, ...messagesToShow(example) };
+  const sequences = sequencesOf(format, example, location, remark);
+  if (sequences.length > 0) return { location, sequences, ...messagesToShow(example) };
   remark('no answer');
   return undefined;
 }

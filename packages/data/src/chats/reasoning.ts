@@ -5,9 +5,9 @@
 import type { ChatFormat } from './chat-format.ts';
 import type { Message } from './conversation.ts';
 import type { Remark } from './remarks.ts';
-import { type ChatRules, type ThoughtTags, usualTags } from './rules.ts';
+import { type ChatRules, type ThoughtTags, defaultTags } from './rules.ts';
 
-export const [thinkStart, thinkEnd] = usualTags;
+export const [thinkStart, thinkEnd] = defaultTags;
 
 /**
  * The thought that some templates end their prompt with: an open one, so that the model thinks, or
@@ -19,7 +19,7 @@ export const thoughtOfPrompt = /<think>\s*(<\/think>\s*)?$/;
  * A thought as Qwen 3 and DeepSeek-R1 write it, or between a model's other tags, which Mistral's
  * follow without a line break.
  */
-export function taggedThought(thought: string, [start, end]: ThoughtTags = usualTags): string {
+export function taggedThought(thought: string, [start, end]: ThoughtTags = defaultTags): string {
   return start === thinkStart ? `${start}\n${thought}\n${end}\n\n` : start + thought + end;
 }
 

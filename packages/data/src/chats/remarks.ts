@@ -155,12 +155,17 @@ export type Remarks = Map<
 
 const mostNames = 100;
 
-/** Adds to `remarks` what is said about the record at `place`. */
-export function remarkOn(remarks: Remarks, place: string): Remark {
+/** Adds to `remarks` what is said about the record at `location`. */
+export function remarkOn(remarks: Remarks, location: string): Remark {
   return (kind, name) => {
-    const entry = remarks.get(kind) ?? { count: 1, first: place, last: place, names: new Set() };
-    if (entry.last !== place) entry.count += 1;
-    entry.last = place;
+    const entry = remarks.get(kind) ?? {
+      count: 1,
+      first: location,
+      last: location,
+      names: new Set(),
+    };
+    if (entry.last !== location) entry.count += 1;
+    entry.last = location;
     if (name !== undefined && entry.names.size < mostNames) entry.names.add(name);
     remarks.set(kind, entry);
   };

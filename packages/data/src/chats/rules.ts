@@ -64,7 +64,7 @@ export type ChatRules = Readonly<z.infer<typeof rulesSchema>>;
 
 /** The tags that open and close a thought. */
 export type ThoughtTags = readonly [start: string, end: string];
-export const usualTags: ThoughtTags = ['<think>', '</think>'];
+export const defaultTags: ThoughtTags = ['<think>', '</think>'];
 
 export const newRules: ChatRules = {
   reasoningFields: [
@@ -86,7 +86,7 @@ export const newRules: ChatRules = {
     'chain_of_thought',
   ],
   reasoningTags: [
-    [...usualTags],
+    [...defaultTags],
     ['<thinking>', '</thinking>'],
     ['<thought>', '</thought>'],
     ['[THINK]', '[/THINK]'],

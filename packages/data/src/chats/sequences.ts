@@ -41,36 +41,36 @@ export interface Sequence {
  */
 export function sequencesOf(
   format: ChatFormat,
-  given: Conversation,
-  place: string,
+  original: Conversation,
+  location: string,
   remark: Remark,
 ): Sequence[] {
   const marks = [...format.special.values()].filter(
     (mark) => !format.reasoning?.tags.includes(mark),
   );
   if (
-    given.messages.some(
+    original.messages.some(
       ({ content }) => /[<[]/.test(content) && marks.some((mark) => content.includes(mark)),
     )
   )
     remark('special tokens');
-  const reasoned = given.messages.map((message) => withReasoningPlaced(format, message, remark));
+  const reasoned = original.messages.map((message) => withReasoningPlaced(format, message, remark));
   const { messages, tools } = withCallsPlaced(
     format,
-    { ...given, messages: reasoned },
-    place,
+    { ...original, messages: reasoned },
+    location,
     remark,
   );
   const writers: Writer[] = [];
   // Several results of tools may have become one message, so turns have other numbers than in the
   // file.
-  const inFile = given.messages.filter((_, turn) => isLearned(given.messages, turn));
+  const inFile = original.messages.filter((_, turn) => isLearned(original.messages, turn));
   for (const [turn, message] of messages.entries()) {
     if (!isLearned(messages, turn)) continue;
     const before = { messages: messages.slice(0, turn), tools };
-    const { prompt, answer } = writtenTurn(format, before, message, place);
+    const { prompt, answer } = writtenTurn(format, before, message, location);
     if (writers.length === 0 || !prompt.startsWith(writers.at(-1)!.text()))
-      writers.push(createWriter(format, place));
+      writers.push(createWriter(format, location));
     const writer = writers.at(-1)!;
     writer.append({ text: prompt.slice(writer.text().length), isAnswer: false });
     const learned = writer.append({ text: answer, isAnswer: true });
@@ -92,9 +92,9 @@ export function sequencesOf(
 export function sequencesOfPieces(
   format: ChatFormat,
   pieces: readonly Piece[],
-  place: string,
+  location: string,
 ): Sequence[] {
-  const writer = createWriter(format, place);
+  const writer = createWriter(format, location);
   for (const piece of pieces) writer.append(piece);
   return [writer.sequence()!];
 }
@@ -108,7 +108,7 @@ interface Writer {
   sequence(): Sequence | undefined;
 }
 
-function createWriter(format: ChatFormat, place: string): Writer {
+function createWriter(format: ChatFormat, location: string): Writer {
   const tokens: number[] = [];
   const counts: number[] = [];
   let written = '';
@@ -119,7 +119,7 @@ function createWriter(format: ChatFormat, place: string): Writer {
       const last = isAnswer ? added.findLastIndex((token) => format.special.has(token)) : -1;
       if (isAnswer && last < 0)
         refuseData(
-          `${place}: the chat template ends the answer with no special token, so the model could not learn to stop. Add {{ eos_token }} there.`,
+          `${location}: the chat template ends the answer with no special token, so the model could not learn to stop. Add {{ eos_token }} there.`,
         );
       for (const [index, token] of added.entries()) {
         counts.push(index <= last && tokens.length > 0 ? 1 : 0);
@@ -153,11 +153,11 @@ function writtenTurn(
   format: ChatFormat,
   before: Conversation,
   message: Message,
-  place: string,
+  location: string,
 ): Turn {
-  const asked = format.render(before, true, place);
+  const asked = format.render(before, true, location);
   const { thought } = reasoningOf(message, format.rules);
-  const plain = answerAfter(format, before, asked, message, place);
+  const plain = answerAfter(format, before, asked, message, location);
   const hasThought = (answer: string): boolean => answer.includes(thought.trim());
   if (plain !== undefined && hasThought(plain)) return { prompt: asked, answer: plain };
   // The prompt may end with a thought that the template does not write before an answer, as that of
@@ -169,11 +169,11 @@ function writtenTurn(
     before,
     bare,
     withoutReasoning(message, format.rules),
-    place,
+    location,
   )?.replace(/^\s*<think>\s*<\/think>\n*/, '');
   if (text === undefined)
     refuseData(
-      `${place}: the chat template begins answers with ${JSON.stringify(asked.slice(-40))} when it asks for one, and otherwise when it writes one, so the model would learn what it is never asked. Put a template that agrees with itself beside the tokenizer, as chat_template.jinja.`,
+      `${location}: the chat template begins answers with ${JSON.stringify(asked.slice(-40))} when it asks for one, and otherwise when it writes one, so the model would learn what it is never asked. Put a template that agrees with itself beside the tokenizer, as chat_template.jinja.`,
     );
   if (opening.startsWith(thinkStart) && closing === undefined)
     return { prompt: asked, answer: `${thought}\n${thinkEnd}\n\n${text}` };
@@ -191,11 +191,11 @@ function answerAfter(
   before: Conversation,
   prompt: string,
   answer: Message,
-  place: string,
+  location: string,
 ): string | undefined {
   const { render, chatEnding } = format;
   const unended = (conversation: Conversation): string => {
-    const text = render(conversation, false, place);
+    const text = render(conversation, false, location);
     return text.endsWith(chatEnding) ? text.slice(0, text.length - chatEnding.length) : text;
   };
   const whole = unended({ ...before, messages: [...before.messages, answer] });
@@ -203,7 +203,7 @@ function answerAfter(
   // Mistral's template puts the system prompt and the tools before the last question alone, and
   // drops them once it is answered.
   const question = { role: 'user', content: 'question' } as const;
-  const asked = render({ messages: [question] }, true, place);
+  const asked = render({ messages: [question] }, true, location);
   const short = thoughtOfPrompt.test(prompt) ? asked : asked.replace(thoughtOfPrompt, '');
   const answered = attempt(() => unended({ messages: [question, answer] }));
   return answered?.startsWith(short) === true ? answered.slice(short.length) : undefined;

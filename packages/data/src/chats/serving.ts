@@ -2,7 +2,7 @@
 import { type ChatFormat, templateNamed, type TokenizerConfig } from './chat-format.ts';
 import type { Conversation } from './conversation.ts';
 import { withReasoningPlaced } from './reasoning.ts';
-import { type ThoughtTags, usualTags } from './rules.ts';
+import { type ThoughtTags, defaultTags } from './rules.ts';
 import type { KnownChats } from './spec.ts';
 import { callsAsTextInJinja, resultsAsTextInJinja, withCallsPlaced } from './tool-calls.ts';
 
@@ -28,12 +28,12 @@ export function servedChatOf(
   config: TokenizerConfig,
   { hasCallsAsText = false, hasReasoningInTags = false }: KnownChats = {},
 ): ServedChat | undefined {
-  const usual = templateNamed(config, 'default');
+  const standard = templateNamed(config, 'default');
   const forTools = templateNamed(config, 'tool_use');
-  if (!usual) return undefined;
+  if (!standard) return undefined;
   const own =
-    forTools === undefined ? usual : `{% if tools %}${forTools}{% else %}${usual}{% endif %}`;
-  const place = 'A chat for the export';
+    forTools === undefined ? standard : `{% if tools %}${forTools}{% else %}${standard}{% endif %}`;
+  const location = 'A chat for the export';
   const ignore = (): void => {};
   return {
     template: hasCallsAsText
@@ -42,12 +42,12 @@ export function servedChatOf(
     render(messages, tools) {
       const reasoned = messages.map((message) => withReasoningPlaced(format, message, ignore));
       return format.render(
-        withCallsPlaced(format, { messages: reasoned, tools }, place, ignore),
+        withCallsPlaced(format, { messages: reasoned, tools }, location, ignore),
         true,
-        place,
+        location,
       );
     },
     callsTools: hasCallsAsText || format.templateWords.has('tool_calls'),
-    thoughtTags: format.reasoning?.tags ?? (hasReasoningInTags ? usualTags : undefined),
+    thoughtTags: format.reasoning?.tags ?? (hasReasoningInTags ? defaultTags : undefined),
   };
 }

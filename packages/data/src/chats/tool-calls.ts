@@ -96,19 +96,19 @@ export const resultsAsTextInJinja = String.raw`{%- set with_results = namespace(
 /** The conversation as this template can write it. Throws `data-invalid`. */
 export function withCallsPlaced(
   format: ChatFormat,
-  given: Conversation,
-  place: string,
+  original: Conversation,
+  location: string,
   remark: Remark,
 ): Conversation {
   const { render, rules, writesResults } = format;
   const lacksRole =
     rules.writesResultsAsText &&
     !writesResults &&
-    given.messages.some(({ role }) => role === 'tool');
+    original.messages.some(({ role }) => role === 'tool');
   if (lacksRole) remark('results as text');
   const conversation = lacksRole
-    ? { ...given, messages: withResultsAsText(given.messages) }
-    : given;
+    ? { ...original, messages: withResultsAsText(original.messages) }
+    : original;
   const { messages, tools } = conversation;
   const asking = {
     messages: messages.slice(0, messages.findIndex(({ role }) => role === 'user') + 1),
@@ -116,19 +116,19 @@ export function withCallsPlaced(
   };
   if (
     tools !== undefined &&
-    render(asking, true, place) === render({ messages: asking.messages }, true, place)
+    render(asking, true, location) === render({ messages: asking.messages }, true, location)
   )
     remark('tools left out');
   const calls = messages.flatMap(({ tool_calls = [] }) => tool_calls);
   if (calls.length === 0) return conversation;
   if (calls.some((call) => !isObject(call.function.arguments))) remark('broken arguments');
   const written = (changed: readonly Message[]): string | undefined =>
-    attempt(() => render({ messages: changed, tools }, false, place));
+    attempt(() => render({ messages: changed, tools }, false, location));
   const whole = written(messages);
   if (whole === undefined) {
     const renamed = withShortIds(messages);
     // If the template refuses this too, its reason is the one to mend.
-    render({ messages: renamed, tools }, false, place);
+    render({ messages: renamed, tools }, false, location);
     remark('call ids');
     return { messages: renamed, tools };
   }

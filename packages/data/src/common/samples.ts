@@ -159,7 +159,7 @@ function misfitOf(
   const isReal = name === realName;
   const damaged = unusable.find((each) => (isReal ? each.mayBeImages : each.name === name));
   if (damaged !== undefined) refuseData(damaged.reason);
-  const place = isReal ? realName : `data.${name}`;
+  const key = isReal ? realName : `data.${name}`;
   const field = fieldOf(input, { fields });
   if (field === undefined) {
     // All samples are of that class, so the data need not have the field.
@@ -173,7 +173,7 @@ function misfitOf(
     )
       return `reads samples of ${spec.shape.join(' x ')}, and each array seems to be one. Give them that shape, and put the files into folders by class or make one array of them: numpy.save('${name}.npy', numpy.stack(arrays)). As it is, ${source} is read as ${fields.length} fields: ${shortList(fields.map((each) => each.name))}.`;
     const wanted = isReal ? 'a field of pixels (uint8)' : `a field '${name}'`;
-    const advice = `Say which it is with --fields ${isReal ? 'image' : name}=NAME, or change ${place} in the recipe, or --data`;
+    const advice = `Say which it is with --fields ${isReal ? 'image' : name}=NAME, or change ${key} in the recipe, or --data`;
     return `reads ${wanted}, but ${source} has only ${fields.map((each) => each.name).join(', ')}. ${advice}.`;
   }
   const found = `${source} has ${field.shape.join(' x ') || 'single numbers'} there`;
@@ -181,26 +181,26 @@ function misfitOf(
   const elements = dtype === 'uint8' ? 'pixels' : 'numbers';
   if (!isOneHot(field, input)) {
     if (elementCount(field.shape) !== elementCount(shape))
-      return `expects samples of ${elementCount(shape)} ${elements} as ${place}, but ${found}. Change ${place}.shape in the recipe, or --data.`;
+      return `expects samples of ${elementCount(shape)} ${elements} as ${key}, but ${found}. Change ${key}.shape in the recipe, or --data.`;
     if (!isSameOrder(field.shape, shape))
-      return `expects samples of ${shape.join(' x ')} as ${place}, but ${found}: as many ${elements}, in another order. ${orderAdvice(field.shape, shape, place)}.`;
+      return `expects samples of ${shape.join(' x ')} as ${key}, but ${found}: as many ${elements}, in another order. ${orderAdvice(field.shape, shape, key)}.`;
   }
   if (field.names !== undefined && dtype === 'float32')
-    return `reads ${place} as numbers, but ${source} has words there, which are ${field.names.length} classes: ${shortList(field.names)}. Make it { shape: [], dtype: 'int32', classes: ${field.names.length} } in the recipe.`;
+    return `reads ${key} as numbers, but ${source} has words there, which are ${field.names.length} classes: ${shortList(field.names)}. Make it { shape: [], dtype: 'int32', classes: ${field.names.length} } in the recipe.`;
   if (field.missing !== undefined && !('missing' in spec)) {
     const { line, count } = field.missing;
-    return `reads ${place}, which is missing in line ${line} of ${field.path ?? source}${count === 1 ? '' : `, and in ${count - 1} more`}. Fill in the value, remove the line, or say what to take instead in the recipe: ${place}.missing, a number or 'mean'.`;
+    return `reads ${key}, which is missing in line ${line} of ${field.path ?? source}${count === 1 ? '' : `, and in ${count - 1} more`}. Fill in the value, remove the line, or say what to take instead in the recipe: ${key}.missing, a number or 'mean'.`;
   }
   if (field.dtype === 'uint8' && dtype === 'float32')
-    return `reads ${place} as float32, but ${source} has uint8 there. Give ${place} a range, or dtype 'int32', in the recipe, or change --data.`;
+    return `reads ${key} as float32, but ${source} has uint8 there. Give ${key} a range, or dtype 'int32', in the recipe, or change --data.`;
   return undefined;
 }
 
-function orderAdvice(found: readonly number[], wanted: readonly number[], place: string): string {
+function orderAdvice(found: readonly number[], wanted: readonly number[], key: string): string {
   const [channels, ...size] = found;
   if ([...size, channels].join() === wanted.join())
     return 'Save the array with numpy.moveaxis(x, 1, -1), which puts the channels last';
-  return `Change ${place}.shape in the recipe (height, width, channels), the data, or --picture-size (WIDTHxHEIGHT)`;
+  return `Change ${key}.shape in the recipe (height, width, channels), the data, or --picture-size (WIDTHxHEIGHT)`;
 }
 
 /** The most samples, and the most bytes, whose values are read and checked at once. */

@@ -114,7 +114,7 @@ async function decode(
     const quoted = shellWord(basename(path));
     const iconv = `convert it in ${dirname(path)}: iconv -f WINDOWS-1252 -t UTF-8 ${quoted} > converted && mv converted ${quoted}`;
     refuseData(
-      `${path}: ${await placeOfError(path)}, is not UTF-8, and the file has no byte-order mark. If it was saved with a Windows code page, such as 1252 for Western Europe, ${unixAdvice(iconv, 'save it again as UTF-8.')}`,
+      `${path}: ${await locationOfError(path)}, is not UTF-8, and the file has no byte-order mark. If it was saved with a Windows code page, such as 1252 for Western Europe, ${unixAdvice(iconv, 'save it again as UTF-8.')}`,
     );
   }
 }
@@ -126,7 +126,7 @@ function refuseBinary(path: string): never {
 }
 
 /** Finds the first byte of a file that is not UTF-8, for a message: 'byte 28, in line 3'. */
-async function placeOfError(path: string): Promise<string> {
+async function locationOfError(path: string): Promise<string> {
   let byte = 1;
   let line = 1;
   let rest = Buffer.alloc(0);

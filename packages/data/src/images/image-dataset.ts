@@ -188,9 +188,9 @@ function createImageReader(
       return known.isAdjusted;
     }
     const { path } = files[id]!;
-    const picture = decode(path, readWhole(path));
-    scaleInto(picture, image.shape, isCropped, out);
-    if (fitsMemory) decoded.set(id, { pixels: out.slice(), isAdjusted: picture.isAdjusted });
-    return picture.isAdjusted;
+    const raster = decode(path, readWhole(path));
+    scaleInto(raster, image.shape, isCropped, out);
+    if (fitsMemory) decoded.set(id, { pixels: out.slice(), isAdjusted: raster.isAdjusted });
+    return raster.isAdjusted;
   };
 }

@@ -28,7 +28,7 @@ const image = (shape: readonly number[]) => ({
   data: { image: { shape, range: [0, 1] as const } },
 });
 
-test('a size is chosen that half of the pictures fill, and no larger than asked', () => {
+test('a size is chosen that half of the images fill, and no larger than asked', () => {
   const square = (side: number) => ({ width: side, height: side, isCropped: true });
   assert.deepEqual(
     sizeChosen([extent(4000, 3000), extent(3000, 4000), extent(900, 50)], 64),
@@ -70,7 +70,7 @@ test("a recipe's shape is a size, also where it lists pixels", () => {
   );
 });
 
-test('the middle of a picture has the proportions of its size', () => {
+test('the middle of an image has the proportions of its size', () => {
   const size = { width: 32, height: 32, isCropped: true };
   assert.deepEqual(partOf(extent(90, 30), size), { width: 30, height: 30, left: 30, top: 0 });
   assert.deepEqual(partOf(extent(30, 91), size), { width: 30, height: 30, left: 0, top: 30 });
@@ -82,7 +82,7 @@ test('the middle of a picture has the proportions of its size', () => {
   });
 });
 
-test('pictures of several sizes are cropped, and what was chosen can be asked for again', async () => {
+test('images of several sizes are cropped, and what was chosen can be asked for again', async () => {
   const path = join(directory, 'photos');
   await writeFiles(path, { 'a.png': flag(96, 32), 'b.png': flag(300, 100) });
   const request = { path, split: 'train' } as const;
@@ -105,7 +105,7 @@ test('pictures of several sizes are cropped, and what was chosen can be asked fo
   assert.deepEqual([...pixels.subarray(0, 3)], [255, 0, 0], 'all of it is there');
 });
 
-test('a recipe gets pictures in its own shape, in grey if it has one channel', async () => {
+test('a recipe gets images in its own shape, in grey if it has one channel', async () => {
   const path = join(directory, 'flags');
   await writeFiles(path, { 'a.png': flag(90, 30) });
   const dataset = await loadDataset({

@@ -21,7 +21,7 @@ const open = (pictureSize?: string) =>
   loadDataset({ path: directory, split: 'train', pictureSize });
 let directory: string;
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'lockstep-pictures-'));
+  directory = await mkdtemp(join(tmpdir(), 'lockstep-images-'));
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
@@ -206,7 +206,7 @@ async function png(
 }
 const grey = (index: number): number[] => [index, index, index, 255];
 
-test('grey pictures have one channel, if all of them are grey', async () => {
+test('grey images have one channel, if all of them are grey', async () => {
   await png('a.png', 3, 2, grey, 0);
   await png('b.png', 3, 2, grey, 0);
   const dataset = await open();
@@ -218,7 +218,7 @@ test('grey pictures have one channel, if all of them are grey', async () => {
   assert.deepEqual((await open()).fields[0]!.shape, [2, 3, 3]);
 });
 
-test('transparent pictures lie on white, and are other data than the same pixels without transparency', async () => {
+test('transparent images lie on white, and are other data than the same pixels without transparency', async () => {
   const hashes: string[] = [];
   for (const [alpha, level] of [
     [255, 0],
@@ -245,7 +245,7 @@ test('transparent pictures lie on white, and are other data than the same pixels
   }
 });
 
-test('pictures of two sizes are refused, unless one size is given', async () => {
+test('images of two sizes are refused, unless one size is given', async () => {
   await png('a.png', 4, 4, grey);
   await png('b.png', 2, 4, grey);
   await assert.rejects(
@@ -264,7 +264,7 @@ test('pictures of two sizes are refused, unless one size is given', async () => 
   assert.notEqual(other.computeSha256(), dataset.computeSha256(), 'the size is part of the data');
 });
 
-test('scaling keeps a picture of its own size, a plain colour, and the mean of whole multiples', () => {
+test('scaling keeps an image of its own size, a plain colour, and the mean of whole multiples', () => {
   const sizes = fc.integer({ min: 1, max: 9 });
   fc.assert(
     fc.property(
@@ -298,7 +298,7 @@ test('scaling keeps a picture of its own size, a plain colour, and the mean of w
   );
 });
 
-test('pictures that cannot be used are named in one go, those with the same problem together', async () => {
+test('images that cannot be used are named in one go, those with the same problem together', async () => {
   const whole = await readFile(join(fixtures, 'colour.jpg'));
   for (let index = 0; index < 12; index += 1)
     await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));

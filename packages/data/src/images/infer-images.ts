@@ -59,7 +59,7 @@ export function sizeChosen(images: readonly Extent[], largest: number): ImageSiz
   const shorter = images
     .map((each) => Math.min(each.width, each.height))
     .toSorted((left, right) => left - right);
-  const usual = Math.min(largest, shorter[Math.floor(shorter.length / 2)]!);
-  const side = sides.findLast((each) => each <= usual) ?? sides[0];
+  const medianSide = Math.min(largest, shorter[Math.floor(shorter.length / 2)]!);
+  const side = sides.findLast((each) => each <= medianSide) ?? sides[0];
   return { width: side, height: side, isCropped: true };
 }

@@ -11,8 +11,8 @@ import { readPicture } from './read-image.ts';
 
 const fixtures = fileURLToPath(new URL('../../../../test/fixtures/data', import.meta.url));
 
-test('a picture is read as training reads it: upright, scaled, in its range', async (t) => {
-  const folder = await mkdtemp(join(tmpdir(), 'lockstep-picture-'));
+test('an image is read as training reads it: upright, scaled, in its range', async (t) => {
+  const folder = await mkdtemp(join(tmpdir(), 'lockstep-image-'));
   t.after(() => rm(folder, { recursive: true }));
   await copyFile(join(fixtures, 'colour.jpg'), join(folder, 'a.jpg'));
   const dataset = await loadDataset({ path: folder, split: 'train', pictureSize: '7x5' });

@@ -7,7 +7,7 @@ import type { RasterImage } from './formats/format.ts';
 
 /**
  * Scales an image to the shape [height, width, channels], and writes it to `out`. For one channel,
- * `picture` becomes grey.
+ * `image` becomes grey.
  */
 export function scaleInto(
   image: RasterImage,

@@ -3,7 +3,7 @@
  * sample has its own (`cat.txt`).
  */
 import { extname } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
+import type { LockstepError } from '@lockstep/shared';
 import { isAbout, isImage } from '../common/file-kinds.ts';
 import { baseOf, folderOf, grouped, type ListedFile, withoutEnding } from '../common/file-list.ts';
 import { asRefusal } from '../common/refuse-data.ts';
@@ -304,17 +304,17 @@ function withOneHot(table: Annotation): Annotation {
 function keyColumn(
   rows: readonly Row[],
   sampleIn: (cell: unknown) => ListedFile | undefined,
-  usualNames: readonly RegExp[],
+  keyNames: readonly RegExp[],
 ): string | undefined {
   const columns = columnsOf(rows).slice(0, 256);
   const isNaming = (column: string): boolean =>
-    lettersOf(column) !== '' && usualNames.some((name) => name.test(lettersOf(column)));
+    lettersOf(column) !== '' && keyNames.some((name) => name.test(lettersOf(column)));
   const counts = columns.map((column) => {
     // Any column of small numbers would name 1.png and 2.png.
-    const hasUsualName = isNaming(column);
+    const hasKeyName = isNaming(column);
     const cells = rows
       .map((row) => row[column])
-      .filter((cell) => hasUsualName || /[^\d.]/.test(textsOf(cell)[0] ?? ''));
+      .filter((cell) => hasKeyName || /[^\d.]/.test(textsOf(cell)[0] ?? ''));
     const named = new Set(cells.map(sampleIn).filter((each) => each !== undefined)).size;
     // `file_name` is surer than `id`, which may merely count the rows.
     return named === 0

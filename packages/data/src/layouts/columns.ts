@@ -43,13 +43,13 @@ export const columnsCalled = (
 
 /**
  * Finds what an option names: `COLUMN`, `FILE:COLUMN`, or a `FILE` with one column, or one of the
- * `usual` names. Throws `data-invalid`.
+ * `defaultNames` names. Throws `data-invalid`.
  */
 export function columnsNamed(
   annotations: readonly Annotation[],
   flag: string,
   value: string,
-  usual: readonly string[],
+  defaultNames: readonly string[],
 ): Columns {
   const colon = value.lastIndexOf(':');
   // With `train.csv` come the tables of the other splits.
@@ -68,7 +68,7 @@ export function columnsNamed(
   );
   const ofFile = allColumns(inFiles(value));
   const found =
-    called ?? (ofFile.length === 1 ? ofFile[0] : columnsCalled(inFiles(value), usual)[0]);
+    called ?? (ofFile.length === 1 ? ofFile[0] : columnsCalled(inFiles(value), defaultNames)[0]);
   if (found !== undefined) return { tables: found.tables, columns: found.columns };
   const there = annotations.map(
     ({ name, columns }) => `${shownName(name)} (${shortList(columns)})`,

@@ -46,8 +46,8 @@ export function guessCaptions(split: Samples): Columns | undefined {
     const worded = texts.filter((text) => /\p{L}{2}|[^\p{ASCII}]/u.test(text) && !areBoxes(text));
     return worded.length > 0 && (!isSidecars || 2 * texts.length > samples.length);
   };
-  const usual = columnsCalled(annotations, captionColumns).find(isUsable);
-  if (usual !== undefined) return usual;
+  const byName = columnsCalled(annotations, captionColumns).find(isUsable);
+  if (byName !== undefined) return byName;
   const isSentence = (text: string): boolean =>
     text.split(/\s+/).filter((word) => /^\p{L}+\W?$/u.test(word)).length >= 3;
   // The first rows tell, and a table may have many columns.

@@ -58,8 +58,8 @@ export function labelsNamed(split: Samples, option: string): LabelSource {
  * Guesses from the training split. `hasCaptions`: whether a file gives captions, so that folders
  * may be mere albums. Throws `data-invalid`.
  */
-export function guessLabels(given: Samples, hasCaptions: boolean): LabelSource {
-  const split = areShards(labelsOf(given, 'folders')) ? withoutFolders(given) : given;
+export function guessLabels(training: Samples, hasCaptions: boolean): LabelSource {
+  const split = areShards(labelsOf(training, 'folders')) ? withoutFolders(training) : training;
   const { samples, annotations } = split;
   const folders = labelsOf(split, 'folders');
   // `class_0` may be one of the one-hot columns.
@@ -197,10 +197,10 @@ function refuseFolders(
  * classes would get other numbers.
  */
 export function checkNoEmptyClass(path: string, empty: readonly string[], labels: LabelMap): void {
-  const places = new Set(
+  const parents = new Set(
     [...labels.keys()].map(({ name }) => folderOf(folderOf(name).slice(0, -1))),
   );
-  const found = empty.find((name) => places.has(folderOf(name)));
+  const found = empty.find((name) => parents.has(folderOf(name)));
   if (found !== undefined)
     refuseData(`${join(path, found)} is empty: a class without samples. Remove the folder.`);
 }

@@ -56,8 +56,8 @@ export function readLayout(
 export const shareHeldOut = (
   { kind }: Samples,
   hasTestSplit: boolean,
-  given: number | undefined,
-): number | undefined => given ?? (hasTestSplit ? undefined : kind.defaultHoldOut);
+  holdOut: number | undefined,
+): number | undefined => holdOut ?? (hasTestSplit ? undefined : kind.defaultHoldOut);
 
 type Sources = Pick<LayoutSpec, 'labels' | 'testLabels' | 'captions'>;
 

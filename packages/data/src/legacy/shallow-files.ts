@@ -17,14 +17,14 @@ import { formerImages } from './shallow-images.ts';
  * They passed over Parquet, Excel, archives and compressed texts, took any README for text, and
  * looked for images two folders deep at most.
  */
-export async function findShallowly(given: Search, run: FormerRun): Promise<GuessedFiles> {
-  const { path, wanted, folders = 'auto', listings } = given;
+export async function findShallowly(unfiltered: Search, run: FormerRun): Promise<GuessedFiles> {
+  const { path, wanted, folders = 'auto', listings } = unfiltered;
   const needsEnding = wanted === 'text' && keeps(run, 'needsEndingOfText');
   const isVisible = (file: string): boolean =>
     !/\.(parquet|xlsx)$/i.test(file) &&
     !isGzipText(file) &&
     (!needsEnding || isText(file) || isArrays(basename(file)));
-  const search = { ...given, isVisible };
+  const search = { ...unfiltered, isVisible };
   const isOther = ({ files }: Folder): boolean =>
     files.some(
       (name) =>

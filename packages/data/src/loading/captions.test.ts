@@ -20,7 +20,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-const picture = PNG.sync.write(
+const imageFile = PNG.sync.write(
   Object.assign(new PNG({ width: 1, height: 1 }), { data: Buffer.of(1, 2, 3, 255) }),
 );
 
@@ -30,7 +30,7 @@ async function write(
 ): Promise<void> {
   for (const [name, content] of [
     ...Object.entries(files),
-    ...images.map((name) => [name, picture] as const),
+    ...images.map((name) => [name, imageFile] as const),
   ]) {
     await mkdir(dirname(join(directory, name)), { recursive: true });
     await writeFile(join(directory, name), content);
@@ -72,7 +72,7 @@ describe('where captions are found', () => {
       'a.png',
       'b.png',
     ],
-    'a table from Windows, of pictures that were moved and converted': [
+    'a table from Windows, of images that were moved and converted': [
       {
         'captions.csv':
           'file_name;text\r\nimages\\A.PNG;a cat\r\nC:\\scans\\b.webp;a red red heart\r\n',
@@ -88,7 +88,7 @@ describe('where captions are found', () => {
       'a.png',
       'b.png',
     ],
-    'texts beside the pictures': [
+    'texts beside the images': [
       { 'a.txt': Buffer.from('\ufeffa cat\n', 'utf16le'), 'b.txt': 'a red\r\nred heart' },
       'a.png',
       'b.png',
@@ -129,7 +129,7 @@ describe('where captions are found', () => {
     });
 });
 
-test('pictures without a caption are named, and so are tables that are damaged or about something else', async () => {
+test('images without a caption are named, and so are tables that are damaged or about something else', async () => {
   await write({ 'metadata.csv': 'file_name,text\na.png,a cat\n' }, 'a.png', 'b.png');
   assert.match((await open()).notes!.join(' '), /1 image has no caption: b\.png\./);
   await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });

@@ -25,9 +25,9 @@ export function choicesAsIn(
     (targetOf(before) === undefined) !== (targetOf(now) === undefined)
   )
     return {};
-  const places = findColumns(namesOf(before.columns), namesOf(now.columns));
+  const positions = findColumns(namesOf(before.columns), namesOf(now.columns));
   const pairs = before.columns.flatMap((was, index) =>
-    places[index]! < 0 ? [] : [{ was, is: now.columns[places[index]!]! }],
+    positions[index]! < 0 ? [] : [{ was, is: now.columns[positions[index]!]! }],
   );
   const target = pairs.find(({ was, is }) => was.role === 'target' && is.role !== 'target')?.is
     .name;

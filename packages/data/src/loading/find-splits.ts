@@ -73,10 +73,10 @@ export async function findNamed(
     return undefined;
   const pathsOf = (some: readonly string[]): Promise<string[]> =>
     Promise.all(some.map((name) => pathOfName(name, list.path, archives, listings)));
-  const locate = async ({ names: own, place, ...split }: NamedSplit): Promise<SplitFiles> => ({
+  const locate = async ({ names: own, location, ...split }: NamedSplit): Promise<SplitFiles> => ({
     ...split,
     paths: await pathsOf(expandNames(own, names)),
-    place: place === undefined ? undefined : (await pathsOf([place]))[0],
+    location: location === undefined ? undefined : (await pathsOf([location]))[0],
   });
   const train = await locate(spec.train);
   const listed = new Set(list.files.map((file) => file.path));
@@ -108,8 +108,8 @@ export function filesOfSplit(found: FoundSplits, split: Split): SplitFiles {
 
 /** A split of texts, as their readers take it. */
 export function textsOfSplit(found: FoundSplits, split: Split): TextFiles {
-  const { paths, place, isOfSplit } = filesOfSplit(found, split);
+  const { paths, location, isOfSplit } = filesOfSplit(found, split);
   const texts = paths.length === 1 ? 'the text' : `${paths.length} texts`;
-  const source = place === undefined ? `the text ${paths[0]}` : `${texts} in ${place}`;
+  const source = location === undefined ? `the text ${paths[0]}` : `${texts} in ${location}`;
   return { source, paths, isOfSplit, notes: found.notes };
 }

@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-const picture = (level = 0): Buffer => {
+const imageFile = (level = 0): Buffer => {
   const image = new PNG({ width: 1, height: 1 });
   image.data.set([level, 7, 9, 255]);
   return PNG.sync.write(image);
@@ -25,7 +25,7 @@ const picture = (level = 0): Buffer => {
 async function write(...names: readonly string[]): Promise<void> {
   for (const name of names) {
     await mkdir(dirname(join(directory, name)), { recursive: true });
-    await writeFile(join(directory, name), /\.(png|jpe?g|jfif)$/i.test(name) ? picture() : 'x');
+    await writeFile(join(directory, name), /\.(png|jpe?g|jfif)$/i.test(name) ? imageFile() : 'x');
   }
 }
 
@@ -42,7 +42,7 @@ const labelsOf = (dataset: Dataset): number[] => {
 };
 
 describe('files', () => {
-  test('what is no picture is passed over, and counted in one sentence', async () => {
+  test('what is no image is passed over, and counted in one sentence', async () => {
     await write(
       'cats/a.PNG',
       'cats/Thumbs.db',
@@ -70,7 +70,7 @@ describe('files', () => {
     },
   );
 
-  test('pictures of which nobody could say what they belong to are refused', async () => {
+  test('images of which nobody could say what they belong to are refused', async () => {
     await write('cats/a.png', 'loose.png');
     await assert.rejects(
       open(),
@@ -162,7 +162,7 @@ describe('splits', () => {
     });
   }
 
-  test('train/ is a class beside other folders of pictures, unless a person says that it is a split', async () => {
+  test('train/ is a class beside other folders of images, unless a person says that it is a split', async () => {
     await write('bus/a.png', 'car/a.png', 'train/a.png');
     const dataset = await open();
     assert.deepEqual(labelsOf(dataset), [0, 1, 2]);
@@ -197,7 +197,7 @@ describe('splits', () => {
     },
   );
 
-  test('a picture outside of the classes is refused, or left out with a warning', async () => {
+  test('an image outside of the classes is refused, or left out with a warning', async () => {
     await write('train/cats/a.png', 'train/loose.png', 'test/cats/b.png');
     await assert.rejects(
       open(),

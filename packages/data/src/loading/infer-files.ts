@@ -112,11 +112,11 @@ export async function inferSelection(
   isOpened?: (name: string) => boolean,
 ): Promise<Selection> {
   const wantsMedia = medium !== undefined;
-  const given = listedFile(basename(path), path);
+  const file = listedFile(basename(path), path);
   const unpacksParquet =
     isParquet(path) &&
     (await isPlainFile(path, false)) &&
-    (await archivesToOpen([given], wanted, wantsMedia)).length > 0;
+    (await archivesToOpen([file], wanted, wantsMedia)).length > 0;
   const selection = { include, exclude, unpacksParquet, archives: [] };
   if (await isPlainFile(path, unpacksParquet)) return selection;
   const { files } = await listData(path, { ...selection, include: undefined }, listings);

@@ -77,7 +77,7 @@ const arraysIn = (
 ): GuessedSplit => ({
   format,
   paths: names.map((name) => join(folder, name)),
-  place: folder,
+  location: folder,
   isOfSplit,
 });
 

@@ -18,17 +18,17 @@ const measured = Float32Array.from({ length: 12 }, (_, index) => index / 7);
 const cases: Readonly<
   Record<string, [Readonly<Record<string, Uint8Array | string>>, string, string]>
 > = {
-  'pictures in folders': [
+  'images in folders': [
     { 'data/cats/a.png': png, 'data/cats/b.png': png, 'data/dogs/a.png': png },
     'pictures',
     '3 images in 2 folders',
   ],
-  'pictures side by side, and a text about them': [
+  'images side by side, and a text about them': [
     { 'data/a.png': png, 'data/README.md': 'Cats' },
     'pictures',
     '1 image',
   ],
-  'splits of pictures': [
+  'splits of images': [
     { 'data/train/a.png': png, 'data/test/a.png': png, 'data/test/b.png': png },
     'pictures',
     '1 image',

@@ -98,10 +98,10 @@ export async function nameSplits(
   const listed = new Map(list.files.map(({ path, name }) => [path, name]));
   const nameOf = (path: string): string =>
     listed.get(path) ?? within.prefix + portablePath(relative(within.folder, path));
-  const named = ({ format, paths, place, isOfSplit }: GuessedSplit): NamedSplit => ({
+  const named = ({ format, paths, location, isOfSplit }: GuessedSplit): NamedSplit => ({
     format,
     names: compactNames(paths.map(nameOf), [...listed.values()]),
-    place: place && nameOf(place),
+    location: location && nameOf(location),
     isOfSplit,
   });
   const train = await guessSplit('train');

@@ -113,7 +113,7 @@ function ofFolder(search: Search, texts: readonly string[]): GuessedSplit {
   const pathsOf = (names: readonly string[]): string[] => names.map((name) => join(path, name));
   const placed = withSplits(search, texts);
   if (placed === undefined)
-    return { format: 'text', paths: pathsOf(texts), place: path, isOfSplit: false };
+    return { format: 'text', paths: pathsOf(texts), location: path, isOfSplit: false };
   const [training, heldOut] = splitsOf(placed);
   const entriesOf = (isWanted: (part: Part | undefined) => boolean): string[] =>
     [...new Set(placed.filter(({ part }) => isWanted(part)).map(({ entry }) => entry))].slice(
@@ -125,7 +125,7 @@ function ofFolder(search: Search, texts: readonly string[]): GuessedSplit {
   return {
     format: 'text',
     paths: pathsOf(placed.filter(({ part }) => part === own).map(({ name }) => name)),
-    place: other === undefined ? join(path, entry!) : path,
+    location: other === undefined ? join(path, entry!) : path,
     isOfSplit: true,
     textEntries: {
       test: entriesOf((part) => part === heldOut),

@@ -29,14 +29,14 @@ export function listData(
 ): Promise<FileList> {
   const { include, exclude, unpacksParquet, archives } = selection;
   return listings.once(['data', path, include, exclude, unpacksParquet, archives], async () => {
-    const given = listedFile(basename(path), path);
+    const file = listedFile(basename(path), path);
     if (await isPlainFile(path, unpacksParquet)) {
       // Reading a pipe could block forever.
-      const files = (await stat(path)).isFile() ? [given] : [];
+      const files = (await stat(path)).isFile() ? [file] : [];
       return { path: dirname(path), files, empty: [], unreadable: new Map() };
     }
     const isFolder = (await stat(path)).isDirectory();
-    const outer = await (isFolder ? listings.files(path) : listArchive(given, listings));
+    const outer = await (isFolder ? listings.files(path) : listArchive(file, listings));
     const files = await withArchives(without(outer, exclude).files, new Set(archives), listings);
     return only(without({ ...outer, files }, exclude), include, path);
   });

@@ -92,16 +92,16 @@ function checkedReader(
       last.ids.every((id, index) => id === ids[index])
     )
       return last.bytes;
-    let given: Readonly<Record<string, unknown>>;
+    let returned: Readonly<Record<string, unknown>>;
     try {
-      given = (read(ids.slice()) ?? {}) as typeof given;
+      returned = (read(ids.slice()) ?? {}) as typeof returned;
     } catch (cause) {
       return fail(`failed in read: ${(cause as Error).message}`, cause);
     }
     const bytes = new Map<string, Uint8Array>();
     for (const field of fields) {
       const { name, dtype } = field;
-      const value = given[name];
+      const value = returned[name];
       const Type = arrayTypes[dtype];
       const length = ids.length * elementCount(field.shape);
       if (!(value instanceof Type) || value.length !== length)

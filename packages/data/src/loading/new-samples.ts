@@ -35,7 +35,7 @@ import type { Row } from '../tables/table-rows.ts';
 
 export interface NewSample {
   /** Where the sample is, for messages: 'line 3', or the name of an image's file. */
-  readonly place: string;
+  readonly location: string;
   /** Identifies the sample beside its answer: the cells of its row, or the name of its file. */
   readonly cells: readonly string[];
   /** The sample as the model gets it, or why its image cannot be read. */
@@ -59,10 +59,10 @@ export interface SampleSource {
    */
   open(path: string, sheet?: string): Promise<NewSamples>;
   /**
-   * Reads a value of a program: a row as an object, or the path of an image. `place` is for
+   * Reads a value of a program: a row as an object, or the path of an image. `location` is for
    * messages. Throws `data-invalid`.
    */
-  of(value: unknown, place: string): Promise<ModelSample>;
+  of(value: unknown, location: string): Promise<ModelSample>;
 }
 
 /**
@@ -108,8 +108,8 @@ function rowSource(
         refuseData(
           `${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
         );
-      const given = await sniffSheet(path, sheet, schema?.sheet);
-      const table = schema === undefined ? given : withNames(given, schema, stored);
+      const sniffed = await sniffSheet(path, sheet, schema?.sheet);
+      const table = schema === undefined ? sniffed : withNames(sniffed, schema, stored);
       const positions = positionsOf(stored, table.names, path);
       const marked = await withMarksOf(
         table,
@@ -123,7 +123,7 @@ function rowSource(
         sampleOfRow(
           columns,
           positions.map((position) => cells[position]!),
-          () => `${path}: ${table.placeOf(line)}`,
+          () => `${path}: ${table.locationOf(line)}`,
         );
       return {
         ...table,
@@ -132,16 +132,16 @@ function rowSource(
         samples: samplesOf(table, read),
       };
     },
-    async of(row, place) {
+    async of(row, location) {
       if (typeof row !== 'object' || row === null)
         refuseData(
-          `${place} is no row: the model answers for objects with a value for each column.`,
+          `${location} is no row: the model answers for objects with a value for each column.`,
         );
       const values: unknown[] = Object.values(row);
-      const cells = positionsOf(ofPrograms, Object.keys(row), place).map((position) =>
+      const cells = positionsOf(ofPrograms, Object.keys(row), location).map((position) =>
         cellOf(values[position]),
       );
-      return sampleOfRow(ofPrograms, cells, () => place);
+      return sampleOfRow(ofPrograms, cells, () => location);
     },
   };
 }
@@ -160,7 +160,7 @@ async function* samplesOf(
   for await (const rows of table.portions())
     for (const row of rows)
       yield {
-        place: table.placeOf(row.line),
+        location: table.locationOf(row.line),
         cells: row.cells.slice(0, table.names.length),
         sample: read(row),
       };
@@ -181,7 +181,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
 
   async function* imagesOf(files: readonly ListedFile[]): AsyncGenerator<NewSample> {
     for (const { name, path } of files)
-      yield { place: name, cells: [name], sample: await read(path).catch(asRefusal) };
+      yield { location: name, cells: [name], sample: await read(path).catch(asRefusal) };
   }
 
   return {
@@ -202,11 +202,11 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
         samples: imagesOf(files),
       };
     },
-    of: async (path, place) =>
+    of: async (path, location) =>
       read(
         typeof path === 'string'
           ? path
-          : refuseData(`${place} is no path: the model answers for files of images.`),
+          : refuseData(`${location} is no path: the model answers for files of images.`),
       ),
   };
 }

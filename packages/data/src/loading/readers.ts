@@ -80,12 +80,12 @@ export function openArrays(
   format: ArrayFormat,
   {
     paths,
-    place,
+    location,
     isOfSplit,
-  }: Pick<ArrayFiles, 'paths' | 'isOfSplit'> & { place?: string | undefined },
+  }: Pick<ArrayFiles, 'paths' | 'isOfSplit'> & { location?: string | undefined },
   split: Split,
 ): Promise<Dataset> {
-  const folder = place ?? dirname(paths[0] ?? '');
+  const folder = location ?? dirname(paths[0] ?? '');
   const names = paths.map((path) => basename(path));
   return readerOf(format).open(spec, { paths, folder, names, isOfSplit }, split);
 }

@@ -54,7 +54,7 @@ const splitSchema = z.object({
   format: formatSchema.refine((format): boolean => format !== 'module'),
   names: fileNamesSchema,
   /** The folder of the files. Of texts: the folder or file that messages name. */
-  place: nameSchema.optional(),
+  location: nameSchema.optional(),
   /** Whether the files hold this split alone. */
   isOfSplit: z.boolean(),
 });

@@ -60,7 +60,7 @@ export async function inferFormat(
   const known = (recipe && mediumOf(recipe)?.format) ?? needed?.format;
   if (known !== undefined) return { format: known };
   const settings = Object.entries(medium.settings).map(
-    ([name, usual]) => [name, needed?.settings?.[name] ?? usual] as const,
+    ([name, byDefault]) => [name, needed?.settings?.[name] ?? byDefault] as const,
   );
   const { chooseFormat } = await formatChoosers[medium.kind]!();
   try {

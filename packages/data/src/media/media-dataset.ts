@@ -23,14 +23,14 @@ import type { MediaSpec } from './spec.ts';
 export async function openMedia(
   spec: MediaSpec,
   sets: SampleSets,
-  { split, holdOut: given }: ReadOptions,
+  { split, holdOut: askedShare }: ReadOptions,
   opening: Pick<Decoding, 'recompute' | 'logLine'>,
 ): Promise<Dataset> {
   const { format } = spec;
   const medium = mediumNamed(format.kind);
   const noun = medium.nouns.source;
   const decoding = { reader: await medium.loadReader(), format, noun, ...opening };
-  const share = given ?? (sets.test === undefined ? defaultHoldOut : undefined);
+  const share = askedShare ?? (sets.test === undefined ? defaultHoldOut : undefined);
   const { set, records } = await openUsable(
     spec,
     sets,

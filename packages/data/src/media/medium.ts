@@ -65,9 +65,9 @@ export interface Medium<Format extends MediumFormat = MediumFormat> {
    * The endings of its formats, each with a pattern of the first 64 bytes of a file, as Latin-1.
    * They tell what the cells of a Parquet file hold.
    */
-  readonly signatures: Readonly<Record<string, RegExp>>;
+  readonly signatures?: Readonly<Record<string, RegExp>>;
   /** How data sets of this kind are laid out. */
-  readonly layout: Pick<SampleKind, 'containers' | 'preferredFormats' | 'hasMasks'>;
+  readonly layout?: Pick<SampleKind, 'containers' | 'preferredFormats' | 'hasMasks'>;
   /** Whether recordings and films that have the names of its files are performances of them. */
   readonly isScore?: true;
   /**

@@ -6,6 +6,9 @@ import { defaultHoldOut } from './held-out.ts';
 import type { Medium, Source } from './medium.ts';
 
 export const sampleKindOf = (medium: Medium, conventions: Conventions): SampleKind => ({
+  containers: /^data$/i,
+  preferredFormats: [],
+  hasMasks: false,
   ...medium.layout,
   ...(!conventions.knowsMediaLayouts && { containers: imageKind.containers }),
   hasCaptions: false,

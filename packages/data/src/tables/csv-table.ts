@@ -54,7 +54,7 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
     stamp: file.stamp,
     computeSha256: () => sha256Of([file]),
     portions: () => [rows()],
-    placeOf: (line) => `line ${line}`,
+    locationOf: (line) => `line ${line}`,
   };
 }
 

@@ -26,8 +26,8 @@ export function decisionsOnLayout(table: Table): Decision[] {
   const { width, separator, hasNames, topLine, firstLine } = layout;
   const between =
     separator === undefined ? '' : ` with ${separatorNames[separator] ?? separator} between them`;
-  const names = hasNames ? `their names in ${table.placeOf(topLine)}` : 'no names';
-  const summary = `The table has ${counted(width, 'column')}${between}, ${names}, and data from ${table.placeOf(firstLine)} on.`;
+  const names = hasNames ? `their names in ${table.locationOf(topLine)}` : 'no names';
+  const summary = `The table has ${counted(width, 'column')}${between}, ${names}, and data from ${table.locationOf(firstLine)} on.`;
   return [{ topic: 'table layout', summary, isObvious: true }];
 }
 
@@ -110,7 +110,7 @@ export function refuseUnanswered({ path }: Table, schema: TableSchema, problem: 
 /** `isKept`: whether the row is learned all the same. */
 export const decisionOnTotals = (table: Table, line: number, isKept: boolean): Decision => ({
   topic: 'totals',
-  summary: `The last row of ${table.path} (${table.placeOf(line)}) holds the sums of the others${isKept ? '. Remove it, or it is learned as one of them.' : ', and is left out.'}`,
+  summary: `The last row of ${table.path} (${table.locationOf(line)}) holds the sums of the others${isKept ? '. Remove it, or it is learned as one of them.' : ', and is left out.'}`,
   isWarning: isKept,
 });
 
@@ -203,7 +203,7 @@ export function remarksOn(
   if (withoutTarget !== undefined) {
     const { count, line, cell } = withoutTarget;
     remarks.push(
-      `${path}: the target is missing in ${rowsOf(count)}, first in ${table.placeOf(line)} (${quoted(cell)}). Such rows are left out.`,
+      `${path}: the target is missing in ${rowsOf(count)}, first in ${table.locationOf(line)} (${quoted(cell)}). Such rows are left out.`,
     );
   }
   for (const remarkOn of [onUnread, onUnit, onRounded, onLetterCase]) {
@@ -226,7 +226,7 @@ function onUnread(
       ? `${role === 'target' ? 'classes' : 'categories'} that the model does not learn`
       : `no ${type}`;
   const effect = role === 'target' ? 'count as wrong answers' : 'are read as missing';
-  return `${table.path}: the column ${quoted(name)} holds ${what} in ${rowsOf(unread.count)}, first ${quoted(unread.cell)} in ${table.placeOf(unread.line)}. Such cells ${effect}.`;
+  return `${table.path}: the column ${quoted(name)} holds ${what} in ${rowsOf(unread.count)}, first ${quoted(unread.cell)} in ${table.locationOf(unread.line)}. Such cells ${effect}.`;
 }
 
 function onUnit({ schema: { name, unit } }: TableColumn): string | undefined {
@@ -239,7 +239,7 @@ function onUnit({ schema: { name, unit } }: TableColumn): string | undefined {
 function onRounded({ schema: { name }, rounded }: TableColumn, table: Table): string | undefined {
   return (
     rounded &&
-    `The column ${quoted(name)} holds long numbers, which are rounded to 7 digits: ${rounded.cell} in ${table.placeOf(rounded.line)}. If the last digits matter, subtract the same number from all.`
+    `The column ${quoted(name)} holds long numbers, which are rounded to 7 digits: ${rounded.cell} in ${table.locationOf(rounded.line)}. If the last digits matter, subtract the same number from all.`
   );
 }
 

@@ -155,7 +155,7 @@ function whyUnreadable(table: Table, { marks, words, firstOther }: ColumnProfile
   if (marks.conflict !== undefined) return `has ${marks.conflict}`;
   return firstOther === undefined
     ? 'is empty'
-    : `holds ${textsOf(words)}, such as ${quoted(firstOther.cell)} in ${table.placeOf(firstOther.line)}`;
+    : `holds ${textsOf(words)}, such as ${quoted(firstOther.cell)} in ${table.locationOf(firstOther.line)}`;
 }
 
 const textsOf = ({ isFull, counts }: ColumnProfile['words']): string =>

@@ -10,7 +10,7 @@ import type { ColumnSchema } from './table-schema.ts';
 
 type Examples = Map<DecimalMark | 'both', Example>;
 
-interface UsualMark {
+interface FallbackMark {
   readonly mark: DecimalMark;
   /**
    * Whether the mark holds whatever the cells say (`--decimal`). Otherwise it holds where they do
@@ -51,13 +51,13 @@ async function findMarks(table: Table): Promise<FoundMarks> {
   return { columns, withUnits };
 }
 
-/** Throws `data-invalid` if neither the table nor `usual` tells the mark. */
-export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<Marks[]> {
+/** Throws `data-invalid` if neither the table nor `fallback` tells the mark. */
+export async function decimalMarksOf(table: Table, fallback?: FallbackMark): Promise<Marks[]> {
   const { names, separator } = table;
-  if (separator === undefined || usual?.isForced)
-    return names.map(() => ({ decimal: (separator && usual?.mark) || '.', isCertain: true }));
+  if (separator === undefined || fallback?.isForced)
+    return names.map(() => ({ decimal: (separator && fallback?.mark) || '.', isCertain: true }));
   const { columns, withUnits } = await findMarks(table);
-  const shown = ({ line, cell }: Example): string => `${table.placeOf(line)} (${quoted(cell)})`;
+  const shown = ({ line, cell }: Example): string => `${table.locationOf(line)} (${quoted(cell)})`;
   const [hasPoint, hasComma] = (['.', ','] as const).map((mark) =>
     columns.some((first) => first.has(mark)),
   );
@@ -72,13 +72,13 @@ export async function decimalMarksOf(table: Table, usual?: UsualMark): Promise<M
     if (point !== undefined || comma !== undefined)
       return { decimal: comma === undefined ? '.' : ',', isCertain: true };
     if (hasPoint !== hasComma) return { decimal: hasComma ? ',' : '.', isCertain: true };
-    if (usual !== undefined && (separator !== ',' || usual.separator === ','))
-      return { decimal: usual.mark, isCertain: true };
+    if (fallback !== undefined && (separator !== ',' || fallback.separator === ','))
+      return { decimal: fallback.mark, isCertain: true };
     // If commas separate columns, numbers have decimal points.
     if (hasPoint && separator === ',') return { decimal: '.', isCertain: true };
     if (both !== undefined && separator !== ',')
       refuseData(
-        `${table.path}: ${table.placeOf(both.line)} holds ${quoted(both.cell)}, which is a thousand and more in one country, and a small number in another. Say which mark stands before decimals: --decimal point, or --decimal comma.`,
+        `${table.path}: ${table.locationOf(both.line)} holds ${quoted(both.cell)}, which is a thousand and more in one country, and a small number in another. Say which mark stands before decimals: --decimal point, or --decimal comma.`,
       );
     const isCertain = withUnits.has('.') !== withUnits.has(',');
     return {

@@ -159,18 +159,19 @@ function count(
   chosen: ChosenType | undefined,
 ): { readonly winner: Vote; readonly margin?: number } {
   if (chosen === 'category') return { winner: chosen };
-  const usual =
+  const fallback =
     chosen === undefined || chosen === 'ignore'
       ? 'category'
       : chosen === 'number'
         ? 'number'
         : 'date';
   const isOpen = (vote: Vote): boolean =>
-    usual === 'category' || (usual === 'number' ? vote.startsWith('number ') : vote === 'serial');
-  const tally = new Map<Vote, number>([[usual, 0]]);
+    fallback === 'category' ||
+    (fallback === 'number' ? vote.startsWith('number ') : vote === 'serial');
+  const tally = new Map<Vote, number>([[fallback, 0]]);
   for (const [vote, cells] of votes) {
-    const own = usual === 'date' && vote === 'number' ? 'serial' : vote;
-    const counted = isOpen(own) ? own : usual;
+    const own = fallback === 'date' && vote === 'number' ? 'serial' : vote;
+    const counted = isOpen(own) ? own : fallback;
     tally.set(counted, (tally.get(counted) ?? 0) + cells);
   }
   const [first, second] = [...tally].toSorted((left, right) => right[1] - left[1]);

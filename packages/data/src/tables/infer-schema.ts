@@ -32,7 +32,7 @@ export interface ColumnRules {
   readonly maximumCategories: typeof categoriesThatFit;
 }
 
-const usualRules = (evidence: Evidence, choices: TableChoices): ColumnRules => ({
+const defaultRules = (evidence: Evidence, choices: TableChoices): ColumnRules => ({
   columnOf: (profile, _index, chosen) => columnOf(evidence, profile, chosen, choices),
   isKey: (profile, index) => isKey(profile, index === 0 && evidence.table.hasNames),
   whyUseless,
@@ -47,7 +47,7 @@ const usualRules = (evidence: Evidence, choices: TableChoices): ColumnRules => (
 export function inferSchema(
   evidence: Evidence,
   choices: TableChoices,
-  rules: ColumnRules = usualRules(evidence, choices),
+  rules: ColumnRules = defaultRules(evidence, choices),
 ): TableSchema {
   const { table, profiles } = evidence;
   const chosen = chosenTypes(evidence, choices.columns);

@@ -8,7 +8,7 @@ import { quoted, type Table } from './table.ts';
 import { type ColumnSchema, fieldNames, findColumns, type TableSchema } from './table-schema.ts';
 
 /** Names of targets, the surest first. */
-const usualTargets = [
+const targetNames = [
   /^(target|labels?)$/i,
   /^(survived|churn|attrition|satisfaction)$/i,
   /^(class|y|price|outcome|diagnosis)$/i,
@@ -56,7 +56,7 @@ export function findTarget(
     /^y$/i.test(fields[index]!) &&
     index !== possible.at(-1) &&
     fields.some((name) => /^x$/i.test(name));
-  for (const pattern of usualTargets) {
+  for (const pattern of targetNames) {
     const index = possible.findLast((each) => pattern.test(nameOf(each)) && !isCoordinate(each));
     if (index !== undefined) return { index, why: 'has the usual name of one' };
   }

@@ -155,7 +155,7 @@ export function positionsOf(
 export function sampleOfRow(
   columns: readonly ModelColumn[],
   cells: readonly string[],
-  place: () => string,
+  location: () => string,
 ): ModelSample {
   const unread: { column: string; cell: string }[] = [];
   const values = columns.map((column, index) => {
@@ -166,7 +166,7 @@ export function sampleOfRow(
     const isMissing = value === undefined || Number.isNaN(value);
     if (isMissing && spec.missing === undefined)
       refuseData(
-        `${place()} holds ${quoted(cell)} in the column ${quoted(schema.name)}, and the model needs a ${schema.type} that it knows there.`,
+        `${location()} holds ${quoted(cell)} in the column ${quoted(schema.name)}, and the model needs a ${schema.type} that it knows there.`,
       );
     const own = (): number[] => (schema.type === 'date' ? featuresOfDate(value!) : [value!]);
     const numbers = Float32Array.from(

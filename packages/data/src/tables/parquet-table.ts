@@ -50,7 +50,7 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
       }
       for (const file of files) for await (const group of file.groups(names)) yield rowsOf(group);
     },
-    placeOf(line) {
+    locationOf(line) {
       let shard = 0;
       let row = line;
       for (; row > files[shard]!.rowCount; shard += 1) row -= files[shard]!.rowCount;

@@ -26,7 +26,7 @@ test('each type and each compression of pyarrow is read', async () => {
   assert.equal(file.rowCount, 3);
   assert.deepEqual(
     file.columns.map(({ kind }) => kind),
-    ['number', 'number', 'number', 'boolean', 'date', 'text', 'picture', 'list', 'number'],
+    ['number', 'number', 'number', 'boolean', 'date', 'text', 'image', 'list', 'number'],
   );
   assert.deepEqual(file.columns.at(-1)!.classes, ['cat', 'dog']);
   const rows = await all(file.rows());
@@ -45,7 +45,7 @@ test('each type and each compression of pyarrow is read', async () => {
     { messages: [], count: null },
     { messages: null, count: 2 ** 40 },
   ]);
-  assert.equal((await all(recordsOf(types, {})))[2]!.place, `${types}: row 3`);
+  assert.equal((await all(recordsOf(types, {})))[2]!.location, `${types}: row 3`);
 });
 
 test('a file that is truncated, empty or damaged is refused', async () => {

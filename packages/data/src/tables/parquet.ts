@@ -7,10 +7,10 @@ import { refuseData, unreadable } from '../common/refuse-data.ts';
 export interface ParquetColumn {
   readonly name: string;
   /**
-   * `picture` is the struct `{ bytes, path }` in which Hugging Face's data sets hold the file of an
+   * `image` is the struct `{ bytes, path }` in which Hugging Face's data sets hold the file of an
    * image.
    */
-  readonly kind: 'number' | 'boolean' | 'text' | 'date' | 'bytes' | 'picture' | 'list' | 'struct';
+  readonly kind: 'number' | 'boolean' | 'text' | 'date' | 'bytes' | 'image' | 'list' | 'struct';
   /**
    * The names that the column's numbers stand for, if Hugging Face's metadata says that it is a
    * `ClassLabel`.
@@ -136,7 +136,7 @@ function kindOf({ element, children }: SchemaTree): ParquetColumn['kind'] {
   const types = [element.logical_type?.type, element.converted_type, element.type].join(' ');
   if (types.includes('LIST') || element.repetition_type === 'REPEATED') return 'list';
   if (children.length > 0)
-    return children.some((child) => child.element.name === 'bytes') ? 'picture' : 'struct';
+    return children.some((child) => child.element.name === 'bytes') ? 'image' : 'struct';
   if (/STRING|UTF8|UUID/.test(types)) return 'text';
   if (types.includes('JSON')) return 'struct';
   if (/DATE|TIMESTAMP|INT96/.test(types)) return 'date';

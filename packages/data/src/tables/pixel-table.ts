@@ -64,7 +64,7 @@ function bytesOf(table: Table, { line, cells }: Row): number[] {
   if (wrong < 0) return values;
   refuseTable(
     table.path,
-    `${table.placeOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`,
+    `${table.locationOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`,
   );
 }
 

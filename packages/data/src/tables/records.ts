@@ -17,7 +17,7 @@ interface FileRecord {
    */
   readonly value: unknown;
   /** The record's file and line, for messages. */
-  readonly place: string;
+  readonly location: string;
 }
 
 /** The most characters of a line of JSON, or of a file that is one JSON list. */
@@ -49,7 +49,7 @@ async function* rowsOfParquet(
 ): AsyncGenerator<FileRecord> {
   let row = 0;
   for await (const value of (await openParquet(path, valueOf)).rows())
-    yield { value, place: `${path}: row ${(row += 1)}` };
+    yield { value, location: `${path}: row ${(row += 1)}` };
 }
 
 async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRecord> {
@@ -68,7 +68,7 @@ async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRe
     for (const json of lines) {
       line += 1;
       if (json.trim() === '') continue;
-      const place = `${path}: line ${line}`;
+      const location = `${path}: line ${line}`;
       const advice = json.trimStart().startsWith('[')
         ? '. If the file is one list, call it .json'
         : '';
@@ -76,10 +76,10 @@ async function* valuesOfLines(path: string, parse: Parse): AsyncGenerator<FileRe
         value: parsed(
           parse,
           json,
-          `${place} is`,
+          `${location} is`,
           `Each line of such a file is an object with a text${advice}`,
         ),
-        place,
+        location,
       };
     }
   }
@@ -110,7 +110,7 @@ async function* valuesOfList(path: string, parse: Parse): AsyncGenerator<FileRec
     );
   }
   for (const [index, value] of list.entries())
-    yield { value, place: `${path}: object ${index + 1}` };
+    yield { value, location: `${path}: object ${index + 1}` };
 }
 
 function parsed(parse: Parse, json: string, subject: string, advice: string): unknown {
@@ -125,7 +125,7 @@ async function* rowsOfSheet(path: string, format: RecordFormat): AsyncGenerator<
   const table = await readTable([path], format);
   for await (const rows of table.portions())
     for (const { line, cells } of rows)
-      yield { value: recordOf(table.names, cells), place: `${path}: ${table.placeOf(line)}` };
+      yield { value: recordOf(table.names, cells), location: `${path}: ${table.locationOf(line)}` };
 }
 
 /** Unlike a table of columns, the file is not loaded whole, and its rows may lack cells. */
@@ -140,13 +140,13 @@ async function* rowsOfText(
     for (const { line, cells } of reader.read(piece)) {
       names ??= namesIn([{ line, cells }], layout) ?? refuseChangedTable(path);
       if (line < layout.firstLine) continue;
-      const place = `${path}: line ${line}`;
+      const location = `${path}: line ${line}`;
       const count = filled(cells);
       if (count > names.length && !cutsRows)
         refuseData(
-          `${place} has ${count} columns, and the first row ${names.length}. If a text in it contains '${layout.separator}', put the text into quotation marks.`,
+          `${location} has ${count} columns, and the first row ${names.length}. If a text in it contains '${layout.separator}', put the text into quotation marks.`,
         );
-      yield { value: recordOf(names, cells), place };
+      yield { value: recordOf(names, cells), location };
     }
   reader.end();
 }

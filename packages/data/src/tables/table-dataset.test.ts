@@ -239,7 +239,7 @@ test('a table has the test split that lies beside it, and one without any says h
 const recipe = (data: object): Recipe => ({ name: 'r', data }) as unknown as Recipe;
 const number = { shape: [], dtype: 'float32' };
 
-test('measurements are no pictures, although they may be whole numbers in a square', async () => {
+test('measurements are no images, although they may be whole numbers in a square', async () => {
   const cells = 'thickness,size,shape,nuclei,class\n7,6,8,2,3\n1,8,9,10,8\n';
   assert.deepEqual((await open(cells)).fields.length, 5);
   assert.deepEqual(

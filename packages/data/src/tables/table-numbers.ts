@@ -82,12 +82,12 @@ export function numberOf(cell: string, mark: DecimalMark): number | undefined {
   return /^[−–-]/.test(cell) ? -value : value;
 }
 
-/** Reads a number by its own mark. `usual` holds where the cell does not tell, as in 1.234. */
-export function numberByOwnMark(cell: string, usual: DecimalMark): number | undefined {
-  const short = shortNumberOf(cell, usual);
+/** Reads a number by its own mark. `fallback` holds where the cell does not tell, as in 1.234. */
+export function numberByOwnMark(cell: string, fallback: DecimalMark): number | undefined {
+  const short = shortNumberOf(cell, fallback);
   if (short !== undefined) return short;
   const own = markIn(cell);
-  return numberOf(cell, own === '.' || own === ',' ? own : usual);
+  return numberOf(cell, own === '.' || own === ',' ? own : fallback);
 }
 
 const unitBefore = /^([−–+-]?)([$€£¥₹])\s?(.*\d)$/;

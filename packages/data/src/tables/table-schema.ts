@@ -82,10 +82,10 @@ export function fieldNames(columns: readonly { readonly name: string }[]): strin
       .replaceAll(/[^A-Za-z0-9_-]+/g, '_')
       .replaceAll(/^_+|_+$/g, '')
       .slice(0, 56);
-    const usual =
+    const base =
       /^[A-Za-z]/.test(letters) && !reserved.has(letters) ? letters : `column_${letters}`;
-    let own = usual;
-    for (let count = 2; taken.has(own.toLowerCase()); count += 1) own = `${usual}_${count}`;
+    let own = base;
+    for (let count = 2; taken.has(own.toLowerCase()); count += 1) own = `${base}_${count}`;
     taken.add(own.toLowerCase());
     return own;
   });

@@ -32,7 +32,7 @@ export interface Table extends Pick<Dataset, 'computeSha256'> {
   /** Reads the rows of data, below titles and names, in portions: only one of them is in memory. */
   portions(): AsyncIterable<Iterable<Row>> | Iterable<Iterable<Row>>;
   /** Says where the row with this `line` is, for messages: 'line 3'. */
-  placeOf(line: number): string;
+  locationOf(line: number): string;
 }
 
 export interface Example {

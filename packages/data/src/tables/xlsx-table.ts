@@ -81,7 +81,7 @@ export async function sheetTable(
         ]
       : [],
     portions: () => [rows],
-    placeOf: (line) => `row ${line}`,
+    locationOf: (line) => `row ${line}`,
   };
 }
 

@@ -146,7 +146,7 @@ test('what lies beside the books does not decide what they are', async () => {
   );
 });
 
-test('without a recipe, long texts beside as many pictures are books with covers, and short ones say something of the pictures', async () => {
+test('without a recipe, long texts beside as many images are books with covers, and short ones say something of the images', async () => {
   const book = 'word '.repeat(4000);
   assert.deepEqual(await describeData(await place({ 'a.txt': book, 'a.jpg': 'x' })), {
     kind: 'text',
@@ -158,7 +158,7 @@ test('without a recipe, long texts beside as many pictures are books with covers
   });
 });
 
-test('notes with pictures beside them are texts, and numbers with tabs are a table whatever its name', async () => {
+test('notes with images beside them are texts, and numbers with tabs are a table whatever its name', async () => {
   const notes = {
     'a.md': '# One',
     'b/c.md': 'Two',

@@ -76,13 +76,13 @@ export async function notesOnTexts(source: TextSource): Promise<string[]> {
 
 async function* textsOfRecords(file: TextFile, field: string): AsyncGenerator<string> {
   const { path, column = field } = file;
-  for await (const { value, place } of recordsOf(path, file)) {
+  for await (const { value, location } of recordsOf(path, file)) {
     if (typeof value !== 'object' || value === null || Array.isArray(value))
-      refuseData(`${place} is not a JSON object with a text, as in {"${field}": "..."}.`);
+      refuseData(`${location} is not a JSON object with a text, as in {"${field}": "..."}.`);
     const record = value as TextRecord;
     yield (
       textOfRecord(record, column) ??
-        refuseData(`${place} has no text '${field}'. ${recordAdvice(path, record, field)}`)
+        refuseData(`${location} has no text '${field}'. ${recordAdvice(path, record, field)}`)
     );
   }
 }

@@ -127,14 +127,14 @@ async function* answersAsCsv(
         batch.flatMap(({ sample }) => (sample instanceof LockstepError ? [] : [sample])),
       )
     ).values();
-    const lines = batch.map(({ place, cells, sample }) => {
+    const lines = batch.map(({ location, cells, sample }) => {
       if (sample instanceof LockstepError) {
         if ((failed += 1) <= mostWarnings) log.warn(sample.message);
         return csvLine([...cells, ...added.map(() => '')], separator);
       }
       for (const { column, cell } of sample.unread) {
         if (!unread.has(column))
-          unread.set(column, { first: `'${cell.slice(0, 60)}' in ${place}`, count: 0 });
+          unread.set(column, { first: `'${cell.slice(0, 60)}' in ${location}`, count: 0 });
         unread.get(column)!.count += 1;
       }
       answered += 1;

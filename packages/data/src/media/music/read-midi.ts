@@ -143,7 +143,13 @@ function play(events: readonly TimedEvent[], remark: Remark): Note[] {
       remark('have notes that never end, which last to the end of the piece');
     stop(channel, events.at(-1)!.beat, () => true);
   }
-  return notes.map(({ track: _, isReleased: __, ...note }) => note);
+  return notes.map(({ start, length, pitch, velocity, instrument }) => ({
+    start,
+    length,
+    pitch,
+    velocity,
+    instrument,
+  }));
 }
 
 const sysExOf = (event: MidiEvent): string =>

@@ -11,13 +11,13 @@ const mostProbed = 200;
  * Higher rates are halved. What lies above 12 kHz would take bands from what is heard better, and
  * twice the time to synthesize.
  */
-const highestUsualRate = 24_000;
+const highestDefaultRate = 24_000;
 /**
  * This share of the recordings fits into a piece, unless that makes it longer than
- * `longestUsualSeconds`, which is slow to learn.
+ * `longestDefaultSeconds`, which is slow to learn.
  */
 const fittingShare = 0.95;
-const longestUsualSeconds = 1.5;
+const longestDefaultSeconds = 1.5;
 /** The time that a sound is given to fade after it has fallen below the level of an onset. */
 const fadeSeconds = 0.05;
 const limits = { rate: [8000, 48_000], seconds: [0.1, 10] } as const;
@@ -43,13 +43,13 @@ export async function chooseFormat(
     probes.map((each) => each[name]).toSorted((one, other) => one - other)[
       Math.ceil(share * probes.length) - 1
     ] ?? 0;
-  let usualRate = Math.max(limits.rate[0], quantile('rate', 0.5));
-  while (usualRate > highestUsualRate) usualRate /= 2;
-  const usualSeconds = Math.min(
-    longestUsualSeconds,
+  let defaultRate = Math.max(limits.rate[0], quantile('rate', 0.5));
+  while (defaultRate > highestDefaultRate) defaultRate /= 2;
+  const defaultSeconds = Math.min(
+    longestDefaultSeconds,
     leadSeconds + quantile('seconds', fittingShare) + fadeSeconds,
   );
-  const format = soundFormat(Math.round(givenRate ?? usualRate), givenSeconds ?? usualSeconds);
+  const format = soundFormat(Math.round(givenRate ?? defaultRate), givenSeconds ?? defaultSeconds);
   const fitting = probes.filter(({ seconds }) => leadSeconds + seconds <= secondsOf(format)).length;
   return {
     format,

@@ -55,10 +55,11 @@ export function resample(
     const last = Math.min(samples.length - 1, Math.floor(centre + reach));
     let sum = 0;
     for (let at = Math.max(0, Math.ceil(centre - reach)); at <= last; at += 1) {
-      const place = Math.abs(at - centre) * scale * resolution;
-      const entry = place | 0;
+      const position = Math.abs(at - centre) * scale * resolution;
+      const entry = position | 0;
       sum +=
-        samples[at]! * (filter[entry]! + (place - entry) * (filter[entry + 1]! - filter[entry]!));
+        samples[at]! *
+        (filter[entry]! + (position - entry) * (filter[entry + 1]! - filter[entry]!));
     }
     out[index] = sum * scale;
   }

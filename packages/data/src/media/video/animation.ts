@@ -46,11 +46,11 @@ export function animationOf(header: FileHeader, patches: readonly Patch[]): Foot
     );
   // Browsers show frames without a delay for 100 ms, and files rely on that.
   const delays = patches.map(({ delayMs }) => (delayMs <= 10 ? 100 : delayMs));
-  const usual = median(delays);
+  const medianDelay = median(delays);
   // GIF counts in 10 ms, so 30 frames a second have delays of 30 and 40 ms. Each of these is one
   // frame, and the rate is their mean.
   const holds = delays.map((delay) =>
-    Math.min(longestHold, Math.max(1, Math.round(delay / usual))),
+    Math.min(longestHold, Math.max(1, Math.round(delay / medianDelay))),
   );
   const single = delays.filter((_, index) => holds[index] === 1);
   const shown = holds.flatMap((hold, index) => Array.from({ length: hold }, () => index));

@@ -48,7 +48,7 @@ export async function* scaledFrames(
   for await (const image of footage.frames(step, format)) yield scaled(image, format);
 }
 
-/** For one channel, `picture` becomes grey. */
+/** For one channel, `image` becomes grey. */
 export function scaled(image: RasterImage, format: VideoFormat): Uint8Array {
   const levels = new Uint8Array(frameBytes(format));
   scaleInto(image, [format.height, format.width, format.channels], true, levels);

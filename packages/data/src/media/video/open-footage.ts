@@ -53,7 +53,7 @@ export const readStill = async (path: string): Promise<RasterImage> =>
 export async function openFile(
   path: string,
   remark: Remark,
-  ofStill: (picture: RasterImage) => Footage[],
+  ofStill: (image: RasterImage) => Footage[],
 ): Promise<Footage[]> {
   if (isFilm(path)) return [await openFilm(path, remark)];
   const image = await openImage(path);

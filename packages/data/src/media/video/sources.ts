@@ -40,10 +40,10 @@ export async function sourcesAmong(
   const byEnding = [
     ...grouped(candidates, ({ name }) => name.slice(name.lastIndexOf('.')).toLowerCase()).values(),
   ];
-  const usual = new Set(byEnding.filter(areMostlyAnimated).flat());
+  const mostlyAnimated = new Set(byEnding.filter(areMostlyAnimated).flat());
   const animated = isAsked
-    ? new Set(candidates.filter((file) => usual.has(file) || hasFrames(file)))
-    : usual;
+    ? new Set(candidates.filter((file) => mostlyAnimated.has(file) || hasFrames(file)))
+    : mostlyAnimated;
   const moving = files.filter((file) => isFilm(file.name) || animated.has(file));
   const stills = images.filter((file) => !animated.has(file));
   if (!isAsked) return withoutLivePhotos(moving, stills);

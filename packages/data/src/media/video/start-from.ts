@@ -55,16 +55,16 @@ export async function startFrom(
 
 /** The last frames of the footage become the first half of the clip. */
 async function continuing(footage: Footage, format: VideoFormat): Promise<Start> {
-  const given: Uint8Array[] = [];
+  const kept: Uint8Array[] = [];
   for await (const frame of scaledFrames(footage, format))
-    if (given.push(frame) > format.frames / 2) given.shift();
-  if (given.length === 0) throw new UnusableSource('it has no frames');
+    if (kept.push(frame) > format.frames / 2) kept.shift();
+  if (kept.length === 0) throw new UnusableSource('it has no frames');
   const pixels = format.width * format.height;
   return {
     sample: Buffer.concat(
-      Array.from({ length: format.frames }, (_, at) => given[at] ?? given.at(-1)!),
+      Array.from({ length: format.frames }, (_, at) => kept[at] ?? kept.at(-1)!),
     ),
-    mask: new Uint8Array(format.frames * pixels).fill(1, given.length * pixels),
+    mask: new Uint8Array(format.frames * pixels).fill(1, kept.length * pixels),
   };
 }
 

@@ -46,8 +46,8 @@ function centredOnSubject(frame: Uint8Array, side: number): Uint8Array {
     down += own * (y - (side - 1) / 2);
     right += own * (x - (side - 1) / 2);
   }
-  const from = (place: number, moment: number): number =>
-    (place + Math.round(moment / (mass || 1)) + side) % side;
+  const from = (position: number, moment: number): number =>
+    (position + Math.round(moment / (mass || 1)) + side) % side;
   const centred = new Uint8Array(frame.length);
   for (const { y, x, at } of pixels) {
     const source = 3 * (from(y, down) * side + from(x, right));
