@@ -154,11 +154,11 @@ test('a peer that sends more than is read, and whose connection then breaks, doe
   // With a bound on what waits to be read, ZeroMQ's next heartbeat on that connection ended the
   // process: `Assertion failed: !_io_error`.
   await untilHeartbeat(t, transport.endpoint);
-  let receivedBytes = 0;
+  let received = 0;
   await new Promise<void>((resolve) =>
-    transport.serve({ message: () => void (receivedBytes += 1), down: () => resolve() }),
+    transport.serve({ message: () => void (received += 1), down: () => resolve() }),
   );
-  assert.equal(receivedBytes, sent);
+  assert.equal(received, sent);
 });
 
 test('a server that closes while a client still sends, over a link that is slow and then breaks, frees its address and lives on', async (t) => {
@@ -172,8 +172,8 @@ test('a server that closes while a client still sends, over a link that is slow 
   const sending = setInterval(() => worker.transport.send([bytes('more')]), 5);
   t.after(() => clearInterval(sending));
   const closing = transport.close(5000);
-  const receivedBytes = proxy.passedBytes('up');
-  await until('more from the client', async () => proxy.passedBytes('up') > receivedBytes + 1000);
+  const passedBefore = proxy.passedBytes('up');
+  await until('more from the client', async () => proxy.passedBytes('up') > passedBefore + 1000);
   proxy.cut();
   await closing;
   // ZeroMQ closes the listening socket in a thread of its own.

@@ -115,7 +115,7 @@ export function coordinatorPod(count: number): IPodTemplateSpec {
   };
 }
 
-/** `host` may read `$(JOBSET)`. */
+/** Builds the pod of a worker, which connects to `host`. That may read `$(JOBSET)`. */
 export function workerPod(host: string, containerName = 'worker'): IPodTemplateSpec {
   // A coordinator may be moved to another node, with its volume.
   const options = `--connect tcp://${host}:${ports.workers} --key /keys/worker.key --name worker-$(INDEX) --reconnect-timeout 3600 --mesh-port ${ports.mesh} ${stopTimeout} ${served}`;

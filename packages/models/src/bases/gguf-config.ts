@@ -23,7 +23,7 @@ export const otherModel =
 /** Returns a setting of the architecture, and notes that it was understood. */
 type Take = (key: string) => number | undefined;
 
-/** Throws `init-invalid`. */
+/** Derives the config.json of a model from the header of its GGUF file. Throws `init-invalid`. */
 export function configOfGguf({ path, metadata, tensors }: GgufHeader, divisors: Divisors): Json {
   const refuse = (problem: string): never => invalid(path, `${problem}. ${otherModel}`);
   const name = String(metadata.get('general.architecture'));

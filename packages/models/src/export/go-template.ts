@@ -28,8 +28,8 @@ export interface ChatTemplate {
 type Tags = readonly [start: string, end: string];
 
 /**
- * Undefined if the template writes turns in ways that Ollama cannot tell apart. Says what Ollama
- * will not do.
+ * Translates a chat template into Ollama's Go template, and logs what Ollama will not do. Returns
+ * undefined if the template writes turns in ways that Ollama cannot tell apart.
  */
 export function goTemplate(
   { render, callsTools, thoughtTags }: ChatTemplate,

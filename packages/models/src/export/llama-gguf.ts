@@ -15,7 +15,10 @@ type Refuse = (what: string) => never;
 
 const architectureOf = ({ modelType }: LlamaConfig): string => architectures[modelType].gguf;
 
-/** `refuse` gets what llama.cpp would compute otherwise, or not at all. */
+/**
+ * Returns the GGUF metadata of a model of the Llama family. `refuse` gets what llama.cpp would
+ * compute otherwise, or not at all.
+ */
 export function llamaMetadata(config: LlamaConfig, refuse: Refuse): GgufMetadata {
   const architecture = architectureOf(config);
   if (architecture !== 'llama' && config.outputBias)

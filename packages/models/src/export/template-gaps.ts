@@ -199,7 +199,8 @@ export function gapsOf(render: RenderPrompt, probes: readonly Probe[]): Gaps {
 }
 
 /**
- * Undefined if the template refuses the chat, as some refuse system prompts or two calls at once.
+ * Renders a chat with `write`. Returns undefined if the template refuses the chat, as some refuse
+ * system prompts or two calls at once.
  */
 function attempt(write: () => string): string | undefined {
   try {

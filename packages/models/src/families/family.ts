@@ -45,7 +45,10 @@ export interface Translation {
 export interface PublishedForm {
   /** The family's values of `model_type` in config.json. */
   readonly modelTypes: readonly string[];
-  /** `refuse` throws the error for a config.json that cannot be used. */
+  /**
+   * Returns how a published model's weights map to the recipe's. `refuse` throws the error for a
+   * config.json that cannot be used.
+   */
   translation(
     config: Readonly<Record<string, unknown>>,
     refuse: (problem: string) => never,

@@ -39,7 +39,8 @@ export async function isGguf(path: string): Promise<boolean> {
 }
 
 /**
- * Throws `init-invalid` for a damaged file, and for one with a type of numbers that is not read.
+ * Reads the header of a GGUF file. Throws `init-invalid` for a damaged file, and for one with a
+ * type of numbers that is not read.
  */
 export async function readGguf(path: string): Promise<GgufHeader> {
   const size = await sizeOf(path);

@@ -10,7 +10,7 @@ export function float32(shape: readonly number[], ...values: number[]): TestTens
   return { dtype: 'F32', shape, bytes: new Uint8Array(Float32Array.from(values).buffer) };
 }
 
-/** `change`: what is wrong with the header. */
+/** Writes a safetensors file for a test. `change` may damage its header. */
 export function writeSafetensors(
   path: string,
   tensors: Readonly<Record<string, TestTensor>>,

@@ -5,10 +5,10 @@ const neighboursOfManifold = 3;
 const neighboursOfCoverage = 5;
 
 /**
- * Precision is the share of samples in the manifold of the real rows, recall the share of real rows
- * in the manifold of the samples. A manifold is a ball around each row of features, up to its third
- * nearest neighbour. Kynkaanniemi et al. 2019, "Improved Precision and Recall Metric for Assessing
- * Generative Models".
+ * Computes the precision and recall of samples. Precision is the share of samples in the manifold
+ * of the real rows, recall the share of real rows in the manifold of the samples. A manifold is a
+ * ball around each row of features, up to its third nearest neighbour. Kynkaanniemi et al. 2019,
+ * "Improved Precision and Recall Metric for Assessing Generative Models".
  */
 export async function precisionRecall(
   samples: Rows,

@@ -4,7 +4,7 @@
 import { type Logger, loggerFrom } from './logger.ts';
 
 export interface ProgressBar {
-  /** `done` of `bytes` are on disk. */
+  /** Shows that `done` of `bytes` are on disk. */
   update(done: number, bytes: number | undefined): void;
   /** Erases the bar. */
   clear(): void;

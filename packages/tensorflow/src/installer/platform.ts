@@ -27,7 +27,10 @@ export function pinFor(kind: NativeKind): Pin {
   return pin;
 }
 
-/** TensorFlow is called through koffi, whose binaries are optional dependencies. */
+/**
+ * Throws unless koffi loads: TensorFlow is called through it, and its binaries are optional
+ * dependencies.
+ */
 export function checkKoffi(): void {
   if (loadKoffi() !== undefined) return;
   throw new Failure(

@@ -123,8 +123,8 @@ const hasOneType = (
   );
 
 /**
- * `inBody` gets what each step has in one place, and returns the tensor that stands for all of
- * these in the loop's body.
+ * Names the tensors of a loop's body. Its `inBody` gets what each step has in one place, and
+ * returns the tensor that stands for all of these.
  */
 function bodyNames(steps: readonly Step[], constants: Trace['constants']) {
   const tables: Constant[] = [];

@@ -43,8 +43,8 @@ export interface OnnxModel {
 }
 
 /**
- * `tf` must compute on wasm. Throws `recipe-invalid` for what ONNX or the translations cannot do,
- * and what `run` throws.
+ * Traces a function of tensors, and translates it into an ONNX model. `tf` must compute on wasm.
+ * Throws `recipe-invalid` for what ONNX or the translations cannot do, and what `run` throws.
  */
 export function toOnnx(tf: Tf, request: OnnxRequest): OnnxModel {
   const traced = trace(tf, request.inputsFor, request.run);

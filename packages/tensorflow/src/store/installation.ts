@@ -64,8 +64,8 @@ export function readRecord(name: string): TensorFlowRecord | undefined {
 }
 
 /**
- * Undefined if nothing is installed. Throws `backend-unavailable` for an installation that is
- * damaged.
+ * Finds the installed TensorFlow of a kind; undefined if there is none. Throws
+ * `backend-unavailable` for an installation that is damaged.
  */
 export function findInstallation(kind: NativeKind): Installation | undefined {
   const directory = join(storeDirectory(), kind);

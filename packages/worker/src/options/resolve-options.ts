@@ -75,7 +75,9 @@ const readingOptions = [
   'runConfig',
 ] as const;
 
-/** `warn` hears of options that have no effect. */
+/**
+ * Parses and checks the worker's command line. `warn` is called for options that have no effect.
+ */
 export async function resolveOptions(
   argv: readonly string[],
   warn: (sentence: string) => void,

@@ -60,8 +60,8 @@ const valuesOfToken = 64;
 const manySteps = 100;
 
 /**
- * Each kind is offered once. `isNew`: whether the run is neither resumed nor repeated, which keep
- * their backend.
+ * Creates the offer to install native TensorFlow. Each kind is offered once. `isNew`: whether the
+ * run is neither resumed nor repeated, which keep their backend.
  */
 export function createNativeOffer(
   {

@@ -98,7 +98,10 @@ function withRowsOf(length: number, args: RecipeArguments): RecipeArguments {
   };
 }
 
-/** Throws a plain Error that begins with the name of the setting. */
+/**
+ * Checks a run's settings against the model's config. Throws a plain Error that begins with the
+ * name of the setting.
+ */
 function checkSettings(settings: Settings, config: LlamaConfig): void {
   const {
     context = 0,

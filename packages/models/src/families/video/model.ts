@@ -16,7 +16,7 @@ export type Model = ReturnType<typeof modelOf>;
  */
 const positionUnit = 1 / 16;
 
-/** `a` where `share` is 1, and `b` where it is 0. */
+/** Interpolates between two tensors: `a` where `share` is 1, and `b` where it is 0. */
 export const blend = (tf: Tf, share: Tensor, a: Tensor, b: Tensor): Tensor =>
   tf.add(tf.mul(share, a), tf.mul(tf.sub(1, share), b));
 
