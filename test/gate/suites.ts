@@ -218,7 +218,7 @@ export const suites: readonly Suite[] = [
     seconds: 35,
     tests: e2e('bad-input config recipe-errors searched-once'),
     covers: [
-      ...sources('coordinator', 'options setup'),
+      ...sources('coordinator', 'options setup columns'),
       ...sources('worker', 'options'),
       ...sources('shared', 'program'),
     ],

@@ -20,6 +20,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'session',
     'reporting',
     'setup',
+    'columns',
     'storage',
     'training',
     'options',

@@ -22,7 +22,7 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
-import { describeForRecipe } from '../columns/describe-for-recipe.ts';
+import { describeTable } from '../describe-table.ts';
 import type {
   DataDescription,
   PlanContext,
@@ -101,7 +101,7 @@ async function describeSamples(
   try {
     const { epsilon, delta } = flags;
     const options = { epsilon, delta, needs, settings, heldOut, secret, log };
-    const { given: described, statisticsNoise } = describeForRecipe(dataset, options);
+    const { given: described, statisticsNoise } = describeTable(dataset, options);
     const label = needs.classes === true ? classesOfRows(dataset) : undefined;
     const args =
       label === undefined ? described : { ...described, data: { ...described.data, label } };

@@ -8,7 +8,7 @@ import {
   Budget,
   commonValues,
   type StatisticsPrivacy,
-} from '../../training/privacy/noisy-counts.ts';
+} from '../training/privacy/noisy-counts.ts';
 import {
   type Calendar,
   calendarBudget,

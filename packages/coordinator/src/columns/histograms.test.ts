@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Field } from '@lockstep/data';
-import { Budget } from '../../training/privacy/noisy-counts.ts';
-import { secureRandom } from '../../training/privacy/secure-random.ts';
+import { Budget } from '../training/privacy/noisy-counts.ts';
+import { secureRandom } from '../training/privacy/secure-random.ts';
 import { noisyDistributions, type Table } from './distributions.ts';
 import { exactHistogram } from './exact-histogram.ts';
 import { type Histogram, momentsOf, totalOf } from './histogram.ts';

@@ -12,18 +12,18 @@ import {
   type Settings,
 } from '@lockstep/shared';
 import { type Dataset, type Field, givenData } from '@lockstep/data';
-import type { Options } from '../../options/option-table.ts';
-import { noiseMultiplierFor } from '../../training/privacy/accountant.ts';
-import { deriveKey } from '../../training/privacy/secure-random.ts';
-import { type DescribedColumns, describeColumns } from './describe-columns.ts';
+import type { Options } from '../options/option-table.ts';
+import { noiseMultiplierFor } from '../training/privacy/accountant.ts';
+import { deriveKey } from '../training/privacy/secure-random.ts';
+import { type DescribedColumns, describeColumns } from '../columns/describe-columns.ts';
 import {
   exactDistributions,
   noisyDistributions,
   type DistributionRequest,
-} from './distributions.ts';
-import { damageOf, sentenceOn } from './noise-damage.ts';
-import { chooseDelta } from '../privacy.ts';
-import type { Secret } from '../../storage/run/privacy-secret.ts';
+} from '../columns/distributions.ts';
+import { damageOf, sentenceOn } from '../columns/noise-damage.ts';
+import { chooseDelta } from './privacy.ts';
+import type { Secret } from '../storage/run/privacy-secret.ts';
 
 type DataArguments = Omit<RecipeArguments, 'settings'>;
 
@@ -41,7 +41,7 @@ const defaultBins = 32;
 /** The most characters of a description, which travels in the header of a message. */
 const maximumCharacters = 58_000;
 
-export function describeForRecipe(
+export function describeTable(
   dataset: Dataset,
   options: DescribeOptions,
 ): { readonly given: DataArguments; readonly statisticsNoise?: number } {

@@ -4,7 +4,7 @@
  */
 import { dateFeatures } from '@lockstep/data';
 import type { GivenColumn } from '@lockstep/shared';
-import type { Budget, Noise } from '../../training/privacy/noisy-counts.ts';
+import type { Budget, Noise } from '../training/privacy/noisy-counts.ts';
 
 export type Calendar = NonNullable<GivenColumn['calendar']>;
 
