@@ -20,7 +20,7 @@ import { stepsDone } from './scenarios.ts';
 /** Delay of a slow worker or link: much longer than a busy machine delays anybody. */
 const delayMs = 500;
 
-interface Told {
+interface RunStatus {
   readonly step: number;
   readonly workers: {
     readonly each: readonly {
@@ -53,7 +53,8 @@ test('a worker that computes longer and one with a slow link are named within te
 
   const url = await run.metricsUrl();
   const expected = { a: null, b: null, 'computes-long': 'compute', 'far-away': 'link' };
-  const statusOf = async (): Promise<Told> => (await (await fetch(`${url}/status`)).json()) as Told;
+  const statusOf = async (): Promise<RunStatus> =>
+    (await (await fetch(`${url}/status`)).json()) as RunStatus;
   const named = await eventually(run, 'the right causes', async () => {
     const status = await statusOf();
     const causes = Object.fromEntries(

@@ -54,11 +54,11 @@ export async function play(t: TestContext, planned: Scenario): Promise<void> {
   } = scenario;
   const { diskMegabytes, clock, late = [] } = scenario;
   if (clock !== undefined && needsFaketime !== undefined) return t.skip(needsFaketime);
-  const place =
+  const target =
     diskMegabytes === undefined
       ? await temporaryDirectory(t)
       : await mountSmallDisk(t, diskMegabytes);
-  if (place === undefined) return t.skip('needs to mount a tmpfs (root)');
+  if (target === undefined) return t.skip('needs to mount a tmpfs (root)');
   const expected = undisturbedFor(t);
   // Only a star sends WORK and RESULT in every round.
   const types = [...messages, ...entries.map(({ at }) => at ?? {})].map((each) =>
@@ -72,7 +72,7 @@ export async function play(t: TestContext, planned: Scenario): Promise<void> {
     workers,
     carrier,
     args: ['--checkpoint-every', '20', ...args],
-    place,
+    place: target,
     clock,
   });
   const traces = await tracesOf(cluster.run, cluster.temporary);

@@ -118,12 +118,15 @@ test('training, predict and read_table.py read the same values', { skip: noRunti
               Number.isNaN(number) ? missing : Math.fround(number),
             ),
       );
-      const place = { path: tables[index]![0], name };
+      const location = { path: tables[index]![0], name };
       assert.deepEqual(
-        { ...place, values: predicted[input] },
-        { ...place, values: trained[input] },
+        { ...location, values: predicted[input] },
+        { ...location, values: trained[input] },
       );
-      assert.deepEqual({ ...place, values: exported }, { ...place, values: predicted[input] });
+      assert.deepEqual(
+        { ...location, values: exported },
+        { ...location, values: predicted[input] },
+      );
     }
 });
 

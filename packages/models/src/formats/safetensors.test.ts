@@ -76,7 +76,7 @@ test('no type of number needs TensorFlow.js, which would take memory from the co
 
 describe('refused, with the file and what is wrong:', () => {
   const two = { one: float32([2], 1, 2), other: float32([1], 3) };
-  const place =
+  const location =
     (name: string, ...offsets: number[]) =>
     (header: Record<string, Record<string, unknown>>) => ({
       ...header,
@@ -85,17 +85,17 @@ describe('refused, with the file and what is wrong:', () => {
   for (const [name, change, says] of [
     [
       'tensors that overlap',
-      place('other', 4, 8),
+      location('other', 4, 8),
       /'other' is at 4 to 8, and the tensor before it ends at 8/,
     ],
-    ['a gap', place('one', 0, 4), /'other' is at 8 to 12, and the tensor before it ends at 4/],
+    ['a gap', location('one', 0, 4), /'other' is at 8 to 12, and the tensor before it ends at 4/],
     [
       'a tensor that leaves the file',
-      place('other', 8, 16),
+      location('other', 8, 16),
       /has \d+ bytes, and \d+ by its header: it is truncated or damaged/,
     ],
-    ['a tensor that ends before it begins', place('other', 8, 4), /'other' is at 8 to 4/],
-    ['negative offsets', place('one', -4, 8), /its header is damaged: one\.data_offsets\.0/],
+    ['a tensor that ends before it begins', location('other', 8, 4), /'other' is at 8 to 4/],
+    ['negative offsets', location('one', -4, 8), /its header is damaged: one\.data_offsets\.0/],
     [
       'a type of another size',
       (header: object) => ({ ...header, one: { dtype: 'F16', shape: [2], data_offsets: [0, 8] } }),

@@ -16,12 +16,12 @@ export interface Needs<S extends Settings = Settings> {
    */
   readonly classes?: boolean;
   /**
-   * The recipe predicts a column of a table, `given.target`. A setting of this name chooses the
+   * The recipe predicts a column of a table, `args.target`. A setting of this name chooses the
    * column, and then holds its field.
    */
   readonly target?: boolean | (keyof S & string);
   /**
-   * The recipe gets the bounds and missing values of a table's columns, `given.columns`; with
+   * The recipe gets the bounds and missing values of a table's columns, `args.columns`; with
    * 'counts', their whole distributions.
    */
   readonly columns?: boolean | 'counts';

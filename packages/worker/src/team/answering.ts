@@ -54,7 +54,7 @@ export function createAnswering(
     compute = await createCompute({ backend: backendFor(run, backend), recipe, run });
     const { manifests, longestGradient, rounded } = compute;
     let remark: Reason | undefined;
-    const fingerprint = await compute.fingerprint((given) => (remark = given));
+    const fingerprint = await compute.fingerprint((reason) => (remark = reason));
     const carrier = sharing.carrier().name;
     const device = {
       isNormInBlocks: compute.isNormInBlocks === true,

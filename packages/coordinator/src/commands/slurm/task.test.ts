@@ -122,14 +122,14 @@ describe('the arguments of a worker', () => {
     "hold what is the run's, as far as a worker needs it",
     { skip: process.platform !== 'linux' && 'needs Linux' },
     () => {
-      const given = {
+      const variables = {
         ...options,
         keys: 'keys',
         recipe: 'mine.mjs',
         metricsHost: optionTable.metricsHost.default,
       };
       const expected = ['--backend', 'auto', '--key', 'keys/worker.key', '--recipe', 'mine.mjs'];
-      assert.deepEqual(workerArguments(task, given, place).slice(6), expected);
+      assert.deepEqual(workerArguments(task, variables, place).slice(6), expected);
       const metrics = ['--metrics-host', '0.0.0.0', '--metrics-port', '0'];
       assert.deepEqual(
         workerArguments(task, { ...options, metricsHost: '0.0.0.0' }, place).slice(8),

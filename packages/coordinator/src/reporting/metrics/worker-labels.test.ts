@@ -52,9 +52,9 @@ test("a slot is not another worker's name", () => {
 
 test('there are at most so many labels; who comes when there is no room is served by one', () => {
   const labels = createWorkerLabels();
-  const given = Array.from({ length: 1000 }, (_, index) => labels.join(named(`w${index}`)));
-  assert.equal(new Set(given).size, maximumLabels + 1);
-  assert.equal(given.at(-1), overflow);
+  const assigned = Array.from({ length: 1000 }, (_, index) => labels.join(named(`w${index}`)));
+  assert.equal(new Set(assigned).size, maximumLabels + 1);
+  assert.equal(assigned.at(-1), overflow);
   labels.leave('w999', 0);
   labels.leave('w0', 0);
   assert.deepEqual(labels.expire(labelGraceMs), ['w0']);

@@ -55,11 +55,11 @@ describe('the checkpoint store', () => {
         );
       await store.write(checkpoint, { taken: spoil, signal: new AbortController().signal });
       assert.deepEqual((await latestCheckpoint(store.directory)).latest?.checkpoint, expected);
-      const given = new AbortController();
-      given.abort(new LockstepError('disk', 'Too slow.'));
+      const controller = new AbortController();
+      controller.abort(new LockstepError('disk', 'Too slow.'));
       const next = { ...expected, cursor: exampleCheckpoint(2).cursor };
       await assert.rejects(
-        store.write(next, { taken: () => {}, signal: given.signal }),
+        store.write(next, { taken: () => {}, signal: controller.signal }),
         /Too slow/,
       );
       assert.deepEqual(fileNames(store.directory), ['step-000001']);

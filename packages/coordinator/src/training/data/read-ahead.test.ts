@@ -133,17 +133,17 @@ test('a batch that cannot be read rejects the wait for it, and nothing before', 
 });
 
 test('data in memory gets the random number of each row, as the thread and workers give it', () => {
-  const given: number[] = [];
+  const delivered: number[] = [];
   const watched = {
     ...dataset,
-    read: (...all: Parameters<typeof dataset.read>) => void given.push(...all[3]!),
+    read: (...all: Parameters<typeof dataset.read>) => void delivered.push(...all[3]!),
   };
   const batch = createResidentBatches([inputs[2]!], watched, plan.run).at({
     ...startOfRun,
     samplePosition: 8,
   })!;
   batch.gather([{ start: 1, end: 3 }], new Uint8Array(resident.bytes));
-  assert.deepEqual(given, [
+  assert.deepEqual(delivered, [
     ...createIdStream(plan.run.seed, count).randomAt(8, plan.run.batchSize).subarray(1, 3),
   ]);
 });

@@ -225,10 +225,10 @@ test('a limit clips each element of the gradient on its way, and leaves the grad
     limits,
     inArena,
     (values, length, limit, lying) => {
-      const [weights, given] = flatsOf(values, length, 2, 0) as [Float32Array, Float32Array];
+      const [weights, hostGradient] = flatsOf(values, length, 2, 0) as [Float32Array, Float32Array];
       const copy = copier(length, lying);
       const own = copy('weights', weights);
-      const gradient = copy('gradient', given);
+      const gradient = copy('gradient', hostGradient);
       const resident = createResidentFlats(length, [], own);
       const before = bitsOf(gradient);
       const descend: Update = (kernels, w, g, _, count) => kernels.descend(w, g, count, 1, rate);
