@@ -22,6 +22,15 @@ const written = new Set<string>();
 const unoptimized = Buffer.from('52121a0b18ffffffffffffffffff015203980101', 'hex');
 
 /**
+ * An encoded ConfigProto that leaves out the passes of Grappler which change nothing in a recorded
+ * graph on a CPU, since it has no functions and no loops. They would delay each first step.
+ * graph_options { rewrite_options { layout_optimizer: OFF memory_optimization: NO_MEM_OPT
+ * loop_optimization: OFF function_optimization: OFF implementation_selector: OFF
+ * disable_tfg_optimizer } }
+ */
+const optimizedForCpu = Buffer.from('5210520e0802200148025002b00102800201', 'hex');
+
+/**
  * Loads a graph to be run on the CPU. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
  * the graph.
  */
@@ -72,9 +81,10 @@ export function loadGraph(
   const directory = `ram://lockstep/${hash}`;
   if (!written.has(hash)) writeFile(backend, `${directory}/saved_model.pb`, bytes);
   written.add(hash);
+  const optimized = binding.isUsingGpuDevice() ? undefined : optimizedForCpu;
   let model: number;
   try {
-    model = binding.loadSavedModel(directory, graphTag, isOptimized ? undefined : unoptimized);
+    model = binding.loadSavedModel(directory, graphTag, isOptimized ? optimized : unoptimized);
   } catch (cause) {
     const reason = (cause instanceof Error ? cause.message : String(cause))
       .replace(/^Failed to load SavedModel: /, '')

@@ -36,6 +36,7 @@ export interface Addon {
   readonly TF_FLOAT: number;
   readonly TF_INT32: number;
   readonly TF_STRING: number;
+  isUsingGpuDevice(): boolean;
   createTensor(shape: readonly number[], type: number, values: unknown): number;
   deleteTensor(id: number): void;
   executeOp(
