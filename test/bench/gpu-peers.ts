@@ -11,6 +11,7 @@ import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import {
+  bucketsOf,
   connect,
   cover,
   createLogger,
@@ -22,6 +23,7 @@ import {
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
+import type { PendingBuckets } from '../../packages/worker/src/mesh/sums.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';
@@ -41,19 +43,21 @@ const realResultAtMs = (): number => countsOf(directory!, Number(pid)).resultAtN
  */
 const timesKept = 100;
 const timesSkipped = 3;
-const times = phases.map(() => ({ seen: 0, recentMs: [] as number[] }));
+const noTimes = (inBuckets = false) => ({ inBuckets, seen: 0, recentMs: [] as number[] });
+const times = phases.map(() => noTimes());
 const random = sequence(1, 0, 0, 0);
 let latest: Readonly<Record<'round' | 'phase' | 'startMs' | 'formerAnswerMs', number>> | undefined;
 let answerMs = 0;
 
 /** Notes what the real worker took for the last round, when the next begins. */
-function beginRound({ round, phase }: GradientJob): void {
+function beginRound({ round, phase, inBuckets = false }: GradientJob): void {
   if (round === latest?.round) return;
   if (latest !== undefined && (times[latest.phase]!.seen += 1) > timesSkipped) {
     const { recentMs } = times[latest.phase]!;
     recentMs.push(Math.max(0, realResultAtMs() - latest.startMs));
     if (recentMs.length > timesKept) recentMs.shift();
   }
+  if (times[phase]!.inBuckets !== inBuckets) times[phase] = noTimes(inBuckets);
   latest = { round, phase, startMs: nowMs(), formerAnswerMs: answerMs };
 }
 
@@ -75,16 +79,27 @@ async function until(atMs: number): Promise<void> {
 }
 let expected = Number(count);
 
-async function replay(job: GradientJob, { shardCount }: RunSettings) {
-  beginRound(job);
+/** Waits as long as the real worker took for a recent round. */
+async function replay(job: GradientJob): Promise<void> {
   const { recentMs } = times[job.phase]!;
   if (recentMs.length > 0) await until(latest!.startMs + recentMs[random() % recentMs.length]!);
   // Until its times are known, they answer when it has.
   else while (realResultAtMs() <= latest!.formerAnswerMs) await sleep(1);
   answerMs = nowMs();
+}
+
+function answerTo(job: GradientJob, { shardCount }: RunSettings) {
+  beginRound(job);
   const { length, outcome } = phases[job.phase]!;
   const outcomes = job.shards.map((shard) => ({ ...outcome, shard }));
   return { length, outcomes, nodes: cover(job.shards, shardCount) };
+}
+
+/** Only the last bucket is waited for: a round ends no sooner for the others being early. */
+function pendingOf(job: GradientJob, length: number): PendingBuckets {
+  const order = bucketsOf(length).toReversed();
+  let left = order.length;
+  return { order, computeNext: async () => ((left -= 1) === 0 ? replay(job) : undefined) };
 }
 
 /** A replica whose arithmetic and copies are a GPU's, and cost the host nothing. All is zero. */
@@ -95,12 +110,23 @@ function replicaOf(run: RunSettings): Replica {
     read: async ({ start, end }) => new Float32Array(end - start),
     resume: async () => true,
     async gradient(job) {
-      const { outcomes, ...shape } = await replay(job, run);
+      const { outcomes, ...shape } = answerTo(job, run);
+      if (job.inBuckets !== true) await replay(job);
+      const buckets = {
+        overlap: { share: 1 / job.shards.length, hidesCopies: true },
+        pending: job.inBuckets === true ? pendingOf(job, shape.length) : undefined,
+      };
       const copies = { reduce: nothing, write: nothing, copied: async () => {} };
       return {
         outcomes,
         copiedBytes: undefined,
-        sums: { ...shape, ...copies, rounded: notRounded, read: (_, __, box) => box() },
+        sums: {
+          ...shape,
+          ...copies,
+          ...buckets,
+          rounded: notRounded,
+          read: (_, __, buffer) => buffer(),
+        },
         update: async ({ networks, isMeasured }) =>
           networks.map((name) => {
             const measured = isMeasured === true ? 0 : undefined;
@@ -121,7 +147,8 @@ function computeOf(run: RunSettings): Compute {
     rounded: phases.map(() => notRounded),
     setWeights: () => {},
     async gradient(job, memory) {
-      const { length, ...answer } = await replay(job, run);
+      const { length, ...answer } = answerTo(job, run);
+      await replay(job);
       return { ...answer, flats: answer.nodes.map((_, sum) => memory!(sum, length)!) };
     },
     isNormInBlocks: true,

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import {
+  bucketsOf,
   connect,
   cover,
   createLogger,
@@ -30,6 +31,14 @@ function manifestOf(length: number): Manifest {
   };
 }
 
+/** Holds the thread, as computing does. */
+function block(ms: number): void {
+  if (ms > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+/** As in `peers/gloo_all_reduce.py`, whose eight layers are DDP's buckets. */
+const backwardShare = 2 / 3;
+
 function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
   const manifests = { generator: manifestOf(579_728), discriminator: manifestOf(566_273) };
   const byPhase = [manifests.discriminator, manifests.generator];
@@ -39,14 +48,23 @@ function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
     longestGradient: manifests.generator.length,
     rounded: byPhase.map((manifest) => roundedPart(wire, [manifest])),
     setWeights: () => {},
-    async gradient({ phase, shards }) {
-      const endMs = performance.now() + shardMs * shards.length;
+    async gradient({ phase, shards, inBuckets }) {
+      const { length } = byPhase[phase]!;
+      const order = inBuckets === true ? bucketsOf(length).toReversed() : [];
+      const backwardMs = inBuckets === true ? backwardShare * shardMs : 0;
+      const endMs = performance.now() + shardMs * shards.length - backwardMs;
       const nodes = cover(shards, shardCount);
       // New memory for every answer, as a backend has it. Every format holds the value.
-      const flats = nodes.map(() => new Float32Array(byPhase[phase]!.length).fill(2 ** -10));
-      if (shardMs > 0)
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, endMs - performance.now());
-      return { nodes, flats, outcomes: shards.map((shard) => ({ shard, loss: 1, metrics: {} })) };
+      const flats = nodes.map(() => new Float32Array(length).fill(2 ** -10));
+      block(endMs - performance.now());
+      const computeNext = async (): Promise<void> => block(backwardMs / order.length);
+      return {
+        nodes,
+        flats,
+        outcomes: shards.map((shard) => ({ shard, loss: 1, metrics: {} })),
+        overlap: { share: 1 / shards.length, hidesCopies: false },
+        pending: inBuckets === true ? { order, computeNext, close() {} } : undefined,
+      };
     },
     generate: async ({ count }) => new Float32Array(count * 784),
     evaluate: unused,

@@ -6,7 +6,9 @@
  * Hosts are namespaces of this machine (`hosts.ts`), one for each worker and one for the
  * coordinator. Programs, messages, sums and optimizer are the real ones, but workers sleep or do
  * nothing: with the cores of one machine for all hosts, computing would be all that is measured.
+ * Only in the rows "training" do they compute, if each can have a core.
  */
+import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { LockstepError, type WireFormat } from '@lockstep/shared';
@@ -15,8 +17,9 @@ import { bundleTests } from '../../scripts/bundle-tests.mjs';
 import { type Host, type Hosts, needsHosts, openHosts } from '../e2e/hosts.ts';
 import { carriers } from './carriers.ts';
 import { build } from './coordinator.ts';
+import { batchPerWorker, onCore, trainingOn, widths } from './links-training.ts';
 import { forkFile, type Forked, root } from './processes.ts';
-import { allReduceContestant, findPyTorch, type PyTorch } from './pytorch.ts';
+import { type AllReduce, allReduceContestant, findPyTorch, type PyTorch } from './pytorch.ts';
 import type { Options } from './options.ts';
 import type { Report, Table } from './report.ts';
 import { measureScaling } from './scaling-run.ts';
@@ -33,6 +36,7 @@ interface Variant {
   readonly topology: 'star' | 'mesh';
   readonly wire: WireFormat;
   readonly stepMs: number;
+  readonly trains?: true;
 }
 
 /** Rows of Lockstep, and below those of all contestants, by the names that `--rows` takes. */
@@ -43,6 +47,7 @@ const variants = {
   'mesh-bf16': { topology: 'mesh', wire: 'bf16-both', stepMs: 0 },
   'mesh-fp8': { topology: 'mesh', wire: 'fp8-int8', stepMs: 0 },
   computing: { topology: 'mesh', wire: 'fp8-int8', stepMs: computingMs },
+  training: { topology: 'mesh', wire: 'float32', stepMs: 0, trains: true },
 } as const satisfies Readonly<Record<string, Variant>>;
 const titles = {
   star: 'Lockstep star',
@@ -55,8 +60,15 @@ const titles = {
   computing: 'computing: Lockstep mesh, fp8-int8',
   ddp: 'computing: DDP',
   'ddp-16': 'computing: DDP, 16-bit hook',
+  training: 'training: Lockstep mesh',
+  'training-ddp': 'training: DDP',
 } as const;
 type Row = keyof typeof titles;
+const ddpOf: Partial<Record<Row, AllReduce['ddp']>> = {
+  ddp: { 'step-ms': computingMs, bits: 32 },
+  'ddp-16': { 'step-ms': computingMs, bits: 16 },
+  'training-ddp': { widths: widths.join(), 'batch-size': batchPerWorker },
+};
 
 /**
  * Milliseconds a step, and the processor time in it of the coordinator and all workers together.
@@ -67,7 +79,7 @@ interface Sample {
 }
 
 export async function links(options: Options, logLine: (line: string) => void): Promise<Report> {
-  const title = `Synchronising the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters between a coordinator and workers, each on a host of its own. Workers compute nothing; in the rows "computing" they sleep ${computingMs} ms a step.`;
+  const title = `Synchronising the seed GAN's ${((4 * elements) / 1e6).toFixed(1)} MB of parameters between a coordinator and workers, each on a host of its own. Workers compute nothing; in the rows "computing" they sleep ${computingMs} ms a step. In the rows "training" they train a dense autoencoder of ${widths.length - 1} layers, with ${batchPerWorker.toLocaleString('en-US')} samples and a core for each.`;
   if (needsHosts !== false)
     return {
       name: 'links',
@@ -149,7 +161,12 @@ function contestantOf(
   workers: number,
   { network, speed, pyTorch, options, program }: Setting,
 ): Contestant<Sample> {
-  const isSlow = speed < 1000 || /computing|ddp/.test(row);
+  const trains = row.startsWith('training');
+  if (trains && workers > availableParallelism()) {
+    const burnIn = async (): Promise<string> => 'This machine lacks a core for each worker.';
+    return { name: row, workers, burnIn, measure: async () => ({ step: NaN }) };
+  }
+  const isSlow = speed < 1000 || /computing|ddp|training/.test(row);
   // Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The
   // long steps of a star hide that.
   const burnIn = row === 'star' ? (isSlow ? 3 : 10) : isSlow ? 12 : 30;
@@ -165,6 +182,7 @@ function contestantOf(
       sleepMs: stepMs / phases,
       network,
       program,
+      ...(trains && { training: trainingOn(network, workers) }),
     };
     const measure = async (): Promise<Sample> => {
       const sample = await measureScaling({
@@ -181,10 +199,10 @@ function contestantOf(
     // Each measurement starts its own programs, and leaves out their first steps.
     return { name: row, workers, burnIn: async () => undefined, measure };
   }
-  const hosts = network.hosts.slice(1, workers + 1);
-  const ddp = row.startsWith('ddp')
-    ? ({ stepMs: computingMs, bits: row === 'ddp' ? 32 : 16 } as const)
-    : undefined;
+  const hosts = network.hosts
+    .slice(1, workers + 1)
+    .map((host, core) => (trains ? onCore(host, core) : host));
+  const ddp = ddpOf[row];
   const peer =
     row === 'zeromq'
       ? bareContestant(hosts, steps, burnIn)
@@ -249,7 +267,8 @@ function tableOf(
         : withRange(spreadOf(found.samples.map((sample) => sample[figure]!)), 0);
     };
     const variant = (variants as Partial<Record<Row, Variant>>)[row];
-    if (variant === undefined || variant.stepMs > 0) return [line(titles[row], cellOf('step'))];
+    if (variant === undefined || variant.stepMs > 0 || variant.trains)
+      return [line(titles[row], cellOf('step'))];
     return [
       line(titles[row], cellOf('step')),
       line('- planned', (workers) => plannedMs(speed, workers, variant).toFixed(0)),

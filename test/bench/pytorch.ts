@@ -120,10 +120,13 @@ export interface AllReduce {
   /** Hosts with one worker on each. Default: all workers on this machine. */
   readonly hosts?: readonly Host[];
   /**
-   * Measures whole steps of DDP instead, whose layers sleep `stepMs` in all, with gradients of so
-   * many bits.
+   * Measures whole steps of DDP instead: of layers that sleep so long in all, with gradients of so
+   * many bits, or of a dense autoencoder that really trains.
    */
-  readonly ddp?: { readonly stepMs: number; readonly bits: 16 | 32 } | undefined;
+  readonly ddp?:
+    | { readonly 'step-ms': number; readonly bits: 16 | 32 }
+    | { readonly widths: string; readonly 'batch-size': number }
+    | undefined;
 }
 
 /** Measures Gloo's `all_reduce` of one array of numbers, in milliseconds a round. */
@@ -150,7 +153,7 @@ async function startAllReduce({ python, workers, elements, hosts, ddp }: AllRedu
   const shape = flagsOf({
     workers,
     elements,
-    ...(ddp && { 'step-ms': ddp.stepMs, bits: ddp.bits }),
+    ...ddp,
     rendezvous: join(directory.path, 'rendezvous'),
   });
   const programs = Array.from({ length: workers }, (_, rank): Program => {

@@ -14,6 +14,11 @@ import { flagsOf, forkFile } from './processes.ts';
 import { childOf, memoryBytes, processorSeconds } from './process-usage.ts';
 import { type Page, total } from './prometheus.ts';
 
+export interface WorkerProcess {
+  readonly pid: number;
+  end(): Promise<void>;
+}
+
 export interface ScalingSetting {
   readonly carrier: CarrierEntry;
   readonly workers: number;
@@ -33,6 +38,11 @@ export interface ScalingSetting {
   readonly wire?: WireFormat;
   /** The workers' program, which takes the arguments of the default, `sleep-worker.ts`. */
   readonly program?: string;
+  /** Real training, in place of workers that sleep: the run's flags, and how to start a worker. */
+  readonly training?: {
+    readonly flags: (directory: string) => Promise<Readonly<Record<string, string | number>>>;
+    readonly startWorker: (endpoint: string, index: number) => WorkerProcess;
+  };
   readonly burnInSteps: number;
   /** Fewest steps to measure; measuring also lasts at least `minimumSeconds`. */
   readonly steps: number;
@@ -87,23 +97,31 @@ export async function measureScaling(setting: ScalingSetting): Promise<ScalingSa
   const directory = await temporaryDirectory();
   // One sample per shard: a worker that sleeps must cost next to nothing, since all of them share
   // this machine.
-  const run = { recipe: 'gan-seed', workers, shards, 'batch-size': shards, steps: 1_000_000 };
+  const run = {
+    recipe: 'gan-seed',
+    workers,
+    shards,
+    'batch-size': shards,
+    steps: 1_000_000,
+    ...(await setting.training?.flags(directory.path)),
+  };
   const flags = flagsOf({ ...run, topology, wire, carrier: carrier.choice, 'log-level': 'info' });
   const args = network === undefined ? flags : [...flags, '--insecure'];
   const bind =
     network === undefined ? carrier.bind(directory.path) : `tcp://${network.hosts[0]!.address}:0`;
   let serving: Serving | undefined;
-  const processes: { readonly pid: number; end(): Promise<void> }[] = [];
+  const processes: WorkerProcess[] = [];
   try {
     serving = await serve(args, bind, directory.path, { enter: network?.hosts[0]!.enter });
     for (let index = 0; index < workers; index += 1) {
       const sleeps = index === workers - 1 ? sleepMs * (setting.slowness ?? 1) : sleepMs;
       processes.push(
-        forkFile(
-          program,
-          [serving.endpoint, `sleeper-${index}`, String(sleeps)],
-          network?.hosts[index + 1]!.enter,
-        ),
+        setting.training?.startWorker(serving.endpoint, index) ??
+          forkFile(
+            program,
+            [serving.endpoint, `sleeper-${index}`, String(sleeps)],
+            network?.hosts[index + 1]!.enter,
+          ),
       );
     }
     return await observe(

@@ -342,7 +342,7 @@ export const suites: readonly Suite[] = [
     seconds: 60,
     tests: ['test/clusters/'],
     covers: ['deploy/', ...sources('coordinator', 'commands/slurm'), ...sources('worker', 'mesh')],
-    needs: ['iproute2', 'prometheus', 'slurm'],
+    needs: ['iproute2', 'native', 'prometheus', 'slurm'],
   },
   {
     name: 'systems',

@@ -2,9 +2,19 @@
 import assert from 'node:assert/strict';
 import { atOnce, createOptimizer, initialFlat, type Recipe, streams } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
-import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
+import type { LentNetwork, Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 
-export async function replicaOf(compute: Compute, recipe: Recipe): Promise<Replica> {
+async function onGpu(compute: Compute, networks: readonly LentNetwork[]): Promise<Replica> {
+  assert.deepEqual(await compute.checkReplica!(assert.fail), { hasDeviceReplica: true });
+  return (await compute.createReplica!(networks, { isNormInBlocks: true, warn: assert.fail }))!;
+}
+
+/** Gives a new replica initial weights, and begins its loan. `create` may make one on the host. */
+export async function replicaOf(
+  compute: Compute,
+  recipe: Recipe,
+  create = (networks: readonly LentNetwork[]): Promise<Replica> => onGpu(compute, networks),
+): Promise<Replica> {
   const arrays: Float32Array[] = [];
   const networks = Object.entries(recipe.optimizers).map(([name, optimizer]) => {
     const manifest = compute.manifests[name]!;
@@ -14,9 +24,7 @@ export async function replicaOf(compute: Compute, recipe: Recipe): Promise<Repli
     if (manifest.state) arrays.push(initialFlat(manifest.state, 1, streams.initialState));
     return { name, optimizer, slots: Object.keys(slots), scalars };
   });
-  assert.deepEqual(await compute.checkReplica!(assert.fail), { hasDeviceReplica: true });
-  const options = { isNormInBlocks: true, warn: assert.fail } as const;
-  const replica = (await compute.createReplica!(networks, options))!;
+  const replica = await create(networks);
   for (const [array, values] of arrays.entries())
     await replica.write({ array, start: 0, end: values.length }, values);
   const fence = { runId: 'run', term: 1, peer: 'worker', round: 0 };

@@ -19,6 +19,7 @@ export interface PlantedBug {
 
 const core = 'packages/coordinator/src/training/core';
 const training = 'packages/coordinator/src/training/arithmetic';
+const allReduce = 'packages/worker/src/mesh/all-reduce.ts';
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
@@ -366,6 +367,28 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'foldSums([...own, ...others], shardCount, (left, right) => {',
     replace: '[...own, ...others].map(({ flat }) => flat).reduce((left, right) => {',
     world: 8,
+  },
+  {
+    name: 'a segment is sent before the backward pass has completed it',
+    file: allReduce,
+    find: 'await complete(rangeOf(segment));\n    const slices',
+    replace: 'const slices',
+    world: 8,
+  },
+  {
+    name: "the others' slices are added to a bucket that is not computed yet",
+    file: allReduce,
+    find: 'await complete(rangeOf(segment));\n    const total',
+    replace: 'const total',
+    world: 8,
+  },
+  {
+    name: 'a member that loses another between two buckets updates with what it has',
+    file: allReduce,
+    find: 'await Promise.race([buckets.computed, work]).catch(() => work);',
+    replace:
+      'if (await Promise.race([buckets.computed, work]).then(() => false, () => sums.pending !== undefined)) return { outcomes: Array.from({ length: shardCount }, (_, shard) => ({ ...round.outcomes[0], shard })), reduceMs: 0, sentBytes: 0, computedMs: nowMs(), waitedMs: [] };',
+    world: 194,
   },
   {
     name: 'a worker that dies in the middle of rounds that were handed out keeps its shards',

@@ -3,8 +3,9 @@
  * backend.
  */
 import assert from 'node:assert/strict';
-import type { RunSettings } from '@lockstep/shared';
+import { bucketsOf, type RunSettings } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
+import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
 import { readingSamples } from '../../packages/worker/src/compute/own-samples.ts';
 import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
@@ -37,6 +38,9 @@ import {
 export const reconnectTimeoutMs = 300_000;
 
 const longestPieceMs = 10_000;
+
+/** Votes for both phases from the start. */
+const forBuckets = { votes: () => [0, 1], note() {} };
 
 export interface WorkerOptions {
   readonly name: string;
@@ -77,7 +81,11 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
     // Every second life takes its answers for long ones.
     longAnswerBytes: life % 2 === 0 ? Infinity : 1,
     openMesh: async () =>
-      createMesh(await network.openListener(process, link), process.clock, false),
+      createMesh(await network.openListener(process, link), process.clock, {
+        mayShare: false,
+        // Loans are too short here for most votes. Every fourth life votes as a real one.
+        ...(life % 4 !== 3 && { newBallot: () => forBuckets }),
+      }),
     dataSha256: () => (hasData ? datasetInfo.sha256 : undefined),
     async createCompute(run) {
       const compute = await createCompute(run, options);
@@ -107,6 +115,24 @@ function spoil(flat: Float32Array, bit: Lie['bit'], { wire }: RunSettings): void
   if (wire?.includes('int8') === true)
     return void (words[flat.findIndex((value) => value !== 0)]! ^= 1 << 31);
   words[bit % words.length]! ^= 1 << (wire !== undefined ? 16 + (bit % 4) : bit % 20);
+}
+
+/** Hands out an answer bucket by bucket, from its end on. What is not computed yet is wrong. */
+function inBuckets(
+  answer: GradientAnswer,
+  compute: (work: () => void) => Promise<void>,
+): GradientAnswer {
+  const last = answer.flats.at(-1)!;
+  const right = last.slice();
+  last.fill(1);
+  const order = bucketsOf(last.length).toReversed();
+  const waiting = [...order];
+  const computeNext = (): Promise<void> =>
+    compute(() => {
+      const { start, end } = waiting.shift()!;
+      last.set(right.subarray(start, end), start);
+    });
+  return { ...answer, pending: { order, computeNext, close() {} } };
 }
 
 async function createCompute(
@@ -145,7 +171,10 @@ async function createCompute(
         const answer = gradientOfShards(run, weights, job);
         const bit = wrongBit();
         if (bit !== undefined) spoil(answer.flats[0]!, bit, run);
-        return answer;
+        const overlap = { share: 1, hidesCopies: true };
+        // A shard without samples is computed whole, whatever the others do.
+        const isCut = job.inBuckets === true && random.below(8) > 0;
+        return isCut ? inBuckets(answer, (work) => compute(100, work)) : { ...answer, overlap };
       }),
     workAhead() {},
     generate: ({ count }) => compute(200, () => imagesOf(weights, count)),

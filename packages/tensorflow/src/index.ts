@@ -12,6 +12,7 @@ export { createRestart } from './backends/arithmetic.ts';
 export type {
   Accelerator,
   Backend,
+  BackwardPass,
   BegunCalls,
   CallResults,
   CombinedCalls,
@@ -21,6 +22,7 @@ export type {
   PhaseOutputs,
   Replayed,
   Terms,
+  Uncut,
 } from './backends/backend.ts';
 export type { CopiedBytes } from './backends/accelerator/streams.ts';
 export { backendFor } from './backends/execution.ts';

@@ -6,6 +6,8 @@ The end of the input ends them.
 
 With `--step-ms`, a round is a whole step of DistributedDataParallel and fused Adam, for two networks in turn, as in a GAN. Their layers sleep
 instead of computing: a third of the time forwards, the rest backwards. Each layer is a bucket, so that DDP overlaps as much as it can.
+
+With `--widths`, a round is a step that really trains a dense autoencoder on bytes that stand for images, in about eight buckets.
 """
 
 import argparse
@@ -75,14 +77,33 @@ def ddp_step(options):
     return step
 
 
+def training_step(options):
+    """Returns a function that trains one step of the autoencoder."""
+    widths = [int(width) for width in options.widths.split(",")]
+    layers = [each for pair in zip(widths, widths[1:]) for each in (torch.nn.Linear(*pair), torch.nn.ReLU())]
+    network = torch.nn.Sequential(*layers[:-1])
+    bucket_mb = 4 * sum(each.numel() for each in network.parameters()) / LAYERS / 2**20
+    replica = torch.nn.parallel.DistributedDataParallel(network, gradient_as_bucket_view=True, bucket_cap_mb=bucket_mb)
+    adam = torch.optim.Adam(network.parameters(), lr=1e-4, fused=True)
+    images = torch.randint(256, (60_000, widths[0]), dtype=torch.uint8)
+
+    def step():
+        real = images[torch.randint(len(images), (options.batch_size,))].float().div_(127.5).sub_(1)
+        adam.zero_grad()
+        torch.nn.functional.mse_loss(replica(real), real).backward()
+        adam.step()
+
+    return step
+
+
 def work(options):
     torch.set_num_threads(1)
     patience = datetime.timedelta(days=1)
     rendezvous = f"file://{options.rendezvous}"
     dist.init_process_group("gloo", init_method=rendezvous, rank=options.rank, world_size=options.workers, timeout=patience)
     flat = torch.empty(options.elements)
-    is_ddp = options.step_ms is not None
-    step = ddp_step(options) if is_ddp else lambda: dist.all_reduce(flat)
+    is_ddp = options.step_ms is not None or options.widths is not None
+    step = (training_step if options.widths else ddp_step)(options) if is_ddp else lambda: dist.all_reduce(flat)
     rounds = torch.zeros(1, dtype=torch.int64)
     while True:
         if options.rank == 0:
@@ -114,4 +135,6 @@ if __name__ == "__main__":
     parser.add_argument("--elements", type=int, required=True, help="float32 elements of one gradient")
     parser.add_argument("--step-ms", type=float, help="measure steps of DDP, whose layers sleep so long in all")
     parser.add_argument("--bits", type=int, choices=[16, 32], default=32, help="bits of each gradient element that DDP sends")
+    parser.add_argument("--widths", help="measure steps of DDP that train an autoencoder with these units, separated by commas")
+    parser.add_argument("--batch-size", type=int, help="samples of one worker, for the autoencoder")
     work(parser.parse_args())

@@ -34,6 +34,7 @@ import { trainHere } from '../../e2e/here.ts';
 import { assertLent, everyUpdateRun, resultOf } from '../../e2e/replicas.ts';
 import { eventsNamed } from '../../e2e/scenarios.ts';
 import { isLong } from '../../form.ts';
+import * as buckets from '../../native/buckets.ts';
 import { replicaOf } from '../replica.ts';
 import { countsOf } from './stand-in.ts';
 
@@ -255,6 +256,24 @@ for (const [name, way] of [
       tensorCounts.add(compute.tensorCount());
     }
     assert.equal(tensorCounts.size, 1, 'no tensor leaks');
+    replica.dispose();
+    compute.dispose();
+  });
+
+// The stand-in takes long for convolutions.
+for (const [name, recipe, way] of buckets.cases.filter((_, index) => isLong || index !== 1))
+  test(`a GPU's buckets have the bits of the whole gradient, with ${name}`, async () => {
+    const run = {
+      ...buckets.run,
+      arithmetic: newestArithmetic,
+      execution: 'graph' as const,
+      ...way,
+    };
+    const backend = backendFor(run, await gpuBackend());
+    const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
+    const replica = await replicaOf(compute, recipe);
+    const counts = await buckets.assertEqualInBuckets(replica, recipe, compute.tensorCount);
+    assert.ok(counts.includes(8));
     replica.dispose();
     compute.dispose();
   });

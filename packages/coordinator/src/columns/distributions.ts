@@ -4,11 +4,7 @@
  */
 import { elementCount } from '@lockstep/shared';
 import { type Dataset, type Field, readColumns } from '@lockstep/data';
-import {
-  Budget,
-  commonValues,
-  type StatisticsPrivacy,
-} from '../training/privacy/noisy-counts.ts';
+import { Budget, commonValues, type StatisticsPrivacy } from '../training/privacy/noisy-counts.ts';
 import {
   type Calendar,
   calendarBudget,

@@ -53,6 +53,11 @@ export const slices = z.object({
   nodes,
   /** Of the sender's shards, with the first segment of `scatter`. */
   outcomes: listOf(shardOutcome, maximumShards),
+  /**
+   * The phases whose gradients the sender would exchange in buckets, with `offer` and the first
+   * segment of `scatter`. Those that all members name are, from the next round on.
+   */
+  bucketVotes: z.array(count).readonly().exactOptional(),
   region: region.exactOptional(),
   isAccepted: flag,
   payload,

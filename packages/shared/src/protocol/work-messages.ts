@@ -194,6 +194,8 @@ export const workTimes = z.object({
   weights: z.number(),
   /** When each shard was computed, in ascending order of shards. */
   shards: listOf(z.number(), maximumShards),
+  /** In a loan: when it had the first bucket of its gradient, if it computed that in buckets. */
+  firstBucket: z.number().exactOptional(),
   computed: z.number(),
   /** In a loan: when it had the sum of all shards, and began to update its replica. */
   exchanged: z.number().exactOptional(),

@@ -1,5 +1,5 @@
 /** The interface of backends: a device, TF.js on it, and its way of running a phase. */
-import type { Precision, Rounded, Tensor, Tf, UserMessage } from '@lockstep/shared';
+import type { Bounds, Precision, Rounded, Tensor, Tf, UserMessage } from '@lockstep/shared';
 import type { Gpu } from './accelerator/gpu.ts';
 import type { CopiedBytes } from './accelerator/streams.ts';
 
@@ -22,9 +22,32 @@ export interface PhaseOutputs {
   readonly metrics: Readonly<Record<string, Tensor>>;
 }
 
+/** A phase whose gradient is computed bucket by bucket. The caller disposes all tensors. */
+export interface BackwardPass extends Pick<PhaseOutputs, 'loss' | 'metrics'> {
+  /** The buckets, in the order in which they become complete. */
+  readonly order: readonly Bounds[];
+  readonly first: Tensor;
+  /** Computes the bucket that follows. A GPU only begins to. */
+  next(): Tensor;
+  /** Frees the activations. */
+  close(): void;
+}
+
+/** Why a phase cannot be computed in buckets: a clause for people. */
+export interface Uncut {
+  readonly reason: string;
+}
+
 /** Computes one phase of a training step: loss, gradient and metrics. Called inside `tf.tidy`. */
 export interface PhaseFunction {
   (inputs: PhaseInputs): PhaseOutputs;
+  /**
+   * Computes the phase up to the first bucket of its gradient. The inputs must stay as they are
+   * until the result is closed. The first call compiles the pieces, and compares them with the
+   * whole: unless that shows equal bits, all calls return the reason. Only for a backend that
+   * `hasBuckets`.
+   */
+  inBuckets?(inputs: PhaseInputs): BackwardPass | Uncut;
   close?(): void;
 }
 
@@ -157,6 +180,8 @@ export interface Backend {
    * saves a copy: TensorFlow on a CPU.
    */
   readonly readInto?: ((flat: Float32Array, tensors: readonly Tensor[]) => void) | undefined;
+  /** Whether compiled phases have `inBuckets`: on TensorFlow, without XLA. */
+  readonly hasBuckets?: boolean;
   /**
    * Returns the phase in the form that runs fastest here: an eager backend returns it unchanged.
    */

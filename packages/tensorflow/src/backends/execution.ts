@@ -33,6 +33,7 @@ export function backendFor(
     return {
       ...precise,
       compile: (eager) => eager,
+      hasBuckets: false,
       replay: undefined,
       compileEvaluation: undefined,
       accelerator: undefined,

@@ -5,7 +5,8 @@
 import type { Tf } from '@lockstep/shared';
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
-import type { Recorder, Session } from './recording/compile.ts';
+import type { Recorder } from './recording/compile.ts';
+import type { Session } from './recording/session.ts';
 import type { Recording, Use } from './recording/recording.ts';
 
 interface KernelCall {

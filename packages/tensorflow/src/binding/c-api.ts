@@ -96,6 +96,7 @@ const prototypes = [
   'void TF_SessionRun(void *, void *, void *, void *, int, void *, void *, int, void *, int, void *, void *)',
   'void TF_DeleteSession(void *, void *)',
 
+  'void *TF_NewBuffer()',
   'void *TF_NewBufferFromString(void *, size_t)',
   'void TF_DeleteBuffer(void *)',
   'void *TF_NewImportGraphDefOptions()',
@@ -106,6 +107,9 @@ const prototypes = [
   'void TF_DeleteFunction(void *)',
   'void TFE_ContextAddFunction(void *, void *, void *)',
   'void TFE_ContextRemoveFunction(void *, str, void *)',
+  'void TFE_ContextEnableGraphCollection(void *)',
+  'void TFE_ContextDisableGraphCollection(void *)',
+  'void TFE_ContextExportRunMetadata(void *, void *, void *)',
 ] as const;
 
 interface Results {

@@ -20,6 +20,8 @@ export interface Sessions {
     inputNames: string,
     outputNames: string,
   ) => Description[];
+  /** Runs it likewise. Returns an encoded RunMetadata, with the graph as TensorFlow runs it. */
+  readonly inspectSavedModel: (...run: Parameters<Sessions['runSavedModel']>) => Uint8Array;
   readonly deleteSavedModel: (id: number) => void;
   readonly getNumOfSavedModels: () => number;
 }
@@ -38,6 +40,11 @@ export interface Functions {
     staysWhole?: boolean,
   ) => void;
   readonly removeFunction: (name: string) => void;
+  /**
+   * Returns an encoded RunMetadata, with the optimized graph of each function that `work` calls for
+   * the first time.
+   */
+  readonly inspectFunctions: (work: () => void) => Uint8Array;
 }
 
 /** An array of TF_Output: each is an operation, and the index of one of its outputs. */
@@ -51,6 +58,25 @@ interface SavedModel {
   readonly graph: Pointer;
   /** By their lists of names, which are the same at every step. */
   readonly ports: Map<string, Ports>;
+}
+
+/** An encoded RunOptions whose field 5, `output_partition_graphs`, is true. */
+const withGraphs = Uint8Array.of(5 << 3, 1);
+
+/** Returns the bytes that `fill` has TensorFlow put into a TF_Buffer. */
+function filledBuffer({ c, copy }: CApi, fill: (buffer: Pointer) => void): Uint8Array {
+  const buffer = c.TF_NewBuffer();
+  try {
+    fill(buffer);
+    // The struct begins with the address and the length of its bytes.
+    const head = new BigUint64Array(2);
+    copy(head, buffer, head.byteLength);
+    const bytes = new Uint8Array(Number(head[1]));
+    if (bytes.length > 0) copy(bytes, head[0]!, bytes.length);
+    return bytes;
+  } finally {
+    c.TF_DeleteBuffer(buffer);
+  }
 }
 
 export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
@@ -69,6 +95,36 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
     return ports.get(names)!;
   };
 
+  function run(
+    [id, inputIds, inputNames, outputNames]: Parameters<Sessions['runSavedModel']>,
+    options: Pointer | null = null,
+    metadata: Pointer | null = null,
+  ): Description[] {
+    const model = modelOf(id);
+    const from = portsOf(model, inputNames);
+    const to = portsOf(model, outputNames);
+    if (from.count !== inputIds.length)
+      throw new Error(`The graph takes ${from.count} inputs, and is given ${inputIds.length}.`);
+    const inputs = inputIds.map(tensors.get);
+    const handles = new BigUint64Array(from.count);
+    const results = new BigUint64Array(to.count);
+    const feeds = [from.array, handles, from.count];
+    const fetches = [to.array, results, to.count];
+    try {
+      inputs.forEach(
+        ({ handle }, index) =>
+          (handles[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
+      );
+      guarded(() =>
+        c.TF_SessionRun(model.session, options, ...feeds, ...fetches, null, 0, metadata, status),
+      );
+      checked(undefined, 'Session fail to run with error: ');
+    } finally {
+      for (const tensor of handles) c.TF_DeleteTensor(tensor);
+    }
+    return Array.from(results, (tensor) => tensors.adopt(handleOf(runtime, tensor), inputs));
+  }
+
   return {
     loadSavedModel(directory, tags, config) {
       const model = loadSession(runtime, directory, tags, config);
@@ -76,42 +132,17 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
       return lastId;
     },
 
-    runSavedModel(id, inputIds, inputNames, outputNames) {
-      const model = modelOf(id);
-      const from = portsOf(model, inputNames);
-      const to = portsOf(model, outputNames);
-      if (from.count !== inputIds.length)
-        throw new Error(`The graph takes ${from.count} inputs, and is given ${inputIds.length}.`);
-      const inputs = inputIds.map(tensors.get);
-      const handles = new BigUint64Array(from.count);
-      const results = new BigUint64Array(to.count);
-      try {
-        inputs.forEach(
-          ({ handle }, index) =>
-            (handles[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
-        );
-        guarded(() =>
-          c.TF_SessionRun(
-            model.session,
-            null,
-            from.array,
-            handles,
-            from.count,
-            to.array,
-            results,
-            to.count,
-            null,
-            0,
-            null,
-            status,
-          ),
-        );
-        checked(undefined, 'Session fail to run with error: ');
-      } finally {
-        for (const tensor of handles) c.TF_DeleteTensor(tensor);
-      }
-      return Array.from(results, (tensor) => tensors.adopt(handleOf(runtime, tensor), inputs));
-    },
+    runSavedModel: (...call) => run(call),
+
+    inspectSavedModel: (...call) =>
+      filledBuffer(runtime, (metadata) => {
+        const options = c.TF_NewBufferFromString(withGraphs, withGraphs.length);
+        try {
+          for (const { id } of run(call, options, metadata)) tensors.remove(id);
+        } finally {
+          c.TF_DeleteBuffer(options);
+        }
+      }),
 
     deleteSavedModel(id) {
       const { session, graph } = modelOf(id);
@@ -202,6 +233,18 @@ export function createFunctions(runtime: Runtime): Functions {
     },
 
     removeFunction: (name) => checked(c.TFE_ContextRemoveFunction(context, name, status), ''),
+
+    inspectFunctions(work) {
+      c.TFE_ContextEnableGraphCollection(context);
+      try {
+        work();
+        return filledBuffer(runtime, (metadata) =>
+          checked(c.TFE_ContextExportRunMetadata(context, metadata, status)),
+        );
+      } finally {
+        c.TFE_ContextDisableGraphCollection(context);
+      }
+    },
   };
 }
 

@@ -15,6 +15,8 @@ export interface ComputeOptions {
     'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases' | 'privacy'
   > &
     Partial<Pick<RunSettings, 'recipe'>>;
+  /** Takes a sentence for people. */
+  readonly warn?: ((sentence: string) => void) | undefined;
 }
 
 export interface ComputeContext extends ComputeOptions {

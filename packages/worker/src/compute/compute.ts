@@ -86,7 +86,7 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
       batchSize,
       size,
     );
-  const context = { backend, recipe, run, networks, evaluator, held, device, clipping };
+  const context = { ...options, recipe, networks, evaluator, held, device, clipping };
   const inputs = createDeclaredInputs(recipe, run, device?.noise);
   const updated = recipe.phases.map((phase) =>
     updatedNetworks(phase).map((network) => manifests[network]!),

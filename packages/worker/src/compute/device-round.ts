@@ -11,7 +11,7 @@ import {
   streams,
   type Tensor,
 } from '@lockstep/shared';
-import type { Accelerator, CallResults, Terms } from '@lockstep/tensorflow';
+import type { Accelerator, BackwardPass, CallResults, Terms, Uncut } from '@lockstep/tensorflow';
 import type { ComputeContext } from './compute-context.ts';
 import type { Device } from './device.ts';
 import { pack } from './input-memory.ts';
@@ -30,6 +30,8 @@ export interface DeviceRound {
   readonly isSmall: boolean;
   /** Computes the round, call by call. */
   readonly makeCalls: () => Promise<RoundResults>;
+  /** Computes one shard up to the first bucket of its gradient, if its phase can be cut. */
+  readonly beginBackward: (shard: number) => BackwardPass | Uncut;
   /** Disposes the inputs, and the results of `makeCalls`. */
   readonly close: () => void;
 }
@@ -65,9 +67,8 @@ export function openRound(device: Device, context: ComputeContext, all: ShardsTo
       let names: string[] = [];
       const ofShard = (shard: number): Terms => {
         const pixels = pixelsOf(shard);
-        const { gradient, loss, metrics } = tf.tidy(() => ({
-          ...prepared.get(shard)!.run(pixels),
-        }));
+        const { run, withPixels } = prepared.get(shard)!;
+        const { gradient, loss, metrics } = tf.tidy(() => ({ ...run(withPixels(pixels)) }));
         tf.dispose(pixels);
         names = Object.keys(metrics);
         scalars.push(...[loss, ...Object.values(metrics)].map(kept));
@@ -83,7 +84,15 @@ export function openRound(device: Device, context: ComputeContext, all: ShardsTo
       return { kept: sums, read: scalars, metrics: names };
     };
     const isSmall = shards.length * bytesOf(weights) + pixelBytesOf(prepared) <= waitingBytes;
-    return { inputs, isSmall, makeCalls, close };
+    const beginBackward: DeviceRound['beginBackward'] = (shard) => {
+      const { inBuckets, withPixels } = prepared.get(shard)!;
+      const pixels = createPixels(accelerator, prepared, kept)(shard);
+      const given = withPixels(pixels);
+      // Not those that are the GPU's own memory for inputs.
+      tensors.push(...Object.values(given.inputs).filter((tensor) => !inputs.includes(tensor)));
+      return inBuckets(given);
+    };
+    return { inputs, isSmall, makeCalls, beginBackward, close };
   } catch (error) {
     close();
     throw error;
@@ -153,7 +162,7 @@ interface ShardPlace {
   readonly arrays: Float32Array[];
 }
 
-/** Makes a shard's inputs. `run` runs its phase. */
+/** Makes a shard's inputs. `withPixels` completes them, for `run` or `inBuckets`. */
 function prepareShard(
   { memory, noise: { names, normalsOf, draws, draw } }: Device,
   { backend: { tf }, recipe, evaluator }: ComputeContext,
@@ -167,7 +176,7 @@ function prepareShard(
     ...declared,
     ...createDataRows()(some),
   });
-  const { noise, run } = evaluator.compiledFor(phase, count, weights, () =>
+  const { noise, run, inBuckets } = evaluator.compiledFor(phase, count, weights, () =>
     rowsOf(random.take(round, shard, wanted), fields),
   );
   const large = random.declared.filter(({ name, spec }) => wanted.includes(name) && draws(spec));
@@ -208,11 +217,13 @@ function prepareShard(
   return {
     images,
     inputs: [...Object.values(inputs), ...images.map(({ packed }) => packed)],
-    run(pixels: Readonly<Record<string, Tensor>>) {
+    run,
+    inBuckets,
+    withPixels(pixels: Readonly<Record<string, Tensor>>) {
       const normals = names
         .filter((name) => name in inputs)
         .map((name) => [name, normalsOf(inputs[name]!)] as const);
-      return run({ weights, inputs: { ...inputs, ...pixels, ...Object.fromEntries(normals) } });
+      return { weights, inputs: { ...inputs, ...pixels, ...Object.fromEntries(normals) } };
     },
   };
 }

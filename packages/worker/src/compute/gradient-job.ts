@@ -1,7 +1,16 @@
 /** A job of gradients, and its answer (`shard-gradients.ts`). Types only. */
-import type { RoundAhead, Rounded, ShardOutcome, Tensor, TreeNode, Work } from '@lockstep/shared';
+import type {
+  Bounds,
+  RoundAhead,
+  Rounded,
+  ShardOutcome,
+  Tensor,
+  TreeNode,
+  Work,
+} from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
 import type { SampleTable } from '../core/events.ts';
+import type { Overlap, PendingBuckets } from '../mesh/sums.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
 import type { DeclaredInputs } from './rows.ts';
 import type { FieldBytes } from './tensors.ts';
@@ -21,6 +30,8 @@ export interface GradientJob
   readonly table?: SampleTable | undefined;
   /** The round that is handed out after this one, with the same shards. */
   readonly next?: RoundAhead | undefined;
+  /** Whether the answer may come before the last shard's backward pass, which is then `pending`. */
+  readonly inBuckets?: boolean | undefined;
 }
 
 /**
@@ -47,6 +58,9 @@ export interface GradientAnswer {
    * backend computes in the host's memory.
    */
   readonly copied?: Readonly<CopiedBytes>;
+  /** What is still to be computed of the sums. The caller closes it. */
+  readonly pending?: (PendingBuckets & { readonly close: () => void }) | undefined;
+  readonly overlap?: Overlap | undefined;
 }
 
 /** The same with sums that stay on the GPU. The caller disposes them. */
@@ -72,3 +86,12 @@ export interface ShardsToSum extends Pick<
 }
 
 export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
+
+/** A shard whose loss is known, and whose gradient comes bucket by bucket. */
+export interface BegunShard {
+  readonly outcome: ShardOutcome;
+  readonly order: readonly Bounds[];
+  /** Returns the next bucket, which the caller disposes. A GPU may still be computing it. */
+  readonly next: () => Tensor;
+  readonly close: () => void;
+}

@@ -159,7 +159,7 @@ export function createJobs(given: JobsOptions) {
       const own = (loan = createLoan(order, clock));
       const transfer = (lending = beginTransfer(splitFence(order).fence, order.loan));
       enqueue(async () =>
-        emit(await takePart(own, order, transfer, current!, { ...options, mesh })),
+        emit(await takePart(own, order, transfer, current!, { ...options, log, mesh })),
       );
     },
     takeRound: (round: RoundOrder): void => loan?.take(round),

@@ -116,6 +116,7 @@ function createPhaseCache(
     return {
       noise,
       run: (given: PhaseInputs) => naming(where, () => compiled(given)),
+      inBuckets: (given: PhaseInputs) => naming(where, () => compiled.inBuckets!(given)),
       close: compiled.close,
     };
   };

@@ -15,6 +15,9 @@ import {
   shardsUnder,
   sumInto,
 } from '@lockstep/shared';
+import { createBucketPolicy } from './buckets/policy.ts';
+import { sumInBucketsOnDevice } from './buckets/on-device.ts';
+import { type HostTools, sumInBucketsOnHost } from './buckets/on-host.ts';
 import type { ComputeContext } from './compute-context.ts';
 import { createDeviceStar, type Outlook } from './device-star.ts';
 import { keepOnDevice, normalsFromDevice } from './device-sums.ts';
@@ -39,18 +42,28 @@ export function createGradient(
   const { backend, recipe, held, device, clipping } = context;
   const dataRows = createDataRows();
   const { shardsOf, outlookOf } = createJobReader(context, inputs, roundedIn);
+  const buckets = createBucketPolicy(context);
   const star = device && createDeviceStar(device, context);
   /** The bytes of the weights that were copied to the GPU since the last job. */
   let weightBytes = 0;
 
-  async function compute<Found>(job: GradientJob, sum: (all: ShardsToSum) => Promise<Found>) {
+  async function compute<Found extends Pick<GradientAnswer, 'pending'>>(
+    job: GradientJob,
+    sum: (all: ShardsToSum) => Promise<Found>,
+  ) {
     if ((job.poisson !== undefined) !== (clipping?.covers(job.phase) === true))
       throw new Error(`the batch of round ${job.round} is not as private as the run`);
     const before = { ...backend.copied };
     const what = `phase '${recipe.phases[job.phase]!.name}'`;
     const found = await held.run(what, undefined, async (weights) => {
       const all = shardsOf(job, weights);
-      return { nodes: [...all.nodes], ...(await sum(all)) };
+      const { pending, ...sums } = await sum(all);
+      const computeNext = (): Promise<void> => held.run(what, undefined, pending!.computeNext);
+      return {
+        nodes: [...all.nodes],
+        ...sums,
+        ...(pending && { pending: { ...pending, computeNext } }),
+      };
     });
     const { copied } = backend;
     if (copied === undefined) return found;
@@ -66,7 +79,14 @@ export function createGradient(
       weightBytes += (backend.copied?.toDevice ?? 0) - before;
     },
     gradient: (job: GradientJob, memory?: SumMemory): Promise<GradientAnswer> =>
-      compute(job, async (all) => {
+      compute(job, async (all): Promise<Omit<GradientAnswer, 'nodes'>> => {
+        if (backend.readInto !== undefined && buckets.allows(job)) {
+          const sum: HostTools['sum'] = (...shards) => sumOnHost(context, dataRows, ...shards);
+          const tools = { sum, notCut: buckets.refusal(job) };
+          return job.inBuckets === true
+            ? sumInBucketsOnHost(context, tools, all, memory)
+            : { ...(await sum(all, memory)), overlap: buckets.overlapOf(job) };
+        }
         if (star === undefined || job.poisson !== undefined)
           return sumOnHost(context, dataRows, all, memory);
         return (
@@ -80,10 +100,17 @@ export function createGradient(
      */
     keptGradient(job: GradientJob): Promise<KeptAnswer> {
       star!.dropAhead();
-      return compute(job, async (all) => ({
-        ...(await keepOnDevice(device!, context, all)),
-        rounded: all.rounded,
-      }));
+      return compute(job, async (all): Promise<Omit<KeptAnswer, 'nodes'>> => {
+        const mayCut = buckets.allows(job);
+        const sums = await (mayCut && job.inBuckets === true
+          ? sumInBucketsOnDevice(device!, context, buckets.refusal(job), all)
+          : keepOnDevice(device!, context, all));
+        return {
+          ...sums,
+          rounded: all.rounded,
+          overlap: mayCut ? buckets.overlapOf(job) : undefined,
+        };
+      });
     },
     workAhead(job: Pick<GradientJob, 'round' | 'shards'>): void {
       if (star?.beginAhead() !== true) inputs.drawAhead(job);

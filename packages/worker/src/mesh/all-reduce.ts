@@ -3,50 +3,25 @@
  * slice k of all sums, adds them in the fixed tree, and sends its slice of the total to all: the
  * bits are those of a star, which a ring's would not be.
  *
- * Slices travel in segments, each added while the next arrives. So links, and a GPU's bus, are busy
- * in both directions at once.
+ * The gradient is cut into segments, and each of those into the members' slices. A segment is added
+ * while the next arrives, so links, and a GPU's bus, are busy in both directions at once. If the
+ * gradient comes in buckets, a segment leaves as soon as the backward pass has completed it.
  */
 import {
   type Bounds,
+  bucketCount,
   isNode,
   type NodeSum,
-  type Rounded,
-  roundedInSlice,
-  segmentsOf,
+  overlaps,
   type ShardOutcome,
   shardsUnder,
-  sliceBounds,
   type TreeNode,
 } from '@lockstep/shared';
+import type { ExchangeTimeout } from './exchange-timeout.ts';
 import { MissingSlices } from './inbox.ts';
-import type { Group, Slice } from './group.ts';
-
-/**
- * A member's sums of one round, wherever it computed them. Copies may still be under way when a
- * method returns: see `copied`.
- */
-export interface Sums {
-  /** The node of the summation tree that each sum stands for. */
-  readonly nodes: readonly TreeNode[];
-  readonly length: number;
-  readonly rounded: Rounded;
-  /**
-   * Returns a slice of a sum in the host's memory: where it lies, or in the memory that `buffer`
-   * gives.
-   */
-  read(index: number, bounds: Bounds, buffer: () => Float32Array): Float32Array;
-  /**
-   * Adds the others' slices, which stay as they are, and its own. Keeps that slice of the total,
-   * and copies it to `into`.
-   */
-  reduce(bounds: Bounds, others: readonly NodeSum[], into: Float32Array): void;
-  /** Where `write` keeps a slice, if a message can be unpacked straight to there. */
-  placeOf?(bounds: Bounds): Float32Array;
-  /** Keeps a slice of the total that another member has added. */
-  write(bounds: Bounds, total: Float32Array): void;
-  /** Resolves when the slices that `read` and `reduce` have begun to copy so far are there. */
-  copied(): Promise<void>;
-}
+import type { Group } from './group.ts';
+import { createSlicing, type Slicing } from './slicing.ts';
+import type { Sums } from './sums.ts';
 
 export interface AllReduceResult {
   /** Of every shard of the batch, in shard order. */
@@ -54,131 +29,175 @@ export interface AllReduceResult {
   /** Time of this member's additions, and the bytes that it sent in messages. */
   readonly reduceMs: number;
   readonly sentBytes: number;
-  /** By member, how long it took until all of its sums were here. */
+  /** When the member had its first bucket, if it computed in buckets; and when it had all. */
+  readonly firstBucketMs: number | undefined;
+  readonly computedMs: number;
+  /** By member, how long after that all of its sums were here. */
   readonly waitedMs: readonly number[];
 }
 
-interface Round {
+export interface Round {
   readonly round: number;
+  readonly phase: number;
   readonly shardCount: number;
   /** Of this member's shards. */
   readonly outcomes: readonly ShardOutcome[];
+  /** When this member began to compute. */
+  readonly startMs: number;
   readonly nowMs: () => number;
+  readonly timeout: ExchangeTimeout;
+  /** Called when its sums are complete. */
+  readonly onComputed?: () => void;
 }
 
 /**
- * Makes `sums` hold the total. Rejects with `MissingSlices`.
+ * Computes what is pending of `sums`, and makes them hold the total. Rejects with `MissingSlices`.
  *
- * Nothing is overwritten too soon: a member has every slice of the total only when all have read
- * its sums, and the next round's sums only from members that have read its slice of this total.
+ * Nothing is overwritten too soon: a member has a slice of the total only when its owner has read
+ * that of its sums, and the next round's sums only from members that have read all of this total.
  */
-export async function allReduce(
+export async function allReduce(group: Group, sums: Sums, round: Round): Promise<AllReduceResult> {
+  const { phase, shardCount, startMs, nowMs, timeout } = round;
+  const hasBuckets = group.hasBuckets(phase);
+  const buckets = computeBuckets(group, sums, nowMs);
+  const slicing = createSlicing(group, sums, hasBuckets);
+  const { stages, tally } = createStages(group, sums, round, { ...slicing, ...buckets });
+  const work = group.all([buckets.computed, ...stages]);
+  // Nobody is late while this member computes. If that fails, so does the work.
+  await Promise.race([buckets.computed, work]).catch(() => work);
+  const computedMs = nowMs();
+  round.onComputed?.();
+  const timeoutMs = timeout.after(computedMs - startMs, hasBuckets ? phase : undefined);
+  await group.within(round.round, timeoutMs, () => work);
+  const outcomes = tally.outcomes.toSorted((left, right) => left.shard - right.shard);
+  if (outcomes.length !== shardCount || outcomes.some(({ shard }, index) => shard !== index))
+    throw new MissingSlices([]);
+  group.countVotes(tally.votes);
+  const { overlap } = sums;
+  const canHide = overlap !== undefined && (overlap.hidesCopies || !group.sharesMemory());
+  if (canHide && timeout.allowsCut(computedMs - startMs))
+    group.ballot.note(phase, {
+      lastShardMs: overlap.share * (computedMs - startMs),
+      exchangeMs: nowMs() - computedMs,
+      // Two stages, each with a message to and from every other member.
+      extraMessages: 4 * group.others.length * Math.max(0, bucketCount - slicing.segments.length),
+    });
+  return {
+    outcomes,
+    reduceMs: tally.reduceMs,
+    sentBytes: tally.sentBytes,
+    firstBucketMs: await buckets.firstMs,
+    computedMs,
+    waitedMs: tally.arrivedMs.map((atMs) => Math.max(0, atMs - computedMs)),
+  };
+}
+
+/** Computes the pending buckets one after the other, and serves the exchange between them. */
+function computeBuckets(group: Group, { pending }: Sums, nowMs: () => number) {
+  let computed = Promise.resolve();
+  const buckets = (pending?.order ?? []).map((bounds, index) => {
+    computed = computed.then(index === 0 ? undefined : group.serve).then(pending!.computeNext);
+    return { bounds, done: computed };
+  });
+  return {
+    computed,
+    firstMs: buckets[0]?.done.then(nowMs, () => undefined),
+    /** Resolves when this range of the sums is complete. */
+    complete: (range: Bounds): Promise<unknown> =>
+      Promise.all(buckets.filter(({ bounds }) => overlaps(bounds, range)).map(({ done }) => done)),
+  };
+}
+
+type Layout = Slicing & ReturnType<typeof computeBuckets>;
+
+/** Begins the stages of every segment. What they find out is in `tally` once all have ended. */
+function createStages(
   group: Group,
   sums: Sums,
   { round, shardCount, outcomes: own, nowMs }: Round,
-): Promise<AllReduceResult> {
+  { segments, rangeOf, boundsOf, sliceAt, complete }: Layout,
+) {
   const { size, rank, others } = group;
   const { nodes } = sums;
-  const { segments, boundsOf, sliceAt } = createSlicing(group, sums);
-  const outcomes = [...own];
-  let reduceMs = 0;
-  const beganMs = nowMs();
-  const waitedMs = Array<number>(size).fill(0);
+  const bucketVotes = group.ballot.votes();
+  const tally = {
+    outcomes: [...own],
+    votes: [bucketVotes] as (readonly number[])[],
+    arrivedMs: Array<number>(size).fill(-Infinity),
+    reduceMs: 0,
+    sentBytes: 0,
+  };
+  const send = async (...message: Parameters<Group['send']>): Promise<void> => {
+    const bytes = await group.send(...message);
+    tally.sentBytes += bytes;
+  };
 
-  const scatter = async (segment: number): Promise<number> => {
+  const scatter = async (segment: number): Promise<void> => {
+    await complete(rangeOf(segment));
     const slices = others.map((member) => {
       const bounds = boundsOf(member, segment);
       return nodes.map((_, index) =>
         sliceAt(bounds, `sum ${index}`, (buffer) => sums.read(index, bounds, buffer)),
       );
     });
-    await sums.copied();
-    const said = { nodes, outcomes: segment === 0 ? own : [] };
-    let bytes = 0;
+    await group.during(sums.copied());
+    const fields = { nodes, ...(segment === 0 && { outcomes: own, bucketVotes }) };
     for (const [at, member] of others.entries())
-      bytes += await group.send([member], { round, stage: 'scatter', segment }, said, slices[at]!);
-    return bytes;
+      await send([member], { round, stage: 'scatter', segment }, fields, slices[at]!);
   };
 
-  const reduce = async (segment: number): Promise<number> => {
+  const reduce = async (segment: number): Promise<void> => {
     const bounds = boundsOf(rank, segment);
     const turn = { round, stage: 'scatter', segment } as const;
     const received = await Promise.all(
       others.map(async (member) => {
         const message = await group.receive(member, turn, bounds.end - bounds.start);
-        waitedMs[member] = nowMs() - beganMs;
+        tally.arrivedMs[member] = nowMs();
         return message;
       }),
     );
-    const parts = received.flatMap(({ nodes, flats }) =>
-      nodes.map((node, index) => ({ node, flat: flats[index]! })),
-    );
-    if (
-      parts.some(({ flat }) => flat === undefined) ||
-      !coversOnce([...nodes, ...parts.map(({ node }) => node)], shardCount)
-    )
-      throw new MissingSlices([]);
-    if (segment === 0) outcomes.push(...received.flatMap((each) => each.outcomes));
+    const parts = partsOf(received, nodes, shardCount);
+    for (const { outcomes, bucketVotes = [] } of segment === 0 ? received : []) {
+      tally.outcomes.push(...outcomes);
+      tally.votes.push(bucketVotes);
+    }
+    await complete(rangeOf(segment));
     const total = sliceAt(bounds, 'total', (buffer) => buffer());
     const startMs = nowMs();
     sums.reduce(bounds, parts, total.flat);
-    reduceMs += nowMs() - startMs;
-    await sums.copied();
-    return group.send(others, { round, stage: 'gather', segment }, {}, [total]);
+    tally.reduceMs += nowMs() - startMs;
+    await group.during(sums.copied());
+    await send(others, { round, stage: 'gather', segment }, {}, [total]);
   };
 
   const gather = async (member: number, segment: number): Promise<void> => {
     const bounds = boundsOf(member, segment);
     const into = sums.placeOf?.(bounds);
-    const { flats, peer } = await group.receive(
-      member,
-      { round, stage: 'gather', segment },
-      bounds.end - bounds.start,
-      into,
-    );
+    const turn = { round, stage: 'gather', segment } as const;
+    const { flats, peer } = await group.receive(member, turn, bounds.end - bounds.start, into);
     if (flats.length !== 1) throw new MissingSlices([peer]);
     if (flats[0] !== into) sums.write(bounds, flats[0]!);
   };
 
-  const sent = [...segments.map(scatter), ...segments.map(reduce)];
-  await group.all([
-    ...sent,
-    ...segments.flatMap((segment) => others.map((member) => gather(member, segment))),
-  ]);
-  outcomes.sort((left, right) => left.shard - right.shard);
-  if (outcomes.length !== shardCount || outcomes.some(({ shard }, index) => shard !== index))
-    throw new MissingSlices([]);
-  return {
-    outcomes,
-    reduceMs,
-    waitedMs,
-    sentBytes: (await Promise.all(sent)).reduce((sum, bytes) => sum + bytes, 0),
-  };
+  const gathers = segments.flatMap((segment) => others.map((member) => gather(member, segment)));
+  return { stages: [...segments.map(scatter), ...segments.map(reduce), ...gathers], tally };
 }
 
-/** Cuts the sums into a slice for each member, and each slice into segments. */
-function createSlicing(group: Group, sums: Sums) {
-  const { size } = group;
-  const { length } = sums;
-  const segments = Array.from(
-    { length: segmentsOf(length, size, group.segmentBytes) },
-    (_, segment) => segment,
+/** The others' sums by their nodes. With this member's, they must cover every shard once. */
+function partsOf(
+  received: readonly Awaited<ReturnType<Group['receive']>>[],
+  own: readonly TreeNode[],
+  shardCount: number,
+): NodeSum[] {
+  const parts = received.flatMap(({ nodes, flats }) =>
+    nodes.map((node, index) => ({ node, flat: flats[index]! })),
   );
-  const boundsOf = (member: number, segment: number): Bounds =>
-    sliceBounds(length, size * segments.length, member * segments.length + segment);
-  const sliceAt = (
-    bounds: Bounds,
-    name: string,
-    fill: (buffer: () => Float32Array) => Float32Array,
-  ): Slice => {
-    const key = `${name} ${bounds.start} to ${bounds.end} of ${length}`;
-    return {
-      key,
-      flat: fill(() => group.buffer(key, bounds.end - bounds.start)),
-      rounded: roundedInSlice(bounds, sums.rounded),
-    };
-  };
-  return { segments, boundsOf, sliceAt };
+  if (
+    parts.some(({ flat }) => flat === undefined) ||
+    !coversOnce([...own, ...parts.map(({ node }) => node)], shardCount)
+  )
+    throw new MissingSlices([]);
+  return parts;
 }
 
 function coversOnce(nodes: readonly TreeNode[], shardCount: number): boolean {

@@ -17,13 +17,16 @@ import {
   type Rounded,
   type Slices,
 } from '@lockstep/shared';
+import { type Ballot, elected } from './bucket-vote.ts';
 import type { Buffers } from './buffers.ts';
 import { type Inbox, MissingSlices } from './inbox.ts';
 import type { Links } from './links.ts';
 
 /** Which of a round's messages one is. */
 export type Turn = Pick<Slices, 'round' | 'stage' | 'segment'>;
-type SliceFields = Partial<Pick<Slices, 'nodes' | 'outcomes' | 'region' | 'isAccepted'>>;
+type SliceFields = Partial<
+  Pick<Slices, 'nodes' | 'outcomes' | 'bucketVotes' | 'region' | 'isAccepted'>
+>;
 
 /**
  * An array to send, and the name of the buffer that it lies in, or is copied to. It must not change
@@ -46,6 +49,20 @@ export interface Group {
   readonly others: readonly number[];
   readonly segmentBytes: number;
   readonly buffer: Buffers['buffer'];
+  /** Whether slices go to every member through shared memory. */
+  sharesMemory(): boolean;
+  readonly ballot: Ballot;
+  /** Whether the members exchange this phase's gradient in buckets. */
+  hasBuckets(phase: number): boolean;
+  /** Takes the votes of all members. They count from the next round on. */
+  countVotes(votes: readonly (readonly number[])[]): void;
+  /** Has `serve` wait for work of the exchange that needs no other member, such as a copy. */
+  during<T>(work: Promise<T>): Promise<T>;
+  /**
+   * Lets the exchange do all that it can with what has arrived, before computing blocks the thread
+   * again. Rejects with `MissingSlices`.
+   */
+  serve(): Promise<void>;
   /** Returns the bytes of the messages, without those of tensors in shared memory. */
   send(
     members: readonly number[],
@@ -79,6 +96,7 @@ interface GroupResources {
   readonly links: Links;
   readonly inbox: Inbox;
   readonly buffers: Buffers;
+  readonly ballot: Ballot;
   readonly clock: Clock;
 }
 
@@ -89,18 +107,27 @@ interface GroupResources {
 type Carriers = Readonly<Record<'outward' | 'inward', Map<number, Carrier>>>;
 
 export function createGroup(loan: Loan, resources: GroupResources) {
-  const { inbox, buffers, clock } = resources;
+  const { inbox, buffers, ballot, clock } = resources;
   const { peer, members, segmentBytes } = loan;
   const rank = members.findIndex((member) => member.peer === peer);
   const others = members.slice(1).map((_, index) => (rank + 1 + index) % members.length);
   const carriers: Carriers = { outward: new Map(), inward: new Map() };
+  const activity = createActivity(resources);
+  let bucketed: ReadonlySet<number> = new Set();
   const group: Group = {
     size: members.length,
     rank,
     others,
     segmentBytes,
     buffer: buffers.buffer,
-    ...createPost(loan, resources, carriers),
+    sharesMemory: () =>
+      carriers.outward.size === others.length &&
+      [...carriers.outward.values()].every(({ name }) => name === 'shm'),
+    ballot,
+    hasBuckets: (phase) => bucketed.has(phase),
+    countVotes: (votes) => void (bucketed = elected(votes)),
+    ...activity,
+    ...createPost(loan, resources, carriers, activity.during),
     async all(work) {
       try {
         await Promise.all(work);
@@ -127,37 +154,75 @@ export function createGroup(loan: Loan, resources: GroupResources) {
       }
     },
   };
+  return { group, greet: () => greet(loan, group, buffers, carriers) };
+}
 
-  /**
-   * Finds out with which members memory is shared: each offers its own, and says whether it could
-   * open the other's.
-   */
-  async function greet(): Promise<void> {
-    const [offer, accept] = (['offer', 'accept'] as const).map((stage) => ({
-      round: loan.round,
-      stage,
-      segment: 0,
-    })) as [Turn, Turn];
-    const region = loan.sharesMemory && buffers.region;
-    await group.send(others, offer, region ? { region: region.offer } : {}, []);
-    const meet = async (member: number): Promise<void> => {
-      const offered = (await group.receive(member, offer, 0)).region;
-      const reader = region && offered ? buffers.open(members[member]!.peer, offered) : undefined;
-      await group.send([member], accept, reader === undefined ? {} : { isAccepted: true }, []);
-      const carrier = carrierBetween(buffers.region, reader);
-      carriers.inward.set(member, carrier);
-      if ((await group.receive(member, accept, 0)).isAccepted)
-        carriers.outward.set(member, carrier);
-    };
-    await group.all(others.map(meet));
-  }
-  return { group, greet };
+/**
+ * Finds out with which members memory is shared: each offers its own, and says whether it could
+ * open the other's. Offers also bring the votes from earlier loans.
+ */
+async function greet(
+  loan: Loan,
+  group: Group,
+  buffers: Buffers,
+  carriers: Carriers,
+): Promise<void> {
+  const [offer, accept] = (['offer', 'accept'] as const).map((stage) => ({
+    round: loan.round,
+    stage,
+    segment: 0,
+  })) as [Turn, Turn];
+  const region = loan.sharesMemory && buffers.region;
+  const bucketVotes = group.ballot.votes();
+  const votes: (readonly number[])[] = [bucketVotes];
+  await group.send(
+    group.others,
+    offer,
+    { bucketVotes, ...(region && { region: region.offer }) },
+    [],
+  );
+  const meet = async (member: number): Promise<void> => {
+    const { region: offered, bucketVotes = [] } = await group.receive(member, offer, 0);
+    votes.push(bucketVotes);
+    const reader =
+      region && offered ? buffers.open(loan.members[member]!.peer, offered) : undefined;
+    await group.send([member], accept, reader === undefined ? {} : { isAccepted: true }, []);
+    const carrier = carrierBetween(buffers.region, reader);
+    carriers.inward.set(member, carrier);
+    if ((await group.receive(member, accept, 0)).isAccepted) carriers.outward.set(member, carrier);
+  };
+  await group.all(group.others.map(meet));
+  group.countVotes(votes);
+}
+
+/** A message takes up to so many turns of the event loop from its socket to its waiter. */
+const quietTurns = 3;
+
+/** Creates the functions that know whether the exchange still has work of its own. */
+function createActivity({ inbox, clock }: GroupResources): Pick<Group, 'during' | 'serve'> {
+  let begun = 0;
+  let ended = 0;
+  return {
+    during(work) {
+      begun += 1;
+      return work.finally(() => (ended += 1));
+    },
+    async serve() {
+      for (let quiet = 0; quiet < quietTurns;) {
+        const before = ended;
+        await new Promise<void>((goOn) => clock.after(0, goOn));
+        quiet = begun === before ? quiet + 1 : 0;
+      }
+      inbox.throwIfFailed();
+    },
+  };
 }
 
 function createPost(
   loan: Loan,
   { links, inbox, buffers, clock }: GroupResources,
   { outward, inward }: Carriers,
+  during: Group['during'],
 ): Pick<Group, 'send' | 'receive'> {
   const { runId, term, peer, members } = loan;
   const fixed = {
@@ -170,7 +235,7 @@ function createPost(
     outcomes: [],
   } as const;
   const paused = <T>(work: Chunked<T>): Promise<T> =>
-    inTurns(work, (goOn) => void clock.after(0, goOn));
+    during(inTurns(work, (goOn) => void clock.after(0, goOn)));
   /** For shared memory, whose arrays are all new: a version of NaN equals no other. */
   const keyed = ({ key, flat, rounded }: Slice, carrier: Carrier): KeyedFlat => ({
     key,

@@ -93,6 +93,9 @@ export function createInbox(server: Pick<ServerTransport, 'serve'>) {
      * later.
      */
     fail,
+    throwIfFailed(): void {
+      if (current?.failure !== undefined) throw current.failure;
+    },
     begin(id: LoanId): void {
       fail([]);
       current = { id, lost: new Set() };

@@ -3,6 +3,7 @@
  * members of each (`group.ts`).
  */
 import type { Clock, Loan } from '@lockstep/shared';
+import { type Ballot, createBallot } from './bucket-vote.ts';
 import { type Buffers, createBuffers } from './buffers.ts';
 import { createGroup, type Group } from './group.ts';
 import { createInbox } from './inbox.ts';
@@ -17,18 +18,27 @@ const connectTimeoutMs = 10_000;
 
 export type Mesh = ReturnType<typeof createMesh>;
 
-/**
- * Creates a worker's end of the connections among the members of loans. `mayShare`: false where
- * members are no processes of their own.
- */
-export function createMesh(listener: MeshListener, clock: Clock, mayShare = true) {
+export interface MeshOptions {
+  /** False where members are no processes of their own. */
+  readonly mayShare?: boolean;
+  readonly newBallot?: () => Ballot;
+}
+
+/** Creates a worker's end of the connections among the members of loans. */
+export function createMesh(
+  listener: MeshListener,
+  clock: Clock,
+  { mayShare = true, newBallot = createBallot }: MeshOptions = {},
+) {
   const links = createLinks(listener.connect, clock);
   const inbox = createInbox(listener.server);
   /**
    * Slices have other lengths among other members. With the same ones, loan after loan uses the
-   * same memory.
+   * same memory, and the same votes.
    */
-  let kept: { readonly members: string; readonly buffers: Buffers } | undefined;
+  let kept:
+    | { readonly members: string; readonly buffers: Buffers; readonly ballot: Ballot }
+    | undefined;
   return {
     contact: listener.contact,
     /** Meets the other members of a loan. Rejects with `MissingSlices`. */
@@ -40,9 +50,9 @@ export function createMesh(listener: MeshListener, clock: Clock, mayShare = true
       const members = loan.members.map(({ peer }) => peer).join();
       if (kept?.members !== members) {
         kept?.buffers.close();
-        kept = { members, buffers: createBuffers(mayShare) };
+        kept = { members, buffers: createBuffers(mayShare), ballot: newBallot() };
       }
-      const { group, greet } = createGroup(loan, { links, inbox, buffers: kept.buffers, clock });
+      const { group, greet } = createGroup(loan, { ...kept, links, inbox, clock });
       // Sooner than those give up who wait for this worker, and cannot say why.
       const unreachable = clock.after(Math.min(connectTimeoutMs, loan.timeoutMs / 2), () => {
         const missing = others.filter(({ peer }) => !links.reaches(peer));

@@ -51,7 +51,7 @@ export function createAnswering(
     compute?.dispose();
     compute = undefined;
     const recipe = await findRecipe(run.recipe, recipeFile);
-    compute = await createCompute({ backend: backendFor(run, backend), recipe, run });
+    compute = await createCompute({ backend: backendFor(run, backend), recipe, run, warn });
     const { manifests, longestGradient, rounded } = compute;
     let remark: Reason | undefined;
     const fingerprint = await compute.fingerprint((reason) => (remark = reason));

@@ -6,6 +6,7 @@
 import {
   atOnce,
   type BackendChoice,
+  type Bounds,
   type Carrier,
   type CarrierName,
   type Contact,
@@ -68,6 +69,8 @@ export type ReplicaQuestion =
       readonly sampleBytes: number;
       readonly addsUp: boolean;
     } & Tensors)
+  /** Complete this range of a round that is computed in buckets, and give it of each sum. */
+  | { readonly ask: 'bucket'; readonly bounds: Bounds }
   /**
    * Apply the total: the one in this array, or without one, that which the processes have added up.
    */
@@ -103,14 +106,19 @@ export interface Answers {
    * Answer to a job: one array for each node of the summation tree, or a single one with all
    * images or descriptions.
    */
-  readonly compute: Omit<GradientAnswer, 'flats'> & Tensors;
+  readonly compute: Omit<GradientAnswer, 'flats' | 'pending'> & Tensors;
   readonly borrow: { readonly contact: Contact };
   /** `isBroken`: another process sent nothing. */
   readonly resume: { readonly isBroken: boolean };
   /**
-   * After adding up, the outcomes of all shards. Else its own, and an array for each of its nodes.
+   * After adding up, the outcomes of all shards. Else its own, and an array for each of its nodes;
+   * for a job in buckets no arrays, but the order in which their ranges become complete.
    */
-  readonly round: Answers['compute'] & { readonly isBroken: boolean };
+  readonly round: Answers['compute'] & {
+    readonly isBroken: boolean;
+    readonly order?: readonly Bounds[];
+  };
+  readonly bucket: Tensors;
   readonly update: { readonly updated: readonly NetworkUpdate[] | undefined };
   readonly write: object;
   readonly checksum: { readonly checksum: number | undefined };

@@ -58,7 +58,7 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
   const request = await data?.prepareOwnData({ ...flags, path: path! }, workerOptions.runConfig);
   let own: OwnData | undefined;
   const { loaded, ...opened } = await (processes === 1
-    ? openHere(workerOptions)
+    ? openHere(workerOptions, log)
     : openWithTeam({ ...workerOptions, processes }, log));
   for (const { backend, reason, level } of loaded.skipped)
     log[level](`Backend ${backend} was skipped: ${reason}`);
@@ -76,11 +76,11 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
   };
 }
 
-async function openHere(options: Options) {
+async function openHere(options: Options, log: Logger) {
   const { backend, skipped } = await loadBackend(options.backend, options.gpu);
   const { name, device, remark } = backend;
   const create = (run: Run, recipe: Recipe) =>
-    createCompute({ backend: backendFor(run, backend), recipe, run });
+    createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn });
   return { loaded: { backend: name, device, remark, skipped }, createCompute: create };
 }
 

@@ -2,12 +2,13 @@
  * How a process of a team takes part in its worker's loan: it keeps a replica of its own
  * (`team-replica.ts`).
  */
-import { atOnce, type Clock, type RunSettings } from '@lockstep/shared';
+import { atOnce, type Bounds, type Clock, overlaps, type RunSettings } from '@lockstep/shared';
 import type { Compute } from '../compute/compute-interface.ts';
 import { checksumOfReplica, createReplica } from '../compute/replica/create-replica.ts';
 import type { Replica, ReplicaRound } from '../compute/replica/replica.ts';
-import { allReduce, type Sums } from '../mesh/all-reduce.ts';
-import { type Buffers, createBuffers } from '../mesh/buffers.ts';
+import { allReduce, type Round } from '../mesh/all-reduce.ts';
+import type { Sums } from '../mesh/sums.ts';
+import { createBuffers } from '../mesh/buffers.ts';
 import { MissingSlices } from '../mesh/inbox.ts';
 import type { Group } from '../mesh/group.ts';
 import type { Mesh } from '../mesh/mesh.ts';
@@ -30,8 +31,7 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
   let replica: Replica | undefined;
   let round: ReplicaRound | undefined;
   const exchange = createExchange(openMesh, clock);
-  /** Into these a GPU downloads sums that the worker adds. */
-  const buffers = createBuffers(false);
+  const reader = createSumReader();
 
   function endRound(isSending: boolean): void {
     round?.close(isSending);
@@ -44,30 +44,28 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
   ): Promise<Answers['round']> {
     const { samples } = tensorsOf(flatsOf(sharing.carrier(), tensors), { sends: [], sampleBytes })!;
     const startMs = clock.nowMs();
+    const isIdle = job.shards.length === 0;
     // A process without shards computes one all the same: the total of the others takes the place
     // of its sum.
-    const shards = job.shards.length > 0 ? job.shards : job.sampled!.slice(0, 1);
-    const { outcomes, sums, copiedBytes } = (round = await replica!.gradient({
-      ...job,
-      shards,
-      samples,
-    }));
-    if (job.shards.length === 0)
-      return { nodes: [], outcomes: [], isBroken: false, ...packed(sharing, 'sum', []) };
-    const answer = {
-      nodes: [...sums!.nodes],
-      outcomes: [...outcomes],
-      isBroken: false,
-      ...(copiedBytes && { copied: copiedBytes }),
-    };
-    if (!addsUp) return { ...answer, ...packed(sharing, 'sum', await onHost(sums!, buffers)) };
-    if (!exchange.hasGroup()) return { ...answer, ...packed(sharing, 'sum', []) };
-    const reduced = await exchange.reduce(
-      sums!,
-      { round: job.round, shardCount, outcomes },
-      startMs,
-    );
-    return { ...answer, ...reduced, ...packed(sharing, 'sum', []) };
+    const shards = isIdle ? job.sampled!.slice(0, 1) : job.shards;
+    const inBuckets = addsUp ? exchange.hasBuckets(job.phase) : job.inBuckets === true;
+    round = await replica!.gradient({ ...job, shards, samples, inBuckets });
+    const { outcomes, copiedBytes } = round;
+    const sums = round.sums!;
+    const bare = { isBroken: false, ...packed(sharing, 'sum', []) };
+    if (isIdle) return { ...bare, nodes: [], outcomes: [] };
+    const own = { nodes: [...sums.nodes], outcomes: [...outcomes], overlap: sums.overlap };
+    const answer = { ...bare, ...own, ...(copiedBytes && { copied: copiedBytes }) };
+    if (addsUp)
+      return {
+        ...answer,
+        ...(await exchange.reduce(sums, { ...job, shardCount, outcomes, startMs })),
+      };
+    const whole = { start: 0, end: sums.length };
+    reader.begin(sums);
+    return inBuckets
+      ? { ...answer, order: sums.pending?.order ?? [whole] }
+      : { ...answer, ...packed(sharing, 'sum', await reader.read(sums, whole)) };
   }
 
   async function answer(
@@ -75,7 +73,7 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
     compute: Compute,
     run: RunSettings,
   ): Promise<Answers[ReplicaQuestion['ask']]> {
-    if (question.ask !== 'update') endRound(true);
+    if (question.ask !== 'update' && question.ask !== 'bucket') endRound(true);
     switch (question.ask) {
       case 'borrow':
         replica = await createReplica(compute, run, { ...question, warn }, clock, replica);
@@ -88,6 +86,8 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
         return { isBroken: !(await exchange.join(question.loan)) };
       case 'round':
         return gradient(question, run.shardCount);
+      case 'bucket':
+        return packed(sharing, 'sum', await reader.read(round!.sums!, question.bounds));
       case 'update': {
         const [total] = flatsOf(sharing.carrier(), question);
         if (total !== undefined) round!.sums!.write({ start: 0, end: total.length }, total);
@@ -115,39 +115,51 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
 function createExchange(openMesh: ReplicaMeans['openMesh'], clock: Clock) {
   let mesh: Mesh | undefined;
   let group: Group | undefined;
-  let exchangeTimeout = createExchangeTimeout(0);
+  let timeout = createExchangeTimeout(0);
   return {
     /** Opens the port, once. Returns how the other processes reach it. */
     open: async (peer: string) => (mesh ??= await openMesh(peer)).contact,
     /** Connects to the other members, if there are any. Resolves with false if that fails. */
     async join(loan: RequestOfKind<'resume'>['loan']): Promise<boolean> {
       const isAlone = loan.members.length <= 1;
-      exchangeTimeout = createExchangeTimeout(loan.timeoutMs);
+      timeout = createExchangeTimeout(loan.timeoutMs);
       group = isAlone ? undefined : await mesh!.join(loan).catch(undefinedIfMissing);
       return isAlone || group !== undefined;
     },
-    hasGroup: (): boolean => group !== undefined,
-    /** Adds up the sums of a round that began at `startMs`. It is broken if slices are missing. */
-    async reduce(sums: Sums, own: Omit<Parameters<typeof allReduce>[2], 'nowMs'>, startMs: number) {
-      const round = { ...own, nowMs: clock.nowMs };
-      const reduced = await group!
-        .within(round.round, exchangeTimeout.after(clock.nowMs() - startMs), () =>
-          allReduce(group!, sums, round),
-        )
-        .catch(undefinedIfMissing);
-      exchangeTimeout.note(clock.nowMs() - startMs);
+    hasBuckets: (phase: number): boolean => group?.hasBuckets(phase) === true,
+    /** Adds up the sums of a round, if there are other members. It is broken if slices are missing. */
+    async reduce(sums: Sums, own: Omit<Round, 'nowMs' | 'timeout'>) {
+      if (group === undefined) return undefined;
+      const round = { ...own, nowMs: clock.nowMs, timeout };
+      const reduced = await allReduce(group, sums, round).catch(undefinedIfMissing);
+      timeout.note(clock.nowMs() - own.startMs);
       return { outcomes: [...(reduced?.outcomes ?? [])], isBroken: reduced === undefined };
     },
   };
 }
 
-async function onHost(sums: Sums, buffers: Buffers): Promise<Float32Array[]> {
-  const whole = { start: 0, end: sums.length };
-  const flats = sums.nodes.map((_, index) =>
-    sums.read(index, whole, () => buffers.buffer(`${index} of ${whole.end}`, whole.end)),
-  );
-  await sums.copied();
-  return flats;
+/** Creates the functions that give the worker a round's sums, range by range. */
+function createSumReader() {
+  /** Into these a GPU downloads. */
+  const buffers = createBuffers(false);
+  /** The buckets of the round that are still to be computed. */
+  let waiting: Bounds[] = [];
+  return {
+    begin: ({ pending }: Sums): void => void (waiting = [...(pending?.order ?? [])]),
+    /** Completes a range, and returns it of each sum, in the host's memory. */
+    async read(sums: Sums, bounds: Bounds): Promise<Float32Array[]> {
+      const { nodes, length, pending } = sums;
+      for (; waiting.some((each) => overlaps(each, bounds)); waiting.shift())
+        await pending!.computeNext();
+      const flats = nodes.map((_, index) =>
+        sums.read(index, bounds, () =>
+          buffers.buffer(`${index} of ${length}`, length).subarray(bounds.start, bounds.end),
+        ),
+      );
+      await sums.copied();
+      return flats;
+    },
+  };
 }
 
 function packed(sharing: MemorySharing, name: string, flats: readonly Float32Array[]): Tensors {

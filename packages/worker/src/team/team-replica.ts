@@ -8,11 +8,13 @@
 import {
   assignShards,
   atOnce,
+  cover,
   createFlatPool,
   createTreeSum,
   type KeyedFlat,
   LockstepError,
   type Rounded,
+  roundedInSlice,
   type Threads,
 } from '@lockstep/shared';
 import { createScratch, sumsOnHost } from '../compute/replica/host-sums.ts';
@@ -23,10 +25,11 @@ import {
   ReplicasDiffer,
   type Update,
 } from '../compute/replica/replica.ts';
+import type { GradientAnswer } from '../compute/gradient-job.ts';
 import { ascending } from '../compute/shard-gradients.ts';
 import { MissingSlices } from '../mesh/inbox.ts';
 import { type Holder, samplesFlat } from './member.ts';
-import type { Answers } from './messages.ts';
+import type { Answers, Tensors } from './messages.ts';
 
 export interface Team {
   /** The processes that can compute now. */
@@ -69,6 +72,7 @@ export async function createTeamReplica(
   const question = { ask: 'borrow', networks, ...(isNormInBlocks && { isNormInBlocks }) } as const;
   const borrowed = await together(holders, ({ ask, peer }) => ask<'borrow'>({ ...question, peer }));
   const scratch = createScratch();
+  const addUp = createAdding(team, holders);
   /** Whether the processes add up among themselves, in the loan under way. */
   let addsUp = false;
   return {
@@ -109,7 +113,7 @@ export async function createTeamReplica(
       const whole = answers as Answers['round'][];
       shards.forEach(() => shardDone?.());
       const rounded = team.rounded[job.phase]!;
-      const own = addsUp ? undefined : added(team, holders, whole, rounded);
+      const own = addsUp ? undefined : addUp(whole, rounded);
       const copied = (way: 'toDevice' | 'fromDevice'): number =>
         whole.reduce((sum, each) => sum + (each.copied?.[way] ?? 0), 0);
       return {
@@ -169,19 +173,53 @@ function isWhole(answers: readonly ({ readonly isBroken: boolean } | undefined)[
   return answers.every((each) => each?.isBroken === false);
 }
 
-/** The sum of the team's shards, as far as it has whole subtrees. */
-function added(
-  { shardCount, threads }: Team,
-  holders: readonly Holder[],
-  answers: readonly Answers['round'][],
-  rounded: Rounded,
-) {
-  const sum = createTreeSum(shardCount, createFlatPool(0), rounded, threads);
-  for (const [at, answer] of answers.entries()) {
-    const flats = holders[at]!.unpack(answer);
-    for (const [index, node] of answer.nodes.entries()) atOnce(sum.add(node, flats[index]!));
-  }
-  return { nodes: sum.sums().map(({ node }) => node), flats: sum.sums().map(({ flat }) => flat) };
+type TeamSums = Pick<GradientAnswer, 'nodes' | 'flats' | 'pending' | 'overlap'>;
+
+/**
+ * Creates the function that adds the sums of a team's processes, as far as the team has whole
+ * subtrees: at once, or bucket by bucket if their answers have an order.
+ */
+function createAdding({ shardCount, threads, together }: Team, holders: readonly Holder[]) {
+  const memory = createScratch();
+  return (answers: readonly Answers['round'][], rounded: Rounded): TeamSums => {
+    // Processes without shards are left out.
+    const busy = answers.flatMap((answer, at) =>
+      answer.nodes.length > 0 ? { ...answer, holder: holders[at]! } : [],
+    );
+    const nodes = cover(
+      busy.flatMap(({ outcomes }) => outcomes.map(({ shard }) => shard)),
+      shardCount,
+    );
+    const added = (tensors: readonly Tensors[], part: Rounded): Float32Array[] => {
+      const sum = createTreeSum(shardCount, createFlatPool(0), part, threads);
+      for (const [at, answer] of busy.entries()) {
+        const flats = answer.holder.unpack(tensors[at]!);
+        for (const [index, node] of answer.nodes.entries()) atOnce(sum.add(node, flats[index]!));
+      }
+      return sum.sums().map(({ flat }) => flat);
+    };
+    // A process that has computed its shard whole can give its ranges in any order.
+    const [order] = busy
+      .flatMap((each) => (each.order ? [each.order] : []))
+      .toSorted((left, right) => right.length - left.length);
+    if (order === undefined)
+      return { nodes, flats: added(busy, rounded), overlap: busy[0]!.overlap };
+    const length = Math.max(...order.map(({ end }) => end));
+    const flats = nodes.map((_, index) => memory(index, length));
+    const waiting = [...order];
+    async function computeNext(): Promise<void> {
+      const bounds = waiting.shift()!;
+      const buckets = await together(
+        busy.map(({ holder }) => holder),
+        ({ ask }) => ask<'bucket'>({ ask: 'bucket', bounds }),
+      );
+      if (!buckets.every((bucket) => bucket !== undefined)) throw new MissingSlices([]);
+      for (const [index, sum] of added(buckets, roundedInSlice(bounds, rounded)).entries())
+        flats[index]!.set(sum, bounds.start);
+    }
+    // Each process ends its round when it is asked for something else.
+    return { nodes, flats, pending: { order, computeNext, close() {} } };
+  };
 }
 
 /**

@@ -129,8 +129,8 @@ function traceWork(
 }
 
 /**
- * A round of a loan. Its ROUND has left some rounds before, so the lane of messages would show
- * nothing that anybody waits for.
+ * A round of a loan. Its ROUND has left some rounds before, and nobody waits for it. So the lane of
+ * messages shows only an exchange that runs beside the computing.
  */
 function traceRound(
   file: TraceFile,
@@ -139,7 +139,7 @@ function traceRound(
   times: WorkTimes,
   way: { sentMs: number; arrivedMs: number },
 ): void {
-  const { received, started, computed, exchanged = computed, sent } = times;
+  const { received, started, firstBucket, computed, exchanged = computed, sent } = times;
   const offsetMs = peer.clock.offsetMs({
     workSentMs: way.sentMs,
     workReceivedMs: received,
@@ -159,5 +159,7 @@ function traceRound(
   file.span(lane, 'compute', at(started), at(computed));
   file.span(lane, 'exchange', at(computed), at(exchanged), { sentBytes: report.sentBytes });
   file.span(lane, 'apply', at(exchanged), at(sent));
+  if (firstBucket !== undefined)
+    file.span({ ...lane, thread: 2 }, 'exchange of buckets', at(firstBucket), at(exchanged));
   peer.answeredMs = at(sent);
 }

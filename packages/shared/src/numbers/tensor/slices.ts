@@ -18,6 +18,23 @@ export function sliceBounds(length: number, count: number, index: number): Bound
   return { start: startOf(index), end: startOf(index + 1) };
 }
 
+/** Whether two ranges of an array have an element in common. */
+export const overlaps = (left: Bounds, right: Bounds): boolean =>
+  Math.max(left.start, right.start) < Math.min(left.end, right.end);
+
+/**
+ * The number of buckets of a gradient: equal ranges, each of which can be sent while the backward
+ * pass computes the next.
+ */
+export const bucketCount = 8;
+
+/** The buckets of a gradient, from its first element on. A very short one has fewer. */
+export function bucketsOf(length: number): Bounds[] {
+  return Array.from({ length: bucketCount }, (_, index) =>
+    sliceBounds(length, bucketCount, index),
+  ).filter(({ start, end }) => start < end);
+}
+
 /** The rounded part of a slice, from that of the whole array. */
 export function roundedInSlice({ start, end }: Bounds, { format, count }: Rounded): Rounded {
   return { format, count: Math.min(Math.max(count - start, 0), end - start) };
@@ -46,20 +63,14 @@ export const meshRoundSeconds = 0.02;
 const longestSegmentBytes = 16 * 1024 * 1024;
 
 /**
- * Most segments of a slice, unless they would be too long. The first and the last of them overlap
- * with no other.
- */
-const mostSegments = 8;
-
-/**
- * How many segments each of `count` slices of an array has. A member adds one while it receives the
- * next.
+ * How many segments an array has, each with a slice for each of `count` members. A member adds one
+ * while it receives the next. There are no more than buckets, unless they would be too long: then
+ * each bucket has several.
  */
 export function segmentsOf(length: number, count: number, leastBytes: number): number {
   const bytes = (length * Float32Array.BYTES_PER_ELEMENT) / count;
-  return Math.max(
-    1,
-    Math.min(mostSegments, Math.floor(bytes / leastBytes)),
-    Math.ceil(bytes / longestSegmentBytes),
-  );
+  const fewest = Math.ceil(bytes / longestSegmentBytes);
+  return fewest > bucketCount
+    ? bucketCount * Math.ceil(fewest / bucketCount)
+    : Math.max(1, fewest, Math.min(bucketCount, Math.floor(bytes / leastBytes)));
 }

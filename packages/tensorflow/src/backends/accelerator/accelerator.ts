@@ -5,10 +5,11 @@
 import type { Tf } from '@lockstep/shared';
 import type { Accelerator } from '../backend.ts';
 import type { CopiedBytes } from './streams.ts';
+import type { GraphSession } from '../compile/session.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import { type Graph, graphOf, recordableOps } from '../compile/trace.ts';
 import { widenedLate } from '../frozen.ts';
-import { compileFunction, type Session } from '../recording/compile.ts';
+import { compileFunction } from '../recording/compile.ts';
 import { createCombine } from './combine.ts';
 import { openFunctions } from './functions.ts';
 import { type Gpu, type GpuDependencies, openGpu } from './gpu.ts';
@@ -22,7 +23,7 @@ export interface NativeAccelerator extends Accelerator {
    * Makes the graph of a phase ready to run on the device. `isOptimized`: whether Grappler rewrites
    * it first.
    */
-  openPhase(graph: Graph, isOptimized: boolean): Session;
+  openPhase(graph: Graph, isOptimized: boolean): GraphSession;
 }
 
 /**
@@ -40,12 +41,16 @@ export function openAccelerator(
   const copied = { toDevice: 0, fromDevice: 0 };
   const transfers = createTransfers(tf, functions, staging, copied);
   const { upload, download, lookUp } = transfers;
-  const open = (graph: Graph, isOptimized: boolean): Session => {
+  const open = (graph: Graph, isOptimized: boolean): GraphSession => {
     const { run, close } = functions.open(graph, isOptimized);
     return {
       run(inputs) {
         upload(inputs);
         return run(inputs);
+      },
+      optimized(inputs) {
+        upload(inputs);
+        return functions.optimize(graph, inputs);
       },
       close,
     };

@@ -3,17 +3,10 @@
  * their bits. For a small model, the host spends longer on making a call than the GPU on computing
  * it.
  */
-import {
-  inputRows,
-  LockstepError,
-  msg,
-  option,
-  streams,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
-import type { Combine, CombinedCalls, LateInputs } from '../backend.ts';
+import { LockstepError, msg, option, type Tensor, type Tf } from '@lockstep/shared';
+import type { Combine, CombinedCalls } from '../backend.ts';
 import { isFrozen } from '../frozen.ts';
+import { withNoise } from '../weight-noise.ts';
 import type { Functions } from './functions.ts';
 import { callOf } from './graph-of-calls.ts';
 import { openStages, type Stages } from './stages.ts';
@@ -62,7 +55,11 @@ export function createCombine(tf: Tf, functions: Functions, { download }: Transf
     if (lateInputs === undefined) return whole;
     // Grappler rewrites each part by itself, and may fuse or add otherwise than in the whole phase.
     const cut = combined(openStages(tf, functions, traced, lateInputs.late), true);
-    const shifted = withShiftedWeights(tf, inputs, lateInputs);
+    const shifted = inputs.map((tensor, index) =>
+      lateInputs.weights.includes(tensor) && !isFrozen(tensor)
+        ? withNoise(tf, tensor, index)
+        : tensor,
+    );
     const isEqual =
       bytesFrom(cut, inputs).equals(expected) &&
       bytesFrom(cut, shifted).equals(bytesFrom(whole, shifted));
@@ -74,17 +71,3 @@ export function createCombine(tf: Tf, functions: Functions, { download }: Transf
 
 const bytesOf = (arrays: readonly Float32Array[]): Buffer =>
   Buffer.concat(arrays.map((each) => Buffer.from(each.buffer, each.byteOffset, each.byteLength)));
-
-/**
- * Returns the inputs with a little noise on the weights. A layer that starts at zero would
- * otherwise hide all differences in the gradients before it. The noise is positive, as variances
- * must stay.
- */
-function withShiftedWeights(tf: Tf, inputs: readonly Tensor[], { weights }: LateInputs): Tensor[] {
-  return inputs.map((tensor, index) => {
-    if (!weights.includes(tensor) || isFrozen(tensor)) return tensor;
-    const spec = { shape: [tensor.size], distribution: 'uniform' } as const;
-    const noise = inputRows(spec, 0, streams.fingerprint, index, 0, 1);
-    return tf.tidy(() => tf.add(tensor, tf.mul(tf.tensor(noise, tensor.shape), 2 ** -8)));
-  });
-}

@@ -3,7 +3,15 @@
  * and the rest. Pure.
  */
 import type { TensorType } from '../../binding/graphs.ts';
-import { type GraphNode, shapeOf } from '../compile/graph-def.ts';
+import type { GraphNode } from '../compile/graph-def.ts';
+import {
+  dependents,
+  isOrdering,
+  nodeOf,
+  placeholderFor,
+  pruned,
+  reached,
+} from '../compile/graph-walks.ts';
 import type { Graph } from '../compile/trace.ts';
 
 export interface CutGraph {
@@ -14,9 +22,6 @@ export interface CutGraph {
   /** Of the outputs of `early`. */
   readonly types: readonly TensorType[];
 }
-
-const nodeOf = (source: string): string => source.replace(/^\^|:\d+$/g, '');
-const isOrdering = (source: string): boolean => source.startsWith('^');
 
 /**
  * Cuts a graph into the part that needs late inputs, and the part that can run before them.
@@ -43,10 +48,7 @@ export function cutGraph(
   const crossing = [...new Set(taken.filter((source) => isEarly(source) && !isOrdering(source)))];
   const early = pruned({ nodes, inputs, outputs: crossing });
   const types = crossing.length === 0 ? [] : typesOf(early);
-  // Each has the name of the node that it stands for, since Grappler sorts a sum's terms by name.
-  const placeholders = types.map((type, index) =>
-    placeholder(crossing[index]!.replace(':', '_'), type),
-  );
+  const placeholders = types.map((type, index) => placeholderFor(crossing[index]!, type));
   const handed = new Map(crossing.map((source, index) => [source, placeholders[index]!.name]));
   // The early part has run before the late one begins, so nothing needs to wait for its nodes.
   const rewired = (source: string): string[] =>
@@ -77,35 +79,4 @@ function sumsOf(nodes: readonly GraphNode[], among: ReadonlySet<string>): Set<st
     links.filter(({ name, op }) => among.has(name) && additions.has(op)).map(({ name }) => name),
     (name) => sources.get(name)!.filter((source) => sources.has(source)),
   );
-}
-
-function placeholder(name: string, { type, shape }: TensorType): GraphNode {
-  const attr = { dtype: { type }, ...(shape && { shape: { shape: shapeOf(shape) } }) };
-  return { name, op: 'Placeholder', input: [], attr };
-}
-
-/** The names of these nodes, and of all that are reached from them. */
-function reached(from: readonly string[], next: (name: string) => readonly string[]): Set<string> {
-  const found = new Set(from);
-  // A set's iterator also visits what is added meanwhile.
-  for (const name of found) for (const each of next(name)) found.add(each);
-  return found;
-}
-
-function dependents(nodes: readonly GraphNode[], from: readonly string[]): Set<string> {
-  const users = new Map(nodes.map(({ name }) => [name, [] as string[]]));
-  for (const { name, input } of nodes)
-    for (const each of input) users.get(nodeOf(each))!.push(name);
-  return reached(from, (name) => users.get(name)!);
-}
-
-/** Leaves out the nodes and inputs that no output needs. */
-function pruned({ nodes, inputs, outputs }: Graph): Graph {
-  const sources = new Map(nodes.map(({ name, input }) => [name, input.map(nodeOf)]));
-  const needed = reached(outputs.map(nodeOf), (name) => sources.get(name)!);
-  return {
-    nodes: nodes.filter(({ name }) => needed.has(name)),
-    inputs: inputs.map((name) => (name !== undefined && needed.has(name) ? name : undefined)),
-    outputs,
-  };
 }

@@ -3,15 +3,16 @@
  * outputs stay on the device.
  */
 import { LockstepError, msg, option, type Tensor, type Tf } from '@lockstep/shared';
-import { bindingOf } from '../../binding/binding.ts';
+import { type Binding, bindingOf } from '../../binding/binding.ts';
 import { inferTypes, type TensorType } from '../../binding/graphs.ts';
 import { type PreparedOp, prepareOp } from '../../binding/operations.ts';
 import type { HeldTensor } from '../../binding/tensors.ts';
 import { encodeGraph } from '../compile/graph-def.ts';
+import { ofFunction, optimizedGraph } from '../compile/optimized-graph.ts';
 import { usedInputs } from '../compile/session.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
-import type { Session } from '../recording/compile.ts';
+import type { Session } from '../recording/session.ts';
 
 /**
  * A call of a function, with the tensors that it took and returned. They may have been disposed
@@ -39,6 +40,8 @@ export interface Functions {
    * time and may change last bits.
    */
   open(graph: Graph, isOptimized?: boolean): OpenFunction;
+  /** Returns a graph as Grappler rewrites it, which takes that time and a run on these inputs. */
+  optimize(graph: Graph, inputs: readonly Tensor[]): Graph;
   /** Finds the types and shapes of a graph's outputs, without running it. */
   typesOf(graph: Graph): TensorType[];
   /**
@@ -70,23 +73,7 @@ export function openFunctions(tf: Tf): Functions | undefined {
   const open: Functions['open'] = (graph, isOptimized = false) => {
     const name = `lockstep_${(made += 1)}`;
     const used = usedInputs(graph);
-    const bytes = encodeGraph(graph.nodes);
-    try {
-      binding.addFunction(
-        name,
-        bytes,
-        used.map(({ name }) => name).join(),
-        graph.outputs.join(),
-        isOptimized,
-      );
-    } catch (cause) {
-      const reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
-      throw new LockstepError(
-        'recipe-invalid',
-        msg`TensorFlow cannot compile this phase (${reason}); run with ${option({ execution: 'eager' })}.`,
-        { cause },
-      );
-    }
+    addFunction(binding, name, graph, isOptimized);
     // TensorFlow runs Grappler on a function that is called with a configuration, even an empty
     // one.
     const attributes = isOptimized
@@ -119,6 +106,18 @@ export function openFunctions(tf: Tf): Functions | undefined {
   const kept = new Map<string, Session>();
   return {
     open,
+    optimize(graph, inputs) {
+      const { run, close } = open(graph, true);
+      try {
+        return optimizedGraph(
+          binding.inspectFunctions(() => tf.dispose(run(inputs))),
+          graph,
+          ofFunction,
+        );
+      } finally {
+        close();
+      }
+    },
     typesOf: ({ nodes, outputs }) =>
       inferTypes(binding.runtime, encodeGraph(nodes), outputs.join()),
     call(key, inputs, graphOf) {
@@ -139,4 +138,20 @@ export function openFunctions(tf: Tf): Functions | undefined {
       }
     },
   };
+}
+
+/** Gives TensorFlow a graph as a function. Throws 'recipe-invalid' if it does not take it. */
+function addFunction(binding: Binding, name: string, graph: Graph, staysWhole: boolean): void {
+  const inputs = usedInputs(graph).map((input) => input.name);
+  const bytes = encodeGraph(graph.nodes);
+  try {
+    binding.addFunction(name, bytes, inputs.join(), graph.outputs.join(), staysWhole);
+  } catch (cause) {
+    const reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
+    throw new LockstepError(
+      'recipe-invalid',
+      msg`TensorFlow cannot compile this phase (${reason}); run with ${option({ execution: 'eager' })}.`,
+      { cause },
+    );
+  }
 }

@@ -13,6 +13,7 @@ import {
 import { bindingOf, outsidePool, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
 import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backend.ts';
+import { openBuckets } from '../buckets/open-buckets.ts';
 import { widenedLate } from '../frozen.ts';
 import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
 import { arithmeticOf } from '../use-arithmetic.ts';
@@ -61,6 +62,8 @@ export function tfjsNodeBackend(
       ...(isEmulated && {
         warning: msg`${device} has no tensor cores for bfloat16, so ${option({ precision })} is slow on it. Use ${option({ precision: 'half' })}.`,
       }),
+      // XLA would fuse other operations in each piece.
+      hasBuckets: runtime !== undefined && !xla,
       compile: (eager) => compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator }),
       compileEvaluation: isOnCpu ? (eager) => compileUnoptimized(tf, eager) : undefined,
       withXla(ofRun) {
@@ -126,10 +129,14 @@ export function compilePhase(
         options.xla !== true || (options.arithmetic ?? newestArithmetic) < xlaArithmetic;
       const isTooLarge =
         graph.nodes.length > mostOptimizedNodes && arithmeticOf(tf) >= largeGraphArithmetic;
-      return (
+      const session =
         options.accelerator?.openPhase(graph, isOptimized) ??
-        openSession(backend, graph, !isTooLarge)
-      );
+        openSession(backend, graph, !isTooLarge);
+      return {
+        ...session,
+        cut: (inputs, scalarCount) =>
+          openBuckets(tf, recording, session.optimized(inputs), scalarCount),
+      };
     },
   });
 }

@@ -3,11 +3,13 @@ import type * as Protobuf from 'protobufjs';
 
 /**
  * TensorFlow's format for saved graphs: parts of tensorflow/core/framework/*.proto and
- * core/protobuf/saved_model.proto.
+ * core/protobuf/{saved_model,config}.proto.
  */
 const schema = `
   syntax = "proto3";
   message SavedModel { int64 saved_model_schema_version = 1; repeated MetaGraphDef meta_graphs = 2; }
+  message RunMetadata { repeated GraphDef partition_graphs = 3; repeated FunctionGraphs function_graphs = 4; }
+  message FunctionGraphs { GraphDef post_optimization_graph = 3; }
   message MetaGraphDef { MetaInfoDef meta_info_def = 1; GraphDef graph_def = 2; }
   message MetaInfoDef { repeated string tags = 4; string tensorflow_version = 5; }
   message GraphDef { repeated NodeDef node = 1; VersionDef versions = 4; }
@@ -24,8 +26,11 @@ const schema = `
     }
   }
   message NameAttrList { string name = 1; }
-  message TensorShapeProto { message Dim { int64 size = 1; } repeated Dim dim = 2; }
-  message TensorProto { int32 dtype = 1; TensorShapeProto tensor_shape = 2; bytes tensor_content = 4; repeated float float_val = 5; }
+  message TensorShapeProto { message Dim { int64 size = 1; } repeated Dim dim = 2; bool unknown_rank = 3; }
+  message TensorProto {
+    int32 dtype = 1; TensorShapeProto tensor_shape = 2; bytes tensor_content = 4; repeated float float_val = 5;
+    repeated double double_val = 6; repeated int32 int_val = 7; repeated int64 int64_val = 10; repeated bool bool_val = 11; repeated int32 half_val = 13;
+  }
 `;
 
 /**
@@ -142,10 +147,28 @@ const graphDefOf = (nodes: readonly GraphNode[]): object => ({
   versions: { producer: graphVersion },
 });
 
+interface GraphDef {
+  readonly node: readonly GraphNode[];
+}
+
+/** Decodes the nodes of the one graph in a RunMetadata: of a session, or of a function. */
+export function decodeRunGraph(bytes: Uint8Array): readonly GraphNode[] {
+  const metadata = typeOf('RunMetadata').decode(bytes) as unknown as {
+    readonly partition_graphs: readonly GraphDef[];
+    readonly function_graphs: readonly { readonly post_optimization_graph: GraphDef }[];
+  };
+  return (metadata.function_graphs[0]?.post_optimization_graph ?? metadata.partition_graphs[0]!)
+    .node;
+}
+
 function encode(typeName: string, message: object): Uint8Array {
+  const type = typeOf(typeName);
+  return type.encode(type.fromObject(message)).finish();
+}
+
+function typeOf(name: string): Protobuf.Type {
   root ??= (createRequire(import.meta.url)('protobufjs') as typeof Protobuf).parse(schema, {
     keepCase: true,
   }).root;
-  const type = root.lookupType(typeName);
-  return type.encode(type.fromObject(message)).finish();
+  return root.lookupType(name);
 }

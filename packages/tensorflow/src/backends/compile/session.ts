@@ -4,8 +4,9 @@
  * the process ends.
  */
 import { LockstepError, msg, option, sha256, type Tensor } from '@lockstep/shared';
-import type { Session } from '../recording/compile.ts';
+import type { Session } from '../recording/session.ts';
 import { encodeSavedModel, type GraphNode, graphTag } from './graph-def.ts';
+import { ofSession, optimizedGraph } from './optimized-graph.ts';
 import type { NodeBackend } from './tfjs-node.ts';
 import type { Graph } from './trace.ts';
 
@@ -21,6 +22,11 @@ const written = new Set<string>();
  */
 const unoptimized = Buffer.from('52121a0b18ffffffffffffffffff015203980101', 'hex');
 
+export interface GraphSession extends Session {
+  /** Runs the graph once on these inputs, and returns it as TensorFlow has optimized it. */
+  optimized(inputs: readonly Tensor[]): Graph;
+}
+
 /**
  * An encoded ConfigProto that leaves out the passes of Grappler which change nothing in a recorded
  * graph on a CPU, since it has no functions and no loops. They would delay each first step.
@@ -34,17 +40,16 @@ const optimizedForCpu = Buffer.from('5210520e0802200148025002b00102800201', 'hex
  * Loads a graph to be run on the CPU. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
  * the graph.
  */
-export function openSession(backend: NodeBackend, graph: Graph, isOptimized = true): Session {
+export function openSession(backend: NodeBackend, graph: Graph, isOptimized = true): GraphSession {
   const loaded = loadGraph(backend, graph.nodes, isOptimized);
   const used = usedInputs(graph);
   const names = used.map(({ name }) => name);
+  const idsOf = (inputs: readonly Tensor[]): number[] =>
+    backend.getInputTensorIds(used.map(({ index }) => inputs[index]!));
   return {
-    run: (inputs) =>
-      loaded.call(
-        names,
-        backend.getInputTensorIds(used.map(({ index }) => inputs[index]!)),
-        graph.outputs,
-      ),
+    run: (inputs) => loaded.call(names, idsOf(inputs), graph.outputs),
+    optimized: (inputs) =>
+      optimizedGraph(loaded.inspect(names, idsOf(inputs), graph.outputs), graph, ofSession),
     close: loaded.close,
   };
 }
@@ -63,6 +68,8 @@ export interface LoadedGraph {
    * the nodes `inputs`.
    */
   call(inputs: readonly string[], ids: readonly number[], outputs: readonly string[]): Tensor[];
+  /** Runs it likewise, and returns an encoded RunMetadata. Only on Lockstep's own binding. */
+  inspect(...call: Parameters<LoadedGraph['call']>): Uint8Array;
   close(): void;
 }
 
@@ -98,6 +105,8 @@ export function loadGraph(
       binding
         .runSavedModel(model, ids, listed(inputs), listed(outputs))
         .map((description) => backend.createOutputTensor(description)),
+    inspect: (inputs, ids, outputs) =>
+      binding.inspectSavedModel!(model, ids, listed(inputs), listed(outputs)),
     close: () => binding.deleteSavedModel(model),
   };
 }

@@ -54,6 +54,8 @@ export interface Addon {
     inputNames: string,
     outputNames: string,
   ): OutputDescription[];
+  /** Not in the addon that tfjs-node's own install script builds. */
+  inspectSavedModel?(...run: Parameters<Addon['runSavedModel']>): Uint8Array;
 }
 
 /**

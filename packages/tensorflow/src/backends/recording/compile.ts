@@ -3,18 +3,11 @@
  * layers and its tape.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction } from '../backend.ts';
+import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction, Uncut } from '../backend.ts';
+import { hasEqualBits } from '../buckets/check-buckets.ts';
 import { isFrozen } from '../frozen.ts';
 import { record, type Recordable, type Recording, requireEqual } from './recording.ts';
-
-export interface Session {
-  /**
-   * Runs the operations on inputs like the recorded ones. Returns new tensors, in the order of the
-   * recording's outputs.
-   */
-  run(inputs: readonly Tensor[]): Tensor[];
-  close(): void;
-}
+import type { BucketSession, Session } from './session.ts';
 
 export interface Recorder<Call> extends Recordable<Call> {
   /** Makes recorded operations ready to run. */
@@ -43,21 +36,75 @@ export function compileRecorded<Call>(
   recorder: Recorder<Call>,
 ): PhaseFunction {
   let metricNames: readonly string[] = [];
-  const { run, close } = compileFunction(
-    tf,
-    (inputs) => {
-      const { gradient, rest = [], loss, metrics } = eager(inputs);
-      metricNames = Object.keys(metrics);
-      return [gradient, loss, ...Object.values(metrics), ...rest];
-    },
-    recorder,
-  );
-  const phase: PhaseFunction = (inputs) => {
-    const [gradient, loss, ...rest] = run(inputs);
-    const metrics = Object.fromEntries(metricNames.map((name) => [name, rest.shift()!]));
-    return { gradient: gradient!, ...(rest.length > 0 && { rest }), loss: loss!, metrics };
+  const listed: TensorFunction = (inputs) => {
+    const { gradient, rest = [], loss, metrics } = eager(inputs);
+    metricNames = Object.keys(metrics);
+    return [gradient, loss, ...Object.values(metrics), ...rest];
   };
-  return Object.assign(phase, { close });
+  const named = (tensors: readonly Tensor[]): Record<string, Tensor> =>
+    Object.fromEntries(metricNames.map((name, index) => [name, tensors[index]!]));
+  const { run, sessionFor, close } = compileFunction(tf, listed, recorder);
+  const phase: PhaseFunction = (inputs) => {
+    const [gradient, loss, ...others] = run(inputs);
+    const rest = others.splice(metricNames.length);
+    return {
+      gradient: gradient!,
+      ...(rest.length > 0 && { rest }),
+      loss: loss!,
+      metrics: named(others),
+    };
+  };
+
+  const cuts = new Map<Session, BucketSession | Uncut>();
+  phase.inBuckets = (inputs) => {
+    const whole = sessionFor(inputs)!;
+    if (!cuts.has(whole)) cuts.set(whole, checkedCut(tf, whole, inputs, 1 + metricNames.length));
+    const pieces = cuts.get(whole)!;
+    if ('reason' in pieces) return pieces;
+    const begun = pieces.begin(listInputs(inputs));
+    const [first, loss, ...metrics] = begun.next();
+    return {
+      order: pieces.order,
+      first: first!,
+      loss: loss!,
+      metrics: named(metrics),
+      next: () => begun.next()[0]!,
+      close: begun.close,
+    };
+  };
+  phase.close = () => {
+    for (const pieces of cuts.values()) if ('close' in pieces) pieces.close();
+    cuts.clear();
+    close();
+  };
+  return phase;
+}
+
+/** Cuts a phase into pieces, if that works and keeps its bits. The whole can be used in any case. */
+function checkedCut(
+  tf: Tf,
+  whole: Session,
+  inputs: PhaseInputs,
+  scalarCount: number,
+): BucketSession | Uncut {
+  const tensors = listInputs(inputs);
+  const weightCount = Object.values(inputs.weights).flat().length;
+  let pieces: BucketSession | undefined;
+  let reason = 'its pieces did not show the bits of the whole';
+  try {
+    pieces = whole.cut!(tensors, scalarCount);
+    if (hasEqualBits(tf, { whole, pieces }, tensors, weightCount)) return pieces;
+  } catch (error) {
+    const { cause = error } = error as Error;
+    reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
+  }
+  pieces?.close();
+  return { reason };
+}
+
+export interface CompiledFunction extends Replayed {
+  /** Returns the session for inputs of these shapes. Undefined if the function runs eagerly. */
+  readonly sessionFor: (inputs: PhaseInputs) => Session | undefined;
 }
 
 /**
@@ -69,11 +116,11 @@ export function compileFunction<Call>(
   tf: Tf,
   eager: TensorFunction,
   recorder: Recorder<Call>,
-): Replayed {
-  const compiled = new Map<string, Replayed>();
+): CompiledFunction {
+  const compiled = new Map<string, Session | undefined>();
   const isChanged = (tensor: Tensor): boolean => tensor.dtype === 'float32' && !isFrozen(tensor);
 
-  const build = (given: PhaseInputs): Replayed => {
+  const build = (given: PhaseInputs): Session => {
     /**
      * Runs the function once, on changed inputs that share no memory with one another, and notes
      * the operations that it calls.
@@ -95,38 +142,40 @@ export function compileFunction<Call>(
     };
     const recording = recordOnce(1, 0);
     requireEqual(recording, recordOnce(0.5, 0.125));
-    const session = recorder.open(recording);
-    return { run: (inputs) => session.run(listInputs(inputs)), close: session.close };
+    return recorder.open(recording);
   };
 
-  const buildOrNot = (inputs: PhaseInputs): Replayed => {
+  const buildOrNot = (inputs: PhaseInputs): Session | undefined => {
     try {
       return build(inputs);
     } catch (error) {
       if (recorder.isOptional !== true) throw error;
       // If the function itself is wrong, its eager run throws the same error.
-      return { run: eager, close: () => {} };
+      return undefined;
     }
   };
 
+  const sessionFor = (inputs: PhaseInputs): Session | undefined => {
+    const key = listInputs(inputs)
+      .map(({ dtype, shape }) => `${dtype} ${shape.join()}`)
+      .join(';');
+    const session = compiled.has(key) ? compiled.get(key) : buildOrNot(inputs);
+    // A map keeps the order of insertion, so the least recently used entry is the first.
+    compiled.delete(key);
+    compiled.set(key, session);
+    if (compiled.size > maximumSessions) {
+      const [oldestKey, oldest] = compiled.entries().next().value!;
+      oldest?.close();
+      compiled.delete(oldestKey);
+    }
+    return session;
+  };
+
   return {
-    run(inputs) {
-      const key = listInputs(inputs)
-        .map(({ dtype, shape }) => `${dtype} ${shape.join()}`)
-        .join(';');
-      const entry = compiled.get(key) ?? buildOrNot(inputs);
-      // A map keeps the order of insertion, so the least recently used entry is the first.
-      compiled.delete(key);
-      compiled.set(key, entry);
-      if (compiled.size > maximumSessions) {
-        const [oldest, { close }] = compiled.entries().next().value!;
-        close();
-        compiled.delete(oldest);
-      }
-      return entry.run(inputs);
-    },
+    sessionFor,
+    run: (inputs) => sessionFor(inputs)?.run(listInputs(inputs)) ?? eager(inputs),
     close() {
-      for (const each of compiled.values()) each.close();
+      for (const each of compiled.values()) each?.close();
       compiled.clear();
     },
   };

@@ -16,7 +16,7 @@ import {
   type TreeNode,
 } from '@lockstep/shared';
 import { type DeviceFlat, type Gpu, gpuFailure, sliceOnDevice } from '@lockstep/tensorflow';
-import type { Sums } from '../../mesh/all-reduce.ts';
+import type { Sums } from '../../mesh/sums.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientJob, KeptAnswer } from '../gradient-job.ts';
 import {
@@ -66,12 +66,16 @@ export function createDeviceReplica(
       return true;
     },
     async gradient(job) {
-      const { nodes, tensors, outcomes, rounded, copied } = await gradient(job);
+      const { nodes, tensors, outcomes, rounded, copied, pending, overlap } = await gradient(job);
       const flats = guarded(() => tensors.map(gpu.flatOf));
       return {
         outcomes,
         copiedBytes: copied,
-        sums: sumsOnDevice(gpu, { nodes, flats, rounded, shardCount: run.shardCount }, scratch),
+        sums: {
+          ...sumsOnDevice(gpu, { nodes, flats, rounded, shardCount: run.shardCount }, scratch),
+          pending,
+          overlap,
+        },
         update: async ({ networks: names, ...options }) =>
           guarded(() => {
             const changed = names.map((name) => networks.get(name)!);
@@ -81,6 +85,7 @@ export function createDeviceReplica(
           }),
         close() {
           guarded(gpu.wait);
+          pending?.close();
           backend.tf.dispose(tensors);
         },
       };

@@ -85,10 +85,11 @@ export async function createHostReplica(
         copiedBytes: answer.copied,
         sums: sumsOnHost(answer, compute.rounded[job.phase]!, run.shardCount, scratch),
         update: (how) => paused(update(answer.flats[0]!, how)),
-        close: (isSending) =>
-          void (
-            isSending || answer.flats.filter(({ buffer }) => buffer !== total.buffer).forEach(free)
-          ),
+        close(isSending) {
+          answer.pending?.close();
+          if (!isSending)
+            answer.flats.filter(({ buffer }) => buffer !== total.buffer).forEach(free);
+        },
       };
     },
     canHold: (others) => JSON.stringify(others) === JSON.stringify(lent),

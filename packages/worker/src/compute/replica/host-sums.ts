@@ -1,6 +1,6 @@
 /** A round's sums in the host's memory, as an all-reduce takes them. */
 import { type Bounds, foldSums, type Rounded, roundedInSlice, sumInto } from '@lockstep/shared';
-import type { Sums } from '../../mesh/all-reduce.ts';
+import type { Sums } from '../../mesh/sums.ts';
 import type { GradientAnswer } from '../gradient-job.ts';
 
 type Scratch = (index: number, length: number) => Float32Array;
@@ -16,7 +16,12 @@ export function createScratch(): Scratch {
 
 /** The first sum becomes the total. */
 export function sumsOnHost(
-  { nodes, flats }: Pick<GradientAnswer, 'nodes' | 'flats'>,
+  {
+    nodes,
+    flats,
+    pending,
+    overlap,
+  }: Pick<GradientAnswer, 'nodes' | 'flats' | 'pending' | 'overlap'>,
   rounded: Rounded,
   shardCount: number,
   scratch: Scratch,
@@ -27,6 +32,8 @@ export function sumsOnHost(
     nodes,
     length: flats[0]!.length,
     rounded,
+    pending,
+    overlap,
     read: slice,
     reduce(bounds, others, into) {
       const own = nodes.map((node, index) => ({ node, flat: slice(index, bounds) }));

@@ -7,6 +7,7 @@ import {
   type Clock,
   type Draft,
   type Loan,
+  type Logger,
   type RoundReport,
   shardSizes,
   splitFence,
@@ -14,18 +15,19 @@ import {
   type Stopped,
 } from '@lockstep/shared';
 import type { Event, RoundOrder, Run } from '../../core/events.ts';
-import { allReduce, type AllReduceResult } from '../../mesh/all-reduce.ts';
+import { allReduce, type AllReduceResult, type Round } from '../../mesh/all-reduce.ts';
 import { MissingSlices } from '../../mesh/inbox.ts';
 import type { Group } from '../../mesh/group.ts';
 import type { Mesh } from '../../mesh/mesh.ts';
-import { createExchangeTimeout } from '../../mesh/exchange-timeout.ts';
+import { createExchangeTimeout, type ExchangeTimeout } from '../../mesh/exchange-timeout.ts';
 import type { Observer } from '../../metrics/observer.ts';
-import { type Replica, type ReplicaRound, ReplicasDiffer } from './replica.ts';
+import { type Replica, ReplicasDiffer } from './replica.ts';
 
 export interface LoanTools {
   readonly run: Pick<Run, 'batchSize' | 'shardCount'>;
   readonly mesh: Mesh | undefined;
   readonly clock: Clock;
+  readonly log: Logger;
   readonly observer: Observer;
   readonly emit: (event: Event) => void;
   /**
@@ -67,7 +69,7 @@ export function createLoan(order: Loan, clock: Clock) {
   }
 
   async function trainUntilEnded(replica: Replica, tools: LoanTools): Promise<never> {
-    const exchangeTimeout = createExchangeTimeout(order.timeoutMs);
+    const timeout = createExchangeTimeout(order.timeoutMs);
     let group: Group | undefined;
     for (let idleSinceMs = clock.nowMs(); ; idleSinceMs = clock.nowMs()) {
       const next = await nextRound();
@@ -75,10 +77,14 @@ export function createLoan(order: Loan, clock: Clock) {
       // Not sooner: a round is handed out when every member has the model.
       if (order.members.length > 1) group ??= await tools.mesh!.join(order);
       const startMs = clock.nowMs();
-      const more = { replica, group, order, exchangeTimeout: exchangeTimeout.after, idleMs };
-      const report = await trainRound(next, { ...tools, ...more });
+      const whole = [...order.updates.keys()].filter((phase) => group?.hasBuckets(phase) === false);
+      const report = await trainRound(next, { ...tools, replica, group, order, timeout, idleMs });
+      for (const phase of whole.filter((each) => group!.hasBuckets(each)))
+        tools.log.info(
+          `The gradients of ${order.updates[phase]!.join(' and ')} are now sent in buckets, during the backward pass.`,
+        );
       round += 1;
-      exchangeTimeout.note(clock.nowMs() - startMs);
+      timeout.note(clock.nowMs() - startMs);
       tools.emit(report as RoundReport);
       if (next.isLast) throw new LoanEnded('complete');
     }
@@ -117,8 +123,7 @@ interface RoundTools extends LoanTools {
   readonly replica: Replica;
   readonly group: Group | undefined;
   readonly order: Loan;
-  /** How long to wait for other members, after computing for so long. */
-  readonly exchangeTimeout: (computeMs: number) => number;
+  readonly timeout: ExchangeTimeout;
   readonly idleMs: number;
 }
 
@@ -127,7 +132,7 @@ async function trainRound(
   next: RoundOrder & { readonly receivedMs: number },
   tools: RoundTools,
 ): Promise<Draft<RoundReport>> {
-  const { run, replica, order, clock, observer } = tools;
+  const { run, replica, group, order, clock, observer, timeout } = tools;
   const { round, phase, shards, samples, table, samplePosition, step, isMeasured, timed } = next;
   const startMs = clock.nowMs();
   const shardsMs: number[] = [];
@@ -139,24 +144,30 @@ async function trainRound(
     samples,
     table,
     shardDone,
+    inBuckets: group?.hasBuckets(phase),
     ...(samplePosition === undefined ? {} : { samplePosition }),
   });
-  const computedMs = clock.nowMs();
-  observer.spent('compute', (computedMs - startMs) / 1000);
   let isSending = true;
   try {
-    const { outcomes, reduceMs, sentBytes, waitedMs } = await addUp(
-      own,
+    const { shardCount } = run;
+    const onComputed = (): void => observer.spent('compute', (clock.nowMs() - startMs) / 1000);
+    const part = {
       round,
-      tools,
-      computedMs - startMs,
-    );
+      phase,
+      shardCount,
+      outcomes: own.outcomes,
+      startMs,
+      timeout,
+      onComputed,
+      nowMs: clock.nowMs,
+    };
+    const exchange = group === undefined ? alone(part) : await allReduce(group, own.sums!, part);
     isSending = false;
     const exchangedMs = clock.nowMs();
-    observer.spent('exchange', (exchangedMs - computedMs) / 1000);
+    observer.spent('exchange', (exchangedMs - exchange.computedMs) / 1000);
     const { factor, loss, metrics } = batchStats(
-      outcomes,
-      shardSizes(run.batchSize, run.shardCount),
+      exchange.outcomes,
+      shardSizes(run.batchSize, shardCount),
     );
     const update = {
       networks: order.updates[phase]!,
@@ -176,43 +187,58 @@ async function trainRound(
       started: startMs,
       weights: startMs,
       shards: shardsMs,
-      computed: computedMs,
+      ...(exchange.firstBucketMs !== undefined && { firstBucket: exchange.firstBucketMs }),
+      computed: exchange.computedMs,
+      exchanged: exchangedMs,
+      sent: endMs,
     };
     return {
-      ...({
-        type: 'report',
-        ...splitFence(next).fence,
-        loan: order.loan,
-        loss,
-        metrics,
-        shards: shards.length,
-        sentBytes,
-      } as const),
-      waitedSeconds: waitedMs.map((ms) => ms / 1000),
+      type: 'report',
+      ...splitFence(next).fence,
+      loan: order.loan,
+      loss,
+      metrics,
+      shards: shards.length,
+      sentBytes: exchange.sentBytes,
+      waitedSeconds: exchange.waitedMs.map((ms) => ms / 1000),
       networks: networks as RoundReport['networks'],
-      seconds: {
-        idle: tools.idleMs / 1000,
-        compute: (computedMs - startMs) / 1000,
-        exchange: (exchangedMs - computedMs) / 1000,
-        reduce: reduceMs / 1000,
-        apply: (endMs - exchangedMs) / 1000,
-      },
-      times: timed && { ...times, exchanged: exchangedMs, sent: endMs },
+      seconds: secondsOf(times, tools.idleMs, exchange.reduceMs),
+      times: timed && times,
     };
   } finally {
     own.close(isSending);
   }
 }
 
-function addUp(
-  { sums, outcomes }: ReplicaRound,
-  round: number,
-  { group, run, clock, exchangeTimeout }: RoundTools,
-  computeMs: number,
-): Promise<AllReduceResult> {
-  if (group === undefined)
-    return Promise.resolve({ outcomes, reduceMs: 0, sentBytes: 0, waitedMs: [] });
-  const exchange = (): Promise<AllReduceResult> =>
-    allReduce(group, sums!, { round, shardCount: run.shardCount, outcomes, nowMs: clock.nowMs });
-  return group.within(round, exchangeTimeout(computeMs), exchange);
+/** The durations of a round's parts. */
+function secondsOf(
+  {
+    started,
+    computed,
+    exchanged,
+    sent,
+  }: Record<'started' | 'computed' | 'exchanged' | 'sent', number>,
+  idleMs: number,
+  reduceMs: number,
+): RoundReport['seconds'] {
+  return {
+    idle: idleMs / 1000,
+    compute: (computed - started) / 1000,
+    exchange: (exchanged - computed) / 1000,
+    reduce: reduceMs / 1000,
+    apply: (sent - exchanged) / 1000,
+  };
+}
+
+/** The exchange of a loan's only member. */
+function alone({ outcomes, nowMs, onComputed }: Round): AllReduceResult {
+  onComputed?.();
+  return {
+    outcomes,
+    firstBucketMs: undefined,
+    computedMs: nowMs(),
+    reduceMs: 0,
+    sentBytes: 0,
+    waitedMs: [],
+  };
 }

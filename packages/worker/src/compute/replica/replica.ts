@@ -10,7 +10,7 @@ import type {
   ShardOutcome,
   UpdatedNetwork,
 } from '@lockstep/shared';
-import type { Sums } from '../../mesh/all-reduce.ts';
+import type { Sums } from '../../mesh/sums.ts';
 import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
 
 /** A network as it is lent: its optimizer, and the names of that one's arrays. */
@@ -54,7 +54,7 @@ export interface ReplicaRound {
    * then.
    */
   update(update: Update): Promise<readonly NetworkUpdate[] | undefined>;
-  /** Frees the sums. `isSending`: messages may still read them. */
+  /** Frees the sums, and what is pending of them. `isSending`: messages may still read them. */
   close(isSending: boolean): void;
 }
 

@@ -1,0 +1,54 @@
+/** Finds the nodes of a graph that depend on others, as its cuts need it. Pure. */
+import type { TensorType } from '../../binding/graphs.ts';
+import { type GraphNode, shapeOf } from './graph-def.ts';
+import type { Graph } from './trace.ts';
+
+/** The name of the node that an input of another node comes from. */
+export const nodeOf = (source: string): string => source.replace(/^\^|:\d+$/g, '');
+
+/** Whether an input is a control dependency, which passes no tensor. */
+export const isOrdering = (source: string): boolean => source.startsWith('^');
+
+/**
+ * Makes the placeholder that stands for a tensor of an earlier part of a graph. It has the name of
+ * that tensor's node, since Grappler sorts a sum's terms by name.
+ */
+export function placeholderFor(source: string, { type, shape }: TensorType): GraphNode {
+  const attr = { dtype: { type }, ...(shape && { shape: { shape: shapeOf(shape) } }) };
+  return { name: source.replace(':', '_'), op: 'Placeholder', input: [], attr };
+}
+
+/** The names of these nodes, and of all that are reached from them. */
+export function reached(
+  from: readonly string[],
+  next: (name: string) => readonly string[],
+): Set<string> {
+  const found = new Set(from);
+  // A set's iterator also visits what is added meanwhile.
+  for (const name of found) for (const each of next(name)) found.add(each);
+  return found;
+}
+
+/** The names of these nodes, and of all that are computed from them. */
+export function dependents(nodes: readonly GraphNode[], from: readonly string[]): Set<string> {
+  const users = new Map(nodes.map(({ name }) => [name, [] as string[]]));
+  for (const { name, input } of nodes)
+    for (const each of input) users.get(nodeOf(each))!.push(name);
+  return reached(from, (name) => users.get(name)!);
+}
+
+/** The names of all nodes that these tensors are computed from, with their own. */
+export function ancestors(nodes: readonly GraphNode[], outputs: readonly string[]): Set<string> {
+  const sources = new Map(nodes.map(({ name, input }) => [name, input.map(nodeOf)]));
+  return reached(outputs.map(nodeOf), (name) => sources.get(name)!);
+}
+
+/** Leaves out the nodes and inputs that no output needs. */
+export function pruned({ nodes, inputs, outputs }: Graph): Graph {
+  const needed = ancestors(nodes, outputs);
+  return {
+    nodes: nodes.filter(({ name }) => needed.has(name)),
+    inputs: inputs.map((name) => (name !== undefined && needed.has(name) ? name : undefined)),
+    outputs,
+  };
+}
