@@ -95,11 +95,19 @@ function answerTo(job: GradientJob, { shardCount }: RunSettings) {
   return { length, outcomes, nodes: cover(job.shards, shardCount) };
 }
 
-/** Only the last bucket is waited for: a round ends no sooner for the others being early. */
-function pendingOf(job: GradientJob, length: number): PendingBuckets {
+/**
+ * Only the last bucket is waited for: a round ends no sooner for the others being early. Until the
+ * real worker's times are known, it follows when that one's other buckets have been `added`.
+ */
+function pendingOf(job: GradientJob, length: number, added: () => number): PendingBuckets {
   const order = bucketsOf(length).toReversed();
   let left = order.length;
-  return { order, computeNext: async () => ((left -= 1) === 0 ? replay(job) : undefined) };
+  async function computeNext(): Promise<void> {
+    if ((left -= 1) > 0) return;
+    if (times[job.phase]!.recentMs.length > 0) return replay(job);
+    while (added() < order.length - 1) await sleep(1);
+  }
+  return { order, computeNext };
 }
 
 /** A replica whose arithmetic and copies are a GPU's, and cost the host nothing. All is zero. */
@@ -112,11 +120,12 @@ function replicaOf(run: RunSettings): Replica {
     async gradient(job) {
       const { outcomes, ...shape } = answerTo(job, run);
       if (job.inBuckets !== true) await replay(job);
+      let added = 0;
       const buckets = {
         overlap: { share: 1 / job.shards.length, hidesCopies: true },
-        pending: job.inBuckets === true ? pendingOf(job, shape.length) : undefined,
+        pending: job.inBuckets === true ? pendingOf(job, shape.length, () => added) : undefined,
       };
-      const copies = { reduce: nothing, write: nothing, copied: async () => {} };
+      const copies = { reduce: () => void (added += 1), write: nothing, copied: async () => {} };
       return {
         outcomes,
         copiedBytes: undefined,

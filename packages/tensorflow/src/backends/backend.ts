@@ -29,6 +29,11 @@ export interface BackwardPass extends Pick<PhaseOutputs, 'loss' | 'metrics'> {
   readonly first: Tensor;
   /** Computes the bucket that follows. A GPU only begins to. */
   next(): Tensor;
+  /**
+   * Says that samples of this shard have counted, so that its comparison has shown something. Later
+   * calls make none.
+   */
+  confirm(): void;
   /** Frees the activations. */
   close(): void;
 }
@@ -43,8 +48,8 @@ export interface PhaseFunction {
   (inputs: PhaseInputs): PhaseOutputs;
   /**
    * Computes the phase up to the first bucket of its gradient. The inputs must stay as they are
-   * until the result is closed. The first call compiles the pieces, and compares them with the
-   * whole: unless that shows equal bits, all calls return the reason. Only for a backend that
+   * until the result is closed. The first call compiles the pieces. Until one is confirmed, each
+   * compares them with the whole: if they differ, all calls return the reason. Only for a backend that
    * `hasBuckets`.
    */
   inBuckets?(inputs: PhaseInputs): BackwardPass | Uncut;

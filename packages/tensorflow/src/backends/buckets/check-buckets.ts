@@ -7,10 +7,7 @@ import { isFrozen } from '../frozen.ts';
 import type { BucketSession, Session } from '../recording/session.ts';
 import { leastSpread, withNoise } from '../weight-noise.ts';
 
-/**
- * Runs both on these inputs, of which the first `weightCount` are weights. False also if the
- * gradient is all zero or NaN, which shows nothing.
- */
+/** Runs both on these inputs, of which the first `weightCount` are weights. */
 export function hasEqualBits(
   tf: Tf,
   { whole, pieces }: { readonly whole: Session; readonly pieces: BucketSession },
@@ -30,8 +27,6 @@ export function hasEqualBits(
     const [gradient, ...others] = whole.run(probe);
     const rest = others.splice(found.scalars.length);
     return (
-      // One bucket may have only batch statistics.
-      found.withNumbers >= 2 &&
       others.every((scalar, index) => checksumOf([scalar]) === found.scalars[index]) &&
       checksumsOfBuckets(tf, [gradient!, ...rest]).every(
         ({ start, checksum }) => found.buckets.get(start) === checksum,
@@ -44,19 +39,17 @@ function checksumsOfPieces(tf: Tf, { order, begin }: BucketSession, inputs: read
   const { next, close } = begin(inputs);
   const scalars: number[] = [];
   const buckets = new Map<number, number>();
-  let withNumbers = 0;
   try {
     for (const { start } of order)
       tf.tidy(() => {
         const [bucket, ...others] = next();
         buckets.set(start, checksumOf([bucket!]));
-        if (tf.max(tf.abs(bucket!)).dataSync()[0]! > 0) withNumbers += 1;
         scalars.push(...others.map((scalar) => checksumOf([scalar])));
       });
   } finally {
     close();
   }
-  return { scalars, buckets, withNumbers };
+  return { scalars, buckets };
 }
 
 /** Reads a gradient that is in parts bucket by bucket, so that no copy of the whole is made. */

@@ -56,9 +56,12 @@ export function compileRecorded<Call>(
   };
 
   const cuts = new Map<Session, BucketSession | Uncut>();
+  const confirmed = new Set<Session>();
   phase.inBuckets = (inputs) => {
     const whole = sessionFor(inputs)!;
-    if (!cuts.has(whole)) cuts.set(whole, checkedCut(tf, whole, inputs, 1 + metricNames.length));
+    const known = cuts.get(whole);
+    if (known === undefined || ('order' in known && !confirmed.has(whole)))
+      cuts.set(whole, checkedCut(tf, { whole, known }, inputs, 1 + metricNames.length));
     const pieces = cuts.get(whole)!;
     if ('reason' in pieces) return pieces;
     const begun = pieces.begin(listInputs(inputs));
@@ -69,6 +72,7 @@ export function compileRecorded<Call>(
       loss: loss!,
       metrics: named(metrics),
       next: () => begun.next()[0]!,
+      confirm: () => void confirmed.add(whole),
       close: begun.close,
     };
   };
@@ -80,19 +84,19 @@ export function compileRecorded<Call>(
   return phase;
 }
 
-/** Cuts a phase into pieces, if that works and keeps its bits. The whole can be used in any case. */
+/** Cuts a phase into pieces, unless they are `known`, and checks that they keep its bits. The whole can be used in any case. */
 function checkedCut(
   tf: Tf,
-  whole: Session,
+  { whole, known }: { readonly whole: Session; readonly known: BucketSession | undefined },
   inputs: PhaseInputs,
   scalarCount: number,
 ): BucketSession | Uncut {
   const tensors = listInputs(inputs);
   const weightCount = Object.values(inputs.weights).flat().length;
-  let pieces: BucketSession | undefined;
+  let pieces = known;
   let reason = 'its pieces did not show the bits of the whole';
   try {
-    pieces = whole.cut!(tensors, scalarCount);
+    pieces ??= whole.cut!(tensors, scalarCount);
     if (hasEqualBits(tf, { whole, pieces }, tensors, weightCount)) return pieces;
   } catch (error) {
     const { cause = error } = error as Error;

@@ -59,8 +59,10 @@ export function beginShard(
   try {
     const [[value], ...values] = read(scalars) as [Float32Array];
     const outcome = { shard, loss: value!, ...statsOf(Object.keys(metrics), values) };
-    if (!Number.isNaN(value) && outcome.weight !== 0)
+    if (!Number.isNaN(value) && outcome.weight !== 0) {
+      pass.confirm();
       return { outcome, order, next: () => waiting.pop() ?? pass.next(), close };
+    }
   } catch (error) {
     close();
     throw error;
