@@ -64,6 +64,7 @@ const titles = {
   'training-ddp': 'training: DDP',
 } as const;
 type Row = keyof typeof titles;
+const isWholeStep = (row: Row): boolean => /computing|ddp|training/.test(row);
 const ddpOf: Partial<Record<Row, AllReduce['ddp']>> = {
   ddp: { 'step-ms': computingMs, bits: 32 },
   'ddp-16': { 'step-ms': computingMs, bits: 16 },
@@ -132,8 +133,8 @@ export async function links(options: Options, logLine: (line: string) => void): 
     ...spreadOf(samples.map(({ step }) => step)),
   });
   return {
-    // Each speed has a place of its own in the document.
-    name: `links-${options.speeds.join('-')}`,
+    // Each speed has a place of its own in the document, and another one for whole steps.
+    name: ['links', ...(rows.every(isWholeStep) ? ['steps'] : []), ...options.speeds].join('-'),
     title,
     tables: reports.map(({ speed, measured }) => tableOf(speed, counts, rows, measured)),
     notes: [
@@ -166,11 +167,11 @@ function contestantOf(
     const burnIn = async (): Promise<string> => 'This machine lacks a core for each worker.';
     return { name: row, workers, burnIn, measure: async () => ({ step: NaN }) };
   }
-  const isSlow = speed < 1000 || /computing|ddp|training/.test(row);
+  const isSlow = speed < 1000 || isWholeStep(row);
   // Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The
   // long steps of a star hide that.
   const burnIn = row === 'star' ? (isSlow ? 3 : 10) : isSlow ? 12 : 30;
-  const steps = Math.min(options.steps, options.quick ? 3 : isSlow ? 10 : 20);
+  const steps = Math.min(options.steps, options.quick ? 3 : isSlow && !trains ? 10 : 20);
   if (Object.hasOwn(variants, row)) {
     const { stepMs, ...variant }: Variant = variants[row as keyof typeof variants];
     const carrier = carriers.find(({ name }) => name === 'inline-tcp')!;
