@@ -169,13 +169,8 @@ async function trainRound(
       exchange.outcomes,
       shardSizes(run.batchSize, shardCount),
     );
-    const update = {
-      networks: order.updates[phase]!,
-      step,
-      factor,
-      isMeasured,
-      isNormInBlocks: order.isNormInBlocks,
-    };
+    const { updates, isNormInBlocks } = order;
+    const update = { networks: updates[phase]!, step, factor, isMeasured, isNormInBlocks };
     const networks = Number.isFinite(loss) ? await own.update(update) : undefined;
     if (networks === undefined) throw new LoanEnded('not-finite');
     const endMs = clock.nowMs();
