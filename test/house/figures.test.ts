@@ -110,14 +110,15 @@ test('the predictions for GPUs are those of the benchmarks', () => {
 });
 
 test('the conclusions about links, slow workers and large networks hold', () => {
-  const [slow, fast] = readResults('links-100-1000').map(
-    (times) =>
-      readNumber(times, /fp8-int8$/, '4 workers') / readNumber(times, /16-bit/, '4 workers'),
-  ) as [number, number];
-  checkQuote('README.md', "# times as long as DDP's in 16 bits at 1 Gbit/s, and # times", [
-    fast.toFixed(1),
-    slow.toFixed(1),
-  ]);
+  const [steps] = readResults('links-steps-100');
+  const ratios = ['2 workers', '4 workers'].map(
+    (column) => readNumber(steps, /fp8-int8$/, column) / readNumber(steps, /16-bit/, column),
+  );
+  checkQuote(
+    'README.md',
+    "# times as long as DDP's in 16 bits with two workers, and # times",
+    ratios.map((ratio) => ratio.toFixed(1)),
+  );
 
   // Without one of four workers, a step takes 4 / 3 as long.
   const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
