@@ -381,7 +381,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/onnx/recipes.test.ts': 160,
   'test/systems/life.test.ts': 150,
   'test/faults/simulated-bugs.test.ts': 140,
-  'test/gpu/stand-in/replicas.test.ts': 200,
+  'test/gpu/stand-in/replicas.test.ts': 350,
   'test/gpu/stand-in/main-job.test.ts': 250,
   'test/gpu/stand-in/conformance.test.ts': 120,
   'test/gpu/gpu.test.ts': 990,

@@ -24,13 +24,13 @@ const mostlyEmpty: Recipe = {
   ],
 };
 
-/** Recipes, and how the run computes them. */
+/** Recipes, and how the run computes them. The first two are small. */
 export const cases = [
   ['batch statistics, dropout and weighted samples', weighted, { wire: 'fp8-int8' }],
+  ['shards in which no sample counts', mostlyEmpty, {}],
   ['convolutions', builtInRecipe('conv-gan'), { wire: 'bf16' }],
   ['residual connections', builtInRecipe('gpt'), {}],
   ['mixed precision', builtInRecipe('gan'), { precision: 'bf16' }],
-  ['shards in which no sample counts', mostlyEmpty, {}],
 ] as const;
 
 function jobOf(recipe: Recipe, phase: number, shards: number[]): GradientJob {

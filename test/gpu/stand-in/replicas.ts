@@ -260,8 +260,8 @@ for (const [name, way] of [
     compute.dispose();
   });
 
-// The stand-in takes long for convolutions.
-for (const [name, recipe, way] of buckets.cases.filter((_, index) => isLong || index !== 1))
+// The stand-in takes minutes for the larger recipes.
+for (const [name, recipe, way] of isLong ? buckets.cases : buckets.cases.slice(0, 2))
   test(`a GPU's buckets have the bits of the whole gradient, with ${name}`, async () => {
     const run = {
       ...buckets.run,

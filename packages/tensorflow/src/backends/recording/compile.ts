@@ -84,7 +84,10 @@ export function compileRecorded<Call>(
   return phase;
 }
 
-/** Cuts a phase into pieces, unless they are `known`, and checks that they keep its bits. The whole can be used in any case. */
+/**
+ * Cuts a phase into pieces, unless they are `known`, and checks that they keep its bits. The whole
+ * can be used in any case.
+ */
 function checkedCut(
   tf: Tf,
   { whole, known }: { readonly whole: Session; readonly known: BucketSession | undefined },
