@@ -264,4 +264,11 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
       'a worker that was found wrong in an earlier life',
     ),
   },
+  {
+    name: 'the model is fetched before the other members have sent their checksums',
+    file: 'packages/coordinator/src/training/core/loan-end.ts',
+    find: 'const isWaiting = awaitsChecksums(state, loan);',
+    replace: 'const isWaiting = false;',
+    shownBy: unit('coordinator/src/training/core/loan', 'is written off if checksums differ'),
+  },
 ];

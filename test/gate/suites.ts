@@ -380,7 +380,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/gpu/stand-in/machines.test.ts': 160,
   'test/onnx/recipes.test.ts': 160,
   'test/systems/life.test.ts': 150,
-  'test/faults/simulated-bugs.test.ts': 140,
+  'test/faults/simulated-bugs.test.ts': 270,
   'test/gpu/stand-in/replicas.test.ts': 350,
   'test/gpu/stand-in/main-job.test.ts': 250,
   'test/gpu/stand-in/conformance.test.ts': 120,

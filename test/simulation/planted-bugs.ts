@@ -41,14 +41,14 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/answers.ts`,
     find: "if (event.workId !== worker.work?.id) return 'unasked';",
     replace: 'if (event.workId !== worker.work?.id) return undefined;',
-    world: 98,
+    world: 86,
   },
   {
     name: 'a worker that owes an answer never times out',
     file: `${core}/membership.ts`,
     find: 'if (isIdle(worker) || deadlineMs > nowMs) continue;',
     replace: 'if (worker.isReady || deadlineMs > nowMs) continue;',
-    world: 64,
+    world: 31,
   },
   {
     name: 'a worker that timed out is not told to say HELLO again',
@@ -76,7 +76,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/gathering.ts`,
     find: 'if (readyWorkers(state).length >= plan.minWorkers)',
     replace: 'if (readyWorkers(state).length >= plan.workersWanted)',
-    world: 13,
+    world: 284,
   },
   {
     name: 'a network that was sent once is never sent again',
@@ -296,7 +296,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/ahead.ts`,
     find: 'firstEvaluation(plan, after) !== undefined',
     replace: 'false',
-    world: 29,
+    world: 134,
   },
   {
     name: 'the rounds that a returned replica is ahead are not committed',
@@ -331,14 +331,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/loan-end.ts`,
     find: 'isWaiting ? undefined : compareStopped(loan);',
     replace: 'undefined;',
-    world: 52,
-  },
-  {
-    name: 'the model is fetched before the other members have sent their checksums',
-    file: `${core}/loan-end.ts`,
-    find: 'const isWaiting = awaitsChecksums(state, loan);',
-    replace: 'const isWaiting = false;',
-    world: 15,
+    world: 102,
   },
   {
     name: 'a member that receives the model slowly counts as silent',

@@ -46,6 +46,7 @@ export function startPlace(world: World, place: Place): void {
     network,
     sharing: place.hasMailbox ? world.mailboxes.ofWorker(process) : noSharing,
     random,
+    hasBuckets: world.hasBuckets,
     slowness,
     wrongBit: () => wrongBit(world, place),
     keeps: (replica) => void (place.process === process && (place.replica = replica)),

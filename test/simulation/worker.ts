@@ -50,6 +50,8 @@ export interface WorkerOptions {
   readonly network: SimulatedNetwork;
   readonly sharing: MemorySharing;
   readonly random: Random;
+  /** Whether the worker can compute gradients in buckets. */
+  readonly hasBuckets: boolean;
   /** How many times longer than usual the worker computes. */
   readonly slowness: () => number;
   /** Which bit of the gradient that the worker computes now must be wrong; undefined if none. */
@@ -84,7 +86,7 @@ export function startWorker(options: WorkerOptions): Promise<Outcome> {
       createMesh(await network.openListener(process, link), process.clock, {
         mayShare: false,
         // Loans are too short here for most votes. Every fourth life votes as a real one.
-        ...(life % 4 !== 3 && { newBallot: () => forBuckets }),
+        ...(options.hasBuckets && life % 4 !== 3 && { newBallot: () => forBuckets }),
       }),
     dataSha256: () => (hasData ? datasetInfo.sha256 : undefined),
     async createCompute(run) {
@@ -137,7 +139,7 @@ function inBuckets(
 
 async function createCompute(
   run: RunSettings,
-  { process, random, slowness, wrongBit }: WorkerOptions,
+  { process, random, slowness, wrongBit, hasBuckets }: WorkerOptions,
 ): Promise<Compute> {
   const weights = new Map<string, Float32Array>();
   /**
@@ -171,6 +173,7 @@ async function createCompute(
         const answer = gradientOfShards(run, weights, job);
         const bit = wrongBit();
         if (bit !== undefined) spoil(answer.flats[0]!, bit, run);
+        if (!hasBuckets) return answer;
         const overlap = { share: 1, hidesCopies: true };
         // A shard without samples is computed whole, whatever the others do.
         const isCut = job.inBuckets === true && random.below(8) > 0;

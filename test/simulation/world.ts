@@ -84,6 +84,8 @@ export interface World {
    * must not happen: that `narrow links` cost a worker, or that `bad memory` reaches the model.
    */
   readonly plight: 'any' | 'narrow links' | 'bad memory';
+  /** Whether its workers can send gradients in buckets. */
+  readonly hasBuckets: boolean;
   readonly random: Random;
   readonly clock: WorldClock;
   readonly trace: Trace;
@@ -128,6 +130,7 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
   return {
     settings,
     plight,
+    hasBuckets: [5, 8].includes(seed % 9),
     random,
     clock,
     trace,
