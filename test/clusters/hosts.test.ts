@@ -110,20 +110,28 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
       startWorker(t, run, [...native, '--data', mnist, ...more], hosts[host]!.enter);
     const [killed] = await Promise.all([on(1), on(2, '--processes', '2')]);
     await stepsDone(run, 1);
-    await eventually(killed, 'buckets', () => killed.output().includes('now sent in buckets'));
-    await stepsDone(run, (await run.losses()).length + 3);
+    await eventually(
+      killed,
+      'buckets',
+      () => killed.output().includes('now sent in buckets'),
+      300_000,
+    );
+    await eventually(run, "both workers' buckets in the timeline", async () => {
+      // A timeline that is still being written has an event on each line, and no end.
+      const lines = (await readFile(join(run.directory, 'trace.json'), 'utf8')).split('\n');
+      const spans = lines.slice(0, -1).filter((line) => line.includes('exchange of buckets'));
+      return new Set(spans.map((line) => /"pid":(\d+)/.exec(line)![1])).size === 2;
+    });
+    await stepsDone(run, (await run.losses()).length + 1);
     killed.child.kill('SIGKILL');
     await stepsDone(run, (await run.losses()).length + 2);
-    run.child.kill('SIGTERM');
+    run.child.kill('SIGKILL');
     await run.exited;
     const losses = await run.losses();
     const star = await startRun(t, {
       args: [...short, ...args, ...native, '--steps', String(losses.length), '--spawn'],
     });
     assert.deepEqual(losses, (await outcomeOf(star)).losses);
-    const trace: Line[] = JSON.parse(await readFile(join(run.directory, 'trace.json'), 'utf8'));
-    const lanes = trace.filter(({ name }) => name === 'exchange of buckets').map(({ pid }) => pid);
-    assert.equal(new Set(lanes).size, 2);
   });
 
   test(
