@@ -44,6 +44,21 @@ describe('cutting a backward pass into buckets', () => {
     );
   });
 
+  test('the first layer comes last, also if a later one has more operations of its own', () => {
+    const branches = ['a', 'b', 'c', 'f'];
+    const lines = [
+      ...twoLayers,
+      'g Exp e',
+      'first Mul g x',
+      ...branches.map((name) => `${name} Neg d`),
+      `wide AddN ${branches.join(' ')}`,
+    ];
+    assert.deepEqual(
+      cut(lines, { first: 32, wide: 32 }).map(({ start }) => start),
+      [32, 0],
+    );
+  });
+
   test('a parameter that fills several buckets is computed once, and handed on', () => {
     const [, second, third] = cut(twoLayers, { inner: 64, outer: 32 });
     assert.deepEqual(second!.gives, ['inner']);

@@ -1,8 +1,8 @@
 /**
  * Cuts the graph of a phase into pieces, each of which completes one bucket of the gradient. Pure.
  *
- * Buckets come in the order of how much of the graph they need, and every node belongs to the first
- * piece that needs it.
+ * Buckets come in the order of their depth in the graph, which is how far the backward pass must go
+ * for them. Every node belongs to the first piece that needs it.
  */
 import { type Bounds, bucketsOf, overlaps } from '@lockstep/shared';
 import type { TensorType } from '../../binding/graphs.ts';
@@ -11,6 +11,7 @@ import type { GraphNode } from '../compile/graph-def.ts';
 import {
   ancestors,
   dependents,
+  depthsOf,
   isOrdering,
   nodeOf,
   placeholderFor,
@@ -42,9 +43,11 @@ export function cutBackward(
   const { inputs } = whole;
   const nodes = [...whole.nodes];
   const scalars = whole.outputs.slice(0, -sizes.length);
-  const buckets = addBuckets(nodes, whole.outputs.slice(-sizes.length), sizes)
-    .map((each) => ({ ...each, needed: ancestors(nodes, [each.output, ...scalars]) }))
-    .toSorted((left, right) => left.needed.size - right.needed.size);
+  const added = addBuckets(nodes, whole.outputs.slice(-sizes.length), sizes);
+  const depths = depthsOf(nodes);
+  const buckets = added
+    .toSorted((left, right) => depths.get(left.output)! - depths.get(right.output)!)
+    .map((each) => ({ ...each, needed: ancestors(nodes, [each.output, ...scalars]) }));
   const placeholders = inputs.filter((name) => name !== undefined);
   // Constants are in each piece that needs them.
   const computed = dependents(nodes, placeholders);

@@ -29,11 +29,17 @@ export function reached(
   return found;
 }
 
-/** The names of these nodes, and of all that are computed from them. */
-export function dependents(nodes: readonly GraphNode[], from: readonly string[]): Set<string> {
+/** By name, the nodes that take an output of a node: once for each time that they do. */
+function usersOf(nodes: readonly GraphNode[]): Map<string, string[]> {
   const users = new Map(nodes.map(({ name }) => [name, [] as string[]]));
   for (const { name, input } of nodes)
     for (const each of input) users.get(nodeOf(each))!.push(name);
+  return users;
+}
+
+/** The names of these nodes, and of all that are computed from them. */
+export function dependents(nodes: readonly GraphNode[], from: readonly string[]): Set<string> {
+  const users = usersOf(nodes);
   return reached(from, (name) => users.get(name)!);
 }
 
@@ -41,6 +47,20 @@ export function dependents(nodes: readonly GraphNode[], from: readonly string[])
 export function ancestors(nodes: readonly GraphNode[], outputs: readonly string[]): Set<string> {
   const sources = new Map(nodes.map(({ name, input }) => [name, input.map(nodeOf)]));
   return reached(outputs.map(nodeOf), (name) => sources.get(name)!);
+}
+
+/** By name, the length of the longest chain of nodes that a node is computed from. */
+export function depthsOf(nodes: readonly GraphNode[]): Map<string, number> {
+  const users = usersOf(nodes);
+  const missing = new Map(nodes.map(({ name, input }) => [name, input.length]));
+  const depths = new Map(nodes.flatMap(({ name, input }) => (input.length > 0 ? [] : [[name, 0]])));
+  // Breadth first, so the last input of a node to be visited is its deepest.
+  for (const [name, depth] of depths)
+    for (const user of users.get(name)!) {
+      missing.set(user, missing.get(user)! - 1);
+      if (missing.get(user) === 0) depths.set(user, depth + 1);
+    }
+  return depths;
 }
 
 /** Leaves out the nodes and inputs that no output needs. */
