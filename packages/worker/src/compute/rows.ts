@@ -195,11 +195,10 @@ export function cutSamples(
     });
 }
 
-/**
- * Creates the function that converts a shard's samples to numbers. Its results are valid until it
- * is called again.
- */
-export function createDataRows(): (fields: readonly FieldBytes[]) => Rows {
+/** Converts a shard's samples to numbers. Its results are valid until it is called again. */
+export type DataRows = (fields: readonly FieldBytes[]) => Rows;
+
+export function createDataRows(): DataRows {
   /**
    * Memory for converted pixels, by input. It is used again, since new memory of this size costs
    * more than filling it.

@@ -23,7 +23,13 @@ import { createDeviceStar, type Outlook } from './device-star.ts';
 import { keepOnDevice, normalsFromDevice } from './device-sums.ts';
 import type { Evaluator } from './evaluate.ts';
 import type { WeightsByNetwork } from './recipe-functions.ts';
-import { createDataRows, createDeclaredInputs, cutSamples, type DeclaredInputs } from './rows.ts';
+import {
+  createDataRows,
+  createDeclaredInputs,
+  cutSamples,
+  type DataRows,
+  type DeclaredInputs,
+} from './rows.ts';
 import { createTableReader } from './sample-table.ts';
 import type {
   GradientAnswer,
@@ -82,7 +88,7 @@ export function createGradient(
       compute(job, async (all): Promise<Omit<GradientAnswer, 'nodes'>> => {
         if (backend.readInto !== undefined && buckets.allows(job)) {
           const sum: HostTools['sum'] = (...shards) => sumOnHost(context, dataRows, ...shards);
-          const tools = { sum, notCut: buckets.refusal(job) };
+          const tools = { sum, dataRows, notCut: buckets.refusal(job) };
           return job.inBuckets === true
             ? sumInBucketsOnHost(context, tools, all, memory)
             : { ...(await sum(all, memory)), overlap: buckets.overlapOf(job) };
@@ -167,7 +173,7 @@ function createJobReader(
 
 async function sumOnHost(
   { backend, recipe, evaluator, device, clipping }: ComputeContext,
-  dataRows: ReturnType<typeof createDataRows>,
+  dataRows: DataRows,
   all: ShardsToSum,
   memory?: SumMemory,
 ): Promise<Sums> {

@@ -11,19 +11,20 @@ import {
 import type { ComputeContext } from '../compute-context.ts';
 import type { BegunShard, GradientAnswer, ShardsToSum, SumMemory, Sums } from '../gradient-job.ts';
 import { noiseInputs } from '../phase-pass.ts';
-import { createDataRows } from '../rows.ts';
+import type { DataRows } from '../rows.ts';
 import { createInputTensors } from '../tensors.ts';
 import { beginShard, type NotCut, splitOffLast } from './last-shard.ts';
 
 export interface HostTools {
   /** Computes shards whole. */
   readonly sum: (shards: ShardsToSum, memory?: SumMemory) => Promise<Sums>;
+  readonly dataRows: DataRows;
   readonly notCut: (why: NotCut) => void;
 }
 
 export async function sumInBucketsOnHost(
   context: ComputeContext,
-  { sum, notCut }: HostTools,
+  { sum, dataRows, notCut }: HostTools,
   all: ShardsToSum,
   memory?: SumMemory,
 ): Promise<Sums & Pick<GradientAnswer, 'pending'>> {
@@ -41,7 +42,7 @@ export async function sumInBucketsOnHost(
     }, gradient);
   };
   const offered: SumMemory = (_, length) => memory?.(all.nodes.length - 1, length);
-  const shard = beginOnHost(context, last);
+  const shard = beginOnHost(context, dataRows, last);
   if (!('order' in shard)) {
     notCut(shard);
     const whole = await sum(last, siblingCount === 0 ? offered : undefined);
@@ -79,12 +80,13 @@ export async function sumInBucketsOnHost(
 
 function beginOnHost(
   { backend: { tf }, recipe, evaluator }: ComputeContext,
+  dataRows: DataRows,
   { phase, round, shards, sizes, weights, fieldsOf, random }: ShardsToSum,
 ): BegunShard | NotCut {
   const [shard] = shards as [number];
   const count = sizes[shard]!;
   const declared = random.take(round, shard, recipe.phases[phase]!.inputs);
-  const rows = { ...declared, ...createDataRows()(fieldsOf(shard)) };
+  const rows = { ...declared, ...dataRows(fieldsOf(shard)) };
   const { noise, inBuckets } = evaluator.compiledFor(phase, count, weights, () => rows);
   const drawn = noise.map(({ spec }, index) => random.noiseOf(round, shard)(spec, index));
   const inputs = {
