@@ -1,7 +1,7 @@
 /**
  * A worker of `links`: Lockstep's own runtime, transport and mesh, with networks of the seed GAN's
  * sizes. It sleeps instead of computing, which blocks its thread as a backend does, and loads no
- * TensorFlow.js.
+ * TensorFlow.js. Like DDP's sleeping layers it stands for a GPU, which leaves the host's core free.
  */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -57,7 +57,13 @@ function sleeping({ shardCount, wire }: RunSettings, shardMs: number): Compute {
       // New memory for every answer, as a backend has it. Every format holds the value.
       const flats = nodes.map(() => new Float32Array(length).fill(2 ** -10));
       block(endMs - performance.now());
-      const computeNext = async (): Promise<void> => block(backwardMs / order.length);
+      const pieceMs = backwardMs / order.length;
+      let dueMs = performance.now() + pieceMs;
+      // As on a GPU, which has been given the next piece when a bucket is handed on.
+      async function computeNext(): Promise<void> {
+        block(dueMs - performance.now());
+        dueMs = performance.now() + pieceMs;
+      }
       return {
         nodes,
         flats,

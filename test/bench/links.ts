@@ -157,6 +157,17 @@ interface Setting {
   readonly program: string;
 }
 
+/**
+ * Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The long
+ * steps of a star hide that. With buckets V8 takes longer, and its compiler would take the cores
+ * that the hosts share.
+ */
+function burnInOf(row: Row, isSlow: boolean): number {
+  if (row === 'computing') return 80;
+  if (row === 'star') return isSlow ? 3 : 10;
+  return isSlow || isWholeStep(row) ? 12 : 30;
+}
+
 function contestantOf(
   row: Row,
   workers: number,
@@ -167,11 +178,9 @@ function contestantOf(
     const burnIn = async (): Promise<string> => 'This machine lacks a core for each worker.';
     return { name: row, workers, burnIn, measure: async () => ({ step: NaN }) };
   }
-  const isSlow = speed < 1000 || isWholeStep(row);
-  // Unmeasured steps, until V8 has optimized the programs and a mesh has found its segments. The
-  // long steps of a star hide that.
-  const burnIn = row === 'star' ? (isSlow ? 3 : 10) : isSlow ? 12 : 30;
-  const steps = Math.min(options.steps, options.quick ? 3 : isSlow && !trains ? 10 : 20);
+  const isSlow = speed < 1000 && !isWholeStep(row);
+  const burnIn = burnInOf(row, isSlow);
+  const steps = Math.min(options.steps, options.quick ? 3 : isSlow ? 10 : 20);
   if (Object.hasOwn(variants, row)) {
     const { stepMs, ...variant }: Variant = variants[row as keyof typeof variants];
     const carrier = carriers.find(({ name }) => name === 'inline-tcp')!;
