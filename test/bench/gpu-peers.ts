@@ -1,8 +1,8 @@
 /**
  * The other workers of a run on a timed stand-in, for a host that lacks a core for each. They are
  * Lockstep's own runtime, mailbox and mesh, in one process. In place of computing, each waits as
- * long as the one real worker took in a recent round of that phase, drawn at random: so a round
- * waits for the slowest of all, as it would for real ones.
+ * long for a shard as the one real worker took in a recent round of that phase, drawn at random: so
+ * a round waits for the slowest of all, as it would for real ones, and all keep equal shares.
  *
  * Arguments: the endpoint, their number, the directory of the stand-in, the real worker's process
  * id, and a file with what `gpu-model.ts` prints.
@@ -43,22 +43,27 @@ const realResultAtMs = (): number => countsOf(directory!, Number(pid)).resultAtN
  */
 const timesKept = 100;
 const timesSkipped = 3;
-const noTimes = (inBuckets = false) => ({ inBuckets, seen: 0, recentMs: [] as number[] });
-const times = phases.map(() => noTimes());
+/** For each phase: of rounds whose gradient is sent whole, and in buckets. */
+const times = phases.map(() => [0, 1].map(() => ({ seen: 0, recentMs: [] as number[] })));
+const timesOf = ({ phase, inBuckets }: GradientJob) => times[phase]![inBuckets === true ? 1 : 0]!;
 const random = sequence(1, 0, 0, 0);
-let latest: Readonly<Record<'round' | 'phase' | 'startMs' | 'formerAnswerMs', number>> | undefined;
+let latest:
+  | { readonly job: GradientJob; readonly startMs: number; readonly formerAnswerMs: number }
+  | undefined;
+/** Of the latest round, those that no replayed worker has been given. */
+let realShards = 0;
 let answerMs = 0;
 
-/** Notes what the real worker took for the last round, when the next begins. */
-function beginRound({ round, phase, inBuckets = false }: GradientJob): void {
-  if (round === latest?.round) return;
-  if (latest !== undefined && (times[latest.phase]!.seen += 1) > timesSkipped) {
-    const { recentMs } = times[latest.phase]!;
-    recentMs.push(Math.max(0, realResultAtMs() - latest.startMs));
+/** Notes what the real worker took for a shard of the last round, when the next begins. */
+function beginRound(job: GradientJob, shardCount: number): void {
+  if (job.round === latest?.job.round) return;
+  if (latest !== undefined && (timesOf(latest.job).seen += 1) > timesSkipped) {
+    const { recentMs } = timesOf(latest.job);
+    recentMs.push(Math.max(0, realResultAtMs() - latest.startMs) / Math.max(1, realShards));
     if (recentMs.length > timesKept) recentMs.shift();
   }
-  if (times[phase]!.inBuckets !== inBuckets) times[phase] = noTimes(inBuckets);
-  latest = { round, phase, startMs: nowMs(), formerAnswerMs: answerMs };
+  latest = { job, startMs: nowMs(), formerAnswerMs: answerMs };
+  realShards = shardCount;
 }
 
 const dueMs = new Set<{ readonly atMs: number }>();
@@ -79,17 +84,21 @@ async function until(atMs: number): Promise<void> {
 }
 let expected = Number(count);
 
-/** Waits as long as the real worker took for a recent round. */
-async function replay(job: GradientJob): Promise<void> {
-  const { recentMs } = times[job.phase]!;
-  if (recentMs.length > 0) await until(latest!.startMs + recentMs[random() % recentMs.length]!);
-  // Until its times are known, they answer when it has.
-  else while (realResultAtMs() <= latest!.formerAnswerMs) await sleep(1);
+/**
+ * Waits as long as the real worker took for these shards in a recent round. Until its times are
+ * known, waits for a result of it that is later than `sinceMs`.
+ */
+async function replay(job: GradientJob, sinceMs = latest!.startMs): Promise<void> {
+  const { recentMs } = timesOf(job);
+  if (recentMs.length > 0)
+    await until(latest!.startMs + job.shards.length * recentMs[random() % recentMs.length]!);
+  else while (realResultAtMs() <= sinceMs) await sleep(1);
   answerMs = nowMs();
 }
 
 function answerTo(job: GradientJob, { shardCount }: RunSettings) {
-  beginRound(job);
+  beginRound(job, shardCount);
+  realShards -= job.shards.length;
   const { length, outcome } = phases[job.phase]!;
   const outcomes = job.shards.map((shard) => ({ ...outcome, shard }));
   return { length, outcomes, nodes: cover(job.shards, shardCount) };
@@ -104,7 +113,7 @@ function pendingOf(job: GradientJob, length: number, added: () => number): Pendi
   let left = order.length;
   async function computeNext(): Promise<void> {
     if ((left -= 1) > 0) return;
-    if (times[job.phase]!.recentMs.length > 0) return replay(job);
+    if (timesOf(job).recentMs.length > 0) return replay(job);
     while (added() < order.length - 1) await sleep(1);
   }
   return { order, computeNext };
@@ -157,7 +166,8 @@ function computeOf(run: RunSettings): Compute {
     setWeights: () => {},
     async gradient(job, memory) {
       const { length, ...answer } = answerTo(job, run);
-      await replay(job);
+      // In a star, the real worker may have computed ahead.
+      await replay(job, latest!.formerAnswerMs);
       return { ...answer, flats: answer.nodes.map((_, sum) => memory!(sum, length)!) };
     },
     isNormInBlocks: true,

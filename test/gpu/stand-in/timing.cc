@@ -90,9 +90,9 @@ void waitUntil(int64_t time) {
   spinUntil(time);
 }
 
-bool isTimed() { return model().slowdown > 0; }
-
 }  // namespace
+
+bool timing::isTimed() { return model().slowdown > 0; }
 
 void timing::queueKernel(Handle stream, size_t threads) {
   if (!isTimed() || isCapturing) return;

@@ -11,6 +11,8 @@
 
 namespace timing {
 
+bool isTimed();
+
 /** Queues a kernel, or a call of cuBLAS or cuDNN. `threads`: of a kernel of Lockstep's own. */
 void queueKernel(Handle stream, size_t threads = 0);
 void queueUpload(Handle stream, size_t bytes);
