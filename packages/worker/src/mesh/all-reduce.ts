@@ -132,6 +132,11 @@ function createStages(
     tally.sentBytes += bytes;
   };
 
+  // A slice should be on its link before the next piece blocks the thread. On one host the GPU's bus
+  // is the limit instead, and is better kept busy during that piece.
+  const copied = (): Promise<void> =>
+    group.sharesMemory() ? sums.copied() : group.during(sums.copied());
+
   const scatter = async (segment: number): Promise<void> => {
     await complete(rangeOf(segment));
     const slices = others.map((member) => {
@@ -140,7 +145,7 @@ function createStages(
         sliceAt(bounds, `sum ${index}`, (buffer) => sums.read(index, bounds, buffer)),
       );
     });
-    await group.during(sums.copied());
+    await copied();
     const fields = { nodes, ...(segment === 0 && { outcomes: own, bucketVotes }) };
     for (const [at, member] of others.entries())
       await send([member], { round, stage: 'scatter', segment }, fields, slices[at]!);
@@ -166,7 +171,7 @@ function createStages(
     const startMs = nowMs();
     sums.reduce(bounds, parts, total.flat);
     tally.reduceMs += nowMs() - startMs;
-    await group.during(sums.copied());
+    await copied();
     await send(others, { round, stage: 'gather', segment }, {}, [total]);
   };
 

@@ -28,15 +28,19 @@ export async function sumInBucketsOnDevice(
   const nearer = tensors.splice(all.nodes.length).toReversed();
   const gpu = device.memory.gpu()!;
   /** Adds a range of the last shard's gradient to the sum, and disposes it. */
-  const addTo = (range: Bounds, gradient: Tensor): void => {
+  const addTo = (range: Bounds, gradient: Tensor, meanwhile?: () => void): void => {
     [...nearer, tensors.at(-1)!].map(gpu.flatOf).reduce((addend, flat) => {
       const sibling = sliceOnDevice(flat, range.start, range.end);
       gpu.add(sibling, sibling, addend);
       gpu.round(sibling, sibling, roundedInSlice(range, all.rounded));
       return sibling;
     }, gpu.flatOf(gradient));
-    gpu.wait();
-    gradient.dispose();
+    try {
+      meanwhile?.();
+    } finally {
+      gpu.wait();
+      gradient.dispose();
+    }
   };
   let shard: BegunShard | NotCut = {};
   /** The bucket that the GPU is computing. */
@@ -71,8 +75,10 @@ export async function sumInBucketsOnDevice(
     };
     launched = launch();
     const computeNext = async (): Promise<void> => {
-      addTo(waiting.shift()!, launched!);
-      launched = waiting.length > 0 ? launch() : undefined;
+      // The sum is queued behind the uploads of earlier buckets, which run while the host launches.
+      addTo(waiting.shift()!, launched!, () => {
+        launched = waiting.length > 0 ? launch() : undefined;
+      });
       if (launched === undefined) all.shardDone?.();
     };
     return { tensors, outcomes: [...outcomes, outcome], pending: { order, computeNext, close } };
