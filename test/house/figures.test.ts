@@ -117,8 +117,12 @@ test('the conclusions about links, slow workers and large networks hold', () => 
   checkQuote(
     'README.md',
     "# times as long as DDP's in 16 bits with two workers, and # times",
-    ratios.map((ratio) => ratio.toFixed(1)),
+    ratios.map((ratio) => ratio.toFixed(2)),
   );
+  const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
+    readNumber(steps, row, '2 workers'),
+  );
+  checkQuote('README.md', 'float32 takes # times as long', [(own! / peer!).toFixed(2)]);
 
   // Without one of four workers, a step takes 4 / 3 as long.
   const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
