@@ -3,9 +3,11 @@
  * workers run, and what crosses each link.
  */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { promisify } from 'node:util';
 import {
   endless,
   eventually,
@@ -57,6 +59,22 @@ async function linkBytesPerStep(run: Run, host: Host): Promise<number> {
   return (last.bytes - first.bytes) / (last.step - first.step);
 }
 
+/** Fetches the metrics of a run on its coordinator's host. */
+async function metricsOn({ enter: [command, ...words] }: Host, run: Run): Promise<string> {
+  const script = 'fetch(process.argv[1]).then((answer) => answer.text()).then(console.log)';
+  const fetching = [process.execPath, '--eval', script, `${await run.metricsUrl()}/metrics`];
+  return (await promisify(execFile)(command, [...words, ...fetching], { timeout: 30_000 })).stdout;
+}
+
+/** Computing and exchange take far longer than the vote for buckets asks, also on a fast machine. */
+async function bucketFlags(t: TestContext) {
+  const file = await recipeFile(t, (tiny) => tiny.replaceAll('units: 24', 'units: 256'));
+  return {
+    args: ['--recipe', file, ...'--batch-size 16384 --shards 4 --wire bf16-both'.split(' ')],
+    native: ['--recipe', file, '--backend', 'tensorflow'],
+  };
+}
+
 describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
   let reference: Promise<Outcome>;
   const undisturbed = (t: TestContext): Promise<Outcome> =>
@@ -94,18 +112,16 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
 
   test('send buckets over slow links, with a team, to the losses of a star, also if one is killed', async (t) => {
     if (!requireBuild(t)) return;
-    // Computing and exchange take far longer than the vote asks, also on a much faster machine.
-    const recipe = [
-      '--recipe',
-      await recipeFile(t, (tiny) => tiny.replaceAll('units: 24', 'units: 256')),
-    ];
-    const args = [
-      ...recipe,
-      ...'--batch-size 16384 --shards 4 --wire bf16-both --workers 2'.split(' '),
-    ];
-    const native = [...recipe, '--backend', 'tensorflow'];
+    const { args, native } = await bucketFlags(t);
     const hosts = await startHosts(t, 3, { megabits: 10 });
-    const run = await startOn(t, hosts[0]!, [...args, '--steps', '1000', '--trace']);
+    const run = await startOn(t, hosts[0]!, [
+      ...args,
+      '--workers',
+      '2',
+      '--steps',
+      '1000',
+      '--trace',
+    ]);
     const on = (host: number, ...more: string[]): Promise<Program> =>
       startWorker(t, run, [...native, '--data', mnist, ...more], hosts[host]!.enter);
     const [killed] = await Promise.all([on(1), on(2, '--processes', '2')]);
@@ -129,9 +145,45 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
     await run.exited;
     const losses = await run.losses();
     const star = await startRun(t, {
-      args: [...short, ...args, ...native, '--steps', String(losses.length), '--spawn'],
+      args: [
+        ...short,
+        ...args,
+        ...native,
+        '--workers',
+        '2',
+        '--steps',
+        String(losses.length),
+        '--spawn',
+      ],
     });
     assert.deepEqual(losses, (await outcomeOf(star)).losses);
+  });
+
+  test('name a slow link in the metrics while they send buckets', { skip: longOnly }, async (t) => {
+    if (!requireBuild(t)) return;
+    const { args, native } = await bucketFlags(t);
+    const [first, ...others] = await startHosts(t, 5, { megabits: 10 });
+    const run = await startOn(t, first!, [...args, '--workers', '4', '--steps', '1000']);
+    const [slow] = await Promise.all(
+      ['slow', 'a', 'b', 'c'].map((name, index) =>
+        startWorker(t, run, [...native, '--data', mnist, '--name', name], others[index]!.enter),
+      ),
+    );
+    const areBothPhasesCut = () => slow!.output().split('now sent in buckets').length > 2;
+    await eventually(slow!, 'buckets', areBothPhasesCut, 300_000);
+    others[0]!.limit(1);
+    const named = await eventually(
+      run,
+      'a slow link in the metrics',
+      async () => {
+        await stepsDone(run, (await run.losses()).length + 1);
+        const series = /^lockstep_worker_straggler\{.*worker="(\w+)".*cause="link".*\} 1$/gm;
+        const names = [...(await metricsOn(first!, run)).matchAll(series)].map(([, name]) => name);
+        return names.length > 0 && names;
+      },
+      300_000,
+    );
+    assert.deepEqual(named, ['slow']);
   });
 
   test(
