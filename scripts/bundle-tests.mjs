@@ -31,7 +31,8 @@ const located = (edit, placeOf) => ({
     onResolve({ filter: /^[^./]/ }, ({ path }) =>
       path.startsWith('@lockstep/') || isAbsolute(path) ? undefined : { external: true },
     );
-    onLoad({ filter: /\.ts$/ }, async ({ path }) => {
+    // Tests that bundle a program import this file too.
+    onLoad({ filter: /(\.ts|bundle-tests\.mjs)$/ }, async ({ path }) => {
       const contents = edit(path, await readFile(path, 'utf8'));
       if (!contents.includes('import.meta.')) return { loader: 'ts', contents };
       const place = {

@@ -1,5 +1,5 @@
 /**
- * Prepares a short program that a test runs in another process. Through tsx, each start would take
+ * Prepares a program that a test runs in another process. Through tsx, each start would take
  * a second or two of a core.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -21,10 +21,27 @@ export function bundledProgram(source: string): Promise<string[]> {
   return bundles.get(source)!;
 }
 
-async function bundle(source: string): Promise<string[]> {
+/** Returns Node's arguments that run the program in the source file at `path`. */
+export function bundledFile(path: string): Promise<string[]> {
+  if (!bundles.has(path)) bundles.set(path, bundleFile(path));
+  return bundles.get(path)!;
+}
+
+async function bundleFile(program: string): Promise<string[]> {
+  const [file] = await bundleTests({ program }, await createDirectory(), { withCompanions: true });
+  const preload = new URL('../scripts/run-sources.mjs', import.meta.url).href;
+  return ['--conditions=source', '--import', preload, '--enable-source-maps', file!];
+}
+
+async function createDirectory(): Promise<string> {
   await mkdir(cache, { recursive: true });
   const directory = mkdtempSync(join(cache, 'program-'));
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
+  return directory;
+}
+
+async function bundle(source: string): Promise<string[]> {
+  const directory = await createDirectory();
   const program = join(directory, 'program.ts');
   await writeFile(
     program,

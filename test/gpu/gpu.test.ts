@@ -11,7 +11,7 @@ import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '../e2e/harness.ts';
-import { longOnly } from '../form.ts';
+import { isLong, longOnly } from '../form.ts';
 import { webgpu } from '../webgpu/adapter.ts';
 import { writeArchive } from './archive.ts';
 import { standIn, withoutCuda } from './stand-in/stand-in.ts';
@@ -19,6 +19,8 @@ import { standIn, withoutCuda } from './stand-in/stand-in.ts';
 const program = fileURLToPath(new URL('main.ts', import.meta.url));
 /** The second has state: moving averages. */
 const twoRecipes = ['--recipes', 'gan,dcgan'];
+/** Hides a GPU in software, on which doctor would train for half a minute. */
+const withoutVulkan = { VK_DRIVER_FILES: '/none.json', VK_ICD_FILENAMES: '/none.json' };
 
 async function testGpu(
   t: TestContext,
@@ -49,8 +51,7 @@ async function testGpu(
 test('a report begins with what doctor found, and a backend that fails does not stop the others', async (t) => {
   const none = {
     CUDA_VISIBLE_DEVICES: '-1',
-    VK_DRIVER_FILES: '/none.json',
-    VK_ICD_FILENAMES: '/none.json',
+    ...withoutVulkan,
   };
   const { code, report } = await testGpu(
     t,
@@ -115,24 +116,26 @@ test('gradients on WebGPU repeat and agree with the CPU', { skip: longOnly }, as
 });
 
 /**
- * A training takes the stand-in ten seconds, so the short form trains only the recipes with data or
- * bases of a special kind. Speed is measured on GPUs that only count. A report begins with doctor,
- * which trains on each GPU, so only the checks with several workers get four.
+ * The stand-in interprets every kernel, so the short form compares the gradients of recipes that
+ * have the common layers between them, and trains one that needs data and a base. Speed is measured
+ * on GPUs that only count. A report begins with doctor, which trains on each GPU, so only the checks
+ * with several workers get four.
  */
+const representatives = 'conv-gan,dcgan,vae,classifier,table,gpt';
 const onStandIn = [
-  { flags: '--checks gradients', computes: true },
-  { flags: '--checks recipes --recipes music,sound,video,resnet-classifier,dpo', computes: true },
+  { flags: `--checks gradients${isLong ? '' : ` --recipes ${representatives}`}`, computes: true },
+  { flags: '--checks recipes --recipes resnet-classifier', computes: true, fewestRows: 1 },
   { flags: '--checks workers,recipes', computes: true, gpus: 4, skip: longOnly },
   { flags: '--checks speed', computes: false, gpus: 4, skip: longOnly },
 ];
 
-for (const { flags, computes, gpus = 1, skip = false } of onStandIn)
+for (const { flags, computes, gpus = 1, fewestRows = 5, skip = false } of onStandIn)
   test(`${flags} holds on the stand-in`, { skip: withoutCuda || skip }, async (t) => {
     const directory = await temporaryDirectory(t);
     const machine = await standIn(directory, { gpus, computes });
     const args = ['--backends', 'cuda', ...flags.split(' ')];
-    const environment = { ...machine, XDG_CACHE_HOME: join(directory, 'cache') };
+    const environment = { ...machine, ...withoutVulkan, XDG_CACHE_HOME: join(directory, 'cache') };
     const { code, report } = await testGpu(t, args, environment);
     assert.equal(code, 0, report);
-    assert.ok(report.match(/^\| cuda \| /gm)!.length >= 5, report);
+    assert.ok(report.match(/^\| cuda \| /gm)!.length >= fewestRows, report);
   });

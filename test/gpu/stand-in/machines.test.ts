@@ -225,7 +225,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     '12.0': '575.57.08',
   };
   for (const [computeCapability, driver] of Object.entries(generations).filter(
-    ([each]) => isLong || each === '7.5' || each === '12.0',
+    ([each]) => isLong || each === '12.0',
   ))
     test(`compute capability ${computeCapability} trains with driver ${driver}`, async (t) => {
       const { environment } = await machine(t, { computeCapability, driver });

@@ -5,6 +5,7 @@ import { defaultRecipes } from '@lockstep/models';
 import { eventually, type Run, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
 import { eventsNamed } from '../../e2e/scenarios.ts';
 import { requireBuild } from '../../native/tensorflow.ts';
+import { isLong } from '../../form.ts';
 import { assertCloseLosses } from './numbers.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 
@@ -49,7 +50,7 @@ async function trainOnGpus(t: TestContext, gpus: number, topology: string): Prom
 }
 
 test(
-  'the default GAN has the losses of the CPU, and equal bits for one GPU and four, in a star and as replicas, through a kill',
+  'the default GAN has the losses of the CPU, and equal bits for one GPU and several, in a star and as replicas, through a kill',
   { skip: withoutCuda },
   async (t) => {
     if (!requireBuild(t)) return;
@@ -59,10 +60,17 @@ test(
     await onCpu.completed();
     const difference = assertCloseLosses(await alone.losses(), await onCpu.losses(), 1e-4);
     t.diagnostic(`losses and gradient norms are within ${difference} of the CPU's`);
-    for (const topology of ['star', 'mesh']) {
-      const four = await trainOnGpus(t, 4, topology);
-      assert.deepEqual((await four.summary()).weightsSha256, (await alone.summary()).weightsSha256);
-      assert.deepEqual(await four.losses(), await alone.losses());
+    // replicas.ts has more replicas, within one process.
+    for (const [topology, gpus] of [
+      ['star', 4],
+      ['mesh', isLong ? 4 : 2],
+    ] as const) {
+      const several = await trainOnGpus(t, gpus, topology);
+      assert.deepEqual(
+        (await several.summary()).weightsSha256,
+        (await alone.summary()).weightsSha256,
+      );
+      assert.deepEqual(await several.losses(), await alone.losses());
     }
   },
 );

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { recipeNames } from '@lockstep/models';
+import { bundledFile } from '../../bundled-program.ts';
 import { launch, temporaryDirectory } from '../../e2e/harness.ts';
 import { isLong, longOnly } from '../../form.ts';
 import { largeRecipes } from '../../numerics/setup.ts';
@@ -35,17 +36,22 @@ const readBack: Record<string, { step?: number; evaluation?: number }> = {
  */
 const onlyFloats = ['gan', 'conv-gan', 'gan-seed', 'dcgan', 'wgan-gp', 'vae'];
 
-async function exercise(t: TestContext, recipes: readonly string[]) {
+/** Returns a line of JSON for each recipe, with what it asked of the GPU. */
+async function countCalls(t: TestContext, recipes: readonly string[]): Promise<string[]> {
   const environment = await standIn(await temporaryDirectory(t));
   const run = launch(
     t,
-    [process.execPath, '--conditions=source', '--import', 'tsx', program, ...recipes],
+    [process.execPath, ...(await bundledFile(program)), ...recipes],
     environment,
   );
   assert.equal((await run.exited).code, 0, run.output());
   const lines = run.output().match(/^\{.*/gm)!;
   assert.equal(lines.length, recipes.length);
-  for (const line of lines) {
+  return lines;
+}
+
+async function exercise(t: TestContext, recipes: readonly string[]) {
+  for (const line of await countCalls(t, recipes)) {
     const { name, rounds, gradientBytes, step, replica, evaluations, samples } = JSON.parse(
       line,
     ) as Exercised;
@@ -68,8 +74,11 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
   }
 }
 
-/** Between them they have every kind of layer, and of sampling, that the others have. */
-const representatives = ['gan', 'conv-gan', 'dcgan', 'classifier', 'pictures', 'stylegan', 'gpt'];
+/**
+ * Between them they have dense layers, convolutions, batch normalization, attention, a gradient
+ * penalty, augmentation, and the sampling of images, also step by step, and of text.
+ */
+const representatives = ['conv-gan', 'dcgan', 'classifier', 'pictures', 'gpt'];
 
 test(
   'phases, evaluations and samples run on the GPU, and each downloads its result once',
@@ -98,43 +107,30 @@ test('so they do with XLA, and in every precision', { skip: withoutCuda || longO
   ]),
 );
 
-test(
-  'a step of LoRA moves the adapter, its gradient and tokens, and each generated token its logits',
-  { skip: withoutCuda },
-  async (t) => {
-    const environment = await standIn(await temporaryDirectory(t));
-    const run = launch(
-      t,
-      [process.execPath, '--conditions=source', '--import', 'tsx', program, 'llama'],
-      environment,
-    );
-    assert.equal((await run.exited).code, 0, run.output());
-    const [line] = run.output().match(/^\{.*/m)!;
-    const { gradientBytes, step, samples } = JSON.parse(line) as Exercised;
-    // The base has 54 kB.
-    assert.ok(
-      step.uploadedBytes - gradientBytes < 12_000 && step.downloadedBytes - gradientBytes < 200,
-      line,
-    );
-    assert.deepEqual([step.downloads, samples!.downloads], [1, 3], line);
-  },
-);
+test('LoRA', { skip: withoutCuda }, async (t) => {
+  const [line = '', inHalf = ''] = await countCalls(t, ['llama', 'llama:graph:half']);
 
-test(
-  'with --precision half, every product of LoRA has 16 bits, and nothing falls to the CPU',
-  { skip: withoutCuda },
-  async (t) => {
-    const environment = await standIn(await temporaryDirectory(t));
-    const run = launch(
-      t,
-      [process.execPath, '--conditions=source', '--import', 'tsx', program, 'llama:graph:half'],
-      environment,
-    );
-    assert.equal((await run.exited).code, 0, run.output());
-    const { step } = JSON.parse(run.output().match(/^\{.*/m)![0]) as Exercised;
-    assert.ok(
-      step.products > 0 && step.products16 === step.products && step.downloads === 1,
-      JSON.stringify(step),
-    );
-  },
-);
+  await t.test(
+    'a step moves the adapter, its gradient and tokens, and each generated token its logits',
+    () => {
+      const { gradientBytes, step, samples } = JSON.parse(line) as Exercised;
+      // The base has 54 kB.
+      assert.ok(
+        step.uploadedBytes - gradientBytes < 12_000 && step.downloadedBytes - gradientBytes < 200,
+        line,
+      );
+      assert.deepEqual([step.downloads, samples!.downloads], [1, 3], line);
+    },
+  );
+
+  await t.test(
+    'with --precision half, every product has 16 bits, and nothing falls to the CPU',
+    () => {
+      const { step } = JSON.parse(inHalf) as Exercised;
+      assert.ok(
+        step.products > 0 && step.products16 === step.products && step.downloads === 1,
+        inHalf,
+      );
+    },
+  );
+});

@@ -83,7 +83,7 @@ function starResult(t: TestContext, wire = 'float32'): ReturnType<typeof resultO
 }
 
 for (const [wire, workerCounts] of [
-  ['float32', [1, 2, 3]],
+  ['float32', isLong ? [1, 2, 3] : [1, 3]],
   ['bf16-both', [2]],
   ['fp8-int8', [3]],
 ] as const)

@@ -2,18 +2,19 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
+import { bundledFile } from '../../bundled-program.ts';
 import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
 import { standIn } from './stand-in.ts';
 
 /** Asserts that the file has tests, and that all of them pass. `file`: from the project's root. */
 export async function assertPassesOnStandIn(t: TestContext, file: string): Promise<void> {
   const machine = await standIn(await temporaryDirectory(t), { computes: true });
-  const node = ['--conditions=source', '--import', './scripts/run-sources.mjs'];
+  const program = await bundledFile(join(root, file));
   // With this variable, Node would report to the test runner instead of printing.
   const environment = { ...machine, NODE_TEST_CONTEXT: undefined };
   const run = launch(
     t,
-    [process.execPath, ...node, '--test-reporter=spec', '--test-force-exit', join(root, file)],
+    [process.execPath, '--test-reporter=spec', '--test-force-exit', ...program],
     environment,
   );
   assert.equal((await run.exited).code, 0, run.output());
