@@ -32,3 +32,23 @@ test('the settings of every layer arrive', async () => {
     await rebuild(modelOf(layer)).catch((error: Error) => (refused[name] = error.message));
   assert.deepEqual(Object.keys(refused), ['randomWidth'], JSON.stringify(refused));
 });
+
+test("a layer may keep its constructor's argument, if getConfig() returns the settings in it", async () => {
+  type Config = { factor?: number; offset?: number; inputShape?: number[]; name?: string };
+  class Gain extends tf.layers.Layer {
+    static className = 'Gain';
+    private readonly config: Config;
+    constructor(config: Config) {
+      super(config);
+      this.config = config;
+    }
+    override getConfig() {
+      return { ...super.getConfig(), factor: this.config.factor ?? 1 };
+    }
+  }
+  const rebuildWith = (config: Config): Promise<void> =>
+    rebuild(modelOf({ shape: [3], apply: (_, input) => new Gain(config).apply(input) } as LayerCase));
+  for (const config of [{}, { factor: 3 }, { factor: 3, name: 'mine' }, { inputShape: [3] }])
+    await rebuildWith(config);
+  await assert.rejects(rebuildWith({ offset: 2 }), /its 'config.offset' is 2 in the script/);
+});

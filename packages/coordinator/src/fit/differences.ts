@@ -1,5 +1,5 @@
 /** Where training in shards would differ from `model.fit`: it is avoided if possible, else said. */
-import { allLayers, type Layer, weightsInOrder } from '@lockstep/models';
+import { allLayers, findBackwardLayers } from '@lockstep/models';
 import { type LayersModel, type Tf, defaultShardCount } from '@lockstep/shared';
 import { warnOnce } from './notices.ts';
 import {
@@ -159,16 +159,16 @@ export function chooseSharding(
   wanted: number | undefined,
 ): Sharding {
   const layers = allLayers(model);
-  const trained = new Set(trainedWeights(model));
-  const isTrained = (layer: Layer): boolean =>
-    weightsInOrder(layer).some((each) => trained.has(each));
+  const trained = trainedWeights(model);
+  const backward = findBackwardLayers(model, trained);
   const normalizing = layers.filter((layer) => layer.getClassName() === 'BatchNormalization');
-  const normalizes = normalizing.some(isTrained);
-  if (!normalizing.every(isTrained))
+  const normalizes = normalizing.some((layer) => backward.has(layer));
+  const ofBase = normalizing.find((layer) => !backward.has(layer));
+  if (ofBase !== undefined)
     warnOnce(
-      'Batch normalization without trainable weights uses its moving averages, as in Keras. model.fit would use the statistics of each batch.',
+      `Batch normalization that is frozen and comes before all trained weights, such as '${ofBase.name}', uses its moving averages, as in Keras. model.fit would use the statistics of each batch, and get other losses. For those, call the frozen part with apply(x, { training: true }), and train the rest on its output.`,
     );
-  if ([...trained].some((weight) => Reflect.get(weight, 'constraint')))
+  if (trained.some((weight) => Reflect.get(weight, 'constraint')))
     warnOnce(
       'Constraints of weights are applied after each update, as in Keras. model.fit ignores them.',
     );

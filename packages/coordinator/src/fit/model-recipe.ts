@@ -62,14 +62,14 @@ function inspectLayers(tf: Tf, model: LayersModel) {
   }
 
   for (const layer of layers) noteClass(layer, layer);
-  const settings = layerSettings(model, (value, layer) => {
+  const met = (value: object, layer: Layer): void => {
     noteClass(value, layer);
     if (value instanceof tf.LayerVariable && !parts.has(value))
       refuse(
         `The layer '${layer.name}' holds a weight that is not among those of the model, so workers cannot rebuild it. Create its weights with addWeight.`,
       );
-  });
-  return { layers, weights, settings, classes };
+  };
+  return { layers, weights, settings: layerSettings(model, { met }), classes };
 }
 
 function inspect(tf: Tf, model: LayersModel) {
@@ -158,14 +158,14 @@ export function recipeText(
   model: LayersModel,
   batch: Pick<CompiledModel, 'batchSize' | 'data'>,
 ): string {
-  const { settings, writer, code, isTrained, optimizer } = inspect(tf, model);
+  const { writer, code, isTrained, optimizer } = inspect(tf, model);
   const config = writer.write(model.getConfig(), 'The result of getConfig()');
   const weights = weightNames(model).map((name, index) => ({ name, isTrained: isTrained[index]! }));
   const facts: CompiledModel = {
     ...batch,
     optimizer,
     weights,
-    settings,
+    settings: layerSettings(model, { splitsObjects: true }),
     metricNames: metricNames(model),
   };
   const text = `// Lockstep's fit has written this recipe for the model of a script.

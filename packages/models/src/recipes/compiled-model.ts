@@ -33,7 +33,7 @@ export interface CompiledModel {
   readonly optimizer: OptimizerSpec;
   /** Each of the script's `weightsInOrder`, under a name that no other has. */
   readonly weights: readonly { readonly name: string; readonly isTrained: boolean }[];
-  /** The script's `layerSettings`. */
+  /** The script's `layerSettings`, with objects split. */
   readonly settings: readonly Readonly<Record<string, string>>[];
   /** A name for each of the model's metrics, which are those after the loss in `metricsNames`. */
   readonly metricNames: readonly string[];
@@ -167,12 +167,25 @@ function refuse(sentence: string): never {
   throw new LockstepError('recipe-invalid', sentence);
 }
 
+/** The arguments that every layer takes, and that `getConfig()` returns in another form or not. */
+const baseArguments = ['inputShape', 'inputDType', 'batchSize', 'trainable', 'weights'];
+
+/**
+ * Whether a setting may differ since it lies in a constructor's argument that the layer has kept.
+ * A rebuilt layer's argument has all of `getConfig()`, defaults included, and `customObjects`.
+ */
+function mayDiffer(name: string, inScript: object, rebuilt: object): boolean {
+  const [field, member = ''] = name.split('.');
+  const isArgument = `${field}.customObjects` in rebuilt;
+  return isArgument && (!(name in inScript) || baseArguments.includes(member));
+}
+
 function checkSettings(model: LayersModel, wanted: CompiledModel['settings']): void {
   const layers = allLayers(model);
   const shown = (text = 'not set'): string => (text.length > 60 ? `${text.slice(0, 57)}...` : text);
-  for (const [index, found] of layerSettings(model).entries()) {
+  for (const [index, found] of layerSettings(model, { splitsObjects: true }).entries()) {
     const own = wanted[index] ?? {};
-    const name = Object.keys({ ...own, ...found }).find((each) => own[each] !== found[each]);
+    const name = Object.keys({ ...own, ...found }).find((each) => own[each] !== found[each] && !mayDiffer(each, own, found));
     if (name !== undefined)
       refuse(
         `Workers cannot rebuild the layer '${layers[index]!.name}': its '${name}' is ${shown(own[name])} in the script, and ${shown(found[name])} when it is built from its getConfig(). Let getConfig() return all that the constructor needs, and do not change the layer afterwards.`,

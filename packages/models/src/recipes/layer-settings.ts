@@ -25,7 +25,7 @@ const records = new Set([
 const isLayer = (value: unknown): value is Layer =>
   typeof value === 'object' && value !== null && 'inboundNodes' in value;
 const isWeight = (value: object): value is Weight => 'originalName' in value && 'val' in value;
-const isModel = (layer: Layer): boolean => 'containerNodes' in layer;
+export const isModel = (layer: Layer): boolean => 'containerNodes' in layer;
 
 /** Whether a class is a script's. Those of TF.js for Node are compiled to functions. */
 export const isOwnClass = (type: unknown): boolean =>
@@ -38,6 +38,19 @@ function innerLayers(layer: Layer): Layer[] {
 
 const settingsIn = (layer: Layer): [string, unknown][] =>
   Object.entries(layer).filter(([name]) => !records.has(name) && !/initializer$/i.test(name));
+
+/** Makes a setting of each member of a plain object: `config.units`. */
+function splitObject([name, value]: [string, unknown]): [string, unknown][] {
+  if (value?.constructor !== Object) return [[name, value]];
+  return Object.entries(value).map(([member, each]) => [`${name}.${member}`, each]);
+}
+
+interface SettingsOptions {
+  /** Called with every object in a setting. */
+  readonly met?: (value: object, layer: Layer) => void;
+  /** Whether each member of a plain object is a setting of its own. */
+  readonly splitsObjects?: boolean;
+}
 
 /** Lists the layers of a model, each followed by those within it. */
 export function allLayers(model: Layer): Layer[] {
@@ -52,11 +65,11 @@ export function weightsInOrder(layer: Layer): Weight[] {
 
 /**
  * Describes the settings of each of `allLayers`, as a text for each field. Initializers are left
- * out, since the weights come from the script. `met` is called with every object in a setting.
+ * out, since the weights come from the script.
  */
 export function layerSettings(
   model: LayersModel,
-  met: (value: object, layer: Layer) => void = () => {},
+  { met = () => {}, splitsObjects = false }: SettingsOptions = {},
 ): Record<string, string>[] {
   const layers = allLayers(model);
   const indices = new Map<object, number>(
@@ -86,6 +99,7 @@ export function layerSettings(
 
   return layers.map((layer) => {
     const settings = (isModel(layer) ? [] : settingsIn(layer))
+      .flatMap((setting) => (splitsObjects ? splitObject(setting) : [setting]))
       .map(([name, value]) => [name, describe(value, [], layer)] as const)
       .filter(([, text]) => text !== 'undefined');
     const kind = { class: layer.getClassName(), 'number of losses': String(layer.losses.length) };

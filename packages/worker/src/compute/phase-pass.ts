@@ -91,10 +91,13 @@ export function createPhasePass(tf: Tf, inputs: Readonly<Record<string, Tensor>>
       draws += 1;
       return found;
     },
-    moment(state, value) {
+    moment(state, value, fold) {
+      const values = reported.get(state) ?? [];
+      const earlier = fold && values.pop();
       // The tape's own tidy would dispose it before the phase ends.
-      const kept = tf.keep(value.flatten());
-      reported.set(state, [...(reported.get(state) ?? []), kept]);
+      const kept = tf.keep(earlier ? fold(earlier, value.flatten()) : value.flatten());
+      earlier?.dispose();
+      reported.set(state, [...values, kept]);
     },
   };
   return {

@@ -66,6 +66,20 @@ export function reportMoments(
 }
 
 /**
+ * Returns a pass in which each call of a layer updates its moving averages, as in TF.js. A commit
+ * updates them once, so the calls are folded into the one statistic that has the same effect.
+ */
+export function updateInEachCall(tf: Tf, { momentum }: BatchNormalization, pass: Pass): Pass {
+  return {
+    ...pass,
+    moment: (average, value) =>
+      pass.moment(average, value, (earlier, next) =>
+        tf.add(next, tf.mul(tf.sub(earlier, (average as LayerVariable).read()), momentum)),
+      ),
+  };
+}
+
+/**
  * Refuses batch normalization over one value of each feature: it is its own mean, so the layer
  * would always pass on the same.
  */

@@ -23,6 +23,7 @@ import {
   composeEmbedding,
   composeGelu,
   composeLayerNormalization,
+  findBackwardLayers,
   type Layer,
   watchPositions,
 } from '@lockstep/models';
@@ -31,6 +32,7 @@ import {
   type LayerVariable,
   type MovingStatistic,
   reportMoments,
+  updateInEachCall,
 } from './batch-normalization.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
@@ -114,10 +116,7 @@ async function buildNetwork(
   for (const layer of layers) composeLayer(tf, layer, arithmetic, isPrivate);
   // For every layer: `some` would stop at the first.
   const hasNoiseLayers = layers.filter((layer) => feedNoise(tf, layer, () => current)).length > 0;
-  const trained = model.trainable ? layersOf(model, (layer) => layer.trainable) : [];
-  const moved = layers
-    .filter(isBatchNormalization)
-    .flatMap((layer) => reportMoments(tf, layer, () => current, !trained.includes(layer)));
+  const moved = prepareNormalization(tf, model, recipe, () => current);
   layers.forEach(watchPositions);
   const averages = moved.map(({ variable }) => variable);
   const frozen = (model.weights as unknown as LayerVariable[]).filter(
@@ -172,6 +171,27 @@ async function buildNetwork(
     },
     dispose: () => void model.dispose(),
   };
+}
+
+/**
+ * Has batch normalization report its statistics, and returns the moving averages that they update.
+ * A recipe's frozen layers use their moving averages. A script's do so only in a frozen base.
+ */
+function prepareNormalization(
+  tf: Tf,
+  model: LayersModel,
+  { isFromScript }: Recipe,
+  currentPass: () => Pass,
+): MovingStatistic[] {
+  const training = isFromScript
+    ? findBackwardLayers(model, model.trainableWeights)
+    : new Set(model.trainable ? layersOf(model, (layer) => layer.trainable) : []);
+  return layersOf(model)
+    .filter(isBatchNormalization)
+    .flatMap((layer) => {
+      const pass = isFromScript ? () => updateInEachCall(tf, layer, currentPass()) : currentPass;
+      return reportMoments(tf, layer, pass, !training.has(layer));
+    });
 }
 
 /** Builds and checks a network's model. Returns it with the names that its builder has given. */

@@ -15,8 +15,11 @@ export interface Pass {
    * Constant to gradients.
    */
   noise(distribution: InputSpec['distribution'], shape: readonly number[]): Tensor;
-  /** Reports a batch statistic: a new value for a state of the network (`Network.state`). */
-  moment(state: object, value: Tensor): void;
+  /**
+   * Reports a batch statistic: a new value for a state of the network (`Network.state`). Several
+   * values for one state are averaged, unless `fold` combines each with the result so far.
+   */
+  moment(state: object, value: Tensor, fold?: (earlier: Tensor, next: Tensor) => Tensor): void;
 }
 
 export const inferencePass: Pass = { training: false, noise: noNoise, moment: () => {} };
