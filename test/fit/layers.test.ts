@@ -47,7 +47,9 @@ test("a layer may keep its constructor's argument, if getConfig() returns the se
     }
   }
   const rebuildWith = (config: Config): Promise<void> =>
-    rebuild(modelOf({ shape: [3], apply: (_, input) => new Gain(config).apply(input) } as LayerCase));
+    rebuild(
+      modelOf({ shape: [3], apply: (_, input) => new Gain(config).apply(input) } as LayerCase),
+    );
   for (const config of [{}, { factor: 3 }, { factor: 3, name: 'mine' }, { inputShape: [3] }])
     await rebuildWith(config);
   await assert.rejects(rebuildWith({ offset: 2 }), /its 'config.offset' is 2 in the script/);

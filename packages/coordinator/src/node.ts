@@ -1,6 +1,7 @@
 /**
  * `import 'lockstep/node'` loads tfjs-node on the TensorFlow that `lockstep-native` has installed.
- * TF.js then has that backend and `file://`, and `@tensorflow/tfjs-node` can be imported.
+ * TF.js then has that backend, faster gradients and `file://`, and `@tensorflow/tfjs-node` can be
+ * imported.
  */
 import type { Tensor } from '@lockstep/shared';
 import { requireForScript } from '@lockstep/tensorflow';

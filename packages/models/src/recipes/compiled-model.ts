@@ -185,7 +185,9 @@ function checkSettings(model: LayersModel, wanted: CompiledModel['settings']): v
   const shown = (text = 'not set'): string => (text.length > 60 ? `${text.slice(0, 57)}...` : text);
   for (const [index, found] of layerSettings(model, { splitsObjects: true }).entries()) {
     const own = wanted[index] ?? {};
-    const name = Object.keys({ ...own, ...found }).find((each) => own[each] !== found[each] && !mayDiffer(each, own, found));
+    const name = Object.keys({ ...own, ...found }).find(
+      (each) => own[each] !== found[each] && !mayDiffer(each, own, found),
+    );
     if (name !== undefined)
       refuse(
         `Workers cannot rebuild the layer '${layers[index]!.name}': its '${name}' is ${shown(own[name])} in the script, and ${shown(found[name])} when it is built from its getConfig(). Let getConfig() return all that the constructor needs, and do not change the layer afterwards.`,

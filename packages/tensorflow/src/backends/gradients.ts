@@ -171,6 +171,12 @@ export function setGradients(tf: Tf, arithmetic: number): void {
   orderTape(tf, arithmetic > 3);
 }
 
+/** Registers the gradient of `tile` alone, for a script that keeps TF.js's other results. */
+export function tuneTileGradient(tf: Tf): void {
+  const stock = tf.getGradient('Tile');
+  tf.registerGradient({ ...stock, gradFunc: tileGradient(tf, stock) });
+}
+
 interface Engine {
   readonly state: {
     readonly gradientDepth: number;

@@ -9,6 +9,8 @@ import {
   type NativeKind,
   tfjsNodePackages,
 } from '../store/installation.ts';
+import { tuneTileGradient } from './gradients.ts';
+import { tuneActivationGradients } from './tensorflow-kernels/activation-gradients.ts';
 import { tuneKernels } from './tensorflow-kernels/index.ts';
 import { backendName } from './tensorflow-kernels/node-op.ts';
 
@@ -54,8 +56,8 @@ function requirePackage(
 }
 
 /**
- * Loads tfjs-node for a script, as it is and with all cores, and returns its exports. Throws
- * `backend-unavailable`.
+ * Loads tfjs-node for a script, with all cores, and returns its exports. It gets those gradients of
+ * the workers that are faster in eager execution too. Throws `backend-unavailable`.
  */
 export function requireForScript(): unknown {
   const name = tfjsNodePackages.tensorflow;
@@ -67,7 +69,10 @@ export function requireForScript(): unknown {
       cause,
     });
   }
-  return require(findPackage('tensorflow') ?? name);
+  const tf = require(findPackage('tensorflow') ?? name) as Tf;
+  tuneTileGradient(tf);
+  tuneActivationGradients(tf);
+  return tf;
 }
 
 function refuseSecond(backend: NativeKind): never {
