@@ -57,7 +57,11 @@ await build({
  * in a process, and one LockstepError.
  */
 const programs = {
-  shared: { index: 'index', thread: 'numbers/threads/thread' },
+  shared: {
+    index: 'index',
+    thread: 'numbers/threads/thread',
+    'list-cuda-devices': 'machine/list-cuda-devices',
+  },
   data: { index: 'index' },
   models: { index: 'index', authoring: 'recipes/authoring' },
   tensorflow: {

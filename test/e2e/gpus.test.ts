@@ -46,18 +46,7 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
     assert.deepEqual(others, []);
   });
 
-  test('a driver that does not answer is a warning, and the run trains on the CPU', async (t) => {
-    const run = await spawnAuto(t, await machine(t, hangs));
-    await run.completed();
-    const [line, ...others] = linesOf(run, 'WARN');
-    assert.match(
-      line ?? '',
-      /Workers run on the CPU: nvidia-smi did not answer within 10 seconds\./,
-    );
-    assert.deepEqual([others, linesOf(run, 'INFO')], [[], []]);
-  });
-
-  test('a worker started by hand warns of it too', async (t) => {
+  test('a worker started by hand says that it waits for a slow driver', async (t) => {
     const worker = start(
       t,
       'worker',
@@ -65,7 +54,7 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
       await machine(t, hangs),
     );
     await eventually(worker, 'its backend', () =>
-      / WARN Backend cuda was skipped: nvidia-smi did not answer within/.test(worker.output()),
+      / WARN nvidia-smi is slow: waiting up to 120 seconds/.test(worker.output()),
     );
   });
 });

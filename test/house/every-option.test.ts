@@ -162,7 +162,7 @@ test('an option that another one overrides, or that lacks the one it belongs to,
     ...commandLine.warnings!,
     ...optionsWithoutEffect(commandLine, base, resolveOptions(commandLine, base)),
   ];
-  for (const line of ['--hold-out 0.1 --metrics-token a', '--data a --run-config b --fields c=d'])
+  for (const line of ['--hold-out 0.1', '--data a --run-config b --fields c=d'])
     await resolveWorker(line.split(' '), (each) => warnings.push(each));
   assert.deepEqual(warnings, [
     "--set a is given more than once: '2' counts, and not '1'.",
@@ -170,7 +170,6 @@ test('an option that another one overrides, or that lacks the one it belongs to,
     '--backend has no effect without --spawn: give it to each worker.',
     '--mesh-port has no effect without --spawn: give it to each worker.',
     '--hold-out has no effect without --data.',
-    '--metrics-token has no effect without --metrics-port.',
     '--fields has no effect beside --run-config.',
   ]);
 });

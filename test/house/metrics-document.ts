@@ -15,7 +15,7 @@ const introduction = `# Metrics
 | at | is |
 |---|---|
 | \`/metrics\` of the coordinator (\`--metrics-host\`, \`--metrics-port\`) | the [first table](#metrics-of-the-coordinator), in the Prometheus text format |
-| \`/metrics\` of a worker (\`--metrics-port\`; by default only if spawned) | the [second table](#metrics-of-a-worker) |
+| \`/metrics\` of a worker (\`--metrics-port\`; by default if spawned, or on a GPU beside its coordinator) | the [second table](#metrics-of-a-worker) |
 | \`/sd\` of the coordinator | the list of both for Prometheus's \`http_sd_configs\` ([set it up](../guides/monitoring.md#prometheus-and-grafana)) |
 
 - **Types.** Names that end in \`_total\` are counters, metrics with buckets are histograms, all others gauges. Counters start at 0 with each process; \`lockstep_run_step\` is the step of the whole run. Gauges are absent until they have a value.

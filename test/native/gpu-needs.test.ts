@@ -4,14 +4,10 @@ import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { temporaryDirectory } from '../e2e/harness.ts';
-import { run } from '../bench/processes.ts';
-import { repository } from './tensorflow.ts';
+import { chooseWheels } from '../../packages/tensorflow/src/installer/gpu-needs.ts';
+import { pins } from '../../packages/tensorflow/src/installer/pins.ts';
 
-const question = `
-  const { chooseWheels } = await import('${repository}/packages/tensorflow/src/installer/gpu-needs.ts');
-  const { pins } = await import('${repository}/packages/tensorflow/src/installer/pins.ts');
-  const { wheels, ...needs } = await chooseWheels(pins.cuda['linux-x64'].wheels);
-  process.stdout.write(JSON.stringify({ ...needs, cudnn: wheels.find(({ name }) => name.includes('cudnn')).version.split('.').slice(0, 2).join('.') }));`;
+const pinned = pins.cuda['linux-x64']!.wheels;
 
 const cases = [
   { name: 'NVIDIA L4', computeCapability: '8.9', needs: { environment: {}, cudnn: '9.28' } },
@@ -52,18 +48,25 @@ for (const { name, computeCapability, driver = '575.57.08', needs } of cases) {
       `#!/bin/sh\necho 'GPU-0000, ${name}, ${driver}, 81559, Disabled, ${computeCapability}'\n`,
     );
     await chmod(program, 0o755);
-    const args = [
-      '--conditions=source',
-      '--import',
-      'tsx',
-      '--input-type=module',
-      '--eval',
-      question,
-    ];
-    const answer = await run(process.execPath, args, {
-      timeoutMs: 60_000,
-      environment: { PATH: folder },
-    });
-    assert.deepEqual(JSON.parse(answer), needs);
+    const { wheels, ...chosen } = await chooseWheels(
+      pinned,
+      { warn: () => assert.fail('a warning') },
+      { PATH: folder },
+    );
+    const cudnn = wheels
+      .find((wheel) => wheel.name.includes('cudnn'))!
+      .version.split('.', 2)
+      .join('.');
+    assert.deepEqual(JSON.parse(JSON.stringify({ ...chosen, cudnn })), needs);
   });
 }
+
+test('a driver that fails gets the default libraries, with a warning', async (t) => {
+  const folder = await temporaryDirectory(t);
+  await writeFile(join(folder, 'nvidia-smi'), '#!/bin/sh\necho mismatch; exit 18\n', {
+    mode: 0o755,
+  });
+  const warn = t.mock.fn();
+  assert.equal((await chooseWheels(pinned, { warn }, { PATH: folder })).wheels, pinned);
+  assert.match(String(warn.mock.calls[0]!.arguments[0]), /GPUs are unknown.*'mismatch'/);
+});

@@ -122,7 +122,13 @@ export { clipScale, type Optimizer, type OptimizerState } from './optimizer/opti
 export { spansRun, stepsUntilZero, withScheduleSteps } from './optimizer/schedule.ts';
 export { initialState } from './optimizer/state.ts';
 export { createOptimizer } from './optimizer/update-rules.ts';
-export { hostAndPort, isLoopback, listenHttp, reachableAddress } from './program/http/listen.ts';
+export {
+  hostAndPort,
+  isLoopback,
+  leavesHost,
+  listenHttp,
+  reachableAddress,
+} from './program/http/listen.ts';
 export { isSame, showsToken } from './program/http/token.ts';
 export { createRateLimit } from './program/http/rate-limit.ts';
 export type {
@@ -205,16 +211,17 @@ export {
   oldestForNewCudnn,
   tensorflowFit,
 } from './machine/cuda-support.ts';
-export type { Gpu, GpuDetails } from './machine/gpus.ts';
+export { DriverError, driverTimeoutMs, hasLibcuda, slowDriverMs } from './machine/ask-driver.ts';
+export type { Gpu, GpuDetails, GpuListing } from './machine/gpus.ts';
 export {
-  askDriver,
   chooseGpu,
   describeGpus,
-  DriverError,
   freestGpu,
   gpuEnvironment,
   installedGpus,
+  listGpus,
   noGpuEnvironment,
+  queryGpus,
   visibleGpus,
 } from './machine/gpus.ts';
 export { killFirst, watchMemoryKills } from './machine/memory-kills.ts';

@@ -27,7 +27,7 @@ export type {
 export type { CopiedBytes } from './backends/accelerator/streams.ts';
 export { backendFor } from './backends/execution.ts';
 export { gpuFailure } from './backends/gpu-failure.ts';
-export { loadBackend, type LoadedBackend, type Skipped } from './backends/index.ts';
+export { loadBackend, ownLoaders, type LoadedBackend, type Skipped } from './backends/index.ts';
 export { trainKnownStep } from './backends/known-step.ts';
 export { loadTensorFlow, type TensorFlowOptions } from './backends/load-tensorflow.ts';
 export { requireForScript } from './backends/native-library.ts';

@@ -9,6 +9,7 @@ import {
   errorTable,
   type KeyedClient,
   LockstepError,
+  type Logger,
   readToken,
   readWorkerKey,
   runProgram,
@@ -22,6 +23,7 @@ import { createRestart } from '@lockstep/tensorflow';
 import type { Options } from './options/option-table.ts';
 import { openListener } from './mesh/listener.ts';
 import { createMesh } from './mesh/mesh.ts';
+import { choosePort } from './metrics/choose-port.ts';
 import { openComputing } from './team/open-computing.ts';
 import { defaultName, resolveOptions } from './options/resolve-options.ts';
 import { runWorker } from './runtime.ts';
@@ -37,7 +39,7 @@ async function main(): Promise<number> {
   const { backend, device, dataSha256, createCompute } = await openComputing(options, log);
   log.info(`Backend ${backend} on ${device}. Looking for a coordinator at ${options.connect}.`);
   const restart = createRestart(backend, options.key !== standardInput);
-  const metrics = await startMetrics(options, backend, device);
+  const metrics = await startMetrics(options, backend, device, log);
   const peer = randomBytes(8).toString('hex');
   const name = options.name ?? defaultName(options, peer);
   const { timeOrigin: startedMs } = performance;
@@ -94,19 +96,17 @@ function cutOffBy({ connect }: Pick<Options, 'connect'>, hasKey: boolean): strin
   return `${connect} ends every connection at once: no coordinator is there yet, ${other}.`;
 }
 
-/** Measures this worker and serves the metrics, if there is a --metrics-port. */
-async function startMetrics(
-  { metricsHost: host, metricsPort: port, metricsToken }: Options,
-  backend: string,
-  device: string,
-) {
+/** Measures this worker and serves the metrics, if it has a port for them. */
+async function startMetrics(options: Options, backend: string, device: string, log: Logger) {
+  const { metricsHost: host, metricsToken } = options;
+  const hasGpu = backendTable[backend as BackendName].runsOn !== 'cpu';
+  const port = choosePort(options, hasGpu, log.warn);
   if (port === undefined) return undefined;
   const [{ createMetrics }, { serveMetrics }] = await Promise.all([
     import('./metrics/metrics.ts'),
     import('./metrics/server.ts'),
   ]);
-  const gpuEnvironment =
-    backendTable[backend as BackendName].runsOn === 'cpu' ? undefined : process.env;
+  const gpuEnvironment = hasGpu ? process.env : undefined;
   const { nowMs } = systemClock;
   const { registry, ...observer } = createMetrics({ backend, device, gpuEnvironment, nowMs });
   const token = metricsToken === undefined ? undefined : await readToken(metricsToken);

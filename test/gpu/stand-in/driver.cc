@@ -44,6 +44,11 @@ int cuGetErrorString(int result, const char **text) { return answer(text, nameOf
 int cuDeviceGetCount(int *count) { return answer(count, gpuCount()); }
 int cuDeviceGet(int *device, int ordinal) { return answer(device, ordinal); }
 int cuDeviceGetName(char *name) { return strcpy(name, gpuName()), success; }
+/** The UUIDs of nvidia-smi.ts, in a process that sees all GPUs. */
+int cuDeviceGetUuid(char *uuid, int device) {
+  memset(uuid, 0, 16);
+  return answer(uuid + 15, device / 10 * 16 + device % 10);
+}
 int cuDeviceGetPCIBusId(char *id, int room, int device) {
   snprintf(id, room, "0000:%02x:00.0", device + 1);
   return success;

@@ -1,7 +1,7 @@
 /**
  * `npm run stand-in -- [--computes] [--seed N] [--gpus N] [--compute-capability 8.0]
- * [--memory-mebibytes 40960] [--driver 575.57] -- COMMAND...`: runs a command on GPUs that are not
- * there.
+ * [--memory-mebibytes 40960] [--driver 575.57] [--nvidia-smi '{"lostGpus":[1]}'] -- COMMAND...`:
+ * runs a command on GPUs that are not there.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -9,12 +9,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { LockstepError, runProgram } from '@lockstep/shared';
+import type { NvidiaSmi } from './nvidia-smi.ts';
 import { oneA100, standIn, withoutCuda } from './stand-in.ts';
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
+      'nvidia-smi': { type: 'string', default: '{}' },
       computes: { type: 'boolean', default: false },
       seed: { type: 'string', default: String(oneA100.seed) },
       gpus: { type: 'string', default: String(oneA100.gpus) },
@@ -34,6 +36,7 @@ async function main(): Promise<number> {
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-stand-in-'));
   try {
     const machine = {
+      nvidiaSmi: JSON.parse(values['nvidia-smi']) as NvidiaSmi,
       gpus: Number(values.gpus),
       computeCapability: values['compute-capability'],
       driver: values.driver,

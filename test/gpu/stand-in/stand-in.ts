@@ -8,10 +8,11 @@
  * (timing.h), and with `computes` the CPU runs them (computing/).
  */
 import { closeSync, existsSync, openSync, readFileSync, writeSync } from 'node:fs';
-import { readdir, writeFile } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { isOlder } from '@lockstep/shared';
 import { buildStandIn, replacedLibraries, tensorflowForCuda } from './build.ts';
+import { driverFolder, gpuUuid, type NvidiaSmi, writeNvidiaSmi } from './nvidia-smi.ts';
 
 /** How long a GPU that does not compute takes. Times of its kernels come from test/bench. */
 export interface Timing {
@@ -39,6 +40,8 @@ export interface Machine {
   readonly timing?: Timing;
   /** Decides which work of a GPU that computes runs late, and which early. */
   readonly seed: number;
+  /** Absent: it is on the PATH, and answers at once for all GPUs. */
+  readonly nvidiaSmi?: NvidiaSmi;
 }
 
 export const oneA100: Machine = {
@@ -125,16 +128,14 @@ export async function standIn(
 ): Promise<Record<string, string>> {
   const machine = { ...oneA100, ...differences };
   const { gpus, name, computeCapability, driver, memoryMebibytes, computes } = machine;
-  const uuids = Array.from(
-    { length: gpus },
-    (_, index) => `GPU-00000000-0000-0000-0000-${String(index).padStart(12, '0')}`,
-  );
-  await writeFile(join(directory, 'nvidia-smi'), nvidiaSmi(machine, uuids), { mode: 0o755 });
+  const uuids = Array.from({ length: gpus }, (_, index) => gpuUuid(index));
+  await writeNvidiaSmi(directory, machine);
+  const libraries = [await buildStandIn(computes), driverFolder(directory)].join(delimiter);
   const before = (first: string, variable: string): string =>
     [first, process.env[variable] ?? []].flat().join(delimiter);
   return {
     PATH: before(directory, 'PATH'),
-    LD_LIBRARY_PATH: before(await buildStandIn(computes), 'LD_LIBRARY_PATH'),
+    LD_LIBRARY_PATH: before(libraries, 'LD_LIBRARY_PATH'),
     LD_PRELOAD: replacedLibraries.join(' '),
     STAND_IN_DIRECTORY: directory,
     STAND_IN_UUIDS: uuids.join(),
@@ -153,21 +154,6 @@ function inNanoseconds(timing: Timing): number[] {
   const times = [timing.launchSeconds, timing.kernelSeconds].map((seconds) => seconds * 1e9);
   const rates = [timing.memoryBytesPerSecond, timing.busBytesPerSecond].map((rate) => rate / 1e9);
   return [timing.slowdown, ...times, ...rates];
-}
-
-function nvidiaSmi(
-  { name, computeCapability, driver, memoryMebibytes, busyGpus }: Machine,
-  uuids: readonly string[],
-): string {
-  const print = (lineOf: (uuid: string, index: number) => string): string =>
-    `printf '%s\\n' ${uuids.map((uuid, index) => `'${lineOf(uuid, index)}'`).join(' ')}`;
-  return `#!/bin/sh
-case $1 in
-  -L) ${print((uuid, index) => `GPU ${index}: ${name} (UUID: ${uuid})`)} ;;
-  --query-gpu=uuid,name,driver_version*) ${print((uuid) => `${uuid}, ${name}, ${driver}, ${memoryMebibytes}, Disabled, ${computeCapability}`)} ;;
-  --query-gpu=uuid,memory.free) ${print((uuid, index) => `${uuid}, ${busyGpus.includes(index) ? 9 : memoryMebibytes}`)} ;;
-esac
-`;
 }
 
 /** What a process on the stand-in has asked of its GPU so far. `directory`: that of `standIn`. */

@@ -1,14 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { defaultsOf, durationMs, flagOf, LockstepError } from '@lockstep/shared';
+import { defaultsOf, durationMs, flagOf, leavesHost, LockstepError } from '@lockstep/shared';
 import { parseCommandLine } from './command-line.ts';
-import {
-  checkBatch,
-  checkWorkers,
-  type ConfigFile,
-  leavesHost,
-  resolveOptions,
-} from './resolve-options.ts';
+import { checkBatch, checkWorkers, type ConfigFile, resolveOptions } from './resolve-options.ts';
 import { type Options, optionNames, optionTable } from './option-table.ts';
 
 const parse = async (line: string, file?: ConfigFile): Promise<Options> =>

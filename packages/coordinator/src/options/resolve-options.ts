@@ -11,7 +11,7 @@ import {
   commandFor,
   defaultsOf,
   flagOf,
-  isLoopback,
+  leavesHost,
   LockstepError,
   type UserMessage,
   msg,
@@ -337,10 +337,4 @@ export function checkBatch(batchSize: number, shards: number): void {
     shards > batchSize,
     `--shards ${shards} is more than --batch-size ${batchSize}: every shard needs a sample. Lower --shards or raise --batch-size.`,
   );
-}
-
-/** Whether other hosts can connect to an endpoint. */
-export function leavesHost(endpoint: string): boolean {
-  const host = /^tcp:\/\/\[?([^\]]*?)\]?:\d+$/.exec(endpoint)?.[1];
-  return host !== undefined && !isLoopback(host);
 }

@@ -3,10 +3,9 @@
  * no line.
  */
 import { defaultRecipes } from '@lockstep/models';
-import { type Logger, msg, option } from '@lockstep/shared';
+import { leavesHost, type Logger, msg, option } from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
-import { leavesHost } from '../options/resolve-options.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
 

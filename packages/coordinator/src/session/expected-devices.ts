@@ -6,7 +6,13 @@
  * is that they are like this machine, and the first that joins decides. So the defaults follow the
  * workers' backend, however they were started.
  */
-import { type DeviceKind, type Gpu, type Logger, visibleGpus } from '@lockstep/shared';
+import {
+  type DeviceKind,
+  type Gpu,
+  type Logger,
+  slowDriverMs,
+  visibleGpus,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { Origin } from '../setup/origin.ts';
 import { gpusForWorkers } from './local-workers/gpus.ts';
@@ -31,8 +37,9 @@ export async function expectDevices(
   return { kind: kindOf(gpus), isGuess: false, gpus };
 }
 
+/** A guess, which the first worker corrects: so it does not wait for a slow driver. */
 export async function kindOfThisMachine(): Promise<DeviceKind> {
-  return kindOf(await visibleGpus(process.env).catch(() => []));
+  return kindOf(await visibleGpus(process.env, { timeoutMs: slowDriverMs }).catch(() => []));
 }
 
 const kindOf = (gpus: readonly Gpu[]): DeviceKind => (gpus.length > 0 ? 'gpu' : 'cpu');

@@ -16,18 +16,19 @@ import {
   exists,
   findLauncher,
   isLoopback,
+  leastSegmentBytes,
+  leavesHost,
   listen,
   type ListenOptions,
   listenWithKeys,
   makeDirectory,
+  modelSegmentBytes,
   shellWord,
   type Stop,
   systemClock,
   threadsBeside,
-  leastSegmentBytes,
-  modelSegmentBytes,
-  wildcards,
   version,
+  wildcards,
   type ZmqServer,
 } from '@lockstep/shared';
 import { type Options, defaultPreviews } from '../options/option-table.ts';
@@ -59,7 +60,6 @@ import type { Plan } from '../training/core/plan.ts';
 import type { Start, State } from '../training/core/state.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
 import type { Runtime } from '../training/runtime.ts';
-import { leavesHost } from '../options/resolve-options.ts';
 import { conclude } from './conclude.ts';
 import { OtherDevices } from './expected-devices.ts';
 import type { RunKeys } from './keys/run-keys.ts';

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { LockstepError } from '../program/errors.ts';
-import { chooseGpu, DriverError, gpuEnvironment, visibleGpus } from './gpus.ts';
+import { DriverError, hasLibcuda } from './ask-driver.ts';
+import { chooseGpu, gpuEnvironment, visibleGpus } from './gpus.ts';
 
 const answer = (...lines: string[]) =>
   `printf '%s\\n' ${lines.map((line) => `'${line}'`).join(' ')}`;
@@ -27,6 +28,7 @@ const olderMig = answer(
   '  MIG 1g.5gb Device 1: (UUID: MIG-GPU-dddd3333-0000/13/0)',
 );
 
+const hasDriver = await hasLibcuda({});
 const folder = await mkdtemp(path.join(tmpdir(), 'lockstep-gpus-'));
 after(() => rm(folder, { recursive: true }));
 
@@ -130,11 +132,15 @@ describe(
         assert.deepEqual(await visibleGpus(await machine('exit 9', hidden)), []);
     });
 
-    it('says that nvidia-smi is missing', () =>
-      assert.rejects(
-        visibleGpus({ PATH: path.join(folder, 'nothing') }),
-        faulty('missing', /not on the PATH/),
-      ));
+    it(
+      'says that nvidia-smi is missing',
+      { skip: hasDriver && "needs a machine without NVIDIA's driver" },
+      () =>
+        assert.rejects(
+          visibleGpus({ PATH: path.join(folder, 'nothing') }),
+          faulty('missing', /not on the PATH/),
+        ),
+    );
 
     it("repeats the driver's own words", async () => {
       const environment = await machine(
@@ -160,7 +166,7 @@ describe(
     it('ends a driver that does not answer', async () => {
       // Reads from a pipe that nobody writes to.
       await assert.rejects(
-        visibleGpus(await machine('read forever'), 100),
+        visibleGpus(await machine('read forever'), { timeoutMs: 100 }),
         faulty('slow', /did not answer within 0.1 seconds/),
       );
     });

@@ -29,7 +29,7 @@ function loaders(broken: Partial<Record<keyof Loaders, Error>>, visible: Gpu[] =
   };
   const findGpus = async () => {
     if (broken.findGpus !== undefined) throw broken.findGpus;
-    return visible;
+    return { gpus: visible };
   };
   const all = {
     findGpus,
@@ -43,6 +43,12 @@ describe('loadBackend auto', () => {
     const { tried, all } = loaders({});
     const { backend, skipped } = await loadBackend('auto', undefined, all);
     assert.deepEqual([backend.name, tried, skipped], ['cuda', ['cuda 0'], []]);
+  });
+
+  it('takes the next GPU if the driver has lost the first', async () => {
+    const { tried, all } = loaders({}, gpus.slice(1));
+    await loadBackend('auto', undefined, all);
+    assert.deepEqual(tried, ['cuda 1']);
   });
 
   it('without a GPU takes tensorflow, and says why it did not take cuda', async () => {

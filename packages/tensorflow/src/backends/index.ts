@@ -8,9 +8,10 @@ import {
   chooseGpu,
   DriverError,
   type Gpu,
+  type GpuListing,
+  listGpus,
   LockstepError,
   runsOn,
-  visibleGpus,
 } from '@lockstep/shared';
 import type { Backend } from './backend.ts';
 
@@ -30,7 +31,7 @@ export interface LoadedBackend {
   readonly skipped: readonly Skipped[];
 }
 
-export type Loaders = { readonly findGpus: () => Promise<Gpu[]> } & {
+export type Loaders = { readonly findGpus: () => Promise<GpuListing> } & {
   readonly [Name in BackendOn<'cpu'>]: () => Promise<Backend>;
 } & {
   readonly [Name in BackendOn<'nvidia-gpu'>]: (gpu: Gpu) => Promise<Backend>;
@@ -43,7 +44,7 @@ export type Loaders = { readonly findGpus: () => Promise<Gpu[]> } & {
 };
 
 export const ownLoaders: Loaders = {
-  findGpus: () => visibleGpus(process.env),
+  findGpus: () => listGpus(process.env),
   cuda: async (gpu) => (await import('./cuda.ts')).loadCuda(gpu),
   tensorflow: async () => (await import('./tensorflow.ts')).loadTensorflow(),
   wasm: async () => (await import('./wasm.ts')).loadWasm(),
@@ -71,8 +72,10 @@ async function loadOne(
   gpu: string | undefined,
   loaders: Loaders,
 ): Promise<Backend> {
-  if (runsOn(name, 'nvidia-gpu'))
-    return loaders[name](chooseGpu(await loaders.findGpus(), gpu ?? '0'));
+  if (runsOn(name, 'nvidia-gpu')) {
+    const { gpus, problem } = await loaders.findGpus();
+    return loaders[name](chooseGpu(gpus, gpu ?? String(gpus[0]?.index ?? 0), problem));
+  }
   if (runsOn(name, 'any-gpu')) return loaders[name](gpu === undefined ? undefined : Number(gpu));
   if (gpu !== undefined) throw new Error(`a GPU was chosen for the CPU backend ${name}`);
   return loaders[name]();
@@ -81,8 +84,8 @@ async function loadOne(
 async function firstThatWorks(loaders: Loaders): Promise<LoadedBackend> {
   const skipped: Skipped[] = [];
   let failure: unknown;
-  let gpus: Gpu[] = [];
-  const findGpus = async (): Promise<Gpu[]> => (gpus = await loaders.findGpus());
+  let listing: GpuListing = { gpus: [] };
+  const findGpus = async (): Promise<GpuListing> => (listing = await loaders.findGpus());
   for (const name of autoBackends) {
     try {
       return { backend: await loadOne(name, undefined, { ...loaders, findGpus }), skipped };
@@ -92,7 +95,7 @@ async function firstThatWorks(loaders: Loaders): Promise<LoadedBackend> {
       const isIdle =
         error instanceof DriverError
           ? error.fault !== 'missing'
-          : runsOn(name, 'nvidia-gpu') && gpus.length > 0;
+          : runsOn(name, 'nvidia-gpu') && listing.gpus.length > 0;
       const level = isIdle ? 'warn' : 'debug';
       skipped.push({ backend: name, reason: error.message, level });
       failure = error;

@@ -29,11 +29,13 @@ export async function loadTensorFlow({
   gpu,
 }: TensorFlowOptions = {}): Promise<Tf> {
   const loaders = { ...ownLoaders, tensorflow: () => loadTensorflow(availableParallelism()) };
-  const { backend } = await loadBackend(
+  const { backend, skipped } = await loadBackend(
     choice,
     gpu === undefined ? undefined : String(gpu),
     loaders,
   );
+  for (const { backend: name, reason, level } of skipped)
+    if (level === 'warn') process.emitWarning(`Backend ${name} was skipped: ${reason}`);
   useArithmetic(backend.tf, newestArithmetic);
   return backend.tf;
 }

@@ -5,7 +5,10 @@
 import {
   cudaCacheEnvironment,
   cudnnFits,
+  DriverError,
+  type GpuDetails,
   installedGpus,
+  type Logger,
   newerDriverNeeded,
   noGpuEnvironment,
   tensorflowFit,
@@ -25,13 +28,15 @@ export interface Needs {
 }
 
 /** Adapts the pinned wheels, if they have a cuDNN. */
-export async function chooseWheels(wheels: readonly Wheel[]): Promise<Needs> {
+export async function chooseWheels(
+  wheels: readonly Wheel[],
+  log: Pick<Logger, 'warn'>,
+  variables: NodeJS.ProcessEnv = process.env,
+): Promise<Needs> {
   const defaultWheel = wheels.find(({ name }) => name === cudnnForOlderGpus.name);
   if (defaultWheel === undefined) return { wheels };
-  // Images are often built on machines without a GPU.
-  const gpus = (await installedGpus(process.env).catch(() => [])).flatMap(
-    ({ name, driver, computeCapability }) =>
-      computeCapability === undefined ? [] : [{ name, driver, computeCapability }],
+  const gpus = (await findGpus(variables, log)).flatMap(({ name, driver, computeCapability }) =>
+    computeCapability === undefined ? [] : [{ name, driver, computeCapability }],
   );
   const older = gpus.find(
     ({ computeCapability }) => !cudnnFits(defaultWheel.version, computeCapability),
@@ -57,4 +62,21 @@ export async function chooseWheels(wheels: readonly Wheel[]): Promise<Needs> {
   const environment =
     compiled === undefined ? {} : { CUDA_MODULE_LOADING: 'EAGER', ...cudaCacheEnvironment };
   return { ...chosen, compiled, environment };
+}
+
+async function findGpus(
+  variables: NodeJS.ProcessEnv,
+  log: Pick<Logger, 'warn'>,
+): Promise<GpuDetails[]> {
+  try {
+    return await installedGpus(variables, { log });
+  } catch (error) {
+    if (!(error instanceof DriverError)) throw error;
+    // Images are often built on machines without a GPU.
+    if (error.fault !== 'missing')
+      log.warn(
+        `The GPUs are unknown, so the libraries are not prepared for old or very new ones: install again with --force once the driver answers. ${error.message}`,
+      );
+    return [];
+  }
 }

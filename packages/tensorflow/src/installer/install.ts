@@ -86,7 +86,7 @@ async function makePlan({ kind, libtensorflow }: Request, context: Context): Pro
     return { needs: { wheels: [] }, isMetBy: () => false, obtain: async () => libraries };
   }
   const pin = pinFor(kind);
-  const needs = await chooseWheels(pin.wheels);
+  const needs = await chooseWheels(pin.wheels, context.log);
   if (needs.outdated !== undefined) context.log.info(needs.outdated);
   const other = needs.wheels.find((wheel) => !pin.wheels.includes(wheel));
   if (other !== undefined)

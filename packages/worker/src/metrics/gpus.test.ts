@@ -4,6 +4,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { hasLibcuda } from '@lockstep/shared';
 import { readGpus } from './gpus.ts';
 
 const first = 'GPU-aaaaaaaa-0000-0000-0000-000000000000';
@@ -75,7 +76,8 @@ test(
   'no driver, one that fails, one that hangs and one that never stops talking are told apart or bounded',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' },
   async (t) => {
-    await assert.rejects(readGpus({ PATH: '/nowhere' }), { fault: 'missing' });
+    if (!(await hasLibcuda({})))
+      await assert.rejects(readGpus({ PATH: '/nowhere' }), { fault: 'missing' });
     await assert.rejects(readGpus(await standIn(t, 'echo broken; exit 9')), { fault: 'broken' });
     await assert.rejects(readGpus(await standIn(t, 'exec sleep 60'), 100), { fault: 'slow' });
     await assert.rejects(readGpus(await standIn(t, 'exec yes')), (error) =>

@@ -1,4 +1,4 @@
-import { askDriver } from '@lockstep/shared';
+import { queryGpus } from '@lockstep/shared';
 
 const mebibyte = 2 ** 20;
 /**
@@ -18,8 +18,8 @@ export type GpuReading = Readonly<Record<keyof typeof stats, number | undefined>
   readonly name: string;
 };
 
-/** How long to wait for nvidia-smi. A healthy driver answers in well under a second. */
-const answerTimeoutMs = 4000;
+/** How long to wait for nvidia-smi. Scrapes get the previous reading meanwhile. */
+const answerTimeoutMs = 60_000;
 /**
  * Reads the state of the GPUs that this process may use from `nvidia-smi`. Throws `DriverError`.
  */
@@ -27,15 +27,10 @@ export async function readGpus(
   environment: NodeJS.ProcessEnv,
   timeoutMs = answerTimeoutMs,
 ): Promise<GpuReading[]> {
-  const query = `--query-gpu=index,uuid,name,${Object.values(stats)
-    .map(([name]) => name)
-    .join(',')}`;
-  const answer = await askDriver([query, '--format=csv,noheader,nounits'], environment, timeoutMs);
+  const fields = ['index', 'uuid', 'name', ...Object.values(stats).map(([name]) => name)];
+  const rows = await queryGpus(fields, environment, { timeoutMs });
   const isVisible = visibility(environment['CUDA_VISIBLE_DEVICES']);
-  return answer.split('\n').flatMap((line) => {
-    const [index = '', uuid = '', name = '', ...cells] = line
-      .split(', ')
-      .map((cell) => cell.trim());
+  return rows.flatMap(([index = '', uuid = '', name = '', ...cells]) => {
     if (!isVisible(index, uuid)) return [];
     const read = Object.entries(stats).map(([stat, [, factor]], column) => {
       const cell = cells[column] ?? '';
@@ -57,9 +52,7 @@ export async function readGpus(
 function visibility(variable: string | undefined): (index: string, uuid: string) => boolean {
   const entries = variable?.split(',').map((entry) => entry.trim());
   return (index, uuid) =>
-    uuid.startsWith('GPU-') &&
-    (entries?.some(
+    entries?.some(
       (entry) => entry === index || (entry.startsWith('GPU-') && uuid.startsWith(entry)),
-    ) ??
-      true);
+    ) ?? true;
 }

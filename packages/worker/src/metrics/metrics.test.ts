@@ -102,7 +102,8 @@ test(
     await setScript('exit 9');
     clock.nowMs += gpusEveryMs;
     await eventually(async () => ((await scrape(metrics)).has(used) ? undefined : true));
-    assert.equal(asked(), 2);
+    // The failed query, and the list of GPUs to ask one by one.
+    assert.equal(asked(), 3);
   },
 );
 

@@ -80,15 +80,18 @@ function createGpuReader(
   nowMs: () => number,
 ): () => Promise<void> {
   let askedMs = -Infinity;
+  let isReading = false;
   return async () => {
-    if (nowMs() - askedMs < gpusEveryMs) return;
+    if (isReading || nowMs() - askedMs < gpusEveryMs) return;
     askedMs = nowMs();
+    isReading = true;
     try {
       setGpus(instruments, await readGpus(environment));
     } catch (error) {
       setGpus(instruments, []); // Absent rather than outdated.
       if (error instanceof DriverError && error.fault === 'missing') askedMs = Infinity;
     }
+    isReading = false;
   };
 }
 

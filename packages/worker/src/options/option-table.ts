@@ -89,7 +89,7 @@ export const optionTable = {
     check: matching(/^[\w.-]{1,64}$/, "up to 64 letters, digits, '.', '_' and '-'"),
   },
   metricsPort: {
-    defaultDescription: 'no metrics',
+    defaultDescription: '0 on a GPU with a local --connect, else no metrics',
     describe:
       'HTTP port of /metrics, with the metrics of this worker and its GPUs (0: any free one)',
     check: whole(0, 65535),

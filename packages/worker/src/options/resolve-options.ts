@@ -90,8 +90,6 @@ export async function resolveOptions(
   };
   if (options.data === undefined) warnOf(readingOptions, 'without --data');
   else if (options.runConfig !== undefined) warnOf(replacedOptions, 'beside --run-config');
-  if (options.metricsPort === undefined)
-    warnOf(['metricsHost', 'metricsToken'], 'without --metrics-port');
   if (options.gpu !== undefined) checkGpu(options.gpu, options);
   if (/:\d+$/.test(options.meshAddress ?? '') && !/^\d+$/.test(options.meshPort ?? ''))
     throw new LockstepError(

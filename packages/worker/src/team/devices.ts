@@ -24,10 +24,11 @@ export interface Devices {
 export async function processesFor(
   backend: BackendChoice,
   environment: NodeJS.ProcessEnv,
+  log?: Logger,
 ): Promise<number> {
   const gpus =
     backend === 'auto' || runsOn(backend, 'nvidia-gpu')
-      ? await visibleGpus(environment).catch(() => [])
+      ? await visibleGpus(environment, { log }).catch(() => [])
       : [];
   return Math.max(1, gpus.length);
 }
@@ -42,8 +43,8 @@ export async function findDevices(
   log: Logger,
 ): Promise<Devices> {
   const found = await gpusFor(backend, environment, log);
-  const indices = Array.from({ length: processes }, (_, index) => String(index));
-  if (found === undefined) return { backend, gpus: indices.map(() => undefined) };
+  if (found === undefined) return { backend, gpus: Array.from({ length: processes }) };
+  const indices = found.slice(0, processes).map(({ index }) => String(index));
   if (found.length >= processes)
     return { backend: backend === 'auto' ? autoGpuBackend : backend, gpus: indices };
   const advice = `Use --processes ${Math.max(1, found.length)}, or --backend wasm for processes on the CPU.`;
@@ -60,13 +61,13 @@ async function gpusFor(
   log: Logger,
 ): Promise<readonly Gpu[] | undefined> {
   if (backend !== 'auto')
-    return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment) : undefined;
+    return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment, { log }) : undefined;
   try {
-    const gpus = await visibleGpus(environment);
+    const gpus = await visibleGpus(environment, { log });
     return gpus.length === 0 ? undefined : gpus;
   } catch (error) {
     if (!(error instanceof DriverError)) throw error;
-    log[error.fault === 'slow' ? 'warn' : 'debug'](
+    log[error.fault === 'missing' ? 'debug' : 'warn'](
       `The processes compute on the CPU: ${error.message}`,
     );
     return undefined;

@@ -1,6 +1,6 @@
 /** Opens the backend of a worker: in its own process, or in a team of processes. */
-import { findLauncher, type Logger, type Recipe, systemClock } from '@lockstep/shared';
-import { backendFor, loadBackend } from '@lockstep/tensorflow';
+import { findLauncher, listGpus, type Logger, type Recipe, systemClock } from '@lockstep/shared';
+import { backendFor, loadBackend, ownLoaders } from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
@@ -32,7 +32,7 @@ export interface WorkerBackend {
 export async function openComputing(workerOptions: Options, log: Logger): Promise<WorkerBackend> {
   const processes =
     workerOptions.processes === 0
-      ? await processesFor(workerOptions.backend, process.env)
+      ? await processesFor(workerOptions.backend, process.env, log)
       : workerOptions.processes;
   const {
     data: path,
@@ -77,7 +77,8 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
 }
 
 async function openHere(options: Options, log: Logger) {
-  const { backend, skipped } = await loadBackend(options.backend, options.gpu);
+  const loaders = { ...ownLoaders, findGpus: () => listGpus(process.env, { log }) };
+  const { backend, skipped } = await loadBackend(options.backend, options.gpu, loaders);
   const { name, device, remark } = backend;
   const create = (run: Run, recipe: Recipe) =>
     createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn });

@@ -7,6 +7,7 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
+import { hasLibcuda } from '@lockstep/shared';
 import type { BackendFinding } from '../../session/local-workers/backend-check.ts';
 import { examineBackends } from './backends.ts';
 import { describeFinding } from './finding.ts';
@@ -131,9 +132,10 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
   });
 
   test('none, a driver that is broken, and hidden ones', async () => {
-    assert.deepEqual(await linesOf({ PATH: '/nowhere' }), [
-      'fine   NVIDIA GPUs          None: nvidia-smi is not on the PATH.',
-    ]);
+    if (!(await hasLibcuda({})))
+      assert.deepEqual(await linesOf({ PATH: '/nowhere' }), [
+        'fine   NVIDIA GPUs          None: nvidia-smi is not on the PATH.',
+      ]);
     const hidden = { ...(await machine([l4])), CUDA_VISIBLE_DEVICES: '-1' };
     assert.deepEqual(await linesOf(hidden), [
       'TO DO  NVIDIA GPUs          None of 1 is visible. CUDA_VISIBLE_DEVICES hides them: change it, or leave it out.',

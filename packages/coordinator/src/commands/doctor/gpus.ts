@@ -30,8 +30,10 @@ export async function examineGpus(
 ): Promise<FoundGpus> {
   const subject = 'NVIDIA GPUs';
   try {
-    const installed = await installedGpus(environment);
-    const visible = await visibleGpus(environment);
+    const warnings = new Set<string>();
+    const log = { warn: (warning: string): void => void warnings.add(warning) };
+    const installed = await installedGpus(environment, { log });
+    const visible = await visibleGpus(environment, { log });
     const none =
       installed.length === 0
         ? findingOf(subject, 'None.')
@@ -43,6 +45,7 @@ export async function examineGpus(
     const findings = [
       ...visible.map((gpu) => gpuFinding(gpu, installed, cuda)),
       ...driverFinding(installed, cuda),
+      ...[...warnings].map((found): Finding => ({ subject, state: 'problem', found })),
     ];
     return { visible, installed, findings: visible.length === 0 ? [none] : findings };
   } catch (error) {

@@ -18,8 +18,8 @@ async function withFault(code: string): Promise<NodeJS.ProcessEnv> {
 describe('the check of a backend', () => {
   test("repeats the worker's own sentence", async () => {
     assert.match(
-      (await whyNot('cuda', { PATH: folder })) ?? '',
-      /^No NVIDIA GPU can be used: nvidia-smi is not on the PATH\./,
+      (await whyNot('cuda', { PATH: folder, CUDA_VISIBLE_DEVICES: '-1' })) ?? '',
+      /^--gpu: there is no visible GPU '0'\./,
     );
   });
 

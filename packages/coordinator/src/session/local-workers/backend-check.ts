@@ -4,15 +4,15 @@
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { backendNames, commandFor } from '@lockstep/shared';
+import { backendNames, commandFor, driverTimeoutMs } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { workerFile } from './worker-package.ts';
 
 /**
  * How long the check of a backend may take. CUDA's libraries have gigabytes, and may come from a
- * cold disk. A driver may hang.
+ * cold disk. Before they load, a slow driver has to list the GPUs.
  */
-const defaultTimeoutMs = 60_000;
+const defaultTimeoutMs = 60_000 + driverTimeoutMs;
 
 export interface BackendCheck {
   readonly environment: NodeJS.ProcessEnv;

@@ -23,7 +23,8 @@ export async function gpusForWorkers(
   log: Logger,
   check: (backend: 'cuda', environment: NodeJS.ProcessEnv) => Promise<string | undefined> = whyNot,
 ): Promise<readonly Gpu[]> {
-  if (backend !== 'auto') return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment) : [];
+  if (backend !== 'auto')
+    return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment, { log }) : [];
   const gpus = await gpusIfListed(environment, log);
   if (gpus.length === 0) return [];
   const reasons = [tooFew(gpus.length, workers), await check('cuda', environment)].filter(
@@ -52,7 +53,7 @@ export function gpusOfOneModel(gpus: readonly Gpu[], log: Logger): readonly Gpu[
 
 async function gpusIfListed(environment: NodeJS.ProcessEnv, log: Logger): Promise<readonly Gpu[]> {
   try {
-    return await visibleGpus(environment);
+    return await visibleGpus(environment, { log });
   } catch (error) {
     if (!(error instanceof DriverError)) throw error;
     log[levels[error.fault]](msg`Workers run on the CPU: ${error.structured}`);

@@ -43,6 +43,12 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'));
 }
 
+/** Whether other hosts can connect to an endpoint. */
+export function leavesHost(endpoint: string): boolean {
+  const host = /^tcp:\/\/\[?([^\]]*?)\]?:\d+$/.exec(endpoint)?.[1];
+  return host !== undefined && !isLoopback(host);
+}
+
 /** Joins host and port as in URLs, with IPv6 addresses in brackets. */
 export function hostAndPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;

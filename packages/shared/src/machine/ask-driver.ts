@@ -1,0 +1,162 @@
+/**
+ * Asks NVIDIA's driver about its GPUs, in a child process with a deadline: through nvidia-smi, or
+ * through libcuda where that program is not installed.
+ */
+import { execFile, type ExecFileException } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { delimiter, dirname, isAbsolute, join } from 'node:path';
+import { LockstepError } from '../program/errors.ts';
+import { type UserMessage, msg, option } from '../program/user-message.ts';
+
+/**
+ * Thrown if the GPUs cannot be listed. Most machines have no driver; with a slow or broken one a
+ * GPU may stay idle.
+ */
+export class DriverError extends LockstepError {
+  readonly fault: 'missing' | 'slow' | 'broken';
+
+  constructor(fault: DriverError['fault'], sentence: UserMessage | string, options?: ErrorOptions) {
+    super('gpu-unavailable', sentence, options);
+    this.fault = fault;
+  }
+}
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface DriverOptions {
+  readonly timeoutMs?: number;
+  /** Gets warnings about a driver that is slow, or fails for some GPUs. */
+  readonly log?: { readonly warn: (sentence: string) => void } | undefined;
+}
+
+export interface Answer {
+  /** The lines of standard output, and after a failure those of standard error. None is blank. */
+  readonly lines: readonly string[];
+  /** Present if the program failed. It may have answered for some GPUs all the same. */
+  readonly failure?: ExecFileException;
+}
+
+/** A GPU as libcuda describes it. */
+export interface CudaDevice {
+  readonly uuid: string;
+  readonly name: string;
+  readonly memoryBytes: number;
+  readonly computeCapability: string;
+}
+
+/** Without persistence mode, a healthy driver of several GPUs can take half a minute to answer. */
+export const driverTimeoutMs = 120_000;
+/** A driver that has not answered after this time counts as slow. */
+export const slowDriverMs = 10_000;
+const longestAnswerBytes = 2 ** 20;
+const libcuda = 'libcuda.so.1';
+/** WSL 2 and Google's Kubernetes keep nvidia-smi here, often without adding it to the PATH. */
+const driverFolders = ['/usr/lib/wsl/lib', '/usr/local/nvidia/bin'];
+const persistenceAdvice =
+  "Without persistence mode the driver starts anew for each program: 'nvidia-smi -pm 1', as root, turns it on.";
+
+const cpuAdvice = (): UserMessage =>
+  msg`use the CPU: ${option({ backend: 'wasm' })}, and name no GPU.`;
+
+/** Makes the error for a driver that has to be installed or repaired. */
+export function unusableDriver(
+  fault: 'missing' | 'broken',
+  problem: string,
+  cause?: Error,
+): DriverError {
+  const sentence = msg`${problem}. Install or repair NVIDIA's driver, or ${cpuAdvice()}`;
+  return new DriverError(fault, sentence, { cause });
+}
+
+/** Quotes the first lines of a program's output, for a sentence. */
+export function quoteLines(lines: readonly string[]): string {
+  const quoted = lines.slice(0, 4).map((line) => `'${line.slice(0, 200)}'`);
+  return quoted.join(', ') || 'no output';
+}
+
+/** Runs nvidia-smi. Throws DriverError if it is missing, or does not end in time. */
+export async function askNvidiaSmi(
+  args: readonly string[],
+  environment: Environment,
+  options: DriverOptions,
+): Promise<Answer> {
+  const name = 'nvidia-smi';
+  const offPath = findFiles(name, environment);
+  for (const file of [name, ...offPath]) {
+    const answer = await run({ name, file, args }, environment, options);
+    if (answer.failure?.code !== 'ENOENT') return answer;
+  }
+  throw unusableDriver('missing', 'No NVIDIA GPU can be used: nvidia-smi is not on the PATH');
+}
+
+/** Whether NVIDIA's driver library is installed. It is not loaded. */
+export async function hasLibcuda(environment: Environment): Promise<boolean> {
+  if (findFiles(libcuda, environment).length > 0) return true;
+  return (await readFile('/etc/ld.so.cache', 'latin1').catch(() => '')).includes(libcuda);
+}
+
+/** Lists all GPUs with libcuda, in the order of nvidia-smi. Throws DriverError. */
+export async function askLibcuda(
+  environment: Environment,
+  options: DriverOptions,
+): Promise<CudaDevice[]> {
+  const manifest = createRequire(import.meta.url).resolve('@lockstep/shared/package.json');
+  const program = join(dirname(manifest), 'dist/bundle/list-cuda-devices.js');
+  const { lines, failure } = await run(
+    { name: libcuda, file: process.execPath, args: [program, libcuda] },
+    {
+      ...environment,
+      CUDA_VISIBLE_DEVICES: undefined,
+      CUDA_DEVICE_ORDER: 'PCI_BUS_ID',
+      NODE_OPTIONS: undefined,
+    },
+    options,
+  );
+  if (failure === undefined) return JSON.parse(lines.at(-1)!) as CudaDevice[];
+  const problem = `nvidia-smi is not on the PATH, and ${libcuda} lists no GPU (${quoteLines(lines)})`;
+  throw unusableDriver('broken', problem, failure);
+}
+
+/** Finds a file of the driver in LD_LIBRARY_PATH and in the driver's own folders. */
+function findFiles(name: string, environment: Environment): string[] {
+  return [...(environment['LD_LIBRARY_PATH']?.split(delimiter) ?? []), ...driverFolders]
+    .filter((folder) => isAbsolute(folder))
+    .map((folder) => join(folder, name))
+    .filter((file) => existsSync(file));
+}
+
+const splitLines = (text: string): string[] =>
+  text.split(/\r?\n/).filter((line) => line.trim() !== '');
+
+function run(
+  { name, file, args }: { name: string; file: string; args: readonly string[] },
+  environment: Environment,
+  { timeoutMs = driverTimeoutMs, log }: DriverOptions,
+): Promise<Answer> {
+  const seconds = timeoutMs / 1000;
+  const timers: NodeJS.Timeout[] = [];
+  return new Promise<Answer>((resolve, reject) => {
+    // A local worker has no console, so Windows would open a window for each call.
+    const settings = { env: { ...environment }, maxBuffer: longestAnswerBytes, windowsHide: true };
+    const child = execFile(file, args, settings, (failure, stdout, stderr) =>
+      resolve(
+        failure === null
+          ? { lines: splitLines(stdout) }
+          : { lines: splitLines(`${stdout}\n${stderr}`), failure },
+      ),
+    );
+    const warn = (): void =>
+      log?.warn(`${name} is slow: waiting up to ${seconds} seconds for it. ${persistenceAdvice}`);
+    // A process that hangs inside the driver outlives SIGKILL, so its end is not awaited.
+    const giveUp = (): void => {
+      child.kill('SIGKILL');
+      for (const stream of child.stdio) stream?.destroy();
+      child.unref();
+      const sentence = msg`${name} did not answer within ${seconds} seconds. ${persistenceAdvice} If that hangs too, restart the machine, or ${cpuAdvice()}`;
+      reject(new DriverError('slow', sentence));
+    };
+    timers.push(setTimeout(warn, slowDriverMs), setTimeout(giveUp, timeoutMs));
+  }).finally(() => timers.forEach((timer) => clearTimeout(timer)));
+}
