@@ -4,16 +4,24 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { plantedBugs } from '../simulation/planted-bugs.ts';
+import { type PlantedBug, plantedBugs } from '../simulation/planted-bugs.ts';
 import { huntPlantedBugs } from '../simulation/planted.ts';
 import { simulate } from '../simulation/simulate.ts';
+import { isLong } from '../form.ts';
 
 const worlds = 400;
 /**
- * `npm run test:sim -- --planted` hunts the others too, which show in so few worlds that it takes
- * minutes to find them again.
+ * The short form hunts one bug of a star and one of replicas, since each needs a build of its own.
+ * Only `npm run test:sim -- --planted` hunts those that show in so few worlds that it takes minutes
+ * to find them again.
  */
-const bugs = plantedBugs.filter(({ world = Infinity }) => world <= worlds);
+const bugs = isLong
+  ? plantedBugs.filter(({ world = Infinity }) => world <= worlds)
+  : ['weights are sent', 'a replica adds slices'].map(findBug);
+
+function findBug(firstWords: string): PlantedBug {
+  return plantedBugs.find(({ name }) => name.startsWith(firstWords))!;
+}
 
 test('the simulator finds the bugs that are planted in the programs', async () => {
   const lines: string[] = [];
@@ -21,10 +29,10 @@ test('the simulator finds the bugs that are planted in the programs', async () =
   assert.equal(found, bugs.length, lines.join('\n'));
 });
 
-test('the hunt finds a bug that is planted, and none where nothing is', async () => {
-  const bug = plantedBugs.find(({ name }) => name.startsWith('weights are sent'))!;
+test('the hunt finds no bug where none is planted', async () => {
+  const bug = findBug('weights are sent');
   const nothing = { ...bug, replace: bug.find };
-  assert.equal(await huntPlantedBugs({ bugs: [bug, nothing], worlds: 3, logLine: () => {} }), 1);
+  assert.equal(await huntPlantedBugs({ bugs: [nothing], worlds: 3, logLine: () => {} }), 0);
 });
 
 test('worlds 21 to 100 keep their rules, as the first 20 do in npm test', async () => {

@@ -1,6 +1,6 @@
 /**
- * README's main job on CPUs, at its full length: `coordinator --workers 4`, four workers that are
- * started by hand, and Prometheus.
+ * README's main job on CPUs: `coordinator --workers 4`, four workers that are started by hand, and
+ * Prometheus. The short form stops it after a fifth of its steps.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -8,9 +8,10 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { builtInRecipe, defaultRecipes } from '@lockstep/models';
 import { scoreDigits } from '../e2e/digits.ts';
-import { eventually, type Program, type Run, start, startRun } from '../e2e/harness.ts';
+import { eventually, type Program, type Run, start, startRun, stopWith } from '../e2e/harness.ts';
 import { eventsNamed } from '../e2e/scenarios.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../monitoring/prometheus.ts';
+import { isLong } from '../form.ts';
 import { requireBuild } from './tensorflow.ts';
 
 const timeoutMs = 1_200_000;
@@ -22,7 +23,7 @@ const startWorker = async (t: TestContext, run: Run): Promise<Program> =>
   start(t, 'worker', ['--connect', await run.endpoint()]);
 
 test(
-  'the default GAN outlives a kill with the bits of one worker, and draws all digits',
+  'the default GAN outlives a kill with the bits of one worker, and learns digits',
   { skip: skipWithoutPrometheus },
   async (t) => {
     if (!requireBuild(t)) return;
@@ -58,15 +59,27 @@ test(
       args: [...recipe, '--workers', '1', '--spawn', ...length],
       timeoutMs,
     });
-    await Promise.all([run.completed(), alone.completed()]);
+    if (!isLong) {
+      const isFarEnough = async () =>
+        (await run.evaluations()).length >= 2 && (await run.losses()).length >= comparedSteps;
+      await eventually(run, 'two evaluations', isFarEnough, timeoutMs);
+      await stopWith(run, 'SIGINT', 0);
+    }
+    await Promise.all([isLong ? run.completed() : run.exited, alone.completed()]);
     assert.deepEqual((await run.losses()).slice(0, comparedSteps), await alone.losses());
 
     const events = await run.events();
-    assert.equal((await run.evaluations()).length, 10);
     assert.ok(events.every(({ event }) => event !== 'collapsed'));
     const alerts = 'ALERTS{alertname=~"LockstepQualityCollapsed|LockstepLossBlownUp"}';
     assert.deepEqual(await prometheus.instant(`count_over_time(${alerts}[2h])`), []);
 
+    const fids = (await run.evaluations()).map(({ metrics }) => (metrics as { fid: number }).fid);
+    t.diagnostic(`fid ${fids.join(', ')}`);
+    // The first two are about 13 and 4. A generator that has learned nothing has about 100.
+    assert.ok(fids[1]! < Math.min(fids[0]!, 10), fids.join());
+    if (!isLong) return;
+
+    assert.equal(fids.length, 10);
     const scores = await scoreDigits(
       join(run.directory, 'model/generator-average'),
       builtInRecipe(defaultRecipes.mnist),
