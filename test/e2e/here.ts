@@ -19,6 +19,7 @@ import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts'
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { findRecipe } from '../../packages/worker/src/compute/find-recipe.ts';
+import type { Ballot } from '../../packages/worker/src/mesh/bucket-vote.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
 import { openListener } from '../../packages/worker/src/mesh/listener.ts';
 import { runWorker } from '../../packages/worker/src/runtime.ts';
@@ -42,6 +43,10 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
   readonly inherits?: boolean;
   /** What each worker computes with. Default: wasm. */
   readonly backendOf?: () => Promise<Backend>;
+  /** Replaces the replicas' votes on buckets, which depend on their speed. */
+  readonly ballot?: Ballot;
+  /** Takes the warnings of the workers' computations. */
+  readonly warn?: (sentence: string) => void;
 }
 
 /**
@@ -50,7 +55,7 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
  */
 export async function trainHere(
   t: TestContext,
-  { args, directory, inherits = false, backendOf = wasm }: HereArguments,
+  { args, directory, inherits = false, ...workerOptions }: HereArguments,
 ): Promise<Finished> {
   const scratch = await temporaryDirectory(t);
   const runDirectory = directory ?? join(scratch, 'run');
@@ -87,7 +92,7 @@ export async function trainHere(
     names.map((name) =>
       work(
         name,
-        backendOf,
+        workerOptions,
         endpoint,
         /[./]/.test(resolved.recipe ?? '') ? resolved.recipe : undefined,
         over,
@@ -130,7 +135,7 @@ export function cacheIn(t: TestContext, directory: string): void {
  */
 async function work(
   name: string,
-  backendOf: () => Promise<Backend>,
+  { backendOf = wasm, ballot, warn }: Pick<HereArguments, 'backendOf' | 'ballot' | 'warn'>,
   endpoint: string,
   recipeFile: string | undefined,
   stopRequested: Promise<Stop>,
@@ -157,8 +162,14 @@ async function work(
         backend: backendFor(run, backend),
         recipe: await findRecipe(run.recipe, recipeFile),
         run,
+        warn,
       }),
-    openMesh: async () => createMesh(await openListener(endpoint, peer, undefined), systemClock),
+    openMesh: async () =>
+      createMesh(
+        await openListener(endpoint, peer, undefined),
+        systemClock,
+        ballot && { newBallot: () => ballot },
+      ),
     clock: systemClock,
     log: silentLog,
     stopRequested,

@@ -1,0 +1,99 @@
+/**
+ * Short runs on `cuda` against stored hashes: the ways through a round share their code, so that
+ * comparing them with one another proves little. rounds.test.ts runs this file on the stand-in that
+ * computes. UPDATE_GOLDEN=1 writes the hashes anew.
+ */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { builtInRecipe } from '@lockstep/models';
+import { initialFlat, sha256 } from '@lockstep/shared';
+import { openAccelerator } from '../../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
+import type { Backend } from '../../../packages/tensorflow/src/backends/backend.ts';
+import { tfjsNodeBackend } from '../../../packages/tensorflow/src/backends/compile/backend.ts';
+import {
+  nvidiaDriver,
+  pinnedStaging,
+} from '../../../packages/tensorflow/src/backends/cuda-driver.ts';
+import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
+import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { root } from '../../e2e/harness.ts';
+import { trainHere } from '../../e2e/here.ts';
+import { everyUpdate, everyUpdateRun, resultOf } from '../../e2e/replicas.ts';
+
+const { tf } = (await loadBackend('cuda', undefined)).backend;
+
+/** A worker's backend lasts as long as its process, and keeps registered memory mapped. */
+const backends: Backend[] = [];
+
+async function backendOf(): Promise<Backend> {
+  const dependencies = { driver: nvidiaDriver, staging: pinnedStaging };
+  const accelerator = openAccelerator(tf, pinnedStaging(), dependencies);
+  backends.push(tfjsNodeBackend('cuda', 'the stand-in', tf, { accelerator }));
+  return backends.at(-1)!;
+}
+
+const file = join(root, 'test/fixtures/gpu-hashes.json');
+const isUpdating = process.env['UPDATE_GOLDEN'] === '1';
+const stored = (isUpdating ? {} : JSON.parse(readFileSync(file, 'utf8'))) as Record<string, string>;
+
+function assertStored(name: string, result: unknown): void {
+  const hash = sha256(Buffer.from(JSON.stringify(result)));
+  if (isUpdating) {
+    stored[name] ??= hash;
+    writeFileSync(file, `${JSON.stringify(stored, null, 2)}\n`);
+  }
+  assert.equal(hash, stored[name]);
+}
+
+const ways = {
+  'a star that works ahead': '--topology star --workers 1',
+  'a star with a message for each round': '--topology star --workers 1 --carrier inline',
+  'a replica': '--topology mesh --workers 1',
+  'a replica that is traced': '--topology mesh --workers 1 --trace',
+  'replicas with buckets': '--topology mesh --workers 2',
+};
+type Way = keyof typeof ways;
+const staged: Way[] = ['a star that works ahead', 'replicas with buckets'];
+const mostlyEmpty = join(root, 'test/fixtures/mostly-empty.mjs');
+
+const runs: [name: string, recipe: string, flags: string, ways: Way[]][] = [
+  ['every update', everyUpdate, '--arithmetic 7', Object.keys(ways) as Way[]],
+  ['rounded gradients', everyUpdate, '--arithmetic 7 --wire fp8-int8', staged],
+  ['shards in which no sample counts', mostlyEmpty, '--arithmetic 7', ['replicas with buckets']],
+  ['convolutions', 'conv-gan', '--arithmetic 7 --set width=2 --quality-images 16', staged],
+  ['normal noise of arithmetic 5', everyUpdate, '--arithmetic 5', ['a star that works ahead']],
+  ['sums on the host', everyUpdate, '--arithmetic 4', ['a star that works ahead']],
+];
+const ballot = { votes: () => [0, 1], note() {} };
+
+for (const [name, recipe, flags, taken] of runs)
+  for (const way of taken)
+    test(`${name}, in ${way}`, async (t) => {
+      const common = (await everyUpdateRun(t, 3)).map((each) =>
+        each === everyUpdate ? recipe : each,
+      );
+      const args = [...common, ...`${flags} ${ways[way]}`.split(' ')];
+      const run = await trainHere(t, { args, backendOf, ballot, warn: assert.fail });
+      const { weightsSha256, losses } = await resultOf(run);
+      assertStored(name, { weightsSha256, losses });
+    });
+
+// A whole private run draws a secret key, and so has no hash.
+test('the clipped gradients of a private round', async () => {
+  const privacy = { maxGradNorm: 1 } as never;
+  const run = { seed: 5, batchSize: 6, shardCount: 3, arithmetic: 7, privacy };
+  const compute = await createCompute({
+    backend: await backendOf(),
+    recipe: builtInRecipe('vae'),
+    run,
+  });
+  for (const [network, manifest] of Object.entries(compute.manifests))
+    compute.setWeights(network, 0, initialFlat(manifest, 1, 0));
+  const samples = Uint8Array.from({ length: 5 * 784 }, (_, index) => (index * index) % 251);
+  const job = { phase: 0, round: 0, shards: [0, 1, 2], samples, poisson: { samples: 5, seed: 9 } };
+  const { flats, outcomes } = await compute.gradient(job);
+  assertStored('privacy', { sum: [...flats[0]!], outcomes });
+  compute.dispose();
+});
