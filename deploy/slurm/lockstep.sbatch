@@ -2,7 +2,7 @@
 # One run as one job: a worker for each node, with all of its GPUs, and the coordinator on the first. Submit it from a directory that has
 # Lockstep installed, on a disk that all nodes share; what follows the script's name are options of the coordinator (docs/guides/clusters.md):
 #
-#   sbatch --nodes=2 --ntasks-per-node=1 --gpus-per-node=8 --cpus-per-task=32 lockstep.sbatch --batch-size 1024 --keys keys --run-dir runs/mine
+#   sbatch --nodes=2 --ntasks-per-node=1 --gpus-per-node=8 --cpus-per-task=32 lockstep.sbatch --batch-size 1024 --shards 16 --keys keys --run-dir runs/mine
 #
 # A batch has work for one GPU for each 64 samples.
 #

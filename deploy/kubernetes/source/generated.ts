@@ -69,7 +69,12 @@ function files(): Record<string, readonly object[]> {
           ...wholeHost,
           ...cudaCache,
         ],
-        coordinator: argumentsAdded('--batch-size', String(workers * gpusOfHost * samplesOfShard)),
+        coordinator: argumentsAdded(
+          '--batch-size',
+          String(workers * gpusOfHost * samplesOfShard),
+          '--shards',
+          String(workers * gpusOfHost),
+        ),
       }),
     ],
     'overlays/monitoring/kustomization.yaml': [kustomization(['pod-monitor.yaml'])],

@@ -53,3 +53,9 @@ patches:
       - op: add
         path: /spec/template/spec/containers/0/args/-
         value: "2048"
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: --shards
+      - op: add
+        path: /spec/template/spec/containers/0/args/-
+        value: "32"

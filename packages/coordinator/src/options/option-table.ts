@@ -77,7 +77,8 @@ const fixedTable = {
     check: whole(1, 2 ** 20),
   },
   shards: {
-    defaultDescription: 'one for each 64 samples of the batch, from 4 to 64',
+    defaultDescription:
+      "on GPUs by the recipe's size of a shard; else one for each 64 samples, from 4 to 64",
     describe:
       'Number of micro-batches in a batch. One worker may compute several; workers beyond this number are spares',
     check: whole(1, 1024),

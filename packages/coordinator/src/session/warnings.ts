@@ -8,7 +8,6 @@ import {
   type RunSettings,
   shardSizes,
   stepsUntilZero,
-  defaultShardCount,
   defaultShardSamples,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
@@ -80,9 +79,7 @@ export function unsuitableShards(
 }
 
 interface ShardSettings
-  extends
-    Pick<RunSettings, 'batchSize' | 'shardCount'>,
-    Pick<Options, 'spawn' | 'backend' | 'shards'> {
+  extends Pick<RunSettings, 'batchSize' | 'shardCount'>, Pick<Options, 'spawn' | 'backend'> {
   readonly workers: number;
   readonly gpus: Devices['gpus'];
   /** Whether the batch and its shards are the recipe's, which suit how it learns. */
@@ -109,7 +106,7 @@ export function workNote(sharing: ShardSettings, isResumed: boolean): UserMessag
   if (idle <= 0 && (!isSmall || sharing.isDefaultBatch === true)) return undefined;
   const problem =
     idle > 0
-      ? `${idle} of ${workers} workers will have nothing to do, since a batch of ${batchSize} has ${shardCount} shards.`
+      ? `${idle} of ${workers} workers will have nothing to do, since a batch of ${batchSize} has ${shardCount} shard${shardCount === 1 ? '' : 's'}.`
       : `Shards of ${samples} samples are too small to keep a GPU busy.`;
   if (!isResumed)
     return msg`${problem} ${option(remedy(sharing))} would use all of them, for a new run with other weights.`;
@@ -118,22 +115,10 @@ export function workNote(sharing: ShardSettings, isResumed: boolean): UserMessag
     : undefined;
 }
 
-function remedy({
-  workers,
-  batchSize,
-  shards,
-  spawn,
-  backend,
-  gpus,
-  bases,
-}: ShardSettings): OptionValues {
+function remedy({ workers, batchSize, spawn, backend, gpus, bases }: ShardSettings): OptionValues {
   if (bases !== undefined && batchSize < workers) return { batchSize: workers, shards: workers };
   const isOnCpu = spawn && gpus.length === 0 && backend !== 'webgpu';
   if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples))
     return { shards: workers };
-  const larger = workers * defaultShardSamples;
-  const defaultShards = defaultShardCount(larger);
-  const isEnough =
-    shards === undefined && defaultShards >= workers && larger / defaultShards >= fewestGpuSamples;
-  return { batchSize: larger, ...(!isEnough && { shards: workers }) };
+  return { batchSize: workers * defaultShardSamples, shards: workers };
 }

@@ -19,7 +19,6 @@ const note = (
     {
       workers,
       batchSize,
-      shards,
       shardCount: shards ?? defaultShardCount(batchSize),
       spawn,
       isDefaultBatch,
@@ -40,10 +39,14 @@ test('workers without a shard: what gives each of them one, large enough for wha
     note(8, 256, { gpus: 8 }),
     '4 of 8 workers will have nothing to do, since a batch of 256 has 4 shards. --shards 8 would use all of them, for a new run with other weights.',
   );
-  assert.match(note(8, 128, { gpus: 8 })!, /shards\. --batch-size 512 would/);
+  assert.match(note(8, 128, { gpus: 8 })!, /shards\. --batch-size 512 --shards 8 would/);
   assert.match(note(8, 128)!, /shards\. --shards 8 would/);
-  assert.match(note(16, 256, { spawn: false })!, /^12 of 16 .* --batch-size 1024 would/);
+  assert.match(
+    note(16, 256, { spawn: false })!,
+    /^12 of 16 .* --batch-size 1024 --shards 16 would/,
+  );
   assert.match(note(16, 256, { spawn: false, shards: 4 })!, / --batch-size 1024 --shards 16 would/);
+  assert.match(note(4, 1024, { gpus: 4, shards: 1 })!, /has 1 shard\. --shards 4 would/);
   assert.match(note(100, 64)!, / --batch-size 6400 --shards 100 would/);
 });
 
@@ -52,7 +55,7 @@ test('shards too small for a GPU: fewer, or a larger batch', () => {
     note(1, 64, { gpus: 1 })!,
     /^Shards of 16 samples are too small to keep a GPU busy\. --shards 1 would/,
   );
-  assert.match(note(4, 64, { gpus: 4 })!, / --batch-size 256 would/);
+  assert.match(note(4, 64, { gpus: 4 })!, / --batch-size 256 --shards 4 would/);
 });
 
 test("a recipe's own batch gives no warning, unless workers would be idle", () => {

@@ -48,3 +48,17 @@ test('the learning rate for GPUs grows with the square root of the batch, unless
   assert.equal(rateFor(1e9, {}, 'cpu'), undefined);
   assert.equal(rateFor(1e9, {}, 'gpu', recipe), undefined);
 });
+
+test("with --batch-size, shards on GPUs have at most the size of the recipe's own", () => {
+  const gan = { batchSize: 128, onGpu: { batchSize: 8192 } } as Recipe;
+  const shardsOf = (batchSize: number, devices: 'cpu' | 'gpu' = 'gpu', given = gan) =>
+    batchFor(60_000, { batchSize }, devices, given)[1];
+  assert.deepEqual(
+    [1, 128, 1024, 2048, 2049, 8192, 32_768].map((size) => shardsOf(size)),
+    [1, 1, 1, 1, 2, 4, 16],
+  );
+  assert.equal(shardsOf(512, 'gpu', recipe), 64);
+  assert.equal(shardsOf(2 ** 20, 'gpu', recipe), 1024);
+  assert.equal(shardsOf(1024, 'cpu'), 16);
+  assert.equal(shardsOf(1024, 'gpu', { batchSize: 128 } as Recipe), 16);
+});

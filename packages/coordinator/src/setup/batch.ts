@@ -33,8 +33,8 @@ export interface Batch {
 const fewestBatches = 128;
 
 /**
- * Whether a recipe's defaults for GPUs hold. They belong together, so `--batch-size` drops them
- * all.
+ * Whether a recipe's defaults for GPUs hold. They belong together, so `--batch-size` drops all
+ * but the size of a shard.
  */
 export const takesGpuDefaults = (
   { batchSize }: Pick<BatchFlags, 'batchSize'>,
@@ -50,11 +50,7 @@ export function chooseBatch(
 ): Batch {
   const onGpu = takesGpuDefaults(flags, devices) ? recipe.onGpu : undefined;
   let batchSize = flags.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
-  let shardCount =
-    flags.shards ??
-    (onGpu === undefined
-      ? defaultShardCount(batchSize)
-      : Math.min(batchSize, onGpu.shards ?? minDefaultShards));
+  let shardCount = flags.shards ?? countShards(batchSize, recipe, devices);
   const mostShards = flags.shards ?? onGpu?.mostShards ?? 0;
   while (2 * shardCount <= mostShards && 2 * batchSize * fewestBatches <= samples)
     [batchSize, shardCount] = [2 * batchSize, 2 * shardCount];
@@ -66,6 +62,19 @@ export function chooseBatch(
     shardRows: Math.ceil(batchSize / shardCount),
     learningRate,
   };
+}
+
+/** The most shards that `--shards` takes. */
+const mostDefaultShards = 1024;
+
+/**
+ * The default of `--shards`. On GPUs a shard is as large as in the recipe's own batch for them: a GPU
+ * takes almost as long for a smaller one, and a larger one may not fit.
+ */
+export function countShards(batchSize: number, { onGpu }: Recipe, devices: DeviceKind): number {
+  if (devices !== 'gpu' || onGpu === undefined) return defaultShardCount(batchSize);
+  const count = Math.ceil((batchSize * (onGpu.shards ?? minDefaultShards)) / onGpu.batchSize);
+  return Math.min(count, batchSize, mostDefaultShards);
 }
 
 /**

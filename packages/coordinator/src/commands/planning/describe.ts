@@ -1,4 +1,4 @@
-import { sizeText, defaultShardCount, wireBytes } from '@lockstep/shared';
+import { sizeText, wireBytes } from '@lockstep/shared';
 import { costsWith } from './costs.ts';
 import { type Arrangement, type Cluster, type Estimate, estimate } from './estimate.ts';
 
@@ -121,7 +121,7 @@ function batchTable(gpus: number, batches: readonly Batch[]): string[] {
 
 /** Flags that give each GPU one shard of the batch. */
 function flagsOf(batchSize: number, gpus: number): string {
-  return `--batch-size ${batchSize}${defaultShardCount(batchSize) === gpus ? '' : ` --shards ${gpus}`}`;
+  return `--batch-size ${batchSize} --shards ${gpus}`;
 }
 
 function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonly Batch[]): string {

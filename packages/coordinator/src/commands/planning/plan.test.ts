@@ -109,7 +109,7 @@ test('on one host nothing crosses a link, and the coordinator adds up what its o
 test('says which batch and how many shards the GPUs need, up to where computing takes most of a step', () => {
   const text = planned({ ...oneHost, computeSeconds: 0.02 });
   assert.match(text, /^For 8 GPUs, a shard for each +a step +computing +speed-up$/m);
-  assert.match(text, /^ {2}--batch-size 512 +58 ms +34 % +2\.8 x$/m);
+  assert.match(text, /^ {2}--batch-size 512 --shards 8 +58 ms +34 % +2\.8 x$/m);
   assert.match(text, /^ {2}--batch-size 4096 --shards 8 +198 ms +81 % +6\.5 x$/m);
   assert.match(
     text,
@@ -117,7 +117,10 @@ test('says which batch and how many shards the GPUs need, up to where computing 
   );
   assert.match(text, /^A step of the smallest batch +mesh +star\n[^]*^A step +58 ms +1\.1 s$/m);
   assert.doesNotMatch(text, /--batch-size 8192|--topology|network/);
-  assert.match(planned({ ...oneHost, parameters: 1e6 }), /^--batch-size 512 is enough\.$/m);
+  assert.match(
+    planned({ ...oneHost, parameters: 1e6 }),
+    /^--batch-size 512 --shards 8 is enough\.$/m,
+  );
   assert.match(
     planned({ ...oneHost, parameters: 1e9, computeSeconds: 0.02 }),
     /No batch of a sensible size makes up for that: take fewer GPUs\.$/m,

@@ -1,7 +1,7 @@
 /** Collects the settings that decide a run's numbers, and chooses the precision. Pure. */
 import { type DeviceKind, formerPrecision, type Needs, type Precision } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import { takesGpuDefaults } from '../batch.ts';
+import { countShards, takesGpuDefaults } from '../batch.ts';
 import { findPlateauNetwork } from '../evaluations.ts';
 import type {
   ConfiguredModel,
@@ -12,7 +12,7 @@ import type {
 } from '../plan.ts';
 
 type Flags = Pick<Options, 'seed' | 'execution' | 'onNonfinite' | 'wire' | 'arithmetic'> &
-  Pick<Options, 'precision' | 'epsilon' | 'batchSize' | 'pictureSize'>;
+  Pick<Options, 'precision' | 'epsilon' | 'batchSize' | 'shards' | 'pictureSize'>;
 
 export function planNumerics(
   flags: Flags,
@@ -54,9 +54,12 @@ function choosePrecision(
   return precision ?? (takesHalf ? 'half' : 'tf32');
 }
 
-/** Whether the batch, the settings, the size of images or the precision differ on GPUs and CPUs. */
+/** Whether batch, shards, settings, the size of images or the precision differ on GPUs and CPUs. */
 function dependsOnDevices(flags: Flags, { recipe, needs, description }: ConfiguredModel): boolean {
+  const { batchSize = recipe.batchSize, shards } = flags;
   return (
+    (shards === undefined &&
+      countShards(batchSize, recipe, 'gpu') !== countShards(batchSize, recipe, 'cpu')) ||
     (takesGpuDefaults(flags, 'gpu') && (recipe.onGpu ?? needs.settingsOnGpu) !== undefined) ||
     description.resolvedFlags.pictureSize !== flags.pictureSize ||
     choosePrecision(flags, needs, 'gpu') !== choosePrecision(flags, needs, 'cpu')
