@@ -450,6 +450,7 @@ export { portableCosSin, portableLog, portablePow } from './numbers/portable-mat
 export {
   assignShards,
   evaluationShards,
+  shardQuotas,
   shardSizes,
   shardStarts,
   minDefaultShards,

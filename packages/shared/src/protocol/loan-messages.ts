@@ -171,9 +171,11 @@ export const report = z.object({
     reduce: seconds,
     apply: seconds,
   }),
+  /** The part of `seconds.compute` in which it compiled. Absent if it did not. */
+  compileSeconds: seconds.exactOptional(),
   /** Bytes of the messages that it sent to other members. */
   sentBytes: count,
-  /** By member, how long after this one had computed the other's sums were here. Empty if alone. */
+  /** By member, how long this one waited for slices that the other had sent. Empty if alone. */
   waitedSeconds: listOf(seconds, maximumMembers),
   times: workTimes.exactOptional(),
 });

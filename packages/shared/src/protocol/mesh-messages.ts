@@ -60,6 +60,13 @@ export const slices = z.object({
   bucketVotes: z.array(count).readonly().exactOptional(),
   region: region.exactOptional(),
   isAccepted: flag,
+  /** When the message was sent, by the sender's clock. */
+  sentMs: z.number().exactOptional(),
+  /**
+   * The least difference that the sender has seen between the `sentMs` of the receiver's messages
+   * and their arrival (`worker/src/mesh/peer-clocks.ts`).
+   */
+  leastLagMs: z.number().exactOptional(),
   payload,
 });
 export type Slices = z.infer<typeof slices>;

@@ -4,7 +4,7 @@
  */
 import { childrenOf, cover, shardsUnder, type TreeNode } from '../numbers/tensor/tree.ts';
 
-/** Samples in a shard, unless the run says otherwise: fewer do not keep a GPU busy. */
+/** Samples in a shard, unless the run or the recipe's defaults for GPUs say otherwise. */
 export const defaultShardSamples = 64;
 /**
  * Shards of a small batch, and of a recipe's batch for GPUs: each further one costs a single GPU
@@ -52,7 +52,7 @@ export function assignShards(
   shardCount: number,
 ): number[][] {
   if (slowness.length === 0) return [];
-  const left = quotasOf(waiting.length, slowness);
+  const left = shardQuotas(waiting.length, slowness);
   const assigned: number[][] = slowness.map(() => []);
   let free = cover(waiting, shardCount);
   while (free.length > 0) {
@@ -68,7 +68,7 @@ export function assignShards(
 }
 
 /** How many shards each worker gets, so that the last one is done as early as possible. */
-function quotasOf(count: number, slowness: readonly number[]): number[] {
+export function shardQuotas(count: number, slowness: readonly number[]): number[] {
   const takers = [...slowness.keys()]
     .toSorted((a, b) => slowness[a]! - slowness[b]!)
     .slice(0, count);

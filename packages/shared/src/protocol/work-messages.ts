@@ -216,6 +216,8 @@ export const result = z.object({
   nodes,
   outcomes: listOf(shardOutcome, maximumShards),
   computeSeconds: z.number().min(0),
+  /** How long the worker has compiled since its last answer. Absent if it has not. */
+  compileSeconds: z.number().min(0).exactOptional(),
   times: workTimes.exactOptional(),
   payload,
 });

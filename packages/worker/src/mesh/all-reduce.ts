@@ -32,7 +32,7 @@ export interface AllReduceResult {
   /** When the member had its first bucket, if it computed in buckets; and when it had all. */
   readonly firstBucketMs: number | undefined;
   readonly computedMs: number;
-  /** By member, how long after that all of its sums were here. */
+  /** By member, how long this one then waited for slices that were on their way. */
   readonly waitedMs: readonly number[];
 }
 
@@ -79,6 +79,7 @@ export async function allReduce(group: Group, sums: Sums, round: Round): Promise
     group.ballot.note(phase, {
       lastShardMs: overlap.share * (computedMs - startMs),
       exchangeMs: nowMs() - computedMs,
+      sharesMemory: group.sharesMemory(),
       // Two stages, each with a message to and from every other member.
       extraMessages: 4 * group.others.length * Math.max(0, bucketCount - slicing.segments.length),
     });
@@ -88,8 +89,21 @@ export async function allReduce(group: Group, sums: Sums, round: Round): Promise
     sentBytes: tally.sentBytes,
     firstBucketMs: await buckets.firstMs,
     computedMs,
-    waitedMs: tally.arrivedMs.map((atMs) => Math.max(0, atMs - computedMs)),
+    waitedMs: tally.transits.map((transits) => measureWait(transits, computedMs)),
   };
+}
+
+/** When a message left its sender, and when it was here. */
+type Transit = readonly [departedMs: number, arrivedMs: number];
+
+/** The time since `sinceMs` in which any of these messages, in order of arrival, was under way. */
+function measureWait(transits: readonly Transit[], sinceMs: number): number {
+  let waitedMs = 0;
+  for (const [departedMs, arrivedMs] of transits) {
+    waitedMs += Math.max(0, arrivedMs - Math.max(departedMs, sinceMs));
+    sinceMs = Math.max(sinceMs, arrivedMs);
+  }
+  return waitedMs;
 }
 
 /** Computes the pending buckets one after the other, and serves the exchange between them. */
@@ -123,13 +137,18 @@ function createStages(
   const tally = {
     outcomes: [...own],
     votes: [bucketVotes] as (readonly number[])[],
-    arrivedMs: Array<number>(size).fill(-Infinity),
+    transits: Array.from({ length: size }, (): Transit[] => []),
     reduceMs: 0,
     sentBytes: 0,
   };
   const send = async (...message: Parameters<Group['send']>): Promise<void> => {
     const bytes = await group.send(...message);
     tally.sentBytes += bytes;
+  };
+  const receive: Group['receive'] = async (member, ...expected) => {
+    const message = await group.receive(member, ...expected);
+    tally.transits[member]!.push([message.departedMs, nowMs()]);
+    return message;
   };
 
   // A slice should be on its link before the next piece blocks the thread. On one host the GPU's bus
@@ -155,11 +174,7 @@ function createStages(
     const bounds = boundsOf(rank, segment);
     const turn = { round, stage: 'scatter', segment } as const;
     const received = await Promise.all(
-      others.map(async (member) => {
-        const message = await group.receive(member, turn, bounds.end - bounds.start);
-        tally.arrivedMs[member] = nowMs();
-        return message;
-      }),
+      others.map((member) => receive(member, turn, bounds.end - bounds.start)),
     );
     const parts = partsOf(received, nodes, shardCount);
     for (const { outcomes, bucketVotes = [] } of segment === 0 ? received : []) {
@@ -179,7 +194,7 @@ function createStages(
     const bounds = boundsOf(member, segment);
     const into = sums.placeOf?.(bounds);
     const turn = { round, stage: 'gather', segment } as const;
-    const { flats, peer } = await group.receive(member, turn, bounds.end - bounds.start, into);
+    const { flats, peer } = await receive(member, turn, bounds.end - bounds.start, into);
     if (flats.length !== 1) throw new MissingSlices([peer]);
     if (flats[0] !== into) sums.write(bounds, flats[0]!);
   };

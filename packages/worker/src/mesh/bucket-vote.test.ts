@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createBallot, elected } from './bucket-vote.ts';
 
-const slowLink = { lastShardMs: 200, exchangeMs: 100, extraMessages: 28 };
+const slowLink = { lastShardMs: 200, exchangeMs: 100, sharesMemory: false, extraMessages: 28 };
 
 function votesAfter(...rounds: (typeof slowLink)[]) {
   const ballot = createBallot();
@@ -25,6 +25,12 @@ test('not if the backward pass is short, or the messages would cost more than it
     { ...slowLink, extraMessages: 31 * 28 },
   ])
     assert.deepEqual(votesAfter(round, round, round), []);
+});
+
+test('on one host only if the backward pass outlasts the copies, which that of gpt2 does not', () => {
+  const gpt2 = { lastShardMs: 34, exchangeMs: 45, sharesMemory: true, extraMessages: 0 };
+  const largeShard = { ...gpt2, lastShardMs: 270 };
+  assert.deepEqual([votesAfter(gpt2, gpt2), votesAfter(largeShard, largeShard)], [[], [1]]);
 });
 
 test('a phase is cut only if every member has voted for it', () => {

@@ -16,6 +16,8 @@ const roundsToVote = 2;
 export interface RoundTimes {
   readonly lastShardMs: number;
   readonly exchangeMs: number;
+  /** Whether the exchange is GPUs' copies to and from shared memory. */
+  readonly sharesMemory: boolean;
   /** How many more messages the member would have sent and received with buckets. */
   readonly extraMessages: number;
 }
@@ -29,10 +31,16 @@ export function createBallot() {
   const hasVoted = (phase: number): boolean => (streaks.get(phase) ?? 0) >= roundsToVote;
   return {
     votes: (): number[] => [...streaks.keys()].filter(hasVoted),
-    note(phase: number, { lastShardMs, exchangeMs, extraMessages }: RoundTimes): void {
+    note(
+      phase: number,
+      { lastShardMs, exchangeMs, sharesMemory, extraMessages }: RoundTimes,
+    ): void {
       if (hasVoted(phase)) return;
       const hiddenMs = Math.min(exchangeMs, backwardShare * lastShardMs);
-      const pays = hiddenMs > cutMs + messageMs * extraMessages;
+      // On a GPU, each bucket's sum queues behind the uploads of the one before. If those outlast
+      // the backward pass, they hold it up by as much as it hides of them.
+      const stallsGpu = sharesMemory && hiddenMs < exchangeMs;
+      const pays = !stallsGpu && hiddenMs > cutMs + messageMs * extraMessages;
       streaks.set(phase, pays ? (streaks.get(phase) ?? 0) + 1 : 0);
     },
   };

@@ -21,6 +21,7 @@ import { type Ballot, elected } from './bucket-vote.ts';
 import type { Buffers } from './buffers.ts';
 import { type Inbox, MissingSlices } from './inbox.ts';
 import type { Links } from './links.ts';
+import { createPeerClocks } from './peer-clocks.ts';
 
 /** Which of a round's messages one is. */
 export type Turn = Pick<Slices, 'round' | 'stage' | 'segment'>;
@@ -73,13 +74,14 @@ export interface Group {
   /**
    * Resolves with a member's message, whose arrays have `length` elements each, and stay until the
    * next round. Arrays in a message are unpacked `into` this one. Rejects with `MissingSlices`.
+   * `departedMs`: when it was sent, by this worker's clock.
    */
   receive(
     member: number,
     turn: Turn,
     length: number,
     into?: Float32Array,
-  ): Promise<Slices & { readonly flats: readonly Float32Array[] }>;
+  ): Promise<Slices & { readonly flats: readonly Float32Array[]; readonly departedMs: number }>;
   /**
    * Waits for all of these. If one fails, the others' waits are ended, and it rejects once none of
    * them touches any memory any more.
@@ -234,6 +236,7 @@ function createPost(
     nodes: [],
     outcomes: [],
   } as const;
+  const clocks = createPeerClocks();
   const paused = <T>(work: Chunked<T>): Promise<T> =>
     during(inTurns(work, (goOn) => void clock.after(0, goOn)));
   /** For shared memory, whose arrays are all new: a version of NaN equals no other. */
@@ -255,7 +258,16 @@ function createPost(
           const { payload, frames } = await paused(
             carrier.pack(slices.map((slice) => keyed(slice, carrier))),
           );
-          packed.set(carrier.name, encode({ ...fixed, ...turn, ...fields, payload }, frames));
+          const leastLagMs = receivers.length === 1 ? clocks.leastLagMs(member) : undefined;
+          const header = {
+            sentMs: clock.nowMs(),
+            leastLagMs,
+            payload,
+            ...fixed,
+            ...turn,
+            ...fields,
+          };
+          packed.set(carrier.name, encode(header, frames));
         }
         const frames = packed.get(carrier.name)!;
         bytes += frames.reduce((sum, { byteLength }) => sum + byteLength, 0);
@@ -267,6 +279,7 @@ function createPost(
       const sender = members[member]!.peer;
       const { message, frames } = await inbox.expect({ peer: sender, ...turn });
       const { payload, stage, segment } = message;
+      const departedMs = clocks.note(member, message, clock.nowMs());
       let index = 0;
       const memory = {
         take: () =>
@@ -282,7 +295,7 @@ function createPost(
           )
         : undefined;
       if (flats === undefined || flats === 'damaged') throw new MissingSlices([sender]);
-      return { ...message, flats };
+      return { flats, departedMs, ...message };
     },
   };
 }

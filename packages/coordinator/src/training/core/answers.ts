@@ -143,11 +143,17 @@ export function lateWorker(
   return work?.id === event.workId && work.shards.length === 0 ? worker : undefined;
 }
 
-function measureAndRelease(state: State, worker: Worker, { task, computeSeconds }: Result): void {
+function measureAndRelease(
+  state: State,
+  worker: Worker,
+  { task, computeSeconds, compileSeconds }: Result,
+): void {
   const { kind, size, sinceMs, shards } = worker.work!;
   const counts = shards.length > 0;
   const answerMs = state.nowMs - sinceMs;
-  learn(state.pace, worker.pace, { kind, msPerShard: answerMs / size, counts });
+  learn(state.pace, worker.pace, { kind, msPerShard: answerMs / size, counts, compileSeconds });
+  // Being late for compiling leads to no quarantine.
+  if (compileSeconds !== undefined && !counts) noteInTime(worker);
   const times = { answerSeconds: answerMs / 1000, computeSeconds };
   state.effects.push({
     do: 'measure',

@@ -7,7 +7,8 @@ import { handOut } from './ahead.ts';
 import { beginAudit, endAuditsOfOne, shardsToAudit } from './audit.ts';
 import type { TaskKind } from './events.ts';
 import { idleWorkers, lateAfterMs, lateShards } from './pace.ts';
-import type { ShardState, State, Worker } from './state.ts';
+import { rebalance } from './rebalance.ts';
+import { readyWorkers, type ShardState, type State, type Worker } from './state.ts';
 import { versionsOfTask } from './versions.ts';
 
 /**
@@ -22,6 +23,7 @@ export function beginTask(state: State): void {
   else if (gridDue || request !== undefined) createTask(state, 'generate', 1);
   else {
     createTask(state, 'gradient', shardCount);
+    rebalance(state, readyWorkers(state), cursor.phase);
     // A worker that computes a gradient frees its replica.
     for (const worker of state.workers.values())
       if (worker.replica?.isTraining === false) worker.replica = undefined;
@@ -78,7 +80,7 @@ export function assign(state: State): void {
  */
 function copy(state: State, shards: readonly number[]): boolean {
   const [fastest] = idleWorkers(state, shards).toSorted(
-    (a, b) => a.pace.slowness - b.pace.slowness,
+    (a, b) => a.pace.measured - b.pace.measured,
   );
   if (fastest !== undefined) order(state, fastest, shards, true);
   return fastest !== undefined;

@@ -1,6 +1,7 @@
 /** Late workers: copied, not waited for, given less, quarantined. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { sequence } from '@lockstep/shared';
 import { describe as describeState } from './describe.ts';
 import type { Effect, Event } from './events.ts';
 import type { Plan } from './plan.ts';
@@ -56,13 +57,14 @@ function trained(
 
 /**
  * Rounds of workers that take so long for a shard, from when they get a WORK: how long each round
- * took.
+ * took. `compileMs` comes on top.
  */
 function live(
   state: State,
   fromMs: number,
   msPerShard: (peer: string, nowMs: number) => number,
   rounds = 100,
+  compileMs = (_peer: string, _shards: readonly number[]): number => 0,
 ): number[] {
   const answers = new Map<string, { readonly atMs: number; readonly event: Event }>();
   const durations: number[] = [];
@@ -70,9 +72,13 @@ function live(
   let begunMs = fromMs;
   const begin = (peer: string): void => {
     const { work } = state.workers.get(peer)!;
+    const compiledMs = compileMs(peer, work!.shards);
     answers.set(peer, {
-      atMs: nowMs + work!.size * msPerShard(peer, nowMs),
-      event: answer(state, peer),
+      atMs: nowMs + compiledMs + work!.size * msPerShard(peer, nowMs),
+      event: {
+        ...answer(state, peer),
+        ...(compiledMs > 0 && { compileSeconds: compiledMs / 1000 }),
+      },
     });
   };
   const give = (event: Event): void => {
@@ -356,6 +362,37 @@ describe('stragglers', () => {
         ['d', 1],
         ['e', 3],
       ],
+    );
+  });
+});
+
+describe('workers that compile for a second whenever they get another number of shards', () => {
+  function train(peers: string[], msPerShard: (peer: string) => number) {
+    const { state, nowMs } = trained(peers, { run: { ...create().plan.run, shardCount: 16 } }, 0);
+    const compiledInRound = new Map<string, number>();
+    const durations = live(state, nowMs, msPerShard, 1000, (peer, { length }) => {
+      const key = `${peer} ${state.cursor.phase} ${length}`;
+      if (compiledInRound.has(key)) return 0;
+      compiledInRound.set(key, state.cursor.round);
+      return 1000;
+    });
+    for (const { reliability } of state.workers.values()) assert.equal(reliability.quarantines, 0);
+    return { durations, rounds: [...compiledInRound.values()] };
+  }
+
+  test('keep their shards, although their times vary by a factor of three', () => {
+    const random = sequence(1, 0, 0, 0);
+    const { rounds } = train(['a', 'b', 'c', 'd'], () => 1 + (random() % 3));
+    assert.equal(Math.max(...rounds), 1);
+  });
+
+  test('get other shares if one is a third slower, once that would have paid for compiling', () => {
+    const { durations, rounds } = train(['a', 'b'], (peer) => (peer === 'a' ? 3 : 4));
+    assert.deepEqual([durations[2], durations.at(-1)], [8 * 4, 7 * 4]);
+    // Each round would save 4 ms, and two phases took a second each.
+    assert.ok(
+      rounds.every((round) => round < 2 || (round >= 500 && round < 550)),
+      rounds.join(),
     );
   });
 });

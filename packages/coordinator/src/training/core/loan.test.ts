@@ -315,16 +315,21 @@ describe('a loan', () => {
     );
   });
 
-  test('counts the wait for a slow link for its worker alone', () => {
-    const state = lent(['a', 'b', 'c']);
-    report(state, 'a', { compute: 1, waitedSeconds: [0, 1, 5] });
-    report(state, 'b', { compute: 2, waitedSeconds: [0, 0, 4] });
-    const effects = report(state, 'c', { compute: 1, waitedSeconds: [5, 6, 0] });
-    assert.deepEqual(
-      only(effects, 'measure').map((each) => each.answerSeconds - each.computeSeconds),
-      [0, 0, 4],
-    );
-  });
+  for (const [direction, fromC, toC] of [
+    ['both ways', 4, 4],
+    ['sending', 4, 0],
+    ['receiving', 0, 4],
+  ] as const)
+    test(`counts the wait for a link that is slow in ${direction} for its worker alone`, () => {
+      const state = lent(['a', 'b', 'c']);
+      report(state, 'a', { compute: 1, waitedSeconds: [0, 0, fromC] });
+      report(state, 'b', { compute: 2, waitedSeconds: [0, 0, fromC] });
+      const effects = report(state, 'c', { compute: 1, waitedSeconds: [toC, toC, 0] });
+      assert.deepEqual(
+        only(effects, 'measure').map((each) => each.answerSeconds - each.computeSeconds),
+        [0, 0, 4],
+      );
+    });
 
   test('leaves a round that is not finite to the star', () => {
     const state = lent(['a']);

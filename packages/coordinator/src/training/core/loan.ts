@@ -15,6 +15,7 @@ import type { Event } from './events.ts';
 import { wantedMembers } from './lending.ts';
 import { learn, median } from './pace.ts';
 import { noteInTime, noteLate } from './quarantine.ts';
+import { rebalance } from './rebalance.ts';
 import { advanceRound, countUpdate } from './rounds.ts';
 import { findDifference } from './replicas.ts';
 import type { Difference, Loan, State, Worker } from './state.ts';
@@ -265,18 +266,15 @@ const lateFactor = 1.5;
 const lateFloorMs = 50;
 
 /**
- * How long a member's sums took to reach the others, beyond the time that it computed longer. A
- * member with a slow link waits for all, and all wait for it, so the median of the others counts.
+ * How long slices were on a member's link: those that it sent, or those that it was sent. A wait has
+ * two ends, so the median over the others counts. Of two members, only the sender is blamed.
  */
 function linkSeconds(reports: readonly RoundReport[], member: number): number {
-  const { compute } = reports[member]!.seconds;
-  const delays = reports
-    .toSpliced(member, 1)
-    .map(
-      ({ waitedSeconds, seconds }) =>
-        (waitedSeconds[member] ?? 0) - Math.max(0, compute - seconds.compute),
-    );
-  return delays.length === 0 ? 0 : Math.max(0, median(delays));
+  const others = [...reports.keys()].filter((other) => other !== member);
+  if (others.length === 0) return 0;
+  const sending = median(others.map((other) => reports[other]!.waitedSeconds[member] ?? 0));
+  const receiving = median(others.map((other) => reports[member]!.waitedSeconds[other] ?? 0));
+  return others.length === 1 ? sending : Math.max(sending, receiving);
 }
 
 /**
@@ -286,13 +284,16 @@ function linkSeconds(reports: readonly RoundReport[], member: number): number {
 function measure(state: State, members: readonly Worker[], reports: readonly RoundReport[]): void {
   const { cursor, plan, nowMs } = state;
   const msPerShard = reports.map(({ seconds, shards }) => (1000 * seconds.compute) / shards);
+  // A kind of its own: in a star, the time of an answer includes its tensors' way.
+  const kind = -1 - cursor.phase;
+  rebalance(state, members, kind);
   for (const [index, worker] of members.entries()) {
-    const { shards, seconds, sentBytes } = reports[index]!;
-    // A kind of its own: in a star, the time of an answer includes its tensors' way.
+    const { shards, seconds, sentBytes, compileSeconds } = reports[index]!;
     learn(state.pace, worker.pace, {
-      kind: -1 - cursor.phase,
+      kind,
       msPerShard: msPerShard[index]!,
       counts: true,
+      compileSeconds,
     });
     worker.shardsCommitted += shards;
     const answerSeconds = seconds.compute + linkSeconds(reports, index);
@@ -310,7 +311,7 @@ function measure(state: State, members: readonly Worker[], reports: readonly Rou
     const withoutMs =
       Math.ceil(plan.run.shardCount / (members.length - 1)) *
       median(msPerShard.toSpliced(index, 1));
-    const computeMs = 1000 * seconds.compute;
+    const computeMs = 1000 * (seconds.compute - (compileSeconds ?? 0));
     if (computeMs <= lateFactor * withoutMs + lateFloorMs) noteInTime(worker);
     else noteLate(state, worker, nowMs - computeMs, 'the other replicas waited for it');
   }

@@ -75,7 +75,7 @@ export function greet(state: State, event: Hello): void {
     holds: {},
     work: undefined,
     handedOut: undefined,
-    pace: { slowness: 1, recent: [] },
+    pace: { measured: 1, slowness: 1, compileMs: 0, recent: [] },
     reliability: {
       streak: 0,
       lateSinceMs: undefined,

@@ -28,11 +28,6 @@ const timesNeeded = 4;
  */
 const slownessKept = 5;
 const slownessNeeded = 3;
-/**
- * By what factor a worker's speed must change before it gets more or fewer shards: with others,
- * inputs that it drew ahead are lost.
- */
-const tolerance = 1.5;
 
 /**
  * Shortest time after which a worker's answer is late: until then, waiting costs less than
@@ -68,29 +63,30 @@ export function lateAfterMs(pace: Pace, kind: number, shards: number): number | 
   return Math.max(floorMs, shards * Math.max(minFactor * usual, usual + deviations * deviation));
 }
 
+interface TimedAnswer {
+  readonly kind: number;
+  readonly msPerShard: number;
+  readonly counts: boolean;
+  readonly compileSeconds?: number | undefined;
+}
+
 /**
  * Learns from an answer how slow its worker is and, if the answer counts, how long a shard usually
- * takes.
+ * takes. One for which the worker has compiled tells neither.
  */
 export function learn(
   pace: Pace,
   worker: WorkerPace,
-  {
-    kind,
-    msPerShard,
-    counts,
-  }: { readonly kind: number; readonly msPerShard: number; readonly counts: boolean },
+  { kind, msPerShard, counts, compileSeconds }: TimedAnswer,
 ): void {
+  if (compileSeconds !== undefined) return void (worker.compileMs += 1000 * compileSeconds);
   const times = pace.get(kind) ?? [];
   pace.set(kind, times);
   if (counts) keep(times, msPerShard, timesKept);
   const usual = times.length < timesNeeded ? 0 : median(times);
   if (usual === 0) return;
   keep(worker.recent, msPerShard / usual, slownessKept);
-  if (worker.recent.length < slownessNeeded) return;
-  const measured = median(worker.recent);
-  if (measured > worker.slowness * tolerance || measured * tolerance < worker.slowness)
-    worker.slowness = measured;
+  if (worker.recent.length >= slownessNeeded) worker.measured = median(worker.recent);
 }
 
 function keep(values: number[], value: number, bound: number): void {

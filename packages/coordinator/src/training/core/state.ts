@@ -54,11 +54,12 @@ export interface Choice extends Reason {
 export type Pace = Map<number, number[]>;
 
 export interface WorkerPace {
-  /**
-   * How many times longer than usual a worker takes for a shard: the more, the fewer shards it is
-   * given.
-   */
+  /** How many times longer than usual the worker has lately taken for a shard. */
+  measured: number;
+  /** The value of `measured` when shards last moved: the more, the fewer shards the worker is given. */
   slowness: number;
+  /** How long the worker has compiled since then. */
+  compileMs: number;
   /** The worker's last times for a shard, as multiples of the usual time. */
   readonly recent: number[];
 }
@@ -275,6 +276,8 @@ export class State {
    */
   computeMs: number | undefined;
   returnMs = 0;
+  /** The time that better shares would have saved in the latest rounds (`rebalance.ts`). */
+  imbalanceMs = 0;
   /** A request to stop that waits for the model, and until when. */
   stopping: (Pick<Stop, 'reason' | 'isPause'> & { readonly deadlineMs: number }) | undefined;
 
