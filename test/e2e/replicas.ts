@@ -10,6 +10,7 @@ import { type Finished, root, temporaryDirectory } from './harness.ts';
 import { eventsNamed } from './scenarios.ts';
 
 export const everyUpdate = join(root, 'test/fixtures/every-update.mjs');
+export const mostlyEmpty = join(root, 'test/fixtures/mostly-empty.mjs');
 
 /** An IDX file of so many images, each with other pixels. */
 function images(count: number): Uint8Array {

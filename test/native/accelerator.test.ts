@@ -21,7 +21,6 @@ import {
 } from '@lockstep/shared';
 import { openAccelerator } from '../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
 import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/backend.ts';
-import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadNativePackage } from '../../packages/tensorflow/src/backends/native-library.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
@@ -174,46 +173,6 @@ test('so they have where gradients and images are too large to wait for one anot
     -1,
   );
   device.dispose();
-});
-
-test('combined calls take new inputs; a graph with other bits is refused, and so is a tensor from elsewhere', async (t) => {
-  const loaded = await load(t);
-  if (loaded === undefined) return;
-  const { tf, accelerator } = loaded;
-  const inputsOf = (...rows: number[][]) => rows.map((row) => tf.add(tf.tensor1d(row), 0));
-  const inputs = inputsOf([1, 2], [10, 20]);
-  const add = (left: Tensor, right: Tensor) =>
-    accelerator.sum({ left: { sum: left }, right: { sum: right } }, { format: 'bf16', count: 0 });
-  const { run: again, close } = await accelerator.combine!(inputs, async () => {
-    const sum = add(inputs[0]!, inputs[1]!);
-    return { kept: [sum], read: [add(sum, inputs[0]!)] };
-  });
-  const { kept, values } = again(inputsOf([3, 4], [30, 40]));
-  assert.deepEqual(
-    [[...kept[0]!.dataSync()], [...values[0]!]],
-    [
-      [33, 44],
-      [36, 48],
-    ],
-  );
-  close();
-
-  const [outside] = inputsOf([5, 6]);
-  await assert.rejects(
-    accelerator.combine!(inputs, async () => ({ kept: inputs, read: [add(inputs[0]!, outside!)] })),
-    /computed outside/,
-  );
-  const spoiling = async () => {
-    const sum = add(inputs[0]!, inputs[1]!);
-    const { tensorMap } = nodeBackendOf(tf);
-    // As if the single call had computed something else.
-    Object.assign(tensorMap.get(sum.dataId), { id: tensorMap.get(outside!.dataId).id });
-    return { kept: [sum], read: inputs };
-  };
-  await assert.rejects(accelerator.combine!(inputs, spoiling), {
-    code: 'numerics-mismatch',
-    message: /--topology star/,
-  });
 });
 
 test('the check of sums passes here, and fails if denormals reach the addition', async (t) => {

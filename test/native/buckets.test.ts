@@ -8,13 +8,17 @@ import {
   systemClock,
   type Tensor,
 } from '@lockstep/shared';
-import type { Backend } from '@lockstep/tensorflow';
-import { hasEqualBits } from '../../packages/tensorflow/src/backends/buckets/check-buckets.ts';
+import type { Backend, PhaseInputs, StageOptions } from '@lockstep/tensorflow';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
+import {
+  createProbe,
+  hasEqualBits,
+  takeReference,
+} from '../../packages/worker/src/compute/round/equal-bits.ts';
 import { replicaOf } from '../gpu/replica.ts';
 import { assertEqualInBuckets, cases, run } from './buckets.ts';
 import { loadNative, requireBuild } from './tensorflow.ts';
@@ -45,42 +49,64 @@ for (const [name, recipe, way] of cases)
     if (requireBuild(t)) assert.ok((await open(recipe, way)).includes(8));
   });
 
-test('a phase whose pieces have other bits is computed whole, with one warning', async (t) => {
-  if (!requireBuild(t)) return;
-  const [[, recipe]] = cases;
-  const warnings: string[] = [];
-  const refusing = (backend: Backend): Backend => ({
-    ...backend,
-    compile: (eager) =>
-      Object.assign(backend.compile(eager), { inBuckets: () => ({ reason: 'why' }) }),
+for (const [fault, reason, change] of [
+  [
+    'have other bits',
+    'that would change last bits',
+    (options: StageOptions) => ({ ...options, rounded: { format: 'bf16', count: 9000 } }) as const,
+  ],
+  ['cannot be compiled', 'why', () => assert.fail('why')],
+] as const)
+  test(`a phase whose stages ${fault} is computed whole, with one warning`, async (t) => {
+    if (!requireBuild(t)) return;
+    const [[, recipe]] = cases;
+    const warnings: string[] = [];
+    const faulty = (backend: Backend): Backend => ({
+      ...backend,
+      compile(eager) {
+        const phase = backend.compile(eager);
+        const { inStages } = phase;
+        phase.inStages = (inputs, options) => inStages!(inputs, change(options));
+        return phase;
+      },
+    });
+    assert.deepEqual(await open(recipe, {}, faulty, (each) => warnings.push(each)), [undefined]);
+    assert.deepEqual(
+      warnings.map((each) => each.split(/[;)]/)[0]),
+      ['both', 'decoder'].map((name) => `Phase '${name}' cannot be computed in buckets (${reason}`),
+    );
   });
-  assert.deepEqual(await open(recipe, {}, refusing, (each) => warnings.push(each)), [undefined]);
-  assert.deepEqual(
-    warnings.map((each) => /^Phase '(\w+)' cannot be computed in buckets \(why\)/.exec(each)?.[1]),
-    ['both', 'decoder'],
-  );
-});
 
-test('the comparison finds a difference behind weights that are zero', async (t) => {
+test('the comparison finds a difference behind weights that are zero, and learns nothing from NaN', async (t) => {
   const tf = await loadNative(t);
   if (tf === undefined) return;
   const order = bucketsOf(256);
-  const compare = (whole: (w: Tensor) => Tensor, pieces: (w: Tensor) => Tensor): boolean => {
-    const begin = ([w]: readonly Tensor[]) => {
+  const probe = createProbe(tf, { weights: { net: [tf.zeros([256])] }, inputs: {} });
+  const plus = ({ weights }: PhaseInputs, first: number, second: number): Tensor =>
+    tf.add(tf.add(weights['net']![0]!, first), second);
+  const referenceWith = (loss: number) =>
+    takeReference(tf, () => ({
+      gradient: plus(probe, 0.1, 0.7),
+      loss: tf.scalar(loss),
+      metrics: {},
+    }));
+  const compare = (first: number, second: number, loss = 1): boolean => {
+    const begin = (inputs: PhaseInputs) => {
       const waiting = [...order];
       const next = () => {
         const { start, end } = waiting.shift()!;
-        return [tf.slice(pieces(w!), start, end - start), ...(start === 0 ? [tf.scalar(1)] : [])];
+        return [
+          tf.slice(plus(inputs, first, second), start, end - start),
+          ...(start === 0 ? [tf.tensor1d([loss])] : []),
+        ];
       };
       return { next, close() {} };
     };
-    const sessions = {
-      whole: { run: ([w]: readonly Tensor[]) => [whole(w!), tf.scalar(1)], close() {} },
-      pieces: { order, begin, close() {} },
-    };
-    return tf.tidy(() => hasEqualBits(tf, sessions, [tf.zeros([256])], 1));
+    return hasEqualBits(tf, { order, begin, close() {} }, probe, referenceWith(1)!);
   };
-  const plus = (first: number, second: number) => (w: Tensor) => tf.add(tf.add(w, first), second);
-  assert.equal(compare(plus(0.1, 0.7), plus(0.1, 0.7)), true);
-  assert.equal(compare(plus(0.1, 0.7), plus(0.7, 0.1)), false);
+  assert.deepEqual(
+    [compare(0.1, 0.7), compare(0.7, 0.1), compare(0.1, 0.7, 2)],
+    [true, false, false],
+  );
+  assert.equal(referenceWith(NaN), undefined);
 });

@@ -5,24 +5,14 @@ import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/
 import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
-import { everyUpdate } from '../e2e/replicas.ts';
+import { everyUpdate, mostlyEmpty as mostlyEmptyFile } from '../e2e/replicas.ts';
 
 /** Seven shards: one alone, one with two siblings, several sums, and a node that moves up alone. */
 export const run = { seed: 5, batchSize: 14, shardCount: 7 };
 const shardSets = [[2], [0, 1, 2, 3], [1, 2, 3, 6], [4, 5, 6]];
 
 const { default: weighted } = (await import(everyUpdate)) as { default: Recipe };
-const both = weighted.phases[0]!;
-/** Most of its samples do not count, so that some shards have no loss. */
-const mostlyEmpty: Recipe = {
-  ...weighted,
-  phases: [
-    {
-      ...both,
-      loss: (given) => both.loss({ ...given, dice: given['dice']!.sub(0.2).round() } as never),
-    },
-  ],
-};
+const { default: mostlyEmpty } = (await import(mostlyEmptyFile)) as { default: Recipe };
 
 /** Recipes, and how the run computes them. The first two are small. */
 export const cases = [

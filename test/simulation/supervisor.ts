@@ -47,6 +47,7 @@ export function startPlace(world: World, place: Place): void {
     sharing: place.hasMailbox ? world.mailboxes.ofWorker(process) : noSharing,
     random,
     hasBuckets: world.hasBuckets,
+    compileMs: world.compileMs,
     slowness,
     wrongBit: () => wrongBit(world, place),
     keeps: (replica) => void (place.process === process && (place.replica = replica)),

@@ -52,6 +52,8 @@ export interface WorkerOptions {
   readonly random: Random;
   /** Whether the worker can compute gradients in buckets. */
   readonly hasBuckets: boolean;
+  /** How long it compiles for each set of shards that is new to it. */
+  readonly compileMs: number;
   /** How many times longer than usual the worker computes. */
   readonly slowness: () => number;
   /** Which bit of the gradient that the worker computes now must be wrong; undefined if none. */
@@ -139,7 +141,7 @@ function inBuckets(
 
 async function createCompute(
   run: RunSettings,
-  { process, random, slowness, wrongBit, hasBuckets }: WorkerOptions,
+  { process, random, slowness, wrongBit, hasBuckets, compileMs }: WorkerOptions,
 ): Promise<Compute> {
   const weights = new Map<string, Float32Array>();
   /**
@@ -163,12 +165,22 @@ async function createCompute(
     isComputing = false;
     return work();
   };
+  const compiled = new Set<string>();
+  const compiling =
+    (gradient: Compute['gradient']): Compute['gradient'] =>
+    async (job) => {
+      const key = `${job.phase} ${job.shards.join()}`;
+      if (compileMs === 0 || compiled.has(key)) return gradient(job);
+      compiled.add(key);
+      await sleep(process.clock, compileMs);
+      return { ...(await gradient(job)), compileSeconds: compileMs / 1000 };
+    };
   return {
     manifests,
     longestGradient,
     rounded: phases.map((_, phase) => roundedIn(run, phase)),
     setWeights: (network, _version, flat) => void weights.set(network, flat),
-    gradient: (job) =>
+    gradient: compiling((job) =>
       compute(100 * job.shards.length, () => {
         const answer = gradientOfShards(run, weights, job);
         const bit = wrongBit();
@@ -179,6 +191,7 @@ async function createCompute(
         const isCut = job.inBuckets === true && random.below(8) > 0;
         return isCut ? inBuckets(answer, (work) => compute(100, work)) : { ...answer, overlap };
       }),
+    ),
     workAhead() {},
     generate: ({ count }) => compute(200, () => imagesOf(weights, count)),
     evaluate: (job) => compute(50 * job.shards.length, () => scoresOfShards(run, weights, job)),

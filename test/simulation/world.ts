@@ -86,6 +86,8 @@ export interface World {
   readonly plight: 'any' | 'narrow links' | 'bad memory';
   /** Whether its workers can send gradients in buckets. */
   readonly hasBuckets: boolean;
+  /** How long its workers compile for each set of shards that is new to them. */
+  readonly compileMs: number;
   readonly random: Random;
   readonly clock: WorldClock;
   readonly trace: Trace;
@@ -131,6 +133,7 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
     settings,
     plight,
     hasBuckets: [5, 8].includes(seed % 9),
+    compileMs: seed % 7 === 4 ? 1000 : 0,
     random,
     clock,
     trace,

@@ -12,17 +12,16 @@ export { createRestart } from './backends/arithmetic.ts';
 export type {
   Accelerator,
   Backend,
-  BackwardPass,
-  BegunCalls,
-  CallResults,
-  CombinedCalls,
-  LateInputs,
+  Cut,
   PhaseFunction,
   PhaseInputs,
   PhaseOutputs,
+  Pixels,
   Replayed,
+  StagedPass,
+  StageOptions,
+  Stages,
   Terms,
-  Uncut,
 } from './backends/backend.ts';
 export type { CopiedBytes } from './backends/accelerator/streams.ts';
 export { backendFor } from './backends/execution.ts';
@@ -34,7 +33,14 @@ export { requireForScript } from './backends/native-library.ts';
 export { explainRefusal } from './backends/refused-on-gpu.ts';
 export { useArithmetic } from './backends/use-arithmetic.ts';
 export { repairKernels } from './wasm-kernels/index.ts';
-export { dequantize, frozenTensor, keepsPacked, staysPacked, widen } from './backends/frozen.ts';
+export {
+  dequantize,
+  frozenTensor,
+  isFrozen,
+  keepsPacked,
+  staysPacked,
+  widen,
+} from './backends/frozen.ts';
 export {
   isNativeInstalled,
   nativeCommand,

@@ -3,6 +3,7 @@
  * for each, with what a step, an evaluation and samples ask of the GPU. Arguments: recipes, as NAME
  * or NAME:EXECUTION:PRECISION.
  */
+import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { builtInRecipe, describeBase } from '@lockstep/models';
 import {
@@ -41,8 +42,8 @@ export interface Exercised {
   /** Bytes of the gradients of a step, each once. */
   readonly gradientBytes: number;
   readonly step: Counts;
-  /** The gradients of a replica's step: with each shard in a call of its own, and as it trains. */
-  readonly replica: { readonly apart: Counts; readonly together: Counts };
+  /** The gradients of a replica's step, whose shards are compiled in stages. */
+  readonly replica: Counts;
   /** Of one shard of each evaluation. */
   readonly evaluations: readonly Counts[];
   /** Of one grid, or of one token. */
@@ -77,6 +78,7 @@ async function exercise(
     backend: backendFor({ ...run, execution, precision }, backend),
     recipe,
     run: { ...run, ...bases },
+    warn: assert.fail,
   });
   await compute.fingerprint();
   const renew = (network: string): void => {
@@ -130,20 +132,12 @@ async function exercise(
     await compute.generate({ count: 2, strength: 1, samples: source });
   }
   const lent = await replicaOf(compute, recipe);
-  const ofReplica = (shardDone?: () => void): Promise<Counts> =>
-    counted(async () => {
-      for (const [round, { spec, phase }] of rounds.entries())
-        (
-          await lent.gradient({
-            phase,
-            round,
-            shards,
-            samples: samplesFor(spec, run.batchSize),
-            shardDone,
-          })
-        ).close(false);
-    });
-  const replica = { apart: await ofReplica(() => {}), together: await ofReplica() };
+  const replica = await counted(async () => {
+    for (const [round, { spec, phase }] of rounds.entries())
+      (
+        await lent.gradient({ phase, round, shards, samples: samplesFor(spec, run.batchSize) })
+      ).close(false);
+  });
   lent.dispose();
   compute.dispose();
   return { name, rounds: rounds.length, gradientBytes, step, replica, evaluations, samples };

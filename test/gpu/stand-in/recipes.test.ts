@@ -64,10 +64,9 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
       // XLA takes the tokens of `gpt`, 4 kB, from where TensorFlow keeps int32.
       assert.ok(step.pageableBytes < (name === 'gpt:xla' ? 5000 : 1000), line);
       if (onlyFloats.includes(name)) assert.equal(step.uploads, rounds, line);
-      // One graph for all shards launches the same kernels, and copies nothing more.
-      for (const count of ['launches', 'downloads'] as const)
-        assert.equal(replica.together[count], replica.apart[count], line);
-      assert.ok(replica.together.uploads <= replica.apart.uploads, line);
+      // A replica downloads only the losses of its four shards.
+      assert.ok(replica.downloads <= 4 * rounds + extra.step, line);
+      assert.ok(replica.downloadedBytes < 200 * rounds, line);
       for (const { downloads } of evaluations) assert.ok(downloads <= 1 + extra.evaluation, line);
       if (samples !== undefined) assert.equal(samples.downloads, 1, line);
     });

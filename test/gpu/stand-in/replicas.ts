@@ -221,7 +221,7 @@ for (const [name, way] of [
   ['gpt', {}],
   ['gan', { precision: 'bf16' }],
 ] as const)
-  test(`${name}: a replica's one graph for all its shards has the bits of a call for each, round after round`, async () => {
+  test(`${name}: stages pass their comparison, and a replica's sums are a star's, round after round`, async () => {
     const recipe = builtInRecipe(name);
     const run = {
       seed: 5,
@@ -232,7 +232,7 @@ for (const [name, way] of [
       ...way,
     };
     const backend = backendFor(run, await gpuBackend());
-    const compute = await createCompute({ backend, recipe, run });
+    const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
     const replica = await replicaOf(compute, recipe);
     const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[0]!), run.batchSize);
     const tensorCounts = new Set<number>();

@@ -17,10 +17,13 @@ import {
   pinnedStaging,
 } from '../../../packages/tensorflow/src/backends/cuda-driver.ts';
 import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
+import { bindingOf } from '../../../packages/tensorflow/src/binding/binding.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { root } from '../../e2e/harness.ts';
 import { trainHere } from '../../e2e/here.ts';
-import { everyUpdate, everyUpdateRun, resultOf } from '../../e2e/replicas.ts';
+import { everyUpdate, everyUpdateRun, mostlyEmpty, resultOf } from '../../e2e/replicas.ts';
+import { isLong } from '../../form.ts';
+import { replicaOf } from '../replica.ts';
 
 const { tf } = (await loadBackend('cuda', undefined)).backend;
 
@@ -55,16 +58,16 @@ const ways = {
   'replicas with buckets': '--topology mesh --workers 2',
 };
 type Way = keyof typeof ways;
-const staged: Way[] = ['a star that works ahead', 'replicas with buckets'];
-const mostlyEmpty = join(root, 'test/fixtures/mostly-empty.mjs');
+const star: Way[] = ['a star that works ahead'];
+const staged: Way[] = isLong ? [...star, 'replicas with buckets'] : star;
 
 const runs: [name: string, recipe: string, flags: string, ways: Way[]][] = [
   ['every update', everyUpdate, '--arithmetic 7', Object.keys(ways) as Way[]],
   ['rounded gradients', everyUpdate, '--arithmetic 7 --wire fp8-int8', staged],
-  ['shards in which no sample counts', mostlyEmpty, '--arithmetic 7', ['replicas with buckets']],
+  ['shards in which no sample counts', mostlyEmpty, '--arithmetic 7', staged],
   ['convolutions', 'conv-gan', '--arithmetic 7 --set width=2 --quality-images 16', staged],
-  ['normal noise of arithmetic 5', everyUpdate, '--arithmetic 5', ['a star that works ahead']],
-  ['sums on the host', everyUpdate, '--arithmetic 4', ['a star that works ahead']],
+  ['normal noise of arithmetic 5', everyUpdate, '--arithmetic 5', star],
+  ['sums on the host', everyUpdate, '--arithmetic 4', star],
 ];
 const ballot = { votes: () => [0, 1], note() {} };
 
@@ -95,5 +98,36 @@ test('the clipped gradients of a private round', async () => {
   const job = { phase: 0, round: 0, shards: [0, 1, 2], samples, poisson: { samples: 5, seed: 9 } };
   const { flats, outcomes } = await compute.gradient(job);
   assertStored('privacy', { sum: [...flats[0]!], outcomes });
+  compute.dispose();
+});
+
+test('other shards need no other graphs, in a star and in a replica', async (t) => {
+  const recipe = builtInRecipe('gan');
+  const run = { seed: 5, batchSize: 8, shardCount: 8, arithmetic: 7 };
+  const compute = await createCompute({
+    backend: await backendOf(),
+    recipe,
+    run,
+    warn: assert.fail,
+  });
+  const replica = await replicaOf(compute, recipe);
+  const table = { count: 8, rows: new Map([['real', new Uint8Array(8 * 784)]]) } as never;
+  const place = { step: 0, phase: 0, samplePosition: 0 };
+  const added = t.mock.method(bindingOf(tf)!, 'addFunction');
+  async function countNewGraphs(shards: number[]): Promise<number> {
+    added.mock.resetCalls();
+    const job = { ...place, shards, samples: new Uint8Array(0), table, next: place };
+    for (const round of [0, 1]) {
+      await compute.gradient({ ...job, round }, (_, length) => new Float32Array(length));
+      compute.workAhead({ round: round + 1, shards });
+    }
+    (await replica.gradient({ ...job, round: 0 })).close(false);
+    return added.mock.callCount();
+  }
+  assert.ok((await countNewGraphs([0, 1])) > 0);
+  for (const shards of [[2, 3], [5], [1, 2, 3], [0, 1, 6, 7]])
+    assert.equal(await countNewGraphs(shards), 0, shards.join());
+  assert.equal(await countNewGraphs([0, 1, 2, 3]), 1, 'the sum of four terms');
+  replica.dispose();
   compute.dispose();
 });

@@ -22,37 +22,53 @@ export interface PhaseOutputs {
   readonly metrics: Readonly<Record<string, Tensor>>;
 }
 
-/** A phase whose gradient is computed bucket by bucket. The caller disposes all tensors. */
-export interface BackwardPass extends Pick<PhaseOutputs, 'loss' | 'metrics'> {
-  /** The buckets, in the order in which they become complete. */
-  readonly order: readonly Bounds[];
-  readonly first: Tensor;
-  /** Computes the bucket that follows. A GPU only begins to. */
-  next(): Tensor;
-  /**
-   * Says that samples of this shard have counted, so that its comparison has shown something. Later
-   * calls make none.
-   */
-  confirm(): void;
-  /** Frees the activations. */
-  close(): void;
+/**
+ * Where a phase is split into stages. `none`: nowhere. `early`: before the first use of weights that
+ * are still being updated. `buckets`: wherever the backward pass has completed a bucket.
+ */
+export type Cut = 'none' | 'early' | 'buckets';
+
+export interface StageOptions {
+  readonly cut: Cut;
+  /** For the cut `early`: the networks whose weights come late. */
+  readonly late?: readonly string[] | undefined;
+  /** By name, the inputs that the stages take as packed bytes. */
+  readonly pixels?: Readonly<Record<string, Pixels>>;
+  /** If given, the stages treat the gradient as `Accelerator.sum` treats that of a shard. */
+  readonly rounded?: Rounded;
 }
 
-/** Why a phase cannot be computed in buckets: a clause for people. */
-export interface Uncut {
-  readonly reason: string;
+/** A phase that is compiled in stages, for one size of shard. */
+export interface Stages<Inputs = PhaseInputs> {
+  /** The ranges of the gradient that `next` returns, one after the other. */
+  readonly order: readonly Bounds[];
+  /**
+   * Runs the early stage, if there is one. Until the pass is closed, only late weights may change,
+   * in place and before the first `next`.
+   */
+  readonly begin: (inputs: Inputs) => StagedPass;
+  readonly close: () => void;
+}
+
+/** The forward and backward pass of one shard. To be closed in any case. */
+export interface StagedPass {
+  /**
+   * Computes the next range of the gradient; a GPU only begins to. The first call also returns a
+   * second tensor, with the loss and the metrics in a row. The caller disposes both.
+   */
+  readonly next: () => Tensor[];
+  /** Frees the activations. */
+  readonly close: () => void;
 }
 
 /** Computes one phase of a training step: loss, gradient and metrics. Called inside `tf.tidy`. */
 export interface PhaseFunction {
   (inputs: PhaseInputs): PhaseOutputs;
   /**
-   * Computes the phase up to the first bucket of its gradient. The inputs must stay as they are
-   * until the result is closed. The first call compiles the pieces. Until one is confirmed, each
-   * compares them with the whole: if they differ, all calls return the reason. Only for a backend that
-   * `hasBuckets`.
+   * Compiles the phase in stages, for which it runs on these inputs. Only for a backend that
+   * `hasStages`. The caller compares their bits with those of the whole, and closes them.
    */
-  inBuckets?(inputs: PhaseInputs): BackwardPass | Uncut;
+  inStages?(inputs: PhaseInputs, options: StageOptions): Stages;
   close?(): void;
 }
 
@@ -65,11 +81,10 @@ export interface Replayed {
 }
 
 /**
- * Pixels are uploaded as a quarter of their float32: each byte in the elements of `packed` stands
- * for `table[byte]`.
+ * Images are uploaded as packed bytes, four in each element of a float32 tensor. A byte stands for
+ * `table[byte]`.
  */
-export interface PackedImages {
-  readonly packed: Tensor;
+export interface Pixels {
   readonly table: Float32Array;
   readonly shape: readonly number[];
 }
@@ -79,56 +94,6 @@ export type Terms =
   | { readonly gradient: Tensor }
   | { readonly sum: Tensor }
   | { readonly left: Terms; readonly right: Terms };
-
-/**
- * The results of calls on a device: tensors that stay there, and float32 tensors whose values the
- * host needs.
- */
-export interface CallResults {
-  readonly kept: readonly Tensor[];
-  readonly read: readonly Tensor[];
-}
-
-/** Combined calls whose early stage is launched. To be closed in any case. */
-export interface BegunCalls {
-  /**
-   * Launches the rest, on the late inputs as they are now, and waits for nothing. `read` is one
-   * tensor with all values in a row. The caller disposes the results.
-   */
-  readonly launch: () => CallResults;
-  readonly close: () => void;
-}
-
-export interface CombinedCalls {
-  /**
-   * Begins the calls for other inputs of the same shapes. Those that come late may still be
-   * overwritten in place.
-   */
-  readonly begin: (inputs: readonly Tensor[]) => BegunCalls;
-  /** Whether they are cut at the late inputs. They are not if that would change bits. */
-  readonly isCut: boolean;
-  /**
-   * Makes the calls for other inputs of the same shapes. Returns new tensors for `kept`, and the
-   * values of `read`.
-   */
-  readonly run: (inputs: readonly Tensor[]) => {
-    readonly kept: Tensor[];
-    readonly values: Float32Array[];
-  };
-  readonly close: () => void;
-}
-
-/** Which inputs of combined calls are `weights`, and which of those come `late`. */
-export interface LateInputs {
-  readonly weights: readonly Tensor[];
-  readonly late: readonly Tensor[];
-}
-
-export type Combine = (
-  inputs: readonly Tensor[],
-  makeCalls: () => Promise<CallResults>,
-  lateInputs?: LateInputs,
-) => Promise<CombinedCalls>;
 
 /**
  * The interface of a device with memory of its own, made so that the host waits for it seldom.
@@ -146,20 +111,13 @@ export interface Accelerator {
   upload(tensors: readonly Tensor[]): void;
   /** Reads float32 tensors in one transfer. The caller frees the arrays. */
   download(tensors: readonly Tensor[]): Float32Array[];
-  /** Turns images into numbers, all in one call. */
-  lookUp(images: readonly PackedImages[]): Tensor[];
+  /** Turns the packed bytes of images into numbers. */
+  lookUp(packed: Tensor, pixels: Pixels): Tensor;
   /**
    * Adds, in one call, with the bits of `sumInto`. A shard's gradient is first treated as by
    * `flushTiny`, then as by `roundFlat`.
    */
   sum(terms: Terms, rounded: Rounded): Tensor;
-  /**
-   * Runs `makeCalls` once, and returns one graph that does the same. It may call phases, `lookUp`
-   * and `sum`, on `inputs`, which are on the device, and on earlier results. Throws
-   * `numerics-mismatch` if the graph gives other bits. Absent with XLA, which would compile each
-   * phase again. With `lateInputs`, what needs none of them becomes a stage of its own.
-   */
-  readonly combine: Combine | undefined;
   /** Loads Lockstep's own kernels, once. Throws the driver's error if it does not take them. */
   readonly openGpu?: ((warn: (sentence: string) => void) => Gpu) | undefined;
 }
@@ -185,8 +143,8 @@ export interface Backend {
    * saves a copy: TensorFlow on a CPU.
    */
   readonly readInto?: ((flat: Float32Array, tensors: readonly Tensor[]) => void) | undefined;
-  /** Whether compiled phases have `inBuckets`: on TensorFlow, without XLA. */
-  readonly hasBuckets?: boolean;
+  /** Whether compiled phases have `inStages`: on TensorFlow, without XLA. */
+  readonly hasStages?: boolean;
   /**
    * Returns the phase in the form that runs fastest here: an eager backend returns it unchanged.
    */

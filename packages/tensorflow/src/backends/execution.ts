@@ -33,7 +33,7 @@ export function backendFor(
     return {
       ...precise,
       compile: (eager) => eager,
-      hasBuckets: false,
+      hasStages: false,
       replay: undefined,
       compileEvaluation: undefined,
       accelerator: undefined,

@@ -103,7 +103,6 @@ const prototypes = [
   'void TF_DeleteImportGraphDefOptions(void *)',
   'void TF_GraphImportGraphDef(void *, void *, void *, void *)',
   'void *TF_GraphToFunction(void *, str, bool, int, void *, int, void *, int, void *, void *, void *, void *, void *)',
-  'void TF_FunctionSetAttrValueProto(void *, str, void *, size_t, void *)',
   'void TF_DeleteFunction(void *)',
   'void TFE_ContextAddFunction(void *, void *, void *)',
   'void TFE_ContextRemoveFunction(void *, str, void *)',

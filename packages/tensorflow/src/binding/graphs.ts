@@ -29,15 +29,13 @@ export interface Sessions {
 export interface Functions {
   /**
    * Adds a GraphDef as the function `name`. Its placeholders `inputNames` become the arguments, and
-   * `outputNames` the results. `staysWhole`: whether it remains a function of its own inside graphs
-   * that call it. TensorFlow inlines any other.
+   * `outputNames` the results.
    */
   readonly addFunction: (
     name: string,
     graphDef: Uint8Array,
     inputNames: string,
     outputNames: string,
-    staysWhole?: boolean,
   ) => void;
   readonly removeFunction: (name: string) => void;
   /**
@@ -185,13 +183,10 @@ function loadSession(
   return { session, graph, ports: new Map() };
 }
 
-/** An encoded AttrValue whose field 5, `b`, is true. */
-const trueAttribute = Uint8Array.of(5 << 3, 1);
-
 export function createFunctions(runtime: Runtime): Functions {
   const { c, status, checked, context } = runtime;
   return {
-    addFunction(name, graphDef, inputNames, outputNames, staysWhole = false) {
+    addFunction(name, graphDef, inputNames, outputNames) {
       const graph = importGraph(runtime, graphDef);
       const allNodes = -1;
       let made: Pointer | null = null;
@@ -214,17 +209,6 @@ export function createFunctions(runtime: Runtime): Functions {
           status,
         );
         checked(made, '');
-        if (staysWhole)
-          checked(
-            c.TF_FunctionSetAttrValueProto(
-              made,
-              '_noinline',
-              trueAttribute,
-              trueAttribute.length,
-              status,
-            ),
-            '',
-          );
         checked(c.TFE_ContextAddFunction(context, made, status), '');
       } finally {
         c.TF_DeleteFunction(made);

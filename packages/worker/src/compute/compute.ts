@@ -34,8 +34,9 @@ import { computeFingerprint } from './fingerprint.ts';
 import { createHeldWeights } from './held-weights.ts';
 import { createClipping, microBatchSize } from './privacy/clipping.ts';
 import { gpuReplicas } from './replica/gpu-replicas.ts';
-import { createDataRows, createDeclaredInputs, cutSamples, drawInputs } from './rows.ts';
-import { ascending, createGradient } from './shard-gradients.ts';
+import { createDataRows, cutSamples, drawInputs } from './rows.ts';
+import { ascending } from './round/read-job.ts';
+import { createRounds } from './round/round.ts';
 import { styledImages } from './generation/styled-images.ts';
 import type { ComputeOptions, ComputeContext } from './compute-context.ts';
 import type { Compute, EvaluatedShard, LocalCompute } from './compute-interface.ts';
@@ -87,28 +88,27 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
       size,
     );
   const context = { ...options, recipe, networks, evaluator, held, device, clipping };
-  const inputs = createDeclaredInputs(recipe, run, device?.noise);
   const updated = recipe.phases.map((phase) =>
     updatedNetworks(phase).map((network) => manifests[network]!),
   );
   const rounded = updated.map((each) => roundedPart(run.wire, each));
-  const gradients = createGradient(context, inputs, rounded);
+  const rounds = createRounds(context, rounded);
   return {
     manifests,
     longestGradient: longestGradient(recipe, updated.map(answerLength)),
     rounded,
-    setWeights: gradients.setWeights,
+    setWeights: rounds.setWeights,
     version: held.version,
-    gradient: gradients.gradient,
-    ...gpuReplicas(context, gradients.keptGradient),
-    workAhead: gradients.workAhead,
+    gradient: rounds.gradient,
+    ...gpuReplicas(context, rounds.keptGradient),
+    workAhead: rounds.workAhead,
     generate: generatorOf(context),
     evaluate: createEvaluate(context),
     describe: createDescribe(context),
     fingerprint: (warn) => computeFingerprint(context, warn),
     tensorCount: () => backend.tf.memory().numTensors,
     dispose() {
-      gradients.dispose();
+      rounds.dispose();
       evaluator.dispose();
       clipping?.dispose();
       device?.close();

@@ -34,6 +34,7 @@ export function createDeviceNoise(
   const { run, close } = accelerator.compile(({ inputs: { uniforms } }) => [
     boxMuller(tf, uniforms!),
   ]);
+  const normalsOf = (uniforms: Tensor): Tensor => run({ weights: {}, inputs: { uniforms } })[0]!;
   return {
     /**
      * The recipe's inputs that are drawn as uniform numbers, and made normal here. They come in
@@ -49,7 +50,14 @@ export function createDeviceNoise(
       );
     }),
     /** Call it inside `tf.tidy`. */
-    normalsOf: (uniforms: Tensor): Tensor => run({ weights: {}, inputs: { uniforms } })[0]!,
+    normalsOf,
+    /** Reads back the normals that the device makes of these uniform numbers. */
+    readNormals(uniforms: Float32Array): Float32Array {
+      const normals = tf.tidy(() => normalsOf(tf.tensor1d(uniforms)));
+      const [values] = accelerator.download([normals]);
+      normals.dispose();
+      return values!;
+    },
     draws: ({ shape }: InputSpec): boolean =>
       memory.gpu() !== undefined && elementCount(shape) >= shortestRow,
     /** Draws rows of `spec` into a tensor of `shape`, in the memory of this `key`. */

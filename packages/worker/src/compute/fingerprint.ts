@@ -43,7 +43,6 @@ import { sourceLineOf, subjectOf } from '../networks/subjects.ts';
 import type { ComputeContext } from './compute-context.ts';
 import { checkedSums } from './check-sums.ts';
 import type { Device } from './device.ts';
-import { normalsFromDevice } from './device-sums.ts';
 import { createLogits } from './generation/generate.ts';
 import type { Stats, Rows } from './tensors.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
@@ -287,7 +286,7 @@ function digestOfDevice(tf: Tf, device: Device, wire: WireFormat | undefined): s
   );
   return digest([
     ['sums', checkedSums(tf, device.accelerator, formatsOf(wire).gradient)],
-    ['normals', normalsFromDevice(tf, device, uniforms)],
+    ['normals', device.noise.readNormals(uniforms)],
   ]);
 }
 

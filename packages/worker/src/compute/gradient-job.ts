@@ -1,19 +1,8 @@
-/** A job of gradients, and its answer (`shard-gradients.ts`). Types only. */
-import type {
-  Bounds,
-  RoundAhead,
-  Rounded,
-  ShardOutcome,
-  Tensor,
-  TreeNode,
-  Work,
-} from '@lockstep/shared';
+/** A job of gradients, and its answer (`round/round.ts`). Types only. */
+import type { RoundAhead, Rounded, ShardOutcome, Tensor, TreeNode, Work } from '@lockstep/shared';
 import type { CopiedBytes } from '@lockstep/tensorflow';
 import type { SampleTable } from '../core/events.ts';
 import type { Overlap, PendingBuckets } from '../mesh/sums.ts';
-import type { WeightsByNetwork } from './recipe-functions.ts';
-import type { DeclaredInputs } from './rows.ts';
-import type { FieldBytes } from './tensors.ts';
 
 export interface ShardsJob {
   readonly shards: readonly number[];
@@ -57,7 +46,9 @@ export interface GradientAnswer {
    * Bytes copied to and from the device for these shards, weights included; absent where the
    * backend computes in the host's memory.
    */
-  readonly copied?: Readonly<CopiedBytes>;
+  readonly copied?: Readonly<CopiedBytes> | undefined;
+  /** The time spent on compiling since the last answer, if any. It says nothing of a worker's speed. */
+  readonly compileSeconds?: number | undefined;
   /** What is still to be computed of the sums. The caller closes it. */
   readonly pending?: (PendingBuckets & { readonly close: () => void }) | undefined;
   readonly overlap?: Overlap | undefined;
@@ -67,31 +58,4 @@ export interface GradientAnswer {
 export interface KeptAnswer extends Omit<GradientAnswer, 'flats'> {
   readonly tensors: Tensor[];
   readonly rounded: Rounded;
-}
-
-/** The shards of one WORK, with all that their gradients are computed from. */
-export interface ShardsToSum extends Pick<
-  GradientJob,
-  'phase' | 'round' | 'shards' | 'shardDone' | 'table'
-> {
-  readonly samplePosition: number | undefined;
-  readonly nodes: readonly TreeNode[];
-  /** Samples in each shard of the batch. */
-  readonly sizes: readonly number[];
-  /** The part of each gradient and sum that is rounded. */
-  readonly rounded: Rounded;
-  readonly weights: WeightsByNetwork;
-  readonly fieldsOf: (shard: number) => FieldBytes[];
-  readonly random: DeclaredInputs;
-}
-
-export type Sums = Pick<GradientAnswer, 'flats' | 'outcomes'>;
-
-/** A shard whose loss is known, and whose gradient comes bucket by bucket. */
-export interface BegunShard {
-  readonly outcome: ShardOutcome;
-  readonly order: readonly Bounds[];
-  /** Returns the next bucket, which the caller disposes. A GPU may still be computing it. */
-  readonly next: () => Tensor;
-  readonly close: () => void;
 }

@@ -273,7 +273,9 @@ async function carryOut(tools: Tools, order: Order, receivedMs: number): Promise
   });
 }
 
-type AnswerContent = Partial<Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded'>>;
+type AnswerContent = Partial<
+  Pick<Answer, 'nodes' | 'outcomes' | 'flats' | 'rounded' | 'compileSeconds'>
+>;
 
 /** Returns the function that tells the coordinator of each further percent of a WORK. */
 function progressReporter({ emit }: Tools, order: Order): (share: number) => Promise<void> {
@@ -300,9 +302,13 @@ async function computed(
     const memory: SumMemory = (sum, length) =>
       tools.answerMemory?.(sum, length, compute.longestGradient);
     const given = { ...job, samples, table, next: ahead?.[0], shardDone };
-    const { copied, ...found } = await compute.gradient(given, memory);
+    const { nodes, outcomes, flats, copied, compileSeconds } = await compute.gradient(
+      given,
+      memory,
+    );
     if (copied !== undefined) observer.copied(copied);
-    return { ...found, rounded: compute.rounded[order.phase]! };
+    const rounded = compute.rounded[order.phase]!;
+    return { nodes, outcomes, flats, rounded, ...(compileSeconds && { compileSeconds }) };
   }
   // The model has gone ahead of the answer.
   if (order.task === 'return') return {};

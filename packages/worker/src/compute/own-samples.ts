@@ -29,7 +29,7 @@ import {
 } from '@lockstep/data';
 import type { Run } from '../core/events.ts';
 import type { Compute } from './compute-interface.ts';
-import { ascending } from './shard-gradients.ts';
+import { ascending } from './round/read-job.ts';
 import type { GradientJob } from './gradient-job.ts';
 import { supplyingSamples } from './supply-samples.ts';
 

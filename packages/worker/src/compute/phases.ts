@@ -2,7 +2,7 @@
  * The phases of a recipe as functions of plain arrays: the gradient, loss and metrics of one shard.
  */
 import { free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
-import type { Backend, PhaseInputs } from '@lockstep/tensorflow';
+import type { Backend, PhaseInputs, StageOptions } from '@lockstep/tensorflow';
 import type { Pass } from '../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
 import { type DrawNoise, findNoise, noiseInputs } from './phase-pass.ts';
@@ -116,7 +116,7 @@ function createPhaseCache(
     return {
       noise,
       run: (given: PhaseInputs) => naming(where, () => compiled(given)),
-      inBuckets: (given: PhaseInputs) => naming(where, () => compiled.inBuckets!(given)),
+      inStages: (given: PhaseInputs, options: StageOptions) => compiled.inStages!(given, options),
       close: compiled.close,
     };
   };

@@ -6,7 +6,7 @@ import type { Compute } from '../compute/compute-interface.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
 import type { OwnData } from '../compute/own-samples.ts';
 import { createTableReader } from '../compute/sample-table.ts';
-import { ascending } from '../compute/shard-gradients.ts';
+import { ascending } from '../compute/round/read-job.ts';
 import { supplyingSamples } from '../compute/supply-samples.ts';
 import type { Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';

@@ -50,12 +50,12 @@ export function createReplicaAnswering({ sharing, openMesh, clock, warn }: Repli
     const shards = isIdle ? job.sampled!.slice(0, 1) : job.shards;
     const inBuckets = addsUp ? exchange.hasBuckets(job.phase) : job.inBuckets === true;
     round = await replica!.gradient({ ...job, shards, samples, inBuckets });
-    const { outcomes, copiedBytes } = round;
+    const { outcomes, copiedBytes, compileSeconds } = round;
     const sums = round.sums!;
     const bare = { isBroken: false, ...packed(sharing, 'sum', []) };
     if (isIdle) return { ...bare, nodes: [], outcomes: [] };
     const own = { nodes: [...sums.nodes], outcomes: [...outcomes], overlap: sums.overlap };
-    const answer = { ...bare, ...own, ...(copiedBytes && { copied: copiedBytes }) };
+    const answer = { ...bare, ...own, compileSeconds, ...(copiedBytes && { copied: copiedBytes }) };
     if (addsUp)
       return {
         ...answer,

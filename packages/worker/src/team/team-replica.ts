@@ -26,7 +26,7 @@ import {
   type Update,
 } from '../compute/replica/replica.ts';
 import type { GradientAnswer } from '../compute/gradient-job.ts';
-import { ascending } from '../compute/shard-gradients.ts';
+import { ascending } from '../compute/round/read-job.ts';
 import { MissingSlices } from '../mesh/inbox.ts';
 import { type Holder, samplesFlat } from './member.ts';
 import type { Answers, Tensors } from './messages.ts';
@@ -118,6 +118,7 @@ export async function createTeamReplica(
         whole.reduce((sum, each) => sum + (each.copied?.[way] ?? 0), 0);
       return {
         outcomes: addsUp ? whole[0]!.outcomes : whole.flatMap(({ outcomes }) => outcomes),
+        compileSeconds: whole.find((each) => each.compileSeconds !== undefined)?.compileSeconds,
         copiedBytes: whole[0]!.copied && {
           toDevice: copied('toDevice'),
           fromDevice: copied('fromDevice'),

@@ -21,7 +21,7 @@ import {
   threadsBeside,
   type Timer,
 } from '@lockstep/shared';
-import { ascending } from '../compute/shard-gradients.ts';
+import { ascending } from '../compute/round/read-job.ts';
 import type { GradientAnswer } from '../compute/gradient-job.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';
@@ -203,9 +203,11 @@ async function computeShards(
   const sum = createTreeSum(shardCount, createFlatPool(0), rounded, threads);
   const outcomes: ShardOutcome[] = [];
   let copied: GradientAnswer['copied'];
+  let compileSeconds: number | undefined;
   const take = (found: GradientAnswer): void => {
     outcomes.push(...found.outcomes);
     copied = sumOf(copied, found.copied);
+    compileSeconds ??= found.compileSeconds;
     for (const [index, node] of found.nodes.entries()) atOnce(sum.add(node, found.flats[index]!));
   };
   for (let left = shards; left.length > 0;) {
@@ -219,6 +221,7 @@ async function computeShards(
     flats: sums.map(({ flat }) => flat),
     outcomes: outcomes.toSorted((left, right) => left.shard - right.shard),
     ...(copied === undefined ? {} : { copied }),
+    ...(compileSeconds && { compileSeconds }),
   };
 }
 

@@ -10,7 +10,6 @@ import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import { type Graph, graphOf, recordableOps } from '../compile/trace.ts';
 import { widenedLate } from '../frozen.ts';
 import { compileFunction } from '../recording/compile.ts';
-import { createCombine } from './combine.ts';
 import { openFunctions } from './functions.ts';
 import { type Gpu, type GpuDependencies, openGpu } from './gpu.ts';
 import { createSums } from './sums.ts';
@@ -39,8 +38,7 @@ export function openAccelerator(
   const functions = openFunctions(tf);
   if (functions === undefined) return undefined;
   const copied = { toDevice: 0, fromDevice: 0 };
-  const transfers = createTransfers(tf, functions, staging, copied);
-  const { upload, download, lookUp } = transfers;
+  const { upload, download, lookUp } = createTransfers(tf, functions, staging, copied);
   const open = (graph: Graph, isOptimized: boolean): GraphSession => {
     const { run, close } = functions.open(graph, isOptimized);
     return {
@@ -60,7 +58,6 @@ export function openAccelerator(
     upload,
     download,
     lookUp,
-    combine: createCombine(tf, functions, transfers),
     openGpu: dependencies && ((warn) => (gpu ??= openGpu(tf, dependencies, copied, warn))),
     ...createSums(functions),
     copied,

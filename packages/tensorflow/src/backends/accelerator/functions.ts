@@ -4,6 +4,7 @@
  */
 import { LockstepError, msg, option, type Tensor, type Tf } from '@lockstep/shared';
 import { type Binding, bindingOf } from '../../binding/binding.ts';
+import type { Pointer } from '../../binding/c-api.ts';
 import { inferTypes, type TensorType } from '../../binding/graphs.ts';
 import { type PreparedOp, prepareOp } from '../../binding/operations.ts';
 import type { HeldTensor } from '../../binding/tensors.ts';
@@ -14,24 +15,12 @@ import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Session } from '../recording/session.ts';
 
-/**
- * A call of a function, with the tensors that it took and returned. They may have been disposed
- * since.
- */
-export interface FunctionCall {
-  readonly name: string;
-  readonly graph: Graph;
-  readonly isOptimized: boolean;
-  /** For each input of the graph, also for those that it does not use. */
-  readonly inputs: readonly Tensor[];
-  readonly results: readonly Tensor[];
-}
-
 export interface OpenFunction extends Session {
-  /** By this name other graphs call it, with the inputs that it uses. */
-  readonly name: string;
-  /** Makes a call ready to run. It takes and returns TensorFlow's own handles. */
-  prepare(inputs: readonly Pick<HeldTensor, 'handle'>[]): PreparedOp;
+  /**
+   * Makes a call ready to run. It takes and returns TensorFlow's own handles. `more` are the graph's
+   * inputs that follow `inputs`.
+   */
+  prepare(inputs: readonly HeldTensor[], more: readonly Pointer[]): PreparedOp;
 }
 
 export interface Functions {
@@ -49,10 +38,6 @@ export interface Functions {
    * on.
    */
   call(key: string, inputs: readonly Tensor[], graphOf: () => Graph): Tensor[];
-  /** Runs `work`, and returns its result with the calls that it made. */
-  trace<Result>(
-    work: () => Promise<Result>,
-  ): Promise<{ readonly result: Result; readonly calls: readonly FunctionCall[] }>;
 }
 
 /**
@@ -69,24 +54,22 @@ export function openFunctions(tf: Tf): Functions | undefined {
   const binding = bindingOf(tf);
   if (binding === undefined) return undefined;
   const backend = nodeBackendOf(tf);
-  let traced: FunctionCall[] | undefined;
   const open: Functions['open'] = (graph, isOptimized = false) => {
     const name = `lockstep_${(made += 1)}`;
     const used = usedInputs(graph);
-    addFunction(binding, name, graph, isOptimized);
+    addFunction(binding, name, graph);
     // TensorFlow runs Grappler on a function that is called with a configuration, even an empty
     // one.
     const attributes = isOptimized
       ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: '' }]
       : [];
     return {
-      name,
-      prepare: (given) =>
+      prepare: (given, more) =>
         prepareOp(
           binding.runtime,
           name,
           attributes,
-          used.map(({ index }) => given[index]!),
+          used.map(({ index }) => given[index] ?? { handle: more[index - given.length]! }),
         ),
       run(given) {
         const inputs = used.map(({ index }) => given[index]!);
@@ -96,9 +79,7 @@ export function openFunctions(tf: Tf): Functions | undefined {
           backend.getInputTensorIds(inputs),
           graph.outputs.length,
         );
-        const results = outputs.map((output) => backend.createOutputTensor(output));
-        traced?.push({ name, graph, isOptimized, inputs: given, results });
-        return results;
+        return outputs.map((output) => backend.createOutputTensor(output));
       },
       close: () => binding.removeFunction(name),
     };
@@ -129,23 +110,15 @@ export function openFunctions(tf: Tf): Functions | undefined {
       kept.set(key, session);
       return session.run(inputs);
     },
-    async trace(work) {
-      const calls = (traced = []);
-      try {
-        return { result: await work(), calls };
-      } finally {
-        traced = undefined;
-      }
-    },
   };
 }
 
 /** Gives TensorFlow a graph as a function. Throws 'recipe-invalid' if it does not take it. */
-function addFunction(binding: Binding, name: string, graph: Graph, staysWhole: boolean): void {
+function addFunction(binding: Binding, name: string, graph: Graph): void {
   const inputs = usedInputs(graph).map((input) => input.name);
   const bytes = encodeGraph(graph.nodes);
   try {
-    binding.addFunction(name, bytes, inputs.join(), graph.outputs.join(), staysWhole);
+    binding.addFunction(name, bytes, inputs.join(), graph.outputs.join());
   } catch (cause) {
     const reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
     throw new LockstepError(

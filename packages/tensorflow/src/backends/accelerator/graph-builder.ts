@@ -23,9 +23,7 @@ export function buildGraph(
 ): Graph {
   const nodes: GraphNode[] = [];
   const builder = createBuilder(nodes);
-  const inputs = shapes.map((shape) =>
-    builder.op('Placeholder', [], { dtype: typeOf('float32'), shape: { shape: shapeOf(shape) } }),
-  );
+  const inputs = shapes.map(builder.placeholder);
   return { inputs, outputs: build(builder, inputs), nodes };
 }
 
@@ -62,6 +60,8 @@ export function createBuilder(nodes: GraphNode[]) {
       : op('ConcatV2', [...flats, firstAxis()], { T: typeOf('float32'), N: { i: flats.length } });
   return {
     op,
+    placeholder: (shape: readonly number[]): string =>
+      op('Placeholder', [], { dtype: typeOf('float32'), shape: { shape: shapeOf(shape) } }),
     constant,
     list,
     firstAxis,

@@ -48,19 +48,27 @@ function adding(
   length: number,
   rounded: Rounded,
 ): string {
-  const { op, constant } = builder;
-  const round = (flat: string): string => roundFlat(builder, flat, length, rounded);
-  if ('left' in terms)
-    return round(
-      op(
-        'AddV2',
-        [terms.left, terms.right].map((each) => adding(builder, each, inputs, length, rounded)),
-      ),
+  if ('left' in terms) {
+    const addends = [terms.left, terms.right].map((each) =>
+      adding(builder, each, inputs, length, rounded),
     );
+    return roundFlat(builder, builder.op('AddV2', addends), length, rounded);
+  }
   const flat = inputs.next().value!;
-  if ('sum' in terms) return flat;
+  return 'sum' in terms ? flat : prepareAddend(builder, flat, length, rounded);
+}
+
+/** Adds the operations that treat a shard's gradient as `flushTiny` and `roundFlat` do. */
+export function prepareAddend(
+  builder: GraphBuilder,
+  flat: string,
+  length: number,
+  rounded: Rounded,
+): string {
+  const { op, constant } = builder;
   const isTiny = op('Less', [op('Abs', [flat]), constant(Float32Array.of(smallestAddend), [])]);
-  return round(op('SelectV2', [isTiny, constant(Float32Array.of(0), []), flat]));
+  const flushed = op('SelectV2', [isTiny, constant(Float32Array.of(0), []), flat]);
+  return roundFlat(builder, flushed, length, rounded);
 }
 
 function roundFlat(

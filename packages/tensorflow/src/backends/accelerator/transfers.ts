@@ -3,12 +3,12 @@
  * small.
  */
 import { elementCount, owningBuffer, type Tensor, type Tf } from '@lockstep/shared';
-import type { Accelerator, PackedImages } from '../backend.ts';
+import type { Accelerator, Pixels } from '../backend.ts';
 import type { CopiedBytes } from './streams.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Functions } from './functions.ts';
-import { buildGraph, typeOf } from './graph-builder.ts';
+import { buildGraph, type GraphBuilder, typeOf } from './graph-builder.ts';
 import type { Staging } from '../cuda-driver.ts';
 
 /**
@@ -91,15 +91,12 @@ export function createTransfers(
     },
     download: (tensors) =>
       read(functions.call(keyOf('join', tensors), tensors, () => joining(tensors))[0]!, tensors),
-    lookUp(images) {
-      const keys = images.map(
-        ({ table, shape }) =>
-          `${shape.join()} ${Buffer.from(table.buffer, table.byteOffset, table.byteLength).toString('latin1')}`,
-      );
-      const packed = images.map((each) => each.packed);
-      return images.length === 0
-        ? []
-        : functions.call(`look up ${keys.join()}`, packed, () => lookingUp(images));
+    lookUp(packed, pixels) {
+      const { table, shape } = pixels;
+      const values = Buffer.from(table.buffer, table.byteOffset, table.byteLength);
+      return functions.call(`look up ${shape.join()} ${values.toString('latin1')}`, [packed], () =>
+        buildGraph([packed.shape], (builder, [bytes]) => [lookUpPixels(builder, bytes!, pixels)]),
+      )[0]!;
     },
   };
 }
@@ -123,26 +120,19 @@ function joining(tensors: readonly Tensor[]): Graph {
   return buildGraph(shapes, ({ toHost }, inputs) => [toHost(inputs)]);
 }
 
-function lookingUp(images: readonly PackedImages[]): Graph {
-  const shapes = images.map(({ packed }) => packed.shape);
-  return buildGraph(shapes, ({ op, constant, cast, firstAxis, beginning }, inputs) =>
-    images.map(({ packed, table, shape }, index) => {
-      const bytes = op('Bitcast', [inputs[index]!], {
-        T: typeOf('float32'),
-        type: typeOf('uint8'),
-      });
-      const types = {
-        Tparams: typeOf('float32'),
-        Tindices: typeOf('int64'),
-        Taxis: typeOf('int32'),
-      };
-      // Not int32, which TensorFlow keeps on the host.
-      const values = op(
-        'GatherV2',
-        [constant(table), cast(bytes, 'uint8', 'int64'), firstAxis()],
-        types,
-      );
-      return beginning(values, 4 * elementCount(packed.shape), shape);
-    }),
+/** Adds the operations that turn the packed bytes of images into numbers. */
+export function lookUpPixels(
+  { op, constant, cast, firstAxis, beginning }: GraphBuilder,
+  packed: string,
+  { table, shape }: Pixels,
+): string {
+  const bytes = op('Bitcast', [packed], { T: typeOf('float32'), type: typeOf('uint8') });
+  const types = { Tparams: typeOf('float32'), Tindices: typeOf('int64'), Taxis: typeOf('int32') };
+  // Not int32, which TensorFlow keeps on the host.
+  const values = op(
+    'GatherV2',
+    [constant(table), cast(bytes, 'uint8', 'int64'), firstAxis()],
+    types,
   );
+  return beginning(values, 4 * Math.ceil(elementCount(shape) / 4), shape);
 }

@@ -13,9 +13,9 @@ import {
 import { bindingOf, outsidePool, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
 import type { Backend, PhaseFunction, Replayed, TensorFunction } from '../backend.ts';
-import { openBuckets } from '../buckets/open-buckets.ts';
 import { widenedLate } from '../frozen.ts';
 import { compileFunction, compileRecorded, type Recorder } from '../recording/compile.ts';
+import { openStages } from '../stages/open-stages.ts';
 import { arithmeticOf } from '../use-arithmetic.ts';
 import { type MixedPrecision, withMixedPrecision } from './mixed-precision.ts';
 import { openSession } from './session.ts';
@@ -53,7 +53,7 @@ export function tfjsNodeBackend(
       name,
       device,
       tf,
-      accelerator: accelerator && xla ? { ...accelerator, combine: undefined } : accelerator,
+      accelerator,
       copied: accelerator?.copied,
       // XLA might fuse other operations, and round elsewhere, if the gradient were not joined in
       // its graph.
@@ -62,8 +62,8 @@ export function tfjsNodeBackend(
       ...(isEmulated && {
         warning: msg`${device} has no tensor cores for bfloat16, so ${option({ precision })} is slow on it. Use ${option({ precision: 'half' })}.`,
       }),
-      // XLA would fuse other operations in each piece.
-      hasBuckets: runtime !== undefined && !xla,
+      // XLA would fuse other operations in each stage.
+      hasStages: runtime !== undefined && !xla,
       compile: (eager) => compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator }),
       compileEvaluation: isOnCpu ? (eager) => compileUnoptimized(tf, eager) : undefined,
       withXla(ofRun) {
@@ -132,10 +132,11 @@ export function compilePhase(
       const session =
         options.accelerator?.openPhase(graph, isOptimized) ??
         openSession(backend, graph, !isTooLarge);
+      let optimized: Graph | undefined;
       return {
         ...session,
-        cut: (inputs, scalarCount) =>
-          openBuckets(tf, recording, session.optimized(inputs), scalarCount),
+        inStages: (inputs, plan) =>
+          openStages(tf, recording, (optimized ??= session.optimized(inputs)), plan),
       };
     },
   });

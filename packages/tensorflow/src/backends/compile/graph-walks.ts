@@ -1,6 +1,5 @@
 /** Finds the nodes of a graph that depend on others, as its cuts need it. Pure. */
-import type { TensorType } from '../../binding/graphs.ts';
-import { type GraphNode, shapeOf } from './graph-def.ts';
+import type { GraphNode } from './graph-def.ts';
 import type { Graph } from './trace.ts';
 
 /** The name of the node that an input of another node comes from. */
@@ -9,20 +8,8 @@ export const nodeOf = (source: string): string => source.replace(/^\^|:\d+$/g, '
 /** Whether an input is a control dependency, which passes no tensor. */
 export const isOrdering = (source: string): boolean => source.startsWith('^');
 
-/**
- * Makes the placeholder that stands for a tensor of an earlier part of a graph. It has the name of
- * that tensor's node, since Grappler sorts a sum's terms by name.
- */
-export function placeholderFor(source: string, { type, shape }: TensorType): GraphNode {
-  const attr = { dtype: { type }, ...(shape && { shape: { shape: shapeOf(shape) } }) };
-  return { name: source.replace(':', '_'), op: 'Placeholder', input: [], attr };
-}
-
 /** The names of these nodes, and of all that are reached from them. */
-export function reached(
-  from: readonly string[],
-  next: (name: string) => readonly string[],
-): Set<string> {
+function reached(from: readonly string[], next: (name: string) => readonly string[]): Set<string> {
   const found = new Set(from);
   // A set's iterator also visits what is added meanwhile.
   for (const name of found) for (const each of next(name)) found.add(each);

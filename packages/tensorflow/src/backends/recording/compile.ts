@@ -3,11 +3,10 @@
  * layers and its tape.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction, Uncut } from '../backend.ts';
-import { hasEqualBits } from '../buckets/check-buckets.ts';
+import type { PhaseFunction, PhaseInputs, Replayed, TensorFunction } from '../backend.ts';
 import { isFrozen } from '../frozen.ts';
 import { record, type Recordable, type Recording, requireEqual } from './recording.ts';
-import type { BucketSession, Session } from './session.ts';
+import type { InputRole, Session } from './session.ts';
 
 export interface Recorder<Call> extends Recordable<Call> {
   /** Makes recorded operations ready to run. */
@@ -55,58 +54,20 @@ export function compileRecorded<Call>(
     };
   };
 
-  const cuts = new Map<Session, BucketSession | Uncut>();
-  const confirmed = new Set<Session>();
-  phase.inBuckets = (inputs) => {
-    const whole = sessionFor(inputs)!;
-    const known = cuts.get(whole);
-    if (known === undefined || ('order' in known && !confirmed.has(whole)))
-      cuts.set(whole, checkedCut(tf, { whole, known }, inputs, 1 + metricNames.length));
-    const pieces = cuts.get(whole)!;
-    if ('reason' in pieces) return pieces;
-    const begun = pieces.begin(listInputs(inputs));
-    const [first, loss, ...metrics] = begun.next();
-    return {
-      order: pieces.order,
-      first: first!,
-      loss: loss!,
-      metrics: named(metrics),
-      next: () => begun.next()[0]!,
-      confirm: () => void confirmed.add(whole),
-      close: begun.close,
-    };
+  phase.inStages = (inputs, { late = [], pixels = {}, ...options }) => {
+    const session = sessionFor(inputs)!;
+    const roles = listInputs<InputRole>({
+      weights: mapValues(inputs.weights, (tensors, name) =>
+        tensors.map(() => ({ isLate: late.includes(name) })),
+      ),
+      inputs: mapValues(inputs.inputs, (_, name) => ({ pixels: pixels[name] })),
+    });
+    const plan = { ...options, roles, scalarCount: 1 + metricNames.length };
+    const stages = session.inStages!(listInputs(inputs), plan);
+    return { ...stages, begin: (given) => stages.begin(listInputs(given)) };
   };
-  phase.close = () => {
-    for (const pieces of cuts.values()) if ('close' in pieces) pieces.close();
-    cuts.clear();
-    close();
-  };
+  phase.close = close;
   return phase;
-}
-
-/**
- * Cuts a phase into pieces, unless they are `known`, and checks that they keep its bits. The whole
- * can be used in any case.
- */
-function checkedCut(
-  tf: Tf,
-  { whole, known }: { readonly whole: Session; readonly known: BucketSession | undefined },
-  inputs: PhaseInputs,
-  scalarCount: number,
-): BucketSession | Uncut {
-  const tensors = listInputs(inputs);
-  const weightCount = Object.values(inputs.weights).flat().length;
-  let pieces = known;
-  let reason = 'its pieces did not show the bits of the whole';
-  try {
-    pieces ??= whole.cut!(tensors, scalarCount);
-    if (hasEqualBits(tf, { whole, pieces }, tensors, weightCount)) return pieces;
-  } catch (error) {
-    const { cause = error } = error as Error;
-    reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
-  }
-  pieces?.close();
-  return { reason };
 }
 
 export interface CompiledFunction extends Replayed {
@@ -192,17 +153,24 @@ export function compileFunction<Call>(
  * Lists every tensor that a function takes, weights first, networks and inputs by name: the order
  * of the keys does not matter.
  */
-function listInputs({ weights, inputs }: PhaseInputs): Tensor[] {
-  const sorted = <T>(record: Readonly<Record<string, T>>): T[] =>
-    Object.keys(record)
-      .toSorted()
-      .map((name) => record[name]!);
-  return [...sorted(weights).flat(), ...sorted(inputs)];
+function listInputs<T = Tensor>({
+  weights,
+  inputs,
+}: {
+  readonly weights: Readonly<Record<string, readonly T[]>>;
+  readonly inputs: Readonly<Record<string, T>>;
+}): T[] {
+  const listed: T[] = [];
+  for (const name of Object.keys(weights).sort()) listed.push(...weights[name]!);
+  for (const name of Object.keys(inputs).sort()) listed.push(inputs[name]!);
+  return listed;
 }
 
 function mapValues<T, R>(
   record: Readonly<Record<string, T>>,
-  change: (value: T) => R,
+  change: (value: T, name: string) => R,
 ): Record<string, R> {
-  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, change(value)]));
+  return Object.fromEntries(
+    Object.entries(record).map(([name, value]) => [name, change(value, name)]),
+  );
 }

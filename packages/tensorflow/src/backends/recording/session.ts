@@ -1,5 +1,6 @@
 /** Recorded operations that are ready to run. Types only. */
-import type { Bounds, Tensor } from '@lockstep/shared';
+import type { Tensor } from '@lockstep/shared';
+import type { Pixels, StageOptions, Stages } from '../backend.ts';
 
 export interface Session {
   /**
@@ -7,21 +8,19 @@ export interface Session {
    * recording's outputs.
    */
   run(inputs: readonly Tensor[]): Tensor[];
-  /**
-   * Cuts a phase into pieces, for which it runs on these inputs. `scalarCount`: of its loss and metrics. Absent if the
-   * backend cannot.
-   */
-  readonly cut?: (inputs: readonly Tensor[], scalarCount: number) => BucketSession;
+  /** As `PhaseFunction.inStages`. Absent if the backend cannot. */
+  readonly inStages?: (inputs: readonly Tensor[], plan: StagePlan) => Stages<readonly Tensor[]>;
   close(): void;
 }
 
-/** The pieces of a phase, one for each bucket of its gradient. */
-export interface BucketSession {
-  readonly order: readonly Bounds[];
-  readonly begin: (inputs: readonly Tensor[]) => {
-    /** Runs the next piece. Returns its bucket, and after the first one the loss and metrics. */
-    readonly next: () => Tensor[];
-    readonly close: () => void;
-  };
-  readonly close: () => void;
+/** `StageOptions` for a recorded phase, whose inputs and outputs have positions instead of names. */
+export interface StagePlan extends Pick<StageOptions, 'cut' | 'rounded'> {
+  readonly roles: readonly InputRole[];
+  /** The number of outputs for the loss and the metrics. */
+  readonly scalarCount: number;
+}
+
+export interface InputRole {
+  readonly isLate?: boolean;
+  readonly pixels?: Pixels | undefined;
 }

@@ -66,11 +66,13 @@ export function createDeviceReplica(
       return true;
     },
     async gradient(job) {
-      const { nodes, tensors, outcomes, rounded, copied, pending, overlap } = await gradient(job);
+      const { nodes, tensors, outcomes, rounded, copied, compileSeconds, pending, overlap } =
+        await gradient(job);
       const flats = guarded(() => tensors.map(gpu.flatOf));
       return {
         outcomes,
         copiedBytes: copied,
+        compileSeconds,
         sums: {
           ...sumsOnDevice(gpu, { nodes, flats, rounded, shardCount: run.shardCount }, scratch),
           pending,

@@ -39,7 +39,7 @@ export function gpuReplicas(
         if (disagreement !== undefined)
           return fault(`Its GPU does not compute as the coordinator does: ${disagreement}`);
         gpu = opened;
-        device.use(gpu, warn);
+        device.memory.use(gpu);
         return { hasDeviceReplica: true };
       } catch (error) {
         return fault(

@@ -194,6 +194,7 @@ async function trainRound(
       loss,
       metrics,
       shards: shards.length,
+      compileSeconds: own.compileSeconds,
       sentBytes: exchange.sentBytes,
       waitedSeconds: exchange.waitedMs.map((ms) => ms / 1000),
       networks: networks as RoundReport['networks'],

@@ -44,7 +44,7 @@ export interface Update extends ApplyOptions {
  */
 export type NetworkUpdate = UpdatedNetwork & { readonly weightNorm?: number | undefined };
 
-export interface ReplicaRound {
+export interface ReplicaRound extends Pick<GradientAnswer, 'compileSeconds'> {
   readonly outcomes: readonly ShardOutcome[];
   /** Absent only for the one member of a loan, if its processes have added up among themselves. */
   readonly sums?: Sums;

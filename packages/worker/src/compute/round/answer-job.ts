@@ -1,0 +1,75 @@
+/**
+ * What surrounds every round: it gets the current weights, its errors become those for people, and
+ * its answer says what was copied and compiled for it.
+ */
+import type { ComputeContext } from '../compute-context.ts';
+import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
+import type { ReadJob } from './read-job.ts';
+import type { Buckets, Round } from './round-device.ts';
+import type { StageCache } from './stage-cache.ts';
+
+interface Computed<Sums> {
+  readonly sums: Sums;
+  readonly pending?: Buckets<unknown> | undefined;
+  /** Whether a round could be computed in buckets where this one was computed. */
+  readonly hasBuckets?: boolean;
+}
+
+type Details = Omit<GradientAnswer, 'flats' | 'outcomes'>;
+
+export function createAnswering(
+  { backend, recipe, held, device }: ComputeContext,
+  stages: StageCache,
+  readJob: ReadJob,
+) {
+  const { copied } = backend;
+  /** The bytes of the weights that were copied to the GPU since the last job. */
+  let weightBytes = 0;
+
+  function guardBuckets(
+    what: string,
+    { shardDone }: Round,
+    { order, computeNext, close }: Buckets<unknown>,
+  ): Details['pending'] {
+    let left = order.length;
+    const complete = async (): Promise<void> => {
+      computeNext();
+      if ((left -= 1) === 0) shardDone?.();
+    };
+    return { order, computeNext: () => held.run(what, undefined, complete), close };
+  }
+
+  return {
+    answer<Sums extends object>(
+      job: GradientJob,
+      compute: (round: Round) => Promise<Computed<Sums>>,
+    ): Promise<Sums & Details> {
+      const what = `phase '${recipe.phases[job.phase]!.name}'`;
+      return held.run(what, undefined, async (weights) => {
+        const toDevice = (copied?.toDevice ?? 0) - weightBytes;
+        const fromDevice = copied?.fromDevice ?? 0;
+        weightBytes = 0;
+        const round = readJob(job, weights);
+        const { sums, pending, hasBuckets = false } = await compute(round);
+        const overlap = { share: 1 / round.shards.length, hidesCopies: device !== undefined };
+        return {
+          nodes: round.nodes,
+          pending: pending && guardBuckets(what, round, pending),
+          overlap: hasBuckets && stages.allows(round, 'buckets') ? overlap : undefined,
+          copied: copied && {
+            toDevice: copied.toDevice - toDevice,
+            fromDevice: copied.fromDevice - fromDevice,
+          },
+          compileSeconds: stages.takeCompileSeconds(),
+          ...sums,
+        };
+      });
+    },
+    /** Has the next answer count the bytes that `setWeights` copies to the GPU. */
+    countUploads(setWeights: () => void): void {
+      const before = copied?.toDevice ?? 0;
+      setWeights();
+      weightBytes += (copied?.toDevice ?? 0) - before;
+    },
+  };
+}

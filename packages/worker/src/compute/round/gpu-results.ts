@@ -1,0 +1,66 @@
+/** Downloads the sums and the losses of a round from a GPU, with as few waits as possible. */
+import type { Tensor } from '@lockstep/shared';
+import type { Gpu } from '@lockstep/tensorflow';
+import type { Device } from '../device.ts';
+import type { GradientAnswer, SumMemory } from '../gradient-job.ts';
+import { readOutcome } from './outcomes.ts';
+
+export interface Losses {
+  readonly shards: readonly number[];
+  /** Their elements are each shard's loss, followed by its metrics. */
+  readonly tensors: Tensor[];
+  metricNames: readonly string[];
+  /** Whether stages have computed all of them, and so each shard has one tensor. */
+  areStaged: boolean;
+}
+
+type Results = Pick<GradientAnswer, 'flats' | 'outcomes'>;
+
+/**
+ * Where `memory` offers shared memory for the sums, the GPU copies straight to there. Otherwise
+ * TensorFlow downloads everything together, since the host waits for each of its transfers.
+ */
+export function downloadResults(
+  { accelerator, memory: inputMemory }: Device,
+  sums: readonly Tensor[],
+  { shards, tensors, metricNames, areStaged }: Losses,
+  memory?: SumMemory,
+): Results {
+  const count = 1 + metricNames.length;
+  const withOutcomes = (flats: Float32Array[], values: Float32Array | number[]): Results => ({
+    flats,
+    outcomes: shards.map((shard, at) =>
+      readOutcome(shard, metricNames, values.slice(at * count, (at + 1) * count)),
+    ),
+  });
+  const gpu = inputMemory.gpu();
+  const offered = sums.map(({ size }, index) => gpu && memory?.(index, size));
+  if (gpu === undefined || !offered.every((flat) => flat !== undefined)) {
+    const arrays = accelerator.download([...sums, ...tensors]);
+    return withOutcomes(arrays.splice(0, sums.length), join(arrays));
+  }
+  sums.map(gpu.flatOf).forEach((sum, index) => gpu.download(offered[index]!, sum));
+  const values = areStaged
+    ? queueDownloads(gpu, tensors, count)
+    : join(accelerator.download(tensors));
+  gpu.wait();
+  return withOutcomes(offered, values);
+}
+
+const join = (arrays: readonly Float32Array[]): number[] => arrays.flatMap((each) => [...each]);
+
+/** Returns the pinned memory that will have these tensors in a row, each of `count` elements. */
+function queueDownloads(gpu: Gpu, tensors: readonly Tensor[], count: number): Float32Array {
+  const pinned = gpu.staging('losses')(tensors.length * count);
+  tensors
+    .map(gpu.flatOf)
+    .forEach((flat, at) => gpu.download(pinned.subarray(at * count, (at + 1) * count), flat));
+  return pinned;
+}
+
+/** Whether a shard may have had no sample that counts, and its gradient of NaN is in a sum. */
+export const isSpoilt = ({ flats, outcomes }: Results): boolean =>
+  outcomes.some(
+    ({ loss, weight }) =>
+      Number.isNaN(loss) || (weight === 0 && flats.some((flat) => flat.some(Number.isNaN))),
+  );

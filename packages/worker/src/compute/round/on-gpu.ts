@@ -1,0 +1,202 @@
+/**
+ * A round whose sums are made on a GPU. Its functions only launch work, and the host waits when it
+ * reads the losses.
+ */
+import { free, type Rounded, roundedInSlice, type Tensor } from '@lockstep/shared';
+import {
+  type Accelerator,
+  type Gpu,
+  sliceOnDevice,
+  type StagedPass,
+  type StageOptions,
+  type Terms,
+} from '@lockstep/tensorflow';
+import type { ComputeContext } from '../compute-context.ts';
+import type { GradientAnswer, KeptAnswer, SumMemory } from '../gradient-job.ts';
+import { type GpuShard, prepareOnGpu, type RoundMemory } from './gpu-inputs.ts';
+import { downloadResults, isSpoilt, type Losses } from './gpu-results.ts';
+import type { Buckets, Round, RoundDevice } from './round-device.ts';
+import type { StageCache } from './stage-cache.ts';
+
+export interface GpuRound extends RoundDevice<Terms> {
+  /**
+   * Launches all of the first shard that needs no weights of these networks. Further shards wait,
+   * since the GPU would have to hold the activations of them all.
+   */
+  readonly beginEarly: (late: readonly string[]) => void;
+  /** Downloads the sums and the losses. Undefined if a shard without samples may have spoilt a sum. */
+  readonly download: (
+    sums: readonly Terms[],
+    memory?: SumMemory,
+  ) => Pick<GradientAnswer, 'flats' | 'outcomes'> | undefined;
+  /** Downloads only the losses. The caller disposes the sums. */
+  readonly keep: (sums: readonly Terms[]) => Pick<KeptAnswer, 'tensors' | 'outcomes' | 'rounded'>;
+  readonly close: () => void;
+}
+
+/**
+ * Weights and gradients up to this size are small: the host takes about as long for a call as the
+ * GPU for its work. So a small model's shard is compiled into one call, and small gradients wait to
+ * be added in one.
+ */
+const smallBytes = 2 ** 25;
+
+const isSmall = (tensors: readonly Tensor[]): boolean =>
+  tensors.reduce((bytes, { size }) => bytes + 4 * size, 0) <= smallBytes;
+
+/** Has the GPU gather and draw the inputs of a round, and waits for them. */
+export function openOnGpu(context: ComputeContext, stages: StageCache, round: Round): GpuRound {
+  const { tf } = context.backend;
+  const device = context.device!;
+  const gpu = device.memory.gpu();
+  const { shards, rounded } = round;
+  const weights = ([] as Tensor[]).concat(...Object.values(round.weights));
+  const { prepared, owned, release } = prepareShards(context, round, weights);
+  const { add, settle } = createAdder(device.accelerator, rounded, owned.tensors);
+  const losses: Losses = { shards, tensors: [], metricNames: [], areStaged: true };
+  const isOneCall = gpu !== undefined && isSmall(weights);
+  /** The pass that has begun and not ended. */
+  let pass: StagedPass | undefined;
+
+  function begin(shard: number, options: StageOptions) {
+    const staged = stages.obtain(round, prepared.get(shard)!, options);
+    pass = staged?.begin(prepared.get(shard)!.inputs);
+    if (staged !== undefined) losses.metricNames = staged.metricNames;
+    return staged;
+  }
+  /** Takes over a gradient and its losses, and returns the gradient. */
+  function collect(results: readonly Tensor[]): Tensor {
+    for (const tensor of results) owned.tensors.add(tensor);
+    losses.tensors.push(...results.slice(1));
+    return results[0]!;
+  }
+  function endPass(): void {
+    pass?.close();
+    pass = undefined;
+  }
+  function close(): void {
+    endPass();
+    release();
+  }
+
+  return {
+    add,
+    close,
+    beginEarly: (late) => void begin(shards[0]!, { cut: 'early', late }),
+    gradient(shard) {
+      if (pass === undefined && isOneCall) begin(shard, { cut: 'none' });
+      if (pass !== undefined) {
+        const sum = collect(pass.next());
+        endPass();
+        return { sum };
+      }
+      const { inputs, computeUnrounded } = prepared.get(shard)!;
+      const { gradient, loss, metrics } = tf.tidy(() => ({ ...computeUnrounded(inputs) }));
+      Object.assign(losses, { metricNames: Object.keys(metrics), areStaged: false });
+      collect([gradient, loss, ...Object.values(metrics)]);
+      return isSmall([gradient]) ? { gradient } : { sum: settle({ gradient }) };
+    },
+    beginBuckets(shard, siblings) {
+      const { order } = begin(shard, { cut: 'buckets' }) ?? {};
+      if (order === undefined) return undefined;
+      const targets = siblings.map(settle);
+      // Zeros, to which adding changes no bit: a shard's gradient has no negative zero.
+      if (targets.length === 0)
+        targets.push(collect([gpu!.allocate(Math.max(...order.map(({ end }) => end))).tensor]));
+      const computeNext = addBuckets(gpu!, { order, rounded, targets }, () =>
+        collect(pass!.next()),
+      );
+      return { sum: { sum: targets[0]! }, order, computeNext, close };
+    },
+    download(sums, memory) {
+      const results = downloadResults(device, sums.map(settle), losses, memory);
+      return isSpoilt(results) ? void results.flats.forEach(free) : results;
+    },
+    keep(sums) {
+      const tensors = sums.map(settle);
+      const { outcomes } = downloadResults(device, [], losses);
+      for (const tensor of tensors) owned.tensors.delete(tensor);
+      return { tensors, outcomes, rounded };
+    },
+  };
+}
+
+/** Makes the inputs of all shards, and uploads those of the host in one transfer, with new weights. */
+function prepareShards(context: ComputeContext, round: Round, weights: readonly Tensor[]) {
+  const { accelerator, memory } = context.device!;
+  const owned: RoundMemory = { tensors: new Set(), arrays: [] };
+  function release(): void {
+    for (const tensor of owned.tensors) tensor.dispose();
+    owned.arrays.splice(0).forEach(free);
+  }
+  try {
+    const prepared = new Map<number, GpuShard>(
+      round.shards.map((shard, position) => [shard, prepareOnGpu(context, round, position, owned)]),
+    );
+    accelerator.upload([...weights, ...owned.tensors]);
+    memory.wait();
+    return { prepared, owned, release };
+  } catch (error) {
+    release();
+    throw error;
+  }
+}
+
+/** Adds small gradients all at once, and large ones as they come, which frees their memory. */
+function createAdder(accelerator: Accelerator, rounded: Rounded, owned: Set<Tensor>) {
+  const listLeaves = (terms: Terms): Tensor[] =>
+    'left' in terms
+      ? listLeaves(terms.left).concat(listLeaves(terms.right))
+      : ['sum' in terms ? terms.sum : terms.gradient];
+  /** Launches the additions that have waited. */
+  function settle(terms: Terms): Tensor {
+    if ('sum' in terms) return terms.sum;
+    const sum = accelerator.sum(terms, rounded);
+    owned.add(sum);
+    for (const leaf of listLeaves(terms)) leaf.dispose();
+    return sum;
+  }
+  function add(left: Terms, right: Terms): Terms {
+    const terms = { left, right };
+    return isSmall(listLeaves(terms)) ? terms : { sum: settle(terms) };
+  }
+  return { add, settle };
+}
+
+/**
+ * Launches the first bucket, and returns the function that adds one to `targets`, from the last to
+ * the first. That launches the next bucket before it returns, so the GPU computes while this one is
+ * copied.
+ */
+function addBuckets(
+  gpu: Gpu,
+  {
+    order,
+    rounded,
+    targets,
+  }: Pick<Buckets<Terms>, 'order'> & {
+    readonly rounded: Rounded;
+    readonly targets: readonly Tensor[];
+  },
+  launch: () => Tensor,
+): () => void {
+  const waiting = [...order];
+  let launched = launch();
+  return () => {
+    const range = waiting.shift()!;
+    const bucket = launched;
+    // The sum is queued behind the uploads of earlier buckets, which run while the host launches.
+    targets.map(gpu.flatOf).reduceRight((addend, target) => {
+      const slice = sliceOnDevice(target, range.start, range.end);
+      gpu.add(slice, slice, addend);
+      gpu.round(slice, slice, roundedInSlice(range, rounded));
+      return slice;
+    }, gpu.flatOf(bucket));
+    try {
+      if (waiting.length > 0) launched = launch();
+    } finally {
+      gpu.wait();
+      bucket.dispose();
+    }
+  };
+}

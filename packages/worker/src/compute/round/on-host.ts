@@ -1,0 +1,163 @@
+/**
+ * A round whose sums are made in the host's memory: on a CPU, and on a GPU that cannot add them
+ * itself.
+ */
+import {
+  atOnce,
+  emptyFlat,
+  flushTiny,
+  free,
+  roundedInSlice,
+  roundFlat,
+  type ShardOutcome,
+  sumInto,
+  type Tensor,
+} from '@lockstep/shared';
+import type { ComputeContext } from '../compute-context.ts';
+import type { SumMemory } from '../gradient-job.ts';
+import { noiseInputs } from '../phase-pass.ts';
+import type { DataRows } from '../rows.ts';
+import { createInputTensors, type Offer, type Rows } from '../tensors.ts';
+import { hasCounted, readOutcome } from './outcomes.ts';
+import type { Round, RoundDevice } from './round-device.ts';
+import type { StageCache } from './stage-cache.ts';
+
+export interface HostRound extends RoundDevice<Float32Array> {
+  /** Of the shards that have been computed. */
+  readonly outcomes: ShardOutcome[];
+}
+
+/** A shard's samples and random inputs. `drawn` are those arrays that have to be freed. */
+interface ShardRows {
+  readonly rows: Rows;
+  readonly drawn: readonly Float32Array[];
+}
+
+export function openOnHost(
+  context: ComputeContext,
+  { stages, dataRows }: { readonly stages: StageCache; readonly dataRows: DataRows },
+  round: Round,
+  memory?: SumMemory,
+): HostRound {
+  const { recipe, evaluator, device, clipping } = context;
+  const { phase, nodes, sizes, rounded, weights, random } = round;
+  const isPrivate = clipping?.covers(phase) === true;
+  const outcomes: ShardOutcome[] = [];
+
+  function readRows(shard: number): ShardRows {
+    const declared = random.take(round.round, shard, recipe.phases[phase]!.inputs);
+    const rows = { ...declared, ...dataRows(round.fieldsOf(shard)) };
+    for (const name of device?.noise.names ?? [])
+      if (name in declared && !isPrivate) rows[name] = device!.noise.readNormals(declared[name]!);
+    return { rows, drawn: Object.values(declared) };
+  }
+
+  /** A sum is made in the memory of its first shard's gradient. */
+  const offerFor =
+    (shard: number): Offer =>
+    (length) => {
+      const sum = nodes.findIndex(({ level, index }) => index * 2 ** level === shard);
+      return sum === -1 ? undefined : memory?.(sum, length);
+    };
+
+  return {
+    outcomes,
+    async gradient(shard) {
+      const { rows, drawn } = readRows(shard);
+      const compute: typeof evaluator.phase = isPrivate ? clipping.sum : evaluator.phase;
+      const drawNoise = random.noiseOf(round.round, shard);
+      const { flat, ...means } = await compute(
+        phase,
+        sizes[shard]!,
+        weights,
+        rows,
+        drawNoise,
+        offerFor(shard),
+      );
+      drawn.forEach(free);
+      outcomes.push({ shard, ...means });
+      if (device !== undefined) flushTiny(flat);
+      atOnce(roundFlat(flat, rounded));
+      return flat;
+    },
+    add(sum, addend) {
+      sumInto(sum, [sum, addend], rounded);
+      free(addend);
+      return sum;
+    },
+    beginBuckets(shard, siblings) {
+      if (!stages.allows(round, 'buckets')) return undefined;
+      const pass = beginBackward(context, stages, round, shard, readRows(shard));
+      if (pass === undefined) return undefined;
+      const { order } = pass;
+      outcomes.push(pass.outcome);
+      const length = Math.max(...order.map(({ end }) => end));
+      const sum = siblings[0] ?? offerFor(shard)(length) ?? emptyFlat(length);
+      const waiting = [...order];
+      function computeNext(): void {
+        const { start, end } = waiting.shift()!;
+        const part = roundedInSlice({ start, end }, rounded);
+        const bucket = siblings.length === 0 ? sum.subarray(start, end) : emptyFlat(end - start);
+        pass!.readNext(bucket);
+        atOnce(roundFlat(bucket, part));
+        siblings.reduceRight((addend, sibling) => {
+          const slice = sibling.subarray(start, end);
+          sumInto(slice, [slice, addend], part);
+          return slice;
+        }, bucket);
+        if (siblings.length > 0) free(bucket);
+      }
+      function close(): void {
+        pass!.close();
+        siblings.slice(1).forEach(free);
+      }
+      return { sum, order, computeNext, close };
+    },
+  };
+}
+
+/**
+ * Computes a shard up to the first bucket of its gradient. Undefined if its phase has no buckets, or
+ * none of its samples may count: `Evaluator.phase` finds that out.
+ */
+function beginBackward(
+  { backend, recipe, evaluator }: ComputeContext,
+  stages: StageCache,
+  round: Round,
+  shard: number,
+  { rows, drawn }: ShardRows,
+) {
+  const { tf } = backend;
+  const { phase, weights } = round;
+  const count = round.sizes[shard]!;
+  const { noise, run, inStages } = evaluator.compiledFor(phase, count, weights, () => rows);
+  const ofLayers = noise.map(({ spec }, index) =>
+    round.random.noiseOf(round.round, shard)(spec, index),
+  );
+  const tensors = {
+    ...createInputTensors(tf, recipe)(rows, count),
+    ...noiseInputs(tf, noise, ofLayers),
+  };
+  const inputs = { weights, inputs: tensors };
+  const staged = stages.obtain(
+    round,
+    { count, inputs, computeWhole: run, compile: (options) => inStages(inputs, options) },
+    { cut: 'buckets' },
+  );
+  const pass = staged?.begin(inputs);
+  const [first, scalars] = pass?.next() ?? [];
+  const waiting = [first];
+  function close(): void {
+    pass?.close();
+    tf.dispose([tensors, scalars, ...waiting]);
+    [...drawn, ...ofLayers].forEach(free);
+  }
+  const outcome = staged && readOutcome(shard, staged.metricNames, scalars!.dataSync());
+  if (outcome === undefined || !hasCounted(outcome)) return void close();
+  function readNext(into: Float32Array): void {
+    const bucket: Tensor = waiting.pop() ?? pass!.next()[0]!;
+    backend.readInto!(into, [bucket]);
+    bucket.dispose();
+  }
+  return { outcome, order: staged!.order, readNext, close };
+}

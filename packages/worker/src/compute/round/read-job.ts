@@ -1,0 +1,73 @@
+/** Finds the shards, the samples and the random inputs of a job. */
+import { cover, dataInputsOf, type Rounded, shardSizes } from '@lockstep/shared';
+import type { ComputeContext } from '../compute-context.ts';
+import type { GradientJob } from '../gradient-job.ts';
+import type { WeightsByNetwork } from '../recipe-functions.ts';
+import { createDeclaredInputs, cutSamples, type DeclaredInputs } from '../rows.ts';
+import { createTableReader } from '../sample-table.ts';
+import type { Round } from './round-device.ts';
+
+export type ReadJob = (job: GradientJob, weights: WeightsByNetwork) => Round;
+
+/** `regular` draws the random inputs of batches that have the run's size. */
+export function createJobReader(
+  { recipe, run, device, clipping }: ComputeContext,
+  regular: DeclaredInputs,
+  roundedIn: readonly Rounded[],
+): ReadJob {
+  const { shardCount } = run;
+  const tableReader = createTableReader(recipe, run);
+  const dataByPhase = recipe.phases.map((phase) => dataInputsOf(recipe, phase));
+
+  const read: ReadJob = (job, weights) => {
+    const { phase, round, poisson } = job;
+    if ((poisson !== undefined) !== (clipping?.covers(phase) === true))
+      throw new Error(`the batch of round ${round} is not as private as the run`);
+    const batchSize = poisson?.samples ?? job.batchSize ?? run.batchSize;
+    const isRegular = poisson === undefined && batchSize === run.batchSize;
+    const sizes = shardSizes(batchSize, shardCount);
+    const shards = ascending(job.shards);
+    return {
+      phase,
+      round,
+      shards,
+      nodes: cover(shards, shardCount),
+      sizes,
+      isRegular,
+      rounded: roundedIn[phase]!,
+      weights,
+      samplePosition: job.samplePosition,
+      table: job.table,
+      inBuckets: job.inBuckets,
+      shardDone: job.shardDone,
+      fieldsOf:
+        tableReader.fieldsOf(job) ??
+        cutSamples(dataByPhase[phase]!, sizes, job.sampled ?? shards, job.samples),
+      random: isRegular
+        ? regular
+        : createDeclaredInputs(
+            recipe,
+            { seed: poisson?.seed ?? run.seed, batchSize, shardCount },
+            poisson === undefined ? device?.noise : undefined,
+          ),
+      findNext: () => readNext(job, weights),
+    };
+  };
+
+  function readNext(
+    { next, round, shards, table }: GradientJob,
+    weights: WeightsByNetwork,
+  ): Round | undefined {
+    if (next === undefined || clipping?.covers(next.phase) === true) return undefined;
+    const job = { round: round + 1, shards, table, samples: new Uint8Array(0), ...next };
+    const lacksSamples =
+      dataByPhase[next.phase]!.length > 0 && tableReader.fieldsOf(job) === undefined;
+    return lacksSamples ? undefined : read(job, weights);
+  }
+
+  return read;
+}
+
+export function ascending(shards: readonly number[]): readonly number[] {
+  return shards.toSorted((left, right) => left - right);
+}

@@ -1,0 +1,49 @@
+/** A worker's part of a round, and what `round.ts` asks of the device that computes it. Types only. */
+import type { Bounds, Rounded, TreeNode } from '@lockstep/shared';
+import type { GradientJob } from '../gradient-job.ts';
+import type { WeightsByNetwork } from '../recipe-functions.ts';
+import type { DeclaredInputs } from '../rows.ts';
+import type { FieldBytes } from '../tensors.ts';
+
+/** The shards of one job in ascending order, with all that their gradients are computed from. */
+export interface Round extends Pick<
+  GradientJob,
+  'phase' | 'round' | 'shards' | 'shardDone' | 'table' | 'inBuckets'
+> {
+  readonly samplePosition: number | undefined;
+  /** The fewest subtrees of the summation tree that cover the shards. */
+  readonly nodes: TreeNode[];
+  /** Samples in each shard of the batch. */
+  readonly sizes: readonly number[];
+  /** Whether the batch has the run's size. A short one has not, nor one of a private run. */
+  readonly isRegular: boolean;
+  /** The part of each gradient and sum that is rounded. */
+  readonly rounded: Rounded;
+  readonly weights: WeightsByNetwork;
+  readonly fieldsOf: (shard: number) => FieldBytes[];
+  readonly random: DeclaredInputs;
+  /** Returns the next round, if that was handed out and its samples are at hand. */
+  readonly findNext: () => Round | undefined;
+}
+
+/** Computes and adds the gradients of one round. `Flat` is a gradient or a sum in its memory. */
+export interface RoundDevice<Flat> {
+  /** Computes a shard's gradient, rounded for `--wire`. The device keeps the loss and the metrics. */
+  readonly gradient: (shard: number) => Flat | Promise<Flat>;
+  /** Adds and rounds with the bits of `sumInto`. Both terms are used up. */
+  readonly add: (left: Flat, right: Flat) => Flat;
+  /**
+   * Computes a shard up to the first bucket of its gradient, which is to be added to `siblings` from
+   * the last to the first. Undefined if the shard must be computed whole.
+   */
+  readonly beginBuckets: (shard: number, siblings: readonly Flat[]) => Buckets<Flat> | undefined;
+}
+
+/** A sum that is completed bucket by bucket. To be closed in any case. */
+export interface Buckets<Flat> {
+  readonly sum: Flat;
+  readonly order: readonly Bounds[];
+  /** Completes the next range of `order`. */
+  readonly computeNext: () => void;
+  readonly close: () => void;
+}

@@ -1,0 +1,111 @@
+/**
+ * The phases that a worker has compiled in stages. Each is compiled for one shard, and serves any
+ * shard of that size: so a worker compiles nothing when it gets other shards. A batch has at most two
+ * sizes of shards, which bounds the cache.
+ *
+ * Stages are used only once they have shown the bits of the whole phase. If they do not, or cannot be
+ * compiled, there is one fall-back: the worker warns, and computes that phase whole.
+ */
+import { systemClock } from '@lockstep/shared';
+import {
+  type Cut,
+  gpuFailure,
+  type PhaseInputs,
+  type PhaseOutputs,
+  type StageOptions,
+  type Stages,
+} from '@lockstep/tensorflow';
+import type { ComputeContext } from '../compute-context.ts';
+import { createProbe, hasEqualBits, takeReference } from './equal-bits.ts';
+import type { Round } from './round-device.ts';
+
+/** A shard whose inputs are on its device. The functions are called inside `tf.tidy`. */
+export interface PreparedShard {
+  readonly count: number;
+  readonly inputs: PhaseInputs;
+  /** Computes without stages what they are to compute. */
+  readonly computeWhole: (inputs: PhaseInputs) => PhaseOutputs;
+  readonly compile: (options: StageOptions) => Stages;
+}
+
+export interface CheckedStages extends Stages {
+  /** The names of the metrics that follow the loss. */
+  readonly metricNames: readonly string[];
+}
+
+export type StageCache = ReturnType<typeof createStageCache>;
+
+const purposes: Readonly<Record<Cut, string>> = {
+  none: 'in one call for each shard',
+  early: 'while the coordinator updates',
+  buckets: 'in buckets',
+};
+
+export function createStageCache({ backend, recipe, warn }: ComputeContext) {
+  const { tf } = backend;
+  const cache = new Map<string, CheckedStages>();
+  const refused = recipe.phases.map(() => new Set<Cut>());
+  let compileMs = 0;
+
+  const allows = ({ phase, isRegular }: Round, cut: Cut): boolean =>
+    backend.hasStages === true && isRegular && !refused[phase]!.has(cut);
+  const keyOf = (phase: number, count: number, { cut, late }: StageOptions): string =>
+    `${phase} ${count} ${cut} ${late?.join()}`;
+
+  function compile(phase: number, shard: PreparedShard, options: StageOptions): void {
+    const probe = createProbe(tf, shard.inputs);
+    const reference = takeReference(tf, () => shard.computeWhole(probe));
+    // The next shard is tried instead.
+    if (reference === undefined) return;
+    let stages: Stages | undefined;
+    let reason = 'that would change last bits; please report it';
+    try {
+      stages = shard.compile(options);
+      if (hasEqualBits(tf, stages, probe, reference))
+        return void cache.set(keyOf(phase, shard.count, options), {
+          ...stages,
+          metricNames: reference.metricNames,
+        });
+    } catch (error) {
+      const { cause = error } = error as Error;
+      reason =
+        gpuFailure(cause, backend)?.code === 'gpu-unavailable'
+          ? "the GPU's memory is too full"
+          : (cause as Error).message.replaceAll(/\s+/g, ' ').slice(0, 200);
+    }
+    stages?.close();
+    refused[phase]!.add(options.cut);
+    warn?.(
+      `Phase '${recipe.phases[phase]!.name}' cannot be computed ${purposes[options.cut]} (${reason}). It is computed whole instead, which is slower and gives the same weights.`,
+    );
+  }
+
+  return {
+    /** Whether this round's phase may be cut there, as far as is known. */
+    allows,
+    /** Whether stages are compiled for a shard of so many samples. */
+    has: ({ phase }: Round, count: number, options: StageOptions): boolean =>
+      cache.has(keyOf(phase, count, options)),
+    /** Returns the stages for a shard, which it may compile first. Undefined: compute it whole. */
+    obtain(round: Round, shard: PreparedShard, options: StageOptions): CheckedStages | undefined {
+      if (!allows(round, options.cut)) return undefined;
+      const key = keyOf(round.phase, shard.count, options);
+      if (!cache.has(key)) {
+        const startMs = systemClock.nowMs();
+        tf.tidy(() => compile(round.phase, shard, options));
+        compileMs += systemClock.nowMs() - startMs;
+      }
+      return cache.get(key);
+    },
+    /** Returns the time spent on compiling since the last call, if any. */
+    takeCompileSeconds(): number | undefined {
+      const seconds = compileMs / 1000;
+      compileMs = 0;
+      return seconds > 0 ? seconds : undefined;
+    },
+    close(): void {
+      for (const { close } of cache.values()) close();
+      cache.clear();
+    },
+  };
+}
