@@ -56,10 +56,12 @@ export interface Summary {
 
 export interface Trained extends Summary {
   /**
-   * What went wrong with loans, in the log's words. Such a run ends with the right weights, but was
-   * not trained by replicas alone.
+   * What went wrong with loans, and what workers remarked of the recipe, in the log's words. Such a
+   * run ends with the right weights all the same.
    */
   readonly troubles: readonly string[];
+  /** The metrics of the last evaluation. */
+  readonly scores: Readonly<Record<string, number>>;
 }
 
 /**
@@ -70,21 +72,24 @@ export async function train(
   args: readonly string[],
   timeoutMs?: number,
   bind = 'tcp://127.0.0.1:0',
+  environment: Readonly<Record<string, string>> = {},
 ): Promise<Trained> {
   const directory = await temporaryDirectory();
   try {
     const runDirectory = join(directory.path, 'run');
     const all = [bins.coordinator, ...args, ...quiet, '--run-dir', runDirectory, '--bind', bind];
-    await run(process.execPath, all, { timeoutMs });
+    await run(process.execPath, all, { timeoutMs, environment });
     const read = (name: string): Promise<string> => readFile(join(runDirectory, name), 'utf8');
     const events = (await read('events.jsonl'))
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line) as { event: string; reason: string });
     const troubles = events
-      .filter(({ event }) => /^(loan|mesh|replica)-/.test(event))
+      .filter(({ event }) => /^(loan|mesh|replica|recipe)-/.test(event))
       .map(({ reason }) => reason);
-    return { ...(JSON.parse(await read('summary.json')) as Summary), troubles };
+    const last = (await read('evaluations.jsonl').catch(() => '')).trim().split('\n').at(-1)!;
+    const { metrics: scores = {} } = JSON.parse(last || '{}') as { metrics?: Trained['scores'] };
+    return { ...(JSON.parse(await read('summary.json')) as Summary), troubles, scores };
   } finally {
     await directory.remove();
   }

@@ -22,6 +22,8 @@ export interface Sizes {
   readonly steps: number;
   /** Number of steps of a run whose speed is measured. The first ten do not count. */
   readonly measuredSteps: number;
+  /** Flags that make the default GAN smaller. */
+  readonly gan?: Readonly<Record<string, string | number>>;
 }
 
 export interface Subject {
@@ -197,6 +199,8 @@ export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs
       recipe,
       workers: 1,
       'batch-size': sizes.batchSize,
+      // Only with several does a worker compare the shards with the batch.
+      shards: 2,
       steps: sizes.steps,
     });
     // The last grid of `pictures` would take a software driver minutes.

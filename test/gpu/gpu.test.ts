@@ -126,13 +126,14 @@ const onStandIn = [
   { flags: `--checks gradients${isLong ? '' : ` --recipes ${representatives}`}`, computes: true },
   { flags: '--checks recipes --recipes resnet-classifier', computes: true, fewestRows: 1 },
   { flags: '--checks workers,recipes', computes: true, gpus: 4, skip: longOnly },
+  { flags: '--checks card', computes: true, fewestRows: 4, skip: longOnly },
   { flags: '--checks speed', computes: false, gpus: 4, skip: longOnly },
 ];
 
 for (const { flags, computes, gpus = 1, fewestRows = 5, skip = false } of onStandIn)
   test(`${flags} holds on the stand-in`, { skip: withoutCuda || skip }, async (t) => {
     const directory = await temporaryDirectory(t);
-    const machine = await standIn(directory, { gpus, computes });
+    const machine = await standIn(directory, { gpus, computes, hasTensorCores: true });
     const args = ['--backends', 'cuda', ...flags.split(' ')];
     const environment = { ...machine, ...withoutVulkan, XDG_CACHE_HOME: join(directory, 'cache') };
     const { code, report } = await testGpu(t, args, environment);

@@ -18,6 +18,7 @@ import { describeMachine, machineLine } from '../bench/machine.ts';
 import { run } from '../bench/processes.ts';
 import { gpt2s } from '../e2e/recipe-files.ts';
 import { writeArchive } from './archive.ts';
+import { checkCard } from './card.ts';
 import { type Check, checkGradients, checkRecipes, checkWorkers, reasonOf } from './checks.ts';
 import { markdownOf, type Result } from './report.ts';
 import { measurePyTorch, measureSpeed } from './speed.ts';
@@ -35,12 +36,18 @@ const checks: readonly { readonly name: string; readonly check: Check; readonly 
   [
     { name: 'gradients', check: checkGradients, share: 0.3 },
     { name: 'workers', check: checkWorkers, share: 0.15 },
+    { name: 'card', check: checkCard, share: 0.25 },
     { name: 'recipes', check: checkRecipes, share: 0.35 },
     { name: 'speed', check: measureSpeed, share: 0.5 },
   ];
 const allSizes = {
   full: { batchSize: 32, steps: 5, measuredSteps: 110 },
-  quick: { batchSize: 2, steps: 2, measuredSteps: 12 },
+  quick: {
+    batchSize: 2,
+    steps: 2,
+    measuredSteps: 12,
+    gan: { 'batch-size': 32, shards: 2, set: 'width=2', 'quality-images': 16 },
+  },
 };
 
 const help = `npm run test:gpu -- [options]

@@ -453,6 +453,7 @@ export {
   shardQuotas,
   shardSizes,
   shardStarts,
+  maximumShardsOption,
   minDefaultShards,
   defaultShardCount,
   defaultShardSamples,

@@ -36,7 +36,10 @@ async function main(): Promise<number> {
   const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
-  const { backend, device, dataSha256, createCompute } = await openComputing(options, log);
+  const { backend, device, pinsOnlyWritable, dataSha256, createCompute } = await openComputing(
+    options,
+    log,
+  );
   log.info(`Backend ${backend} on ${device}. Looking for a coordinator at ${options.connect}.`);
   const restart = createRestart(backend, options.key !== standardInput);
   const metrics = await startMetrics(options, backend, device, log);
@@ -65,7 +68,7 @@ async function main(): Promise<number> {
     },
     reconnectTimeoutMs: options.reconnectTimeout * 1000,
     stopTimeoutMs: options.stopTimeout * 1000,
-    sharing: createSharing(),
+    sharing: createSharing(() => pinsOnlyWritable),
     async createCompute(run) {
       restart.check(run);
       return createCompute(run);

@@ -84,6 +84,15 @@ struct Library {
   Handle stream;
 };
 
+/**
+ * A descriptor of cuDNN's graph API. A convolution has two engines: that of the heuristics, which may
+ * need a workspace, and that of the fallback list, which needs none.
+ */
+struct Descriptor {
+  bool isFallback;
+};
+constexpr int descriptorType = 15;
+
 int productOn(Library *library, int type) {
   return timing::queueKernel(library->stream), product(type);
 }
@@ -222,11 +231,29 @@ int cudnnCreatePoolingDescriptor(Handle *descriptor) { return newHandle(descript
 int cudnnCreateActivationDescriptor(Handle *descriptor) { return newHandle(descriptor); }
 int cudnnBackendCreateDescriptor(int, Handle *descriptor) { return newHandle(descriptor); }
 int cudnnBackendDestroyDescriptor(Handle descriptor) { return free(descriptor), success; }
-int cudnnBackendGetAttribute(Handle, int which, int type, int64_t room, int64_t *count,
-                             int64_t *values) {
-  return describeOnlyEngine(which, type, room, count, values);
+int cudnnBackendSetAttribute(Descriptor *descriptor, int which, int type, int64_t count,
+                             void *values) {
+  enum { heuristicMode = 200, fallbackList = 2 };
+  if (which == heuristicMode) descriptor->isFallback = *static_cast<int *>(values) == fallbackList;
+  else if (type == descriptorType && count > 0)
+    descriptor->isFallback |= (*static_cast<Descriptor **>(values))->isFallback;
+  return success;
 }
-int cudnnBackendExecute(Library *it) { return launchOn(it->stream); }
+int cudnnBackendGetAttribute(Descriptor *descriptor, int which, int type, int64_t room,
+                             int64_t *count, int64_t *values) {
+  enum { workspaceBytes = 402 };
+  describeOnlyEngine(which, type, room, count, values);
+  if (room == 0 || values == nullptr) return success;
+  if (type == descriptorType && *values != 0)
+    *reinterpret_cast<Descriptor *>(*values) = *descriptor;
+  if (which == workspaceBytes && !descriptor->isFallback)
+    *values = int64_t(numberSetting("STAND_IN_WORKSPACE_MEBIBYTES")) << 20;
+  return success;
+}
+int cudnnBackendExecute(Library *library, Descriptor *plan) {
+  counter(fallbackConvolutions) += plan->isFallback;
+  return timing::queueKernel(library->stream), launch(Part::cudnn);
+}
 int cudnnPoolingForward(Library *it) { return launchOn(it->stream); }
 int cudnnPoolingBackward(Library *it) { return launchOn(it->stream); }
 int cudnnTransformTensor(Library *it) { return launchOn(it->stream); }

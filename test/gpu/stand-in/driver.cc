@@ -26,6 +26,10 @@ const char *nameOf(int result) {
     case newerPtx: return "CUDA_ERROR_UNSUPPORTED_PTX_VERSION";
     case notFound: return "CUDA_ERROR_NOT_FOUND";
     case alreadyRegistered: return "CUDA_ERROR_HOST_MEMORY_ALREADY_REGISTERED";
+    case deviceUnavailable: return "CUDA_ERROR_DEVICE_UNAVAILABLE";
+    case notSupported: return "CUDA_ERROR_NOT_SUPPORTED";
+    case systemNotReady: return "CUDA_ERROR_SYSTEM_NOT_READY";
+    case driverMismatch: return "CUDA_ERROR_SYSTEM_DRIVER_MISMATCH";
     default: return "CUDA_ERROR_UNKNOWN";
   }
 }
@@ -36,7 +40,10 @@ thread_local std::vector<Handle> pushedContexts;
 
 extern "C" {
 
-int cuInit() { return gpuCount() > 0 ? health() : noDevice; }
+int cuInit() {
+  if (const int refusal = numberSetting("STAND_IN_INIT_ERROR")) return refusal;
+  return gpuCount() > 0 ? health() : noDevice;
+}
 int cuDriverGetVersion(int *version) { return answer(version, driverVersion()); }
 int cuGetErrorName(int result, const char **name) { return answer(name, nameOf(result)); }
 int cuGetErrorString(int result, const char **text) { return answer(text, nameOf(result)); }

@@ -53,6 +53,11 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     assert.match(output, /No GPU was usable just now \(on GPU 0 it ended with .* other processes/);
   });
 
+  test('it tries a convolution, and quotes a cuDNN that fails', async (t) => {
+    const { output } = await install(t, { broken: 'cudnn' });
+    assert.match(output, /No GPU was usable just now \(on GPU 0 .*CUDNN_STATUS_EXECUTION_FAILED/);
+  });
+
   test("the real cuDNN takes none of its parts from the system's, under any name", async (t) => {
     const directory = await temporaryDirectory(t);
     const machine = await standIn(directory);

@@ -94,6 +94,7 @@ int cudnnGetProperty(int which, int *value) {
 }
 size_t cudnnGetVersion() { return 92800; }
 size_t cudnnGetCudartVersion() { return runtimeVersion; }
-const char *cudnnGetErrorString() { return "the GPU has failed"; }
+const char *cudnnGetErrorString() { return "CUDNN_STATUS_EXECUTION_FAILED"; }
+const char *cublasGetStatusString() { return "the function failed to launch on the GPU"; }
 
 }  // extern "C"

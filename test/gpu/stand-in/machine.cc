@@ -21,7 +21,10 @@ std::atomic<int64_t> *mapCounters() {
   if (file < 0 || ftruncate(file, bytes) != 0) perror(path.c_str()), abort();
   void *counters = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   close(file);
-  return static_cast<std::atomic<int64_t> *>(counters);
+  auto *mapped = static_cast<std::atomic<int64_t> *>(counters);
+  mapped[brokenPart] = numberSetting("STAND_IN_BROKEN_PART");
+  mapped[takenMebibytes] = numberSetting("STAND_IN_TAKEN_MEBIBYTES");
+  return mapped;
 }
 
 std::vector<std::string> splitAtCommas(const char *text) {
@@ -59,6 +62,8 @@ const char *setting(const char *name) {
   if (const char *value = getenv(name)) return value;
   stopProcess(std::string(name) + " is not set: start the program with npm run stand-in");
 }
+
+int numberSetting(const char *name) { return getenv(name) == nullptr ? 0 : atoi(getenv(name)); }
 
 void stopProcess(const std::string &sentence) {
   fprintf(stderr, "The stand-in for NVIDIA's driver ends this process. %s.\n", sentence.c_str());
@@ -98,6 +103,7 @@ int deviceAttribute(int which) {
       {82, 65536},   // its registers
       {97, 166912},  // shared memory of a block that asks for it
       {106, 32},     // blocks of a multiprocessor
+      {113, numberSetting("STAND_IN_PINS_READ_ONLY")},
   };
   const auto found = attributes.find(which);
   return found == attributes.end() ? 0 : found->second;
@@ -108,6 +114,8 @@ int retainContext(Handle *context, int device) {
   counter(openedGpus) |= int64_t(1) << index;
   const std::vector<std::string> busy = splitAtCommas(getenv("STAND_IN_BUSY_GPUS"));
   if (std::count(busy.begin(), busy.end(), std::to_string(index)) > 0) return outOfMemory;
+  static const int refusal = numberSetting("STAND_IN_CONTEXT_ERROR");
+  if (refusal != success) return refusal;
   *context = &contexts[device];
   return success;
 }
@@ -123,21 +131,28 @@ int newHandle(Handle *handle) {
   return success;
 }
 
-int health() { return counter(isBroken) == 0 ? success : uncorrectableMemory; }
+int health(Part part) {
+  enum { cublasExecutionFailed = 13, cudnnExecutionFailed = 5000 };
+  const Part broken = Part(counter(brokenPart).load());
+  if (broken == Part::gpu) return uncorrectableMemory;
+  if (broken != part) return success;
+  return part == Part::cublas ? cublasExecutionFailed : cudnnExecutionFailed;
+}
+
 bool canLoadModules() { return computeCapability() < 90 || driverVersion() >= 12050; }
 
 thread_local bool isCapturing;
 
-int launch() {
+int launch(Part part) {
   if (!isCapturing) counter(launches) += 1;
-  return health();
+  return health(part);
 }
 
 int product(int type) {
   enum { float16 = 2, bfloat16 = 14 };
   counter(products) += 1;
   if (type == float16 || type == bfloat16) counter(products16) += 1;
-  return launch();
+  return launch(Part::cublas);
 }
 
 int synchronize() {

@@ -22,6 +22,7 @@ enum Result {
   invalidValue = 1,
   outOfMemory = 2,
   oldDriver = 35,
+  deviceUnavailable = 46,
   noDevice = 100,
   invalidContext = 201,
   uncorrectableMemory = 214,
@@ -30,6 +31,9 @@ enum Result {
   notReady = 600,
   alreadyRegistered = 712,
   notRegistered = 713,
+  notSupported = 801,
+  systemNotReady = 802,
+  driverMismatch = 803,
 };
 
 /** The size of a grid or a block. */
@@ -66,7 +70,10 @@ enum Counter {
   openedGpus,
   busyNanoseconds,
   resultAtNanoseconds,
-  isBroken,
+  fallbackConvolutions,
+  // Tests write these two.
+  brokenPart,
+  takenMebibytes,
   counterCount
 };
 
@@ -74,6 +81,8 @@ std::atomic<int64_t> &counter(Counter which);
 
 /** Returns an environment variable that stand-in.ts sets. */
 const char *setting(const char *name);
+/** The same for a number, which is 0 if it is not set. */
+int numberSetting(const char *name);
 [[noreturn]] void stopProcess(const std::string &sentence);
 /** Ends the process for something that the stand-in cannot do: going on would give wrong numbers. */
 [[noreturn]] void unsupported(const std::string &what);
@@ -97,8 +106,10 @@ int currentDevice();
 
 /** Gives the caller something to hold, for a stream, an event, a module or a descriptor. */
 int newHandle(Handle *handle);
-/** Fails once a test has broken the GPU. */
-int health();
+/** In the order of `parts` in stand-in.ts. */
+enum class Part { none, gpu, cublas, cudnn };
+/** Fails, with the error that this part would give, if it or the whole GPU is broken. */
+int health(Part part = Part::gpu);
 /** From Hopper on, TensorFlow's element-wise kernels need a driver for CUDA 12.5. */
 bool canLoadModules();
 
@@ -117,7 +128,7 @@ Range pinnedRange(const void *address);
 Range rangeForKernels(uintptr_t address);
 
 /** Counts a kernel, a copy within the GPU, or a call of cuBLAS or cuDNN. */
-int launch();
+int launch(Part part = Part::gpu);
 /** Counts a product of cuBLAS, whose factors have this cudaDataType. */
 int product(int type);
 /** Whether this thread's launches go into a CUDA graph, which counts as one launch. */

@@ -298,14 +298,4 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const rates = (await run.losses()).map(({ learningRate }) => learningRate);
     assert.deepEqual(rates.slice(1), [{ classifier: 0.004 }, { classifier: 0.004 }]);
   });
-
-  test('a shard that does not fit into the GPU ends the run with what to do', async (t) => {
-    const { environment } = await machine(t, { memoryMebibytes: 1024 });
-    const run = await startRun(t, {
-      args: ['--recipe', 'dcgan', '--spawn', '--batch-size', '8192', '--shards', '1', ...waiting],
-      environment,
-    });
-    assert.equal((await run.exited).code, 12);
-    assert.match(run.output(), /The GPU's memory is full.*--shards/);
-  });
 });

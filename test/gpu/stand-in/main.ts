@@ -1,7 +1,8 @@
 /**
  * `npm run stand-in -- [--computes] [--seed N] [--gpus N] [--compute-capability 8.0]
- * [--memory-mebibytes 40960] [--driver 575.57] [--nvidia-smi '{"lostGpus":[1]}'] -- COMMAND...`:
- * runs a command on GPUs that are not there.
+ * [--memory-mebibytes 40960] [--driver 575.57] [--nvidia-smi '{"lostGpus":[1]}']
+ * [--machine '{"broken":"cudnn"}'] -- COMMAND...`: runs a command on GPUs that are not there.
+ * `--machine` takes any fields of a `Machine`.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -10,13 +11,14 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { LockstepError, runProgram } from '@lockstep/shared';
 import type { NvidiaSmi } from './nvidia-smi.ts';
-import { oneA100, standIn, withoutCuda } from './stand-in.ts';
+import { type Machine, oneA100, standIn, withoutCuda } from './stand-in.ts';
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
       'nvidia-smi': { type: 'string', default: '{}' },
+      machine: { type: 'string', default: '{}' },
       computes: { type: 'boolean', default: false },
       seed: { type: 'string', default: String(oneA100.seed) },
       gpus: { type: 'string', default: String(oneA100.gpus) },
@@ -43,6 +45,7 @@ async function main(): Promise<number> {
       memoryMebibytes: Number(values['memory-mebibytes']),
       computes: values.computes,
       seed: Number(values.seed),
+      ...(JSON.parse(values.machine) as Partial<Machine>),
     };
     const env = {
       ...process.env,

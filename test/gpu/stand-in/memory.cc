@@ -67,17 +67,23 @@ int checkCopy(const void *device, const void *host, size_t bytes) {
   return health();
 }
 
+/** What neither this process nor others have taken. The caller holds the lock. */
+size_t unusedBytes() {
+  const size_t used = memory.usedBytes + (size_t(counter(takenMebibytes)) << 20);
+  return used < memoryBytes() ? memoryBytes() - used : 0;
+}
+
 }  // namespace
 
 size_t freeBytes() {
   std::lock_guard held(memory.lock);
-  return memoryBytes() - memory.usedBytes;
+  return unusedBytes();
 }
 
 int allocateOnDevice(void **address, size_t bytes) {
   if (bytes == 0) return invalidValue;
   std::lock_guard held(memory.lock);
-  if (memory.usedBytes + bytes > memoryBytes()) return outOfMemory;
+  if (bytes > unusedBytes()) return outOfMemory;
   const int64_t usedBytes = memory.usedBytes += bytes;
   if (usedBytes > counter(peakDeviceBytes)) counter(peakDeviceBytes) = usedBytes;
   *address = reserve(memory.onDevice, bytes);
@@ -112,7 +118,8 @@ int freePinned(void *address) {
 }
 
 int registerPinned(void *address, size_t bytes, unsigned flags) {
-  enum { readOnlyFlag = 8 };
+  enum { readOnlyFlag = 8, pinsReadOnly = 113 };
+  if (flags & readOnlyFlag && !deviceAttribute(pinsReadOnly)) return notSupported;
   if (currentContext == nullptr) return invalidContext;
   if (bytes == 0 || !(flags & readOnlyFlag || isWritable(address))) return invalidValue;
   std::lock_guard held(memory.lock);

@@ -4,11 +4,15 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { bundledFile } from '../../bundled-program.ts';
 import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
-import { standIn } from './stand-in.ts';
+import { type Machine, standIn } from './stand-in.ts';
 
 /** Asserts that the file has tests, and that all of them pass. `file`: from the project's root. */
-export async function assertPassesOnStandIn(t: TestContext, file: string): Promise<void> {
-  const machine = await standIn(await temporaryDirectory(t), { computes: true });
+export async function assertPassesOnStandIn(
+  t: TestContext,
+  file: string,
+  differences: Partial<Machine> = {},
+): Promise<void> {
+  const machine = await standIn(await temporaryDirectory(t), { computes: true, ...differences });
   const program = await bundledFile(join(root, file));
   // With this variable, Node would report to the test runner instead of printing.
   const environment = { ...machine, NODE_TEST_CONTEXT: undefined };

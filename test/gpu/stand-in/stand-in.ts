@@ -26,6 +26,10 @@ export interface Timing {
   readonly busBytesPerSecond: number;
 }
 
+/** What can be broken: the GPU has an uncorrectable error of its memory, or a library's calls fail. */
+const parts = [undefined, 'gpu', 'cublas', 'cudnn'] as const;
+type Part = NonNullable<(typeof parts)[number]>;
+
 export interface Machine {
   readonly gpus: number;
   readonly name: string;
@@ -34,6 +38,21 @@ export interface Machine {
   readonly memoryMebibytes: number;
   /** The indices of the GPUs whose memory other processes have filled. */
   readonly busyGpus: readonly number[];
+  /** The memory of each GPU that other processes hold. */
+  readonly takenMebibytes?: number;
+  /** The workspace that cuDNN's first engine needs, on a GPU that does not compute. */
+  readonly workspaceMebibytes?: number;
+  readonly broken?: Part;
+  /** The errors of cuda.h with which the driver refuses to start, and to give a context. */
+  readonly initError?: number;
+  readonly contextError?: number;
+  /** False for a GPU that cannot pin read-only memory. */
+  readonly pinsReadOnly?: boolean;
+  /**
+   * Whether a GPU that computes rounds the factors of products to TF32 where that is allowed, and adds
+   * in an order that depends on their shapes.
+   */
+  readonly hasTensorCores?: boolean;
   /** Whether kernels give true numbers. */
   readonly computes: boolean;
   /** Absent: its work takes no time. */
@@ -62,7 +81,7 @@ export const oneA100: Machine = {
  * the host's memory that is pinned now. `openedGpus`: a bit for each GPU that it asked for a
  * context. With `timing`, `busyNanoseconds`: the time of its kernels, without the slowdown; and
  * `resultAtNanoseconds`: when the results of the last function began to arrive, by the monotonic
- * clock.
+ * clock. `fallbackConvolutions`: those that did not take cuDNN's first engine.
  */
 const counterNames = [
   'launches',
@@ -80,6 +99,7 @@ const counterNames = [
   'openedGpus',
   'busyNanoseconds',
   'resultAtNanoseconds',
+  'fallbackConvolutions',
 ] as const;
 export type Counts = Readonly<Record<(typeof counterNames)[number], number>>;
 
@@ -144,6 +164,13 @@ export async function standIn(
     STAND_IN_CUDA: String(cudaOfDrivers.find(([first]) => !isOlder(driver, first))![1]),
     STAND_IN_MEBIBYTES: String(memoryMebibytes),
     STAND_IN_BUSY_GPUS: machine.busyGpus.join(),
+    STAND_IN_TAKEN_MEBIBYTES: String(machine.takenMebibytes ?? 0),
+    STAND_IN_WORKSPACE_MEBIBYTES: String(machine.workspaceMebibytes ?? 0),
+    STAND_IN_BROKEN_PART: String(parts.indexOf(machine.broken)),
+    STAND_IN_INIT_ERROR: String(machine.initError ?? 0),
+    STAND_IN_CONTEXT_ERROR: String(machine.contextError ?? 0),
+    STAND_IN_PINS_READ_ONLY: machine.pinsReadOnly === false ? '0' : '1',
+    STAND_IN_TENSOR_CORES: machine.hasTensorCores === true ? '1' : '0',
     STAND_IN_SEED: String(machine.seed),
     ...(computes ? computingVariables() : {}),
     ...(machine.timing && { STAND_IN_TIMING: inNanoseconds(machine.timing).join(' ') }),
@@ -176,11 +203,19 @@ export function countsBetween(before: Counts, after: Counts, divisor = 1): Count
   ) as Counts;
 }
 
-/**
- * From now on the GPU of a process answers everything with an uncorrectable error of its memory.
- */
-export function breakGpu(directory: string, pid: number): void {
+/** Breaks a part of the GPU of a running process. With `none` it works again. */
+export function breakGpu(directory: string, pid: number, part: Part | 'none' = 'gpu'): void {
+  writeControl(directory, pid, 0, part === 'none' ? 0 : parts.indexOf(part));
+}
+
+/** Changes how much of the memory of a running process's GPU other processes hold. */
+export function takeMemory(directory: string, pid: number, mebibytes: number): void {
+  writeControl(directory, pid, 1, mebibytes);
+}
+
+/** Writes one of the numbers that follow a process's counters. */
+function writeControl(directory: string, pid: number, index: number, value: number): void {
   const file = openSync(join(directory, `${pid}.counters`), 'r+');
-  writeSync(file, Uint8Array.of(1), 0, 1, 8 * counterNames.length);
+  writeSync(file, BigInt64Array.of(BigInt(value)), 0, 8, 8 * (counterNames.length + index));
   closeSync(file);
 }

@@ -16,6 +16,7 @@ import {
   meshPort,
   stopTimeout,
   matching,
+  maximumShardsOption,
   newestArithmetic,
   nonfinitePolicies,
   type OptionTable,
@@ -81,7 +82,7 @@ const fixedTable = {
       "on GPUs by the recipe's size of a shard; else one for each 64 samples, from 4 to 64",
     describe:
       'Number of micro-batches in a batch. One worker may compute several; workers beyond this number are spares',
-    check: whole(1, 1024),
+    check: whole(1, maximumShardsOption),
   },
   seed: {
     default: 1,

@@ -7,6 +7,7 @@ import { batchBytes } from '@lockstep/data';
 import {
   dataInputsOf,
   type DeviceKind,
+  maximumShardsOption,
   minDefaultShards,
   LockstepError,
   type Recipe,
@@ -64,9 +65,6 @@ export function chooseBatch(
   };
 }
 
-/** The most shards that `--shards` takes. */
-const mostDefaultShards = 1024;
-
 /**
  * The default of `--shards`. On GPUs a shard is as large as in the recipe's own batch for them: a GPU
  * takes almost as long for a smaller one, and a larger one may not fit.
@@ -74,7 +72,7 @@ const mostDefaultShards = 1024;
 export function countShards(batchSize: number, { onGpu }: Recipe, devices: DeviceKind): number {
   if (devices !== 'gpu' || onGpu === undefined) return defaultShardCount(batchSize);
   const count = Math.ceil((batchSize * (onGpu.shards ?? minDefaultShards)) / onGpu.batchSize);
-  return Math.min(count, batchSize, mostDefaultShards);
+  return Math.min(count, batchSize, maximumShardsOption);
 }
 
 /**

@@ -58,11 +58,13 @@ export const formerPrecision: Precision = 'float32';
  *    does, and leaves products to cuBLAS.
  * 7. The losses that layers declare with `addLoss` are part of a phase's loss. TensorFlow on a CPU
  *    runs very large graphs, such as those of long recurrences, without optimizing them.
+ * 8. On cuda, a convolution always takes the first engine that cuDNN's heuristics name. Before, it
+ *    took another if the first one's workspace did not fit into the memory that was free just then.
  *
  * A run keeps the version it began with. One that names none began with 1, before there was a
  * choice.
  */
-export const newestArithmetic = 7;
+export const newestArithmetic = 8;
 /**
  * The first arithmetic in which a GPU adds its shards itself, and has the kernels that CPUs have.
  */

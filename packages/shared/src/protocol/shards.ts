@@ -12,6 +12,8 @@ export const defaultShardSamples = 64;
  */
 export const minDefaultShards = 4;
 const maxDefaultShards = 64;
+/** The largest value that `--shards` takes. */
+export const maximumShardsOption = 1024;
 
 export function defaultShardCount(batchSize: number): number {
   const full = Math.floor(batchSize / defaultShardSamples);

@@ -30,6 +30,23 @@ export const kernelEnvironment: Readonly<Record<string, string>> = usesOneDnn
 /** Whether this process gives XLA its flags for a GPU. */
 export const tunesXla = loadedArithmetic >= xlaArithmetic;
 
+const fixedEngineArithmetic = 8;
+/**
+ * The variables that make cuDNN's engines depend on the model of GPU and on the shapes alone. With
+ * autotuning, TensorFlow tries the first deterministic engine, and silently takes another, with other
+ * last bits, if its workspace is not free. Without, the convolution fails then.
+ */
+export const engineEnvironment: Readonly<Record<string, string>> =
+  loadedArithmetic >= fixedEngineArithmetic
+    ? {
+        TF_CUDNN_USE_AUTOTUNE: '0',
+        // Only the GPU's memory limits a workspace.
+        TF_CUDNN_WORKSPACE_LIMIT_IN_MB: String(2 ** 20),
+        // No engine is tried, so the guarded copy of its output would only take memory.
+        TF_DISABLE_RZ_CHECK: '1',
+      }
+    : {};
+
 export interface Restart {
   /**
    * Checks that the loaded TensorFlow has the kernels for the run. Throws `stopped` if this program
@@ -59,8 +76,8 @@ export function createRestart(backend: string, isRepeatable: boolean): Restart {
         arithmetic > 1 !== usesOneDnn;
       const hasOtherFlags =
         backend === ('cuda' satisfies BackendName) &&
-        execution === 'xla' &&
-        arithmetic >= xlaArithmetic !== tunesXla;
+        (arithmetic >= fixedEngineArithmetic !== loadedArithmetic >= fixedEngineArithmetic ||
+          (execution === 'xla' && arithmetic >= xlaArithmetic !== tunesXla));
       wanted = hasOtherKernels || hasOtherFlags ? arithmetic : loadedArithmetic;
       if (wanted !== loadedArithmetic) throw new LockstepError('stopped', reason());
     },

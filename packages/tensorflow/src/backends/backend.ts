@@ -2,6 +2,7 @@
 import type { Bounds, Precision, Rounded, Tensor, Tf, UserMessage } from '@lockstep/shared';
 import type { Gpu } from './accelerator/gpu.ts';
 import type { CopiedBytes } from './accelerator/streams.ts';
+import type { GpuMemory } from './cuda-driver.ts';
 
 export interface PhaseInputs {
   /** The parameters of every network by its name, in manifest order. */
@@ -136,6 +137,12 @@ export interface Backend {
    * memory.
    */
   readonly copied?: Readonly<CopiedBytes> | undefined;
+  /** The memory of an NVIDIA GPU when it was opened. */
+  readonly memory?: GpuMemory | undefined;
+  /** Whether the GPU can copy from shared memory by itself only if that is mapped writable. */
+  readonly pinsOnlyWritable?: boolean;
+  /** Whether products of float32 may be computed in TF32, with three decimal digits. */
+  readonly usesTf32?: boolean;
   /** Absent if the backend computes in the host's memory, and for eager runs. */
   readonly accelerator?: Accelerator | undefined;
   /**

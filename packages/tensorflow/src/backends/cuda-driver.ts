@@ -31,10 +31,19 @@ export function checked(driver: Driver, prototype: string): (...given: unknown[]
   };
 }
 
+/** A call that the driver has answered with an error. `result` is that error's number in cuda.h. */
+export class CudaError extends Error {
+  readonly result: number;
+  constructor(message: string, result: number) {
+    super(message);
+    this.result = result;
+  }
+}
+
 export function driverError(driver: Driver, prototype: string, result: number): Error {
   const name: (string | null)[] = [null];
   driver('cuGetErrorName(int, _Out_ const char **)')(result, name);
-  return new Error(`${prototype.split('(')[0]} gives ${name[0] ?? `error ${result}`}`);
+  return new CudaError(`${prototype.split('(')[0]} gives ${name[0] ?? `error ${result}`}`, result);
 }
 
 const call = (prototype: string, ...given: unknown[]): void =>
@@ -64,18 +73,49 @@ export function isBeforeCuda12(): boolean {
   return version[0]! < 12_000;
 }
 
-/**
- * The compute capability of the one GPU that this process sees, such as 7.5. 0 if the driver cannot
- * be asked.
- */
-export function computeCapability(): number {
-  if (driverFault() !== undefined) return 0;
-  const [major, minor] = [75, 76].map((attribute) => {
-    const value = [0];
+/** Returns a CUdevice_attribute of the one GPU that this process sees; 0 without a driver. */
+function readAttribute(attribute: number): number {
+  const value = [0];
+  if (driverFault() === undefined)
     call('cuDeviceGetAttribute(_Out_ int *, int, int)', value, attribute, 0);
-    return value[0]!;
-  });
-  return major! + minor! / 10;
+  return value[0]!;
+}
+
+/** The compute capability of that GPU, such as 7.5. */
+export const computeCapability = (): number => readAttribute(75) + readAttribute(76) / 10;
+
+/** Whether it can pin memory that this process may only read. */
+export const pinsReadOnlyMemory = (): boolean => readAttribute(113) !== 0;
+
+/** Calls the driver within that GPU's primary context, which TensorFlow uses too. */
+function inContext<T>(work: () => T): T {
+  const context: unknown[] = [null];
+  call('cuDevicePrimaryCtxRetain(_Out_ void **, int)', context, 0);
+  call('cuCtxPushCurrent_v2(void *)', context[0]);
+  try {
+    return work();
+  } finally {
+    call('cuCtxPopCurrent_v2(_Out_ void **)', context);
+  }
+}
+
+export interface GpuMemory {
+  readonly freeMebibytes: number;
+  readonly totalMebibytes: number;
+}
+
+/**
+ * Creates the context of that GPU, and returns its memory. Throws a `CudaError`, or another error if
+ * there is no driver.
+ */
+export function openContext(): GpuMemory {
+  call('cuInit(unsigned int)', 0);
+  const [free, total] = [[0], [0]];
+  inContext(() => call('cuMemGetInfo_v2(_Out_ size_t *, _Out_ size_t *)', free, total));
+  return {
+    freeMebibytes: Math.floor(free[0]! / 2 ** 20),
+    totalMebibytes: Math.floor(total[0]! / 2 ** 20),
+  };
 }
 
 /** Returns memory of this many elements to upload from. It may be the same at each call. */
@@ -89,20 +129,13 @@ export type Staging = (length: number) => Float32Array;
 export function pinnedStaging(): Staging {
   const address: unknown[] = [null];
   let memory = new Float32Array(0);
-  const allocate = (length: number): Float32Array<ArrayBuffer> => {
-    const context: unknown[] = [null];
-    // TensorFlow's context, of the one GPU that this process sees.
-    call('cuDevicePrimaryCtxRetain(_Out_ void **, int)', context, 0);
-    call('cuCtxPushCurrent_v2(void *)', context[0]);
-    try {
+  const allocate = (length: number): Float32Array<ArrayBuffer> =>
+    inContext(() => {
       if (memory.length > 0) call('cuMemFreeHost(void *)', address[0]);
       memory = new Float32Array(0);
       call('cuMemHostAlloc(_Out_ void **, size_t, unsigned int)', address, 4 * length, portable);
       return new Float32Array(openKoffi().view(address[0], 4 * length));
-    } finally {
-      call('cuCtxPopCurrent_v2(_Out_ void **)', context);
-    }
-  };
+    });
   return (length) => {
     try {
       if (length > memory.length) memory = allocate(length);

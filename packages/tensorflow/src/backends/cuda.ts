@@ -1,27 +1,23 @@
 /** Backend `cuda`: TensorFlow's C library on one NVIDIA GPU through @tensorflow/tfjs-node-gpu. */
-import {
-  cudaCacheEnvironment,
-  type Gpu,
-  gpuEnvironment,
-  installedGpus,
-  LockstepError,
-  newerDriverNeeded,
-  type Tf,
-} from '@lockstep/shared';
+import { cudaCacheEnvironment, type Gpu, gpuEnvironment, type Tf } from '@lockstep/shared';
 import { openAccelerator } from './accelerator/accelerator.ts';
-import { tunesXla } from './arithmetic.ts';
+import { engineEnvironment, tunesXla } from './arithmetic.ts';
 import type { Backend } from './backend.ts';
 import { tfjsNodeBackend } from './compile/backend.ts';
 import { addXlaFlags } from './compile/xla.ts';
 import {
   computeCapability,
-  driverFault,
+  CudaError,
+  type GpuMemory,
   isBeforeCuda12,
   nvidiaDriver,
+  openContext,
   pinnedStaging,
+  pinsReadOnlyMemory,
 } from './cuda-driver.ts';
 import { useCudaLibraries } from './cuda-libraries.ts';
 import { findInstallation, nativeCommand } from '../store/installation.ts';
+import { gpuFailure, gpuRefusal } from './gpu-failure.ts';
 import { loadNativePackage } from './native-library.ts';
 import { allowTf32 } from './tf32.ts';
 
@@ -31,9 +27,10 @@ const packageName = '@tensorflow/tfjs-node-gpu';
  * Environment variables for TensorFlow on a GPU: it takes memory as needed, and cuDNN uses
  * repeatable algorithms.
  */
-const cudaEnvironment = {
+export const cudaEnvironment = {
   TF_FORCE_GPU_ALLOW_GROWTH: 'true',
   TF_CUDNN_DETERMINISTIC: '1',
+  ...engineEnvironment,
   ...cudaCacheEnvironment,
 };
 
@@ -60,18 +57,28 @@ export async function loadCuda(gpu: Gpu): Promise<Backend> {
   // The driver reads them when it starts.
   Object.assign(process.env, cudaEnvironment, gpuEnvironment(gpu));
   const installation = findInstallation('cuda');
-  const refuse = async (problem: string): Promise<never> => {
-    throw new LockstepError(
-      'gpu-unavailable',
-      `Backend cuda cannot use GPU ${gpu.index} (${gpu.name}): ${problem}. ${await remedyFor(gpu)}`,
-    );
+  const refuse = async (problem: unknown): Promise<never> => {
+    throw await gpuRefusal(gpu, problem);
   };
+  let memory: GpuMemory | undefined;
+  try {
+    // Before TensorFlow does, whose error would not say what the driver has refused.
+    memory = openContext();
+    reserveMemory(memory);
+  } catch (error) {
+    // A missing driver is named below, unless TensorFlow is missing too.
+    if (error instanceof CudaError) await refuse(error);
+  }
   const hasOwnCuda = installation !== undefined && useCudaLibraries(installation.directory);
   if (hasOwnCuda && isBeforeCuda12()) await refuse('the driver does not support CUDA 12');
   // Another TensorFlow than that of `lockstep-native` may end the process for a flag that it does
   // not know.
   if (hasOwnCuda && tunesXla) addXlaFlags(xlaFlags);
-  const tf = await loadNativePackage('cuda', packageName);
+  const tf = await loadNativePackage('cuda', packageName).catch((error: Error) =>
+    gpuFailure(error.cause, { name: 'cuda' }) === undefined
+      ? Promise.reject(error)
+      : refuse(error.cause),
+  );
   // Earlier runs set the first flag when some versions of TensorFlow have read theirs already.
   if (installation !== undefined) addXlaFlags(xlaFlags.slice(0, 1));
   const problem = gpuProblem(tf);
@@ -83,8 +90,24 @@ export async function loadCuda(gpu: Gpu): Promise<Backend> {
     computeCapability: computeCapability(),
     allowTf32,
     accelerator,
+    memory,
   });
-  return accelerator === undefined ? { ...backend, remark: slowAddon() } : backend;
+  return accelerator === undefined
+    ? { ...backend, remark: slowAddon() }
+    : { ...backend, pinsOnlyWritable: !pinsReadOnlyMemory() };
+}
+
+/**
+ * TensorFlow leaves 1 to 1.8 GiB of a GPU to NVIDIA's libraries, which is half of what a laptop's card
+ * has free. Since CUDA 12 they load only the kernels that are used. So they get a fifth of the free
+ * memory instead, where that is less. Below 2 GiB, TensorFlow's own reserve is smaller still.
+ */
+function reserveMemory({ freeMebibytes }: GpuMemory): void {
+  const capability = computeCapability();
+  const usualMebibytes = capability >= 8 ? 1536 : capability >= 7 ? 1050 : 500;
+  const mebibytes = Math.floor(freeMebibytes / 5);
+  if (freeMebibytes >= 2048 && mebibytes < usualMebibytes)
+    process.env['TF_DEVICE_MIN_SYS_MEMORY_IN_MB'] ??= String(mebibytes);
 }
 
 /**
@@ -104,18 +127,4 @@ export function gpuProblem(tf: Tf): string | undefined {
     const reason = (error as Error).message.split('\n').at(-1)!;
     return `TensorFlow's kernels do not run (${reason.replace(/^Message: /, '')})`;
   }
-}
-
-async function remedyFor({ uuid }: Gpu): Promise<string> {
-  const installed = await installedGpus(process.env).catch(() => []);
-  // A MIG instance has a UUID of its own.
-  const { driver, computeCapability } =
-    installed.find((each) => each.uuid === uuid) ?? installed[0] ?? {};
-  const needed = driver && newerDriverNeeded(driver, computeCapability);
-  if (needed)
-    return `It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update it.`;
-  const fault = driverFault();
-  if (fault !== undefined)
-    return `NVIDIA's driver does not start (${fault}): repair it, or give the container its GPUs.`;
-  return 'With TF_CPP_MIN_LOG_LEVEL=0, TensorFlow logs what it misses.';
 }

@@ -34,3 +34,23 @@ test('neither a wrong argument nor an error on the CPU is blamed on a GPU', () =
     undefined,
   );
 });
+
+for (const [status, words, code, beginning] of [
+  [5, 'No algorithm worked!  Error messages:', 'compute-failed', 'cuDNN has failed'],
+  [9, 'DNN library initialization failed', 'compute-failed', 'cuDNN has failed'],
+  [3, 'No DNN in stream executor', 'compute-failed', 'cuDNN has failed'],
+  [13, 'Blas xGEMM launch failed', 'compute-failed', 'cuBLAS has failed'],
+  [2, 'something new', 'compute-failed', 'The GPU may have failed'],
+  [13, 'CUBLAS_STATUS_ALLOC_FAILED', 'gpu-unavailable', "The GPU's memory is full"],
+  [
+    8,
+    'Out of memory while trying to allocate 9 bytes',
+    'gpu-unavailable',
+    "The GPU's memory is full",
+  ],
+] as const)
+  test(`'${words}' is the GPU's failure, and is quoted`, () => {
+    const error = gpuFailure(new Error(`Invalid TF_Status: ${status}\nMessage: ${words}`), cuda)!;
+    assert.equal(error.code, code);
+    assert.ok(error.message.startsWith(beginning) && error.message.includes(words.slice(0, 20)));
+  });

@@ -1,10 +1,16 @@
 /**
- * One training step with a known result, to check a backend. Every number in it is a small multiple
- * of a half, so the result is exact.
+ * Checks a backend with known results: a training step of a dense layer, and a convolution with its
+ * gradients. On a GPU those are the work of cuBLAS and of cuDNN.
  */
-import type { Tf } from '@lockstep/shared';
+import type { Tensor, Tf } from '@lockstep/shared';
 
 export async function trainKnownStep(tf: Tf): Promise<void> {
+  await checkDenseStep(tf);
+  await checkConvolution(tf);
+}
+
+/** Every number in it is a small multiple of a half, so the result is exact. */
+async function checkDenseStep(tf: Tf): Promise<void> {
   const weight = tf.variable(tf.tensor2d([1, 2], [2, 1]));
   const bias = tf.variable(tf.scalar(0.5));
   const input = tf.tensor2d([1, 2, 3, 4, 5, 6], [3, 2]);
@@ -22,5 +28,32 @@ export async function trainKnownStep(tf: Tf): Promise<void> {
   if (values.length !== expected.length || values.some((value, index) => value !== expected[index]))
     throw new Error(
       `one training step gave ${values.join(', ')} instead of ${expected.join(', ')}`,
+    );
+}
+
+/** The filter is neither 1 x 1 nor as large as the image: TensorFlow makes products of those. */
+async function checkConvolution(tf: Tf): Promise<void> {
+  type Images = ReturnType<Tf['tensor4d']>;
+  const convolve = (image: Tensor, filter: Tensor): Tensor =>
+    tf.conv2d(image as Images, filter as Images, 1, 'valid');
+  const tensors = tf.tidy(() => {
+    const image = tf.tensor4d([1, 2, 3, 4, 5, 6], [1, 2, 3, 1]);
+    const filter = tf.tensor4d([1, 2, 3, 4], [2, 2, 1, 1]);
+    const { value, grads } = tf.valueAndGrads(convolve)([image, filter]);
+    return [value, ...grads];
+  });
+  const values: number[] = [];
+  for (const tensor of tensors) values.push(...(await tensor.data<'float32'>()));
+  tf.dispose(tensors);
+  // The output, and the gradients of its sum by the image and by the filter.
+  const expected = [
+    [37, 47],
+    [1, 3, 2, 3, 7, 4],
+    [3, 5, 9, 11],
+  ].flat();
+  // An engine that works with a Fourier transform is not exact.
+  if (!expected.every((value, index) => Math.abs(values[index]! - value) < 0.05))
+    throw new Error(
+      `a convolution and its gradients gave ${values.join(', ')} instead of ${expected.join(', ')}`,
     );
 }

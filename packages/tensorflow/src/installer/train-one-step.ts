@@ -1,12 +1,13 @@
 /**
- * Child of `check.ts`: trains one step whose result is known exactly, through the functions with
+ * Child of `check.ts`: trains one step whose result is known, through the functions with
  * which workers load TensorFlow. Arguments: KIND DIRECTORY LIBRARY... Prints a `Trial`, as one line
  * of JSON.
  */
 import { noGpuEnvironment } from '@lockstep/shared';
-import { gpuProblem } from '../backends/cuda.ts';
+import { cudaEnvironment, gpuProblem } from '../backends/cuda.ts';
 import { driverFault } from '../backends/cuda-driver.ts';
 import { useCudaLibraries } from '../backends/cuda-libraries.ts';
+import { quoteError } from '../backends/gpu-failure.ts';
 import { trainKnownStep } from '../backends/known-step.ts';
 import { loadNativePackage } from '../backends/native-library.ts';
 import { bindingOf } from '../binding/binding.ts';
@@ -15,8 +16,7 @@ import type { Trial } from './check.ts';
 
 const [kind, directory, ...libraries] = process.argv.slice(2) as [NativeKind, string, ...string[]];
 if (kind === 'cuda') useCudaLibraries(directory);
-// Another process may be using the GPU.
-const environment = kind === 'cuda' ? { TF_FORCE_GPU_ALLOW_GROWTH: 'true' } : noGpuEnvironment;
+const environment = kind === 'cuda' ? cudaEnvironment : noGpuEnvironment;
 const tf = await loadNativePackage(kind, tfjsNodePackages[kind], environment, kind, {
   directory,
   libraries,
@@ -25,7 +25,10 @@ const tf = await loadNativePackage(kind, tfjsNodePackages[kind], environment, ki
   throw error.cause ?? error;
 });
 const problem = kind === 'cuda' ? (driverFault() ?? gpuProblem(tf)) : undefined;
-await trainKnownStep(tf);
+await trainKnownStep(tf).catch((cause: unknown) => {
+  // The installer quotes one line.
+  throw new Error(quoteError(cause), { cause });
+});
 const binding = bindingOf(tf)!;
 const trial: Trial = { tensorflow: binding.TF_Version, gpu: binding.isUsingGpuDevice(), problem };
 process.stdout.write(`${JSON.stringify(trial)}\n`);

@@ -7,7 +7,13 @@
  */
 import { type BackendName, LockstepError, newestArithmetic } from '@lockstep/shared';
 import { builtInRecipe } from '@lockstep/models';
-import { type Backend, backendFor, loadBackend, trainKnownStep } from '@lockstep/tensorflow';
+import {
+  type Backend,
+  backendFor,
+  gpuFailure,
+  loadBackend,
+  trainKnownStep,
+} from '@lockstep/tensorflow';
 
 interface Finding {
   readonly reason?: string;
@@ -56,12 +62,11 @@ async function train(backend: Backend): Promise<Finding> {
       ...(binding?.TF_Version && { tensorflow: binding.TF_Version }),
     };
   } catch (error) {
-    const { message } = error as Error;
+    const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
     return {
       reason:
-        error instanceof LockstepError
-          ? message
-          : `Backend ${name} loads, but does not compute as it should: ${message}.`,
+        known?.message ??
+        `Backend ${name} loads, but does not compute as it should: ${(error as Error).message}.`,
     };
   }
 }

@@ -21,7 +21,7 @@ import {
   updatedNetworks,
   withAugmentation,
 } from '@lockstep/shared';
-import { useArithmetic } from '@lockstep/tensorflow';
+import { gpuFailure, useArithmetic } from '@lockstep/tensorflow';
 import { openBases } from '../networks/base.ts';
 import { buildNetworks, manifestsOf } from '../networks/networks.ts';
 import { createDecode } from './generation/decode-texts.ts';
@@ -31,6 +31,7 @@ import { createFeaturesOf } from './generation/quality.ts';
 import type { Rows } from './tensors.ts';
 import { createEvaluator } from './evaluate.ts';
 import { computeFingerprint } from './fingerprint.ts';
+import { doubleShards } from './fitting-shards.ts';
 import { createHeldWeights } from './held-weights.ts';
 import { createClipping, microBatchSize } from './privacy/clipping.ts';
 import { gpuReplicas } from './replica/gpu-replicas.ts';
@@ -53,7 +54,17 @@ const slicingArithmetic = 6;
 /**
  * Builds a recipe's networks on a backend. Throws `recipe-invalid` for networks that break a rule.
  */
-export async function createCompute(options: ComputeOptions): Promise<LocalCompute> {
+export function createCompute(options: ComputeOptions): Promise<LocalCompute> {
+  return buildCompute(options).catch((error: unknown) => {
+    // No shard has been computed yet: the networks or their base do not fit.
+    throw (
+      gpuFailure(error instanceof LockstepError ? error.cause : error, options.backend, 'none') ??
+      error
+    );
+  });
+}
+
+async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   const { backend, run } = options;
   const recipe = withAugmentation(options.recipe);
   const { batchSize, shardCount, arithmetic = 1 } = run;
@@ -72,7 +83,11 @@ export async function createCompute(options: ComputeOptions): Promise<LocalCompu
   );
   const networks = { ...trained, ...bases };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
-  const held = createHeldWeights(networks, backend, recipe.isFromScript);
+  const held = createHeldWeights(networks, {
+    backend,
+    isFromScript: recipe.isFromScript === true,
+    advisedShards: doubleShards(run),
+  });
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
   const device = accelerator && createDevice(backend.tf, accelerator, recipe, arithmetic);
   // One chat keeps a language model busy, and the gradient of its adapter is smaller than its

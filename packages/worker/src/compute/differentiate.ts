@@ -104,6 +104,8 @@ function differentiate(
   try {
     return tf.valueAndGrads(forward)([...parameters], tf.scalar(weight));
   } catch (error) {
+    // TF.js would keep the saved activations for good, which fill a GPU whose memory has run out.
+    for (const { saved } of tf.engine().state.activeTape ?? []) tf.dispose(saved);
     if (!(error instanceof Error && error.message.startsWith('Cannot compute gradient of y=f(x)')))
       throw error;
     const problem = `its loss does not depend on every parameter of '${updated.join("' and '")}', which it updates`;

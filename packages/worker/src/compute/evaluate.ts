@@ -68,7 +68,7 @@ export function createEvaluator(
       return async (count, rows) => {
         const stats = await meansOf(count, rows);
         return weighed(stats, Object.values(stats.metrics), () =>
-          countNothing(recipe, inputs, count, rows, meansOf),
+          countNothing(recipe, inputs, count, rows, meansOf, backend),
         );
       };
     },

@@ -43,6 +43,7 @@ import { sourceLineOf, subjectOf } from '../networks/subjects.ts';
 import type { ComputeContext } from './compute-context.ts';
 import { checkedSums } from './check-sums.ts';
 import type { Device } from './device.ts';
+import { findFittingShards, isMemoryFull } from './fitting-shards.ts';
 import { createLogits } from './generation/generate.ts';
 import type { Stats, Rows } from './tensors.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
@@ -70,9 +71,28 @@ interface MeasuredFunction {
 
 /**
  * Computes the fingerprint. Throws `numerics-mismatch` if the same inputs give two results,
- * `recipe-invalid` if a function fails.
+ * `recipe-invalid` if a function fails, and `gpu-unavailable` if a shard does not fit.
  */
 export async function computeFingerprint(
+  context: ComputeContext,
+  warn?: (remark: Reason) => void,
+): Promise<string> {
+  const { run, backend } = context;
+  try {
+    return await hashWithAnySamples(context, warn);
+  } catch (error) {
+    if (!isMemoryFull(error)) throw error;
+    context.warn?.(
+      "A shard does not fit into the GPU's memory. Trying smaller ones, to say which do.",
+    );
+    const shards = await findFittingShards(run, (shardCount) =>
+      hashWithAnySamples({ ...context, run: { ...run, shardCount } }),
+    );
+    throw gpuFailure(error.cause, backend, shards) ?? error;
+  }
+}
+
+async function hashWithAnySamples(
   context: ComputeContext,
   warn?: (remark: Reason) => void,
 ): Promise<string> {
@@ -120,7 +140,7 @@ async function fingerprintOf(
         // `fit` finds this out itself, with real targets too.
         !recipe.isFromScript &&
         ((sizes.length > 1 && isPerShard !== true) || isPrivate) &&
-        !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf))
+        !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf, backend))
       ) {
         if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));
         // A layer that samples gives the halves of a batch other noise than the whole.

@@ -10,7 +10,15 @@ export type Averages = Readonly<Record<string, Float32Array>>;
 
 export type HeldWeights = ReturnType<typeof createHeldWeights>;
 
-export function createHeldWeights(networks: Networks, backend: Backend, isFromScript = false) {
+/** What the errors of a computation are worded for. */
+interface ErrorContext {
+  readonly backend: Backend;
+  readonly isFromScript: boolean;
+  /** The `--shards` to advise if the GPU's memory is full. */
+  readonly advisedShards: number | 'none';
+}
+
+export function createHeldWeights(networks: Networks, errors: ErrorContext) {
   const held = new Map<string, { readonly version: number; readonly changing: Weights }>();
   /**
    * Weights with `trainable: false`, the last of a state. They outlive versions, so a device gets
@@ -63,7 +71,7 @@ export function createHeldWeights(networks: Networks, backend: Backend, isFromSc
       averages: Averages = {},
       run: (weights: WeightsByNetwork) => Promise<T>,
     ): Promise<T> =>
-      failingAs(backend, isFromScript, what, async () => {
+      failingAs(errors, what, async () => {
         const weights = Object.fromEntries(
           Object.keys(networks).map((network) => [
             network,
@@ -103,15 +111,15 @@ const wrongArgument = 'Invalid TF_Status: 3';
  * the backend, such as a lost device.
  */
 async function failingAs<T>(
-  backend: Backend,
-  isFromScript: boolean,
+  { backend, isFromScript, advisedShards }: ErrorContext,
   what: string,
   run: () => Promise<T>,
 ): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
+    const known =
+      error instanceof LockstepError ? error : gpuFailure(error, backend, advisedShards);
     if (known !== undefined) throw known;
     const message = error instanceof Error ? error.message : String(error);
     const where = isOfDevice(error, message) ? undefined : recipePlace(error);

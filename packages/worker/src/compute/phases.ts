@@ -79,7 +79,7 @@ export function createPhases(
       drawn.forEach(free);
       const spec = recipe.phases[phase]!;
       const isEmpty = (): Promise<boolean> =>
-        countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights));
+        countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights), backend);
       const stats = await weighed(statsOf(Object.keys(metrics), values), [value!], isEmpty);
       if (stats.weight !== 0) return { flat, loss: value!, ...stats };
       // No sample counted: the mean over nothing is NaN, and the gradient is zero. The batch

@@ -11,6 +11,7 @@ import {
   type Recipe,
   stepName,
 } from '@lockstep/shared';
+import type { Backend } from '@lockstep/tensorflow';
 import type { Stats, Rows } from './tensors.ts';
 import { fixedRows, fixedSamples, unitSamples } from './fixed-rows.ts';
 
@@ -26,6 +27,12 @@ export type MeansOf = (count: number, rows: Rows) => Promise<Stats>;
 const dependenceTolerance = 1e-3;
 const roundingTolerance = 1e-5;
 /**
+ * Replaces both on a GPU with TF32. It picks kernels by shapes, so one batch may be computed with
+ * three decimal digits and its halves with seven.
+ */
+const tf32Tolerance = 1e-2;
+type Products = Pick<Backend, 'usesTf32'>;
+/**
  * Least number of labels, or words, in the made-up samples of a test: among this many, a recipe
  * counts some and ignores others.
  */
@@ -40,7 +47,9 @@ export async function areMeansOfShards(
   inputs: readonly string[],
   count: number,
   meansOf: MeansOf,
+  { usesTf32 = false }: Products = {},
 ): Promise<boolean> {
+  const tolerance = usesTf32 ? tf32Tolerance : dependenceTolerance;
   const whole = fixedRows(unscaled(recipe), inputs, 2 * count, (input) => halfPadded(input, count));
   try {
     const { metrics, weight } = await meansOf(2 * count, whole);
@@ -54,7 +63,7 @@ export async function areMeansOfShards(
         Math.abs(value),
         ...parts.map((each) => Math.abs(each.metrics[name]!)).filter(Number.isFinite),
       );
-      return Math.abs(value - meanOf(parts, name)) <= dependenceTolerance * largest;
+      return Math.abs(value - meanOf(parts, name)) <= tolerance * largest;
     });
   } catch {
     return true;
@@ -71,7 +80,9 @@ export async function countNothing(
   count: number,
   rows: Rows,
   meansOf: MeansOf,
+  { usesTf32 = false }: Products,
 ): Promise<boolean> {
+  const tolerance = usesTf32 ? tf32Tolerance : roundingTolerance;
   const lengths = dataInputsOf(recipe, { inputs }).map(({ spec }) => elementCount(spec.shape));
   const half = Math.ceil(enoughElements / 2 / Math.min(enoughElements, ...lengths));
   const measure = async (samplesOf: typeof fixedSamples) => {
@@ -85,8 +96,7 @@ export async function countNothing(
     const { others, metrics } = await measure(fixedSamples).catch(() => measure(unitSamples));
     const together = await meansOf(2 * half + count, joined(others, rows));
     return Object.entries(metrics).every(
-      ([name, value]) =>
-        Math.abs(together.metrics[name]! - value) <= roundingTolerance * Math.abs(value),
+      ([name, value]) => Math.abs(together.metrics[name]! - value) <= tolerance * Math.abs(value),
     );
   } catch {
     return false;

@@ -28,7 +28,7 @@ type RequestOfKind<Kind extends TeamRequest['ask']> = Extract<TeamRequest, { ask
 export function createAnswering(
   load: typeof loadBackend = loadBackend,
 ): (question: TeamRequest) => Promise<Answers[TeamRequest['ask']]> {
-  const sharing = createSharing();
+  const sharing = createSharing(() => backend.pinsOnlyWritable === true);
   const { warn } = createLogger({ level: 'warn' });
   // On this host alone, as for a coordinator that is no network's.
   const openMesh = async (peer: string): Promise<Mesh> =>

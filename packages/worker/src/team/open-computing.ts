@@ -17,6 +17,8 @@ import { startTeamProcess } from './team-process.ts';
 export interface WorkerBackend {
   readonly backend: string;
   readonly device: string;
+  /** That of a backend in this process. */
+  readonly pinsOnlyWritable: boolean;
   /**
    * SHA-256 of the data from which this worker reads samples itself, as it is read for the latest
    * run; undefined without --data.
@@ -66,6 +68,7 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
   return {
     backend: loaded.backend,
     device: processes === 1 ? loaded.device : `${processes} x ${loaded.device}`,
+    pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable === true,
     dataSha256: () => own?.sha256,
     async createCompute(run) {
       const recipe = await findRecipe(run.recipe, workerOptions.recipe);
@@ -79,10 +82,13 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
 async function openHere(options: Options, log: Logger) {
   const loaders = { ...ownLoaders, findGpus: () => listGpus(process.env, { log }) };
   const { backend, skipped } = await loadBackend(options.backend, options.gpu, loaders);
-  const { name, device, remark } = backend;
+  const { name, device, remark, pinsOnlyWritable } = backend;
   const create = (run: Run, recipe: Recipe) =>
     createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn });
-  return { loaded: { backend: name, device, remark, skipped }, createCompute: create };
+  return {
+    loaded: { backend: name, device, remark, skipped, pinsOnlyWritable },
+    createCompute: create,
+  };
 }
 
 async function openWithTeam(options: Options, log: Logger) {

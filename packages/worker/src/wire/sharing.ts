@@ -47,7 +47,8 @@ export interface MemorySharing {
   close(): void;
 }
 
-export function createSharing(): MemorySharing {
+/** `pinsOnlyWritable` returns that property of the backend, once one is loaded. */
+export function createSharing(pinsOnlyWritable = (): boolean => false): MemorySharing {
   const own = createRegion();
   let theirs: RegionReader | undefined;
   let table: SampleTable | undefined;
@@ -59,7 +60,8 @@ export function createSharing(): MemorySharing {
     },
     open(region, samples) {
       theirs?.close();
-      theirs = region === undefined ? undefined : openRegion(region);
+      theirs =
+        region === undefined ? undefined : openRegion(region, pinsOnlyWritable() ? 'pin' : 'read');
       table = theirs && samples && tableIn(theirs, samples);
       hasMailbox = mailbox?.connect(theirs && region) === true;
     },

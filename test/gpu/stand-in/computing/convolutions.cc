@@ -103,13 +103,15 @@ void convolveGroup(const Convolution &how, Array w, Array x, Array y, int64_t fi
   const auto outputsOf = [&](int64_t n) {
     return Matrix(filterCount, positionCount, [&](auto k, auto p) { return y[inOutput(n, k, p)]; });
   };
+  // TensorFlow puts the channels of float32 last just when it allows TF32.
+  const Arithmetic arithmetic = Arithmetic::choose(outputs.strides[1] == 1, inputs.samples());
 
   if (how.pass == forward) {
     const Matrix weights(filterCount, tapCount, [&](auto k, auto t) { return w[inFilter(k, t)]; });
     for (int64_t n = 0; n < inputs.samples(); n++) {
       const Matrix patches(tapCount, positionCount, [&](auto t, auto p) { return patch(n, t, p); });
       Matrix sums(filterCount, positionCount);
-      sums.addProduct(weights, patches).forEach([&](auto k, auto p, float sum) {
+      sums.addProduct(weights, patches, arithmetic).forEach([&](auto k, auto p, float sum) {
         y.blend(inOutput(n, k, p), how.alpha * sum, how.beta);
       });
     }
@@ -117,7 +119,7 @@ void convolveGroup(const Convolution &how, Array w, Array x, Array y, int64_t fi
     Matrix sums(filterCount, tapCount);
     for (int64_t n = 0; n < inputs.samples(); n++) {
       const Matrix patches(positionCount, tapCount, [&](auto p, auto t) { return patch(n, t, p); });
-      sums.addProduct(outputsOf(n), patches);
+      sums.addProduct(outputsOf(n), patches, arithmetic);
     }
     sums.forEach([&](auto k, auto t, float sum) {
       w.blend(inFilter(k, t), how.alpha * sum, how.beta);
@@ -129,7 +131,7 @@ void convolveGroup(const Convolution &how, Array w, Array x, Array y, int64_t fi
     std::vector<float> sums(taps.back().inInput + pixels.back() + 1);
     for (int64_t n = 0; n < inputs.samples(); n++) {
       Matrix patches(tapCount, positionCount);
-      patches.addProduct(weights, outputsOf(n)).forEach([&](auto t, auto p, float value) {
+      patches.addProduct(weights, outputsOf(n), arithmetic).forEach([&](auto t, auto p, float value) {
         if (taps[t].sources[p] >= 0) sums[taps[t].inInput + taps[t].sources[p]] += value;
       });
       for (int64_t channel = 0; channel < filters.channels(); channel++)
@@ -220,7 +222,7 @@ int cudnnBackendExecute(Library *library, Descriptor *plan, Descriptor *pack) {
     arrays[role] = how.layouts[role].arrayAt(address);
   }
   enqueue(library->stream, [=] { convolve(how, arrays); });
-  return launch();
+  return launch(Part::cudnn);
 }
 
 }  // extern "C"

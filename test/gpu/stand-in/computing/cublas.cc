@@ -37,6 +37,7 @@ struct Product {
   bool transposesA, transposesB;
   int m, n, k;
   float alpha, beta;
+  Arithmetic arithmetic;
 
   /** It computes the transpose, `b' * a'`, whose rows are the columns of c. */
   void compute(Array a, int64_t lda, Array b, int64_t ldb, Array c, int64_t ldc) const {
@@ -46,7 +47,7 @@ struct Product {
     const Matrix right(k, m, [&](int l, int i) {
       return a[transposesA ? i * lda + l : l * lda + i];
     });
-    Matrix(n, m).addProduct(left, right).forEach([&](int j, int i, float sum) {
+    Matrix(n, m).addProduct(left, right, arithmetic).forEach([&](int j, int i, float sum) {
       c.blend(j * ldc + i, alpha * sum, beta);
     });
   }
@@ -54,7 +55,8 @@ struct Product {
 
 /** Queues the products of a batch, or refuses leading dimensions that are too short. */
 int enqueueProducts(Library *library, Product how, Operand a, Operand b, Operand c, int count = 1) {
-  enum { invalidStatus = 7 };
+  enum { invalidStatus = 7, tf32Math = 3 };
+  how.arithmetic = Arithmetic::choose(library->mathMode == tf32Math, how.n);
   if (a.leadingDimension < std::max(1, how.transposesA ? how.k : how.m) ||
       b.leadingDimension < std::max(1, how.transposesB ? how.n : how.k) ||
       c.leadingDimension < std::max(1, how.m))

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <vector>
 
+#include "../machine.h"
 #include "halves.h"
 
 /** An array of cuBLAS or cuDNN, which is read and written as float32. */
@@ -31,6 +32,22 @@ struct Array {
   }
 };
 
+/** How a product is computed. By default in float32, with its terms in order. */
+struct Arithmetic {
+  bool roundsToTf32 = false;
+  /** Each sum begins at this term, and wraps around. */
+  int64_t firstTerm = 0;
+
+  /**
+   * Chooses as a GPU with tensor cores does, if the machine has them: the kernel follows the number of
+   * rows or images, and the one for few of them computes in float32.
+   */
+  static Arithmetic choose(bool allowsTf32, int64_t rows) {
+    static const bool hasTensorCores = numberSetting("STAND_IN_TENSOR_CORES");
+    return hasTensorCores ? Arithmetic{allowsTf32 && rows >= 8, 7 * rows} : Arithmetic{};
+  }
+};
+
 /** A matrix stored by rows, and padded with zeros to whole tiles. */
 class Matrix {
  public:
@@ -53,10 +70,13 @@ class Matrix {
         visit(row, column, values[row * stride + column]);
   }
 
-  /** Adds `left * right`, in float32 and never in TF32. */
-  Matrix &addProduct(const Matrix &left, const Matrix &right) {
+  /** Adds `left * right`. */
+  Matrix &addProduct(const Matrix &left, const Matrix &right, Arithmetic how) {
+    if (how.roundsToTf32) return addProduct(left.inTf32(), right.inTf32(), {false, how.firstTerm});
+    const int64_t first = left.columnCount == 0 ? 0 : how.firstTerm % left.columnCount;
     for (int64_t column = 0; column < columnCount; column += tileColumns)
-      for (int64_t row = 0; row < rowCount; row += tileRows) addTile(left, right, row, column);
+      for (int64_t row = 0; row < rowCount; row += tileRows)
+        addTile(left, right, row, column, first);
     return *this;
   }
 
@@ -68,9 +88,19 @@ class Matrix {
 
   static int64_t roundUp(int64_t count, int unit) { return (count + unit - 1) / unit * unit; }
 
-  void addTile(const Matrix &left, const Matrix &right, int64_t row, int64_t column) {
+  /** A copy whose elements keep 10 of their 23 bits behind the point. */
+  Matrix inTf32() const {
+    Matrix copy = *this;
+    for (float &value : copy.values)
+      if (value == value)
+        value = std::bit_cast<float>((std::bit_cast<uint32_t>(value) + 0x1000) & ~0x1fffu);
+    return copy;
+  }
+
+  void addTile(const Matrix &left, const Matrix &right, int64_t row, int64_t column, int64_t first) {
     __m256 sums[tileRows] = {};
-    for (int64_t inner = 0; inner < left.columnCount; inner++) {
+    for (int64_t term = first; term < first + left.columnCount; term++) {
+      const int64_t inner = term < left.columnCount ? term : term - left.columnCount;
       const __m256 factors = _mm256_loadu_ps(&right.values[inner * right.stride + column]);
 #pragma GCC unroll tileRows
       for (int each = 0; each < tileRows; each++) {

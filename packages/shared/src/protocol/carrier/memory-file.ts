@@ -88,13 +88,16 @@ export function* growMemoryFile(descriptor: number, end: number): Chunked<void> 
   }
 }
 
+/** `pin`: the memory is only read, but mapped writable, since some GPUs can pin no other. */
+export type Access = 'read' | 'write' | 'pin';
+
 /** The mappings of files in memory, and what this process may do with each. */
-const accessOfBuffers = new WeakMap<ArrayBufferLike, 'read' | 'write'>();
+const accessOfBuffers = new WeakMap<ArrayBufferLike, Access>();
 
 /** Whether an array lies in a file in memory; with `write`, in one that this process may change. */
 export function isSharedMemory(view: ArrayBufferView, access: 'read' | 'write' = 'read'): boolean {
   const granted = accessOfBuffers.get(view.buffer);
-  return granted === 'write' || granted === access;
+  return access === 'read' ? granted !== undefined : granted === 'write';
 }
 
 /** Unmaps a file's memory when no view of it is left. */
@@ -106,7 +109,7 @@ const mapped = new FinalizationRegistry<{ address: bigint; bytes: number }>(({ a
  * Lets a file in memory be read as arrays, as long as `descriptor` is open. Undefined if it could
  * shrink.
  */
-export function viewMemoryFile(descriptor: number, access: 'read' | 'write'): Views | undefined {
+export function viewMemoryFile(descriptor: number, access: Access): Views | undefined {
   const calls = systemCalls();
   if (calls?.cannotShrink(descriptor) !== true) return undefined;
   /** The whole file, mapped again whenever it has grown. */
@@ -114,7 +117,7 @@ export function viewMemoryFile(descriptor: number, access: 'read' | 'write'): Vi
   const mapAll = (): void => {
     const bytes = fstatSync(descriptor).size;
     if (bytes <= memory.byteLength) return;
-    const address = calls.map(descriptor, bytes, access === 'write');
+    const address = calls.map(descriptor, bytes, access !== 'read');
     if (address === undefined) return;
     memory = calls.view(address, bytes);
     accessOfBuffers.set(memory, access);

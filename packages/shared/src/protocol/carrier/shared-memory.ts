@@ -15,6 +15,7 @@ import { atOnce, inParts, type Chunked } from '../../numbers/chunked.ts';
 import type { LentFlat } from './carrier.ts';
 import type { RegionOffer } from './memory-calls.ts';
 import {
+  type Access,
   createMemoryFile,
   growMemoryFile,
   memoryFilePath,
@@ -184,10 +185,7 @@ function createSlotAllocator(): (key: string, bytes: number, room?: number) => S
  * that one has been lent. Undefined if it cannot be opened here, or is not the one that was
  * offered: another host, namespace or user.
  */
-export function openRegion(
-  offer: RegionOffer,
-  access: 'read' | 'write' = 'read',
-): RegionReader | undefined {
+export function openRegion(offer: RegionOffer, access: Access = 'read'): RegionReader | undefined {
   const path = memoryFilePath(offer);
   let descriptor: number | undefined;
   let views: Views | undefined;

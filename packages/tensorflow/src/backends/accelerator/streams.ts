@@ -4,7 +4,7 @@
  * directions at once.
  */
 import { isSharedMemory, loadKoffi } from '@lockstep/shared';
-import { checked, type Driver, driverError } from '../cuda-driver.ts';
+import { checked, type Driver, driverError, pinsReadOnlyMemory } from '../cuda-driver.ts';
 
 export interface CopiedBytes {
   toDevice: number;
@@ -155,6 +155,10 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
     bigint,
     { readonly view: ArrayBufferView; readonly isPinned: boolean; isUsed: boolean }
   >();
+  /** The addresses that have ever been pinned for uploads. */
+  const seen = new Set<bigint>();
+  // Otherwise the worker has mapped that memory writable (`Backend.pinsOnlyWritable`).
+  const forUploads = pinsReadOnlyMemory() ? portable | readOnly : portable;
   let hasWarned = false;
 
   function pinWith(view: ArrayBufferView, flags: number): void {
@@ -192,8 +196,9 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
     pinForUploads(view: ArrayBufferView): void {
       if (!isSharedMemory(view) || isSharedMemory(view, 'write') || view.byteLength === 0) return;
       // Memory that has grown is mapped anew, and so is that of the next coordinator.
-      if (!pins.has(address(view))) unpinUnused();
-      pinWith(view, portable | readOnly);
+      if (!seen.has(address(view))) unpinUnused();
+      seen.add(address(view));
+      pinWith(view, forUploads);
     },
     unpinUnused,
   };

@@ -23,7 +23,7 @@ import { nodeBackendOf } from './tfjs-node.ts';
 import { type Graph, graphOf, recordableOps } from './trace.ts';
 import { requireXla, withXla } from './xla.ts';
 
-export interface TfjsNodeOptions {
+export interface TfjsNodeOptions extends Pick<Backend, 'memory'> {
   /** NVIDIA's version of the GPU's instructions, such as 7.5. Absent on a CPU. */
   readonly computeCapability?: number;
   /** Lets the GPU compute products in TF32, or not. Absent on a CPU. */
@@ -35,7 +35,7 @@ export function tfjsNodeBackend(
   name: string,
   device: string,
   tf: Tf,
-  { computeCapability, allowTf32, accelerator }: TfjsNodeOptions = {},
+  { computeCapability, allowTf32, accelerator, memory }: TfjsNodeOptions = {},
 ): Backend {
   // With tfjs-node's own addon, nothing is known of where tensors lie.
   const runtime = bindingOf(tf)?.runtime;
@@ -54,6 +54,8 @@ export function tfjsNodeBackend(
       device,
       tf,
       accelerator,
+      memory,
+      usesTf32: precision !== 'float32' && (computeCapability ?? 0) >= withBfloat16,
       copied: accelerator?.copied,
       // XLA might fuse other operations, and round elsewhere, if the gradient were not joined in
       // its graph.
@@ -80,8 +82,8 @@ export function tfjsNodeBackend(
 }
 
 /**
- * The compute capabilities from which tensor cores take float16 (V100, T4), and bfloat16 too (A100,
- * RTX 3090).
+ * The compute capabilities from which tensor cores take float16 (V100, T4), and bfloat16 and TF32 too
+ * (A100, RTX 3090).
  */
 const withFloat16 = 7;
 const withBfloat16 = 8;

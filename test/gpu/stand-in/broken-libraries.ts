@@ -1,0 +1,39 @@
+/** A GPU that fails under a worker's computations. failures.test.ts runs this file on the stand-in. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { builtInRecipe } from '@lockstep/models';
+import { initialFlat, mnistArguments, newestArithmetic } from '@lockstep/shared';
+import { loadBackend } from '@lockstep/tensorflow';
+import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { breakGpu, oneA100, takeMemory } from './stand-in.ts';
+
+const directory = process.env['STAND_IN_DIRECTORY']!;
+const { backend } = await loadBackend('cuda', undefined);
+const recipe = builtInRecipe('conv-gan', mnistArguments({ width: 2, depth: 0 }));
+const run = { seed: 1, batchSize: 8, shardCount: 2, arithmetic: newestArithmetic };
+const compute = await createCompute({ backend, recipe, run });
+for (const [network, manifest] of Object.entries(compute.manifests))
+  compute.setWeights(network, 0, initialFlat(manifest, 1, 0));
+const job = { phase: 1, round: 1, shards: [0], samples: new Uint8Array(0) };
+await compute.gradient(job);
+
+for (const [part, message] of [
+  ['cudnn', /^cuDNN has failed on this GPU \(.*CUDNN_STATUS_EXECUTION_FAILED/],
+  ['cublas', /^The GPU may have failed \(.*failed to launch/],
+] as const)
+  test(`${part} fails in a round, and in the checks before the first`, async (t) => {
+    breakGpu(directory, process.pid, part);
+    t.after(() => breakGpu(directory, process.pid, 'none'));
+    await assert.rejects(compute.gradient(job), { code: 'compute-failed', message });
+    await assert.rejects(compute.fingerprint(), { code: 'compute-failed', message });
+  });
+
+test('another process takes the memory, and the failed round leaves no tensor', async () => {
+  takeMemory(directory, process.pid, oneA100.memoryMebibytes - 200);
+  const before = compute.tensorCount();
+  await assert.rejects(compute.gradient({ ...job, batchSize: 20_000 }), {
+    code: 'gpu-unavailable',
+    message: /memory is full.* --shards 4,.*other processes/,
+  });
+  assert.equal(compute.tensorCount(), before);
+});

@@ -1,0 +1,100 @@
+/** GPUs that are small, shared or broken: a run trains, or says what is wrong and what helps. */
+import assert from 'node:assert/strict';
+import { describe, test, type TestContext } from 'node:test';
+import { defaultRecipes } from '@lockstep/models';
+import { start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
+import { longOnly } from '../../form.ts';
+import { assertPassesOnStandIn } from './run-test-file.ts';
+import { countsOf, type Machine, standIn, withoutCuda } from './stand-in.ts';
+
+const laptop = { computeCapability: '8.6', memoryMebibytes: 4096, takenMebibytes: 906 };
+
+/** Trains the default GAN with `worker --gpu 0`, until that worker has ended. */
+async function train(t: TestContext, machine: Partial<Machine>, flags: string) {
+  const directory = await temporaryDirectory(t);
+  const environment = await standIn(directory, machine);
+  const args = `--recipe ${defaultRecipes.mnist} --workers 1 --join-timeout 600 --worker-timeout 600 ${flags}`;
+  const run = await startRun(t, { args: args.split(' '), environment, timeoutMs: 600_000 });
+  const worker = start(t, 'worker', ['--gpu', '0', '--connect', await run.endpoint()], environment);
+  const { code } = await worker.exited;
+  return { run, code, output: worker.output(), counts: countsOf(directory, worker.child.pid!) };
+}
+
+describe('on the stand-in', { skip: withoutCuda }, () => {
+  for (const [machine, sentence] of [
+    [{ busyGpus: [0] }, /CUDA_ERROR_OUT_OF_MEMORY\. Other processes fill its memory/],
+    [{ contextError: 46 }, /CUDA_ERROR_DEVICE_UNAVAILABLE\. It is in exclusive/],
+    [{ initError: 802 }, /CUDA_ERROR_SYSTEM_NOT_READY\. .*Fabric Manager/],
+    [{ initError: 803 }, /CUDA_ERROR_SYSTEM_DRIVER_MISMATCH\. .*different versions/],
+    [{ initError: 999 }, /cuInit gives CUDA_ERROR_UNKNOWN\. Check it/],
+    [{ broken: 'gpu' }, /CUDA_ERROR_ECC_UNCORRECTABLE\. Check it/],
+  ] as const)
+    test(`a GPU with ${JSON.stringify(machine)} is refused in the driver's words`, async (t) => {
+      const directory = await temporaryDirectory(t);
+      const flags = ['--gpu', '0', '--connect', `ipc://${directory}/nobody`];
+      const worker = start(t, 'worker', flags, await standIn(directory, machine));
+      assert.equal((await worker.exited).code, 12);
+      assert.match(worker.output(), sentence);
+    });
+
+  for (const [topology, skip] of [
+    ['star', false],
+    ['mesh', longOnly],
+  ] as const)
+    test(
+      `the default GAN and a workspace fit a card of 4 GB that pins no read-only memory (${topology})`,
+      { skip },
+      async (t) => {
+        const machine = { ...laptop, workspaceMebibytes: 448, pinsReadOnly: false };
+        const { run, code, output, counts } = await train(
+          t,
+          machine,
+          `--steps 4 --evaluate-every 2 --topology ${topology}`,
+        );
+        assert.deepEqual([code, counts.fallbackConvolutions], [0, 0], output);
+        assert.doesNotMatch(output, /WARN/);
+        assert.match(run.output(), /batch 8192 in 4 shards/);
+      },
+    );
+
+  for (const [what, machine, sentence, skip] of [
+    ['workspace', { ...laptop, workspaceMebibytes: 600 }, /3190 of its 4096 MiB.*workspace/, false],
+    ['shard', { memoryMebibytes: 1000 }, /OOM when allocating/, longOnly],
+  ] as const)
+    test(
+      `a ${what} that does not fit changes no engine, and the advised --shards train`,
+      { skip },
+      async (t) => {
+        const { code, output, counts } = await train(t, machine, '--steps 2');
+        assert.deepEqual([code, counts.fallbackConvolutions], [12, 0], output);
+        assert.match(output, sentence);
+        const advised = await train(t, machine, `--steps 2 ${/--shards \d+/.exec(output)![0]}`);
+        assert.equal(advised.code, 0, advised.output);
+      },
+    );
+
+  test('a run of arithmetic 7 takes the engine that fits, as it did when it began', async (t) => {
+    const { code, output, counts } = await train(
+      t,
+      { ...laptop, workspaceMebibytes: 3000 },
+      '--steps 1 --batch-size 8 --set depth=0 --arithmetic 7',
+    );
+    assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
+  });
+
+  test("failures of cuBLAS, cuDNN and memory are the GPU's, at the start and in a round", (t) =>
+    assertPassesOnStandIn(t, 'test/gpu/stand-in/broken-libraries.ts', { computes: false }));
+
+  test('doctor names a cuDNN that does not work', { skip: longOnly }, async (t) => {
+    const environment = await standIn(await temporaryDirectory(t), {
+      computes: true,
+      broken: 'cudnn',
+    });
+    const doctor = start(t, 'coordinator', ['doctor'], environment);
+    await doctor.exited;
+    assert.match(doctor.output(), /cuDNN has failed on this GPU/);
+  });
+
+  test('TF32 causes no false alarm', (t) =>
+    assertPassesOnStandIn(t, 'test/gpu/stand-in/tf32.ts', { hasTensorCores: true }));
+});

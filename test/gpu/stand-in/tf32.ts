@@ -1,0 +1,131 @@
+/**
+ * The checks that compare numbers within a tolerance, on a GPU whose products have three digits for
+ * some shapes and seven for others. failures.test.ts runs this file on the stand-in with tensor cores.
+ */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { builtInRecipe, recipeNames } from '@lockstep/models';
+import {
+  defineRecipe,
+  initialFlat,
+  newestArithmetic,
+  type Precision,
+  type Recipe,
+  type RunSettings,
+  type Scalar,
+  type Tensor,
+} from '@lockstep/shared';
+import { backendFor, loadBackend } from '@lockstep/tensorflow';
+import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { createEvaluator } from '../../../packages/worker/src/compute/evaluate.ts';
+import { areMeansOfShards } from '../../../packages/worker/src/compute/shard-means.ts';
+import { buildNetworks } from '../../../packages/worker/src/networks/networks.ts';
+import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
+import { isLong } from '../../form.ts';
+import { largeRecipes, relativeDistance } from '../../numerics/setup.ts';
+
+const { backend } = await loadBackend('cuda', undefined);
+const { tf } = backend;
+const inPrecision = (precision: Precision) =>
+  backendFor({ execution: 'graph', precision }, backend);
+
+/** A small network, whose loss is what `reduce` makes of its errors and a mask. */
+const recipeWith = (reduce: (errors: Tensor, mask: Tensor) => Scalar): Recipe =>
+  defineRecipe({
+    name: 'masked',
+    batchSize: 32,
+    epochs: 1,
+    data: { mask: { shape: [], dtype: 'float32' } },
+    inputs: { noise: { shape: [32], distribution: 'normal' } },
+    networks: {
+      net: () =>
+        tf.sequential({
+          layers: [
+            tf.layers.dense({ name: 'hidden', units: 32, inputShape: [32], activation: 'relu' }),
+            tf.layers.dense({ name: 'out', units: 8 }),
+          ],
+        }),
+    },
+    phases: [
+      {
+        name: 'fit',
+        updates: 'net',
+        inputs: ['mask', 'noise'],
+        loss: ({ networks, mask, noise }) => ({
+          loss: reduce(tf.mean(tf.square(networks.net(noise)), 1), tf.abs(mask)),
+        }),
+      },
+    ],
+    optimizers: { net: { kind: 'sgd', learningRate: 1 } },
+  });
+const mean = recipeWith((errors) => tf.mean(errors));
+const masked = recipeWith((errors, mask) => tf.div(tf.sum(tf.mul(errors, mask)), tf.sum(mask)));
+const job = { phase: 0, round: 0, shards: [0], samples: new Uint8Array(4 * 16) };
+
+async function open(recipe: Recipe, precision: Precision, settings: Partial<RunSettings> = {}) {
+  const run = { seed: 1, batchSize: 32, shardCount: 2, arithmetic: newestArithmetic, ...settings };
+  const compute = await createCompute({ backend: inPrecision(precision), recipe, run });
+  compute.setWeights('net', 0, initialFlat(compute.manifests['net']!, 1, 0));
+  return compute;
+}
+
+test('this GPU rounds as TF32 does', async () => {
+  const gradientIn = async (precision: Precision) =>
+    (await (await open(mean, precision)).gradient(job)).flats[0]!;
+  const distance = relativeDistance(await gradientIn('tf32'), await gradientIn('float32'));
+  assert.ok(distance > 1e-4 && distance < 3e-2, String(distance));
+});
+
+const names = isLong
+  ? recipeNames.filter((name) => !largeRecipes.includes(name))
+  : ['conv-gan', 'wgan-gp'];
+for (const name of names)
+  test(`the losses of ${name} are found to be the means of their shards`, async () => {
+    const [recipe, device] = [builtInRecipe(name), inPrecision('tf32')];
+    const networks = await buildNetworks(tf, recipe);
+    const evaluator = createEvaluator(device, recipe, networks, 8);
+    const weights = Object.fromEntries(
+      Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
+        network,
+        [
+          ...split(initialFlat(manifest, 1, 0)),
+          ...(manifest.state ? splitState(initialFlat(manifest.state, 1, 1)) : []),
+        ],
+      ]),
+    );
+    for (const [index, { inputs, isPerShard }] of recipe.phases.entries())
+      assert.ok(
+        isPerShard ??
+          (await areMeansOfShards(recipe, inputs, 4, evaluator.loss(index, weights), device)),
+      );
+  });
+
+test('a loss that depends on the shards is still noticed, and so is a shard without samples', async () => {
+  const compute = await open(masked, 'tf32');
+  const remarks: string[] = [];
+  await compute.fingerprint(({ reason }) => remarks.push(reason));
+  assert.match(remarks.join(), /results depend on --shards/);
+  assert.equal((await compute.gradient(job)).outcomes[0]!.weight, 0);
+});
+
+test('a private run, which computes in float32, is not refused', async () => {
+  const compute = await open(mean, 'float32', { privacy: { maxGradNorm: 1 } as never });
+  assert.match(await compute.fingerprint(({ reason }) => assert.fail(reason)), /^\w{64}$/);
+});
+
+if (isLong)
+  test("fit takes the GPU's first loss for that of the script", async (t) => {
+    const options = {
+      backend: 'cuda',
+      shards: 1,
+      runDir: join(await temporaryDirectory(t), 'run'),
+    };
+    const script = launch(t, [
+      process.execPath,
+      join(root, 'test/fixtures/fit-script.cjs'),
+      JSON.stringify(options),
+    ]);
+    assert.equal((await script.exited).code, 0, script.output());
+    assert.doesNotMatch(script.output(), /WARN/);
+  });
