@@ -80,7 +80,7 @@ const programs = {
   worker: {
     main: 'main',
     'compute-process': 'team/compute-process',
-    'check-backend': 'compute/check-backend',
+    'check-backend': 'compute/checks/check-backend',
   },
 };
 for (const [name, files] of Object.entries(programs)) {

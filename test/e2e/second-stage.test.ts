@@ -18,7 +18,10 @@ import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/
 import { npy, tokenizerJson, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { useMockHub } from '../../packages/models/src/hub/testing.ts';
-import { openOwnData, prepareOwnData } from '../../packages/worker/src/compute/own-samples.ts';
+import {
+  openOwnData,
+  prepareOwnData,
+} from '../../packages/worker/src/compute/inputs/own-samples.ts';
 import { wasm } from '../numerics/setup.ts';
 import { silentLog } from '../simulation/coordinator.ts';
 import { type Finished, start, temporaryDirectory, within } from './harness.ts';

@@ -667,7 +667,7 @@ export const faults: readonly Fault[] = [
     expected: 'The worker ends with a code and a sentence, and is started again.',
     tests: [
       beside(
-        'worker/src/compute/refusals',
+        'worker/src/compute/recipe/refusals',
         'a backend that fails while training says in which phase',
       ),
     ],

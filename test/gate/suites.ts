@@ -175,7 +175,11 @@ export const suites: readonly Suite[] = [
   {
     name: 'numerics',
     seconds: 75,
-    tests: ['test/numerics/', 'test/layers/', 'packages/worker/src/compute/built-in-means.test.ts'],
+    tests: [
+      'test/numerics/',
+      'test/layers/',
+      'packages/worker/src/compute/recipe/built-in-means.test.ts',
+    ],
     covers: [
       'packages/models/',
       'packages/tensorflow/',

@@ -22,7 +22,7 @@ import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts'
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
+import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { busyWeights, seed } from '../numerics/setup.ts';
 
 const [name, directory, batchText, ...recipes] = process.argv.slice(2) as [

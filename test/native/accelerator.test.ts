@@ -24,8 +24,8 @@ import { tfjsNodeBackend } from '../../packages/tensorflow/src/backends/compile/
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadNativePackage } from '../../packages/tensorflow/src/backends/native-library.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { checkedSums } from '../../packages/worker/src/compute/check-sums.ts';
-import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
+import { checkedSums } from '../../packages/worker/src/compute/checks/check-sums.ts';
+import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { busyWeights, relativeDistance } from '../numerics/setup.ts';
 import { requireBuild } from './tensorflow.ts';
 import type { Recipe, RunSettings, Tensor } from '@lockstep/shared';

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineRecipe, inputRows, type Recipe, type Scalar, type Tf } from '@lockstep/shared';
 import { relativeDifference } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
-import { createEvaluator } from '../../packages/worker/src/compute/evaluate.ts';
-import type { PhaseStats } from '../../packages/worker/src/compute/phases.ts';
+import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
+import type { PhaseStats } from '../../packages/worker/src/compute/recipe/phases.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { loadNative } from './tensorflow.ts';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { builtInRecipe } from '@lockstep/models';
 import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
-import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
+import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import { everyUpdate, mostlyEmpty as mostlyEmptyFile } from '../e2e/replicas.ts';

@@ -22,8 +22,8 @@ import {
 import { counted, labels, logits } from '../../packages/tensorflow/src/backends/testing/bools.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
 import { hasOp, requireXla } from '../../packages/tensorflow/src/backends/compile/xla.ts';
-import type { Evaluator } from '../../packages/worker/src/compute/evaluate.ts';
-import { createEvaluator } from '../../packages/worker/src/compute/evaluate.ts';
+import type { Evaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
+import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { loadNative } from './tensorflow.ts';
 import { longOnly } from '../form.ts';

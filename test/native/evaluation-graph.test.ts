@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { defineRecipe, initialFlat, inputRows, streams } from '@lockstep/shared';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
-import { createEvaluator } from '../../packages/worker/src/compute/evaluate.ts';
+import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { requireBuild } from './tensorflow.ts';
 

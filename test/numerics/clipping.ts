@@ -7,7 +7,7 @@ import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts'
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { ComputeOptions } from '../../packages/worker/src/compute/compute-context.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
-import { fixedSamples } from '../../packages/worker/src/compute/fixed-rows.ts';
+import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { busyWeights } from './setup.ts';
 
 export async function computeOf(

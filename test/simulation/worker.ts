@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { bucketsOf, type RunSettings } from '@lockstep/shared';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
-import { readingSamples } from '../../packages/worker/src/compute/own-samples.ts';
+import { readingSamples } from '../../packages/worker/src/compute/inputs/own-samples.ts';
 import { createHostReplica } from '../../packages/worker/src/compute/replica/host-replica.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
 import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';

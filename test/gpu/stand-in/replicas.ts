@@ -28,7 +28,7 @@ import {
 import { backendFor } from '../../../packages/tensorflow/src/backends/execution.ts';
 import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
-import { fixedSamples } from '../../../packages/worker/src/compute/fixed-rows.ts';
+import { fixedSamples } from '../../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { findDisagreement } from '../../../packages/worker/src/compute/replica/check-gpu.ts';
 import { trainHere } from '../../e2e/here.ts';
 import { assertLent, everyUpdateRun, resultOf } from '../../e2e/replicas.ts';

@@ -18,8 +18,8 @@ import {
 } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
-import { createEvaluator } from '../../../packages/worker/src/compute/evaluate.ts';
-import { areMeansOfShards } from '../../../packages/worker/src/compute/shard-means.ts';
+import { createEvaluator } from '../../../packages/worker/src/compute/recipe/evaluate.ts';
+import { areMeansOfShards } from '../../../packages/worker/src/compute/recipe/shard-means.ts';
 import { buildNetworks } from '../../../packages/worker/src/networks/networks.ts';
 import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
 import { isLong } from '../../form.ts';

@@ -1,11 +1,11 @@
 /** What `createCompute` builds, and hands to each of its parts. Types only. */
 import type { Recipe, RunSettings } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import type { Device } from './device.ts';
-import type { Evaluator } from './evaluate.ts';
+import type { Device } from './gpu/device.ts';
+import type { Evaluator } from './recipe/evaluate.ts';
 import type { HeldWeights } from './held-weights.ts';
 import type { Clipping } from './privacy/clipping.ts';
-import type { Networks } from './recipe-functions.ts';
+import type { Networks } from './recipe/recipe-functions.ts';
 
 export interface ComputeOptions {
   readonly backend: Backend;

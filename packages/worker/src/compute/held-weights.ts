@@ -3,7 +3,7 @@ import { LockstepError, memoryError, movedLength } from '@lockstep/shared';
 import { recipePlace } from '@lockstep/models';
 import { type Backend, gpuFailure } from '@lockstep/tensorflow';
 import type { Weights } from '../networks/networks.ts';
-import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
+import type { Networks, WeightsByNetwork } from './recipe/recipe-functions.ts';
 
 /** Averaged weights by network, as flat arrays, to use instead of its current weights. */
 export type Averages = Readonly<Record<string, Float32Array>>;

@@ -18,7 +18,7 @@ import type { Answer, Event, Order, RoundOrder, Run } from '../core/events.ts';
 import type { Mesh } from '../mesh/mesh.ts';
 import type { Observer } from '../metrics/observer.ts';
 import type { Compute } from './compute-interface.ts';
-import { describeNetworks } from './describe-networks.ts';
+import { describeNetworks } from './checks/describe-networks.ts';
 import { createKeptReplica, type KeptReplica } from './replica/kept-replica.ts';
 import { type ActiveLoan, createLoan, type LoanTools } from './replica/loan.ts';
 import { type ModelTransfer, ReplicasDiffer } from './replica/replica.ts';

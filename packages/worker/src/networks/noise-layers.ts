@@ -1,5 +1,5 @@
 /**
- * Makes layers that draw random numbers take them from the pass (`compute/phase-pass.ts`), and not
+ * Makes layers that draw random numbers take them from the pass (`compute/recipe/phase-pass.ts`), and not
  * from TF.js's own generator. They compute what they do in tfjs-layers 4.22. A layer's own `seed`
  * is ignored: the run's seed decides.
  */

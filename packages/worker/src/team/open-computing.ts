@@ -4,10 +4,10 @@ import { backendFor, loadBackend, ownLoaders } from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import { findRecipe } from '../compute/find-recipe.ts';
-import type { OwnData } from '../compute/own-samples.ts';
-import { createTableReader } from '../compute/sample-table.ts';
+import type { OwnData } from '../compute/inputs/own-samples.ts';
+import { createTableReader } from '../compute/inputs/sample-table.ts';
 import { ascending } from '../compute/round/read-job.ts';
-import { supplyingSamples } from '../compute/supply-samples.ts';
+import { supplyingSamples } from '../compute/inputs/supply-samples.ts';
 import type { Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
 import { findDevices, processesFor } from './devices.ts';
@@ -56,7 +56,7 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
     table: { columns, sheet, decimal },
   };
   // Most workers read no data, and its formats take time to load.
-  const data = path === undefined ? undefined : await import('../compute/own-samples.ts');
+  const data = path === undefined ? undefined : await import('../compute/inputs/own-samples.ts');
   const request = await data?.prepareOwnData({ ...flags, path: path! }, workerOptions.runConfig);
   let own: OwnData | undefined;
   const { loaded, ...opened } = await (processes === 1
@@ -68,7 +68,7 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
   return {
     backend: loaded.backend,
     device: processes === 1 ? loaded.device : `${processes} x ${loaded.device}`,
-    pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable === true,
+    pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable,
     dataSha256: () => own?.sha256,
     async createCompute(run) {
       const recipe = await findRecipe(run.recipe, workerOptions.recipe);
@@ -82,7 +82,7 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
 async function openHere(options: Options, log: Logger) {
   const loaders = { ...ownLoaders, findGpus: () => listGpus(process.env, { log }) };
   const { backend, skipped } = await loadBackend(options.backend, options.gpu, loaders);
-  const { name, device, remark, pinsOnlyWritable } = backend;
+  const { name, device, remark, pinsOnlyWritable = false } = backend;
   const create = (run: Run, recipe: Recipe) =>
     createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn });
   return {

@@ -17,7 +17,7 @@ import { checkedTensor, chooseToken, readAndDispose, vocabularyOf } from '@locks
 import { inferencePass } from '../../networks/pass.ts';
 import type { Compute, GenerateJob } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
-import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
+import { applyAll, type WeightsByNetwork } from '../recipe/recipe-functions.ts';
 
 /**
  * The most texts, and the most tokens of each prompt, that are computed at once. They bound the

@@ -27,8 +27,8 @@ import {
 import { inferencePass } from '../../networks/pass.ts';
 import type { Compute } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
-import { applyAll, type WeightsByNetwork } from '../recipe-functions.ts';
-import { dataRows, drawInputs } from '../rows.ts';
+import { applyAll, type WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import { dataRows, drawInputs } from '../inputs/rows.ts';
 
 /**
  * Creates the function that generates images. The recipe's `generate` gets whole grids, one at a

@@ -2,8 +2,8 @@
 import { loadQualityFeatures } from '@lockstep/outputs';
 import { free, imageInput, type Tensor } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
-import type { WeightsByNetwork } from '../recipe-functions.ts';
-import type { Rows } from '../tensors.ts';
+import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import type { Rows } from '../inputs/tensors.ts';
 
 /**
  * Computes the features [2, count, features] of a shard: of its real images, then of those that are

@@ -22,9 +22,9 @@ import {
 import { checkedTensor } from '@lockstep/models';
 import type { GenerateJob } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
-import type { WeightsByNetwork } from '../recipe-functions.ts';
-import { drawInputs } from '../rows.ts';
-import { createInputTensors, type Rows } from '../tensors.ts';
+import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import { drawInputs } from '../inputs/rows.ts';
+import { createInputTensors, type Rows } from '../inputs/tensors.ts';
 
 /** An image that others are blended from: its style after truncation, and its random inputs. */
 interface Source {

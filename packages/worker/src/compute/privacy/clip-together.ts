@@ -1,8 +1,8 @@
 /** The sum of the clipped gradients of several samples, from one forward and one backward pass. */
 import { type Phase, stepName, type Tensor, updatedNetworks } from '@lockstep/shared';
 import type { PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
-import { createPhasePass } from '../phase-pass.ts';
-import { applyAll, callLoss, type Model } from '../recipe-functions.ts';
+import { createPhasePass } from '../recipe/phase-pass.ts';
+import { applyAll, callLoss, type Model } from '../recipe/recipe-functions.ts';
 import { followSamples } from './sample-flow.ts';
 import {
   combined,

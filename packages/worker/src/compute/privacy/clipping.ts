@@ -16,17 +16,17 @@ import {
 } from '@lockstep/shared';
 import type { Backend, PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
 import { type Pass, plainPass } from '../../networks/pass.ts';
-import type { Evaluator } from '../evaluate.ts';
-import { fixedRows } from '../fixed-rows.ts';
-import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from '../phase-pass.ts';
+import type { Evaluator } from '../recipe/evaluate.ts';
+import { fixedRows } from '../inputs/fixed-rows.ts';
+import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from '../recipe/phase-pass.ts';
 import {
   applyAll,
   callLoss,
   type Model,
   type WeightsByNetwork,
   whereIs,
-} from '../recipe-functions.ts';
-import { createInputTensors, statsOf, readAll, type Rows } from '../tensors.ts';
+} from '../recipe/recipe-functions.ts';
+import { createInputTensors, statsOf, readAll, type Rows } from '../inputs/tensors.ts';
 import { clippingPhase, findObstacle, maskName } from './clip-together.ts';
 
 /** `metrics.clipped` is the share of the samples whose gradient was longer than the bound. */

@@ -19,7 +19,7 @@ import {
   type Tensor,
 } from '@lockstep/shared';
 import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
-import { hardNumbers } from '../check-sums.ts';
+import { hardNumbers } from '../checks/check-sums.ts';
 import { allocateNetwork, changingFlats, updateOnDevice } from './device-model.ts';
 
 /** Between them: every rule, both kinds of clipping, and the average. */

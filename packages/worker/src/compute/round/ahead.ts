@@ -11,7 +11,7 @@
 import { updatedNetworks } from '@lockstep/shared';
 import { gpuFailure } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
-import { createDeviceWeights } from '../device-weights.ts';
+import { createDeviceWeights } from '../gpu/device-weights.ts';
 import { type GpuRound, openOnGpu } from './on-gpu.ts';
 import type { Round } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';

@@ -5,10 +5,10 @@
 import { type InputSpec, pixelTable, streams, type Tensor } from '@lockstep/shared';
 import type { PhaseInputs, PhaseOutputs, Pixels } from '@lockstep/tensorflow';
 import type { ComputeContext } from '../compute-context.ts';
-import { pack } from '../input-memory.ts';
-import { noiseName } from '../phase-pass.ts';
-import { createDataRows } from '../rows.ts';
-import { createInputTensors, type FieldBytes, type Rows } from '../tensors.ts';
+import { pack } from '../gpu/input-memory.ts';
+import { noiseName } from '../recipe/phase-pass.ts';
+import { createDataRows } from '../inputs/rows.ts';
+import { createInputTensors, type FieldBytes, type Rows } from '../inputs/tensors.ts';
 import type { Round } from './round-device.ts';
 import type { PreparedShard } from './stage-cache.ts';
 

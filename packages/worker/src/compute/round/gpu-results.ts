@@ -1,7 +1,7 @@
 /** Downloads the sums and the losses of a round from a GPU, with as few waits as possible. */
 import type { Tensor } from '@lockstep/shared';
 import type { Gpu } from '@lockstep/tensorflow';
-import type { Device } from '../device.ts';
+import type { Device } from '../gpu/device.ts';
 import type { GradientAnswer, SumMemory } from '../gradient-job.ts';
 import { readOutcome } from './outcomes.ts';
 

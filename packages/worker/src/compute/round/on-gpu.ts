@@ -110,7 +110,9 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
     },
     download(sums, memory) {
       const results = downloadResults(device, sums.map(settle), losses, memory);
-      return isSpoilt(results) ? void results.flats.forEach(free) : results;
+      if (!isSpoilt(results)) return results;
+      results.flats.forEach(free);
+      return undefined;
     },
     keep(sums) {
       const tensors = sums.map(settle);

@@ -15,9 +15,9 @@ import {
 } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { SumMemory } from '../gradient-job.ts';
-import { noiseInputs } from '../phase-pass.ts';
-import type { DataRows } from '../rows.ts';
-import { createInputTensors, type Offer, type Rows } from '../tensors.ts';
+import { noiseInputs } from '../recipe/phase-pass.ts';
+import type { DataRows } from '../inputs/rows.ts';
+import { createInputTensors, type Offer, type Rows } from '../inputs/tensors.ts';
 import { hasCounted, readOutcome } from './outcomes.ts';
 import type { Round, RoundDevice } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
@@ -153,7 +153,10 @@ function beginBackward(
     [...drawn, ...ofLayers].forEach(free);
   }
   const outcome = staged && readOutcome(shard, staged.metricNames, scalars!.dataSync());
-  if (outcome === undefined || !hasCounted(outcome)) return void close();
+  if (outcome === undefined || !hasCounted(outcome)) {
+    close();
+    return undefined;
+  }
   function readNext(into: Float32Array): void {
     const bucket: Tensor = waiting.pop() ?? pass!.next()[0]!;
     backend.readInto!(into, [bucket]);

@@ -1,6 +1,6 @@
 /** The loss and the metrics of a shard, from the numbers that a device has computed. */
 import type { ShardOutcome } from '@lockstep/shared';
-import { statsOf } from '../tensors.ts';
+import { statsOf } from '../inputs/tensors.ts';
 
 /** `values`: the loss, and then the metrics of these names. */
 export function readOutcome(

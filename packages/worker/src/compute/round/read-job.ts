@@ -2,9 +2,9 @@
 import { cover, dataInputsOf, type Rounded, shardSizes } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientJob } from '../gradient-job.ts';
-import type { WeightsByNetwork } from '../recipe-functions.ts';
-import { createDeclaredInputs, cutSamples, type DeclaredInputs } from '../rows.ts';
-import { createTableReader } from '../sample-table.ts';
+import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import { createDeclaredInputs, cutSamples, type DeclaredInputs } from '../inputs/rows.ts';
+import { createTableReader } from '../inputs/sample-table.ts';
 import type { Round } from './round-device.ts';
 
 export type ReadJob = (job: GradientJob, weights: WeightsByNetwork) => Round;

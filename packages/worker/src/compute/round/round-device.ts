@@ -1,9 +1,9 @@
 /** A worker's part of a round, and what `round.ts` asks of the device that computes it. Types only. */
 import type { Bounds, Rounded, TreeNode } from '@lockstep/shared';
 import type { GradientJob } from '../gradient-job.ts';
-import type { WeightsByNetwork } from '../recipe-functions.ts';
-import type { DeclaredInputs } from '../rows.ts';
-import type { FieldBytes } from '../tensors.ts';
+import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import type { DeclaredInputs } from '../inputs/rows.ts';
+import type { FieldBytes } from '../inputs/tensors.ts';
 
 /** The shards of one job in ascending order, with all that their gradients are computed from. */
 export interface Round extends Pick<

@@ -9,7 +9,7 @@
 import { childrenOf, foldTree, type Rounded, type TreeNode } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob, KeptAnswer, SumMemory } from '../gradient-job.ts';
-import { createDataRows, createDeclaredInputs } from '../rows.ts';
+import { createDataRows, createDeclaredInputs } from '../inputs/rows.ts';
 import { createLookahead } from './ahead.ts';
 import { createAnswering } from './answer-job.ts';
 import { openOnGpu } from './on-gpu.ts';

@@ -5,10 +5,10 @@
  */
 import type { Apply, Tensor } from '@lockstep/shared';
 import type { Accelerator, Backend, PhaseInputs, Replayed } from '@lockstep/tensorflow';
-import type { Network, Weights } from '../networks/networks.ts';
-import { inferencePass } from '../networks/pass.ts';
+import type { Network, Weights } from '../../networks/networks.ts';
+import { inferencePass } from '../../networks/pass.ts';
 import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
-import { readAll } from './tensors.ts';
+import { readAll } from '../inputs/tensors.ts';
 
 type Tensors = Record<string, Tensor>;
 type Call = (networks: Record<string, Apply>, inputs: Tensors) => Tensors;

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { initialFlat } from '@lockstep/shared';
-import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
-import { buildNetworks } from '../networks/networks.ts';
+import { loadWasm } from '../../../../tensorflow/src/backends/wasm.ts';
+import { buildNetworks } from '../../networks/networks.ts';
 import { createEvaluator } from './evaluate.ts';
 import { areMeansOfShards, type MeansOf } from './shard-means.ts';
 

@@ -4,8 +4,8 @@ import test from 'node:test';
 import type { Apply, LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
 import { answerLength, defineRecipe, initialFlat, inputRows, streams } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import { createCompute } from './compute.ts';
-import type { LocalCompute } from './compute-interface.ts';
+import { createCompute } from '../compute.ts';
+import type { LocalCompute } from '../compute-interface.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');

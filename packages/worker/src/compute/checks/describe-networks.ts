@@ -8,8 +8,8 @@ import {
   type Reason,
   type RunSettings,
 } from '@lockstep/shared';
-import type { NetworkFacts } from '../core/events.ts';
-import type { Compute } from './compute-interface.ts';
+import type { NetworkFacts } from '../../core/events.ts';
+import type { Compute } from '../compute-interface.ts';
 
 const noFingerprint = '0'.repeat(64);
 

@@ -3,7 +3,7 @@
  */
 import { free, LockstepError, msg, type Phase, updatedNetworks } from '@lockstep/shared';
 import type { Backend, PhaseInputs, StageOptions } from '@lockstep/tensorflow';
-import type { Pass } from '../networks/pass.ts';
+import type { Pass } from '../../networks/pass.ts';
 import { eagerPhase } from './differentiate.ts';
 import { type DrawNoise, findNoise, noiseInputs } from './phase-pass.ts';
 import {
@@ -22,7 +22,7 @@ import {
   readGradient,
   type Rows,
   weighed,
-} from './tensors.ts';
+} from '../inputs/tensors.ts';
 
 export interface PhaseStats extends Stats {
   /**

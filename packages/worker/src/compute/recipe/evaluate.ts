@@ -15,7 +15,7 @@ import {
   type WeightsByNetwork,
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
-import { createInputTensors, statsOf, type Rows, weighed, withWeight } from './tensors.ts';
+import { createInputTensors, statsOf, type Rows, weighed, withWeight } from '../inputs/tensors.ts';
 
 export type Evaluator = ReturnType<typeof createEvaluator>;
 

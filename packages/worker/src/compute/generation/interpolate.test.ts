@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { inputRows } from '@lockstep/shared';
-import { interpolate } from './generation/generate.ts';
+import { interpolate } from './generate.ts';
 
 test('lines go from the first point to the last, and are their own lines', () => {
   const rows = Float32Array.from({ length: 16 * 2 }, (_, index) => index);

@@ -10,8 +10,8 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import type { Network } from '../networks/networks.ts';
-import { type Pass, plainPass } from '../networks/pass.ts';
+import type { Network } from '../../networks/networks.ts';
+import { type Pass, plainPass } from '../../networks/pass.ts';
 
 export interface LayerNoise {
   /** Shape and distribution of the noise for one sample of the batch, which may be several rows. */

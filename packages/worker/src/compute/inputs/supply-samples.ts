@@ -1,6 +1,6 @@
 /** Puts the samples into jobs that only say where their batch begins. */
-import type { Compute } from './compute-interface.ts';
-import type { GradientJob } from './gradient-job.ts';
+import type { Compute } from '../compute-interface.ts';
+import type { GradientJob } from '../gradient-job.ts';
 
 /** Wraps `compute`, and its replicas, so that each job of a gradient passes through `supply`. */
 export function supplyingSamples(

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import { createCompute } from './compute.ts';
-import { type Context, cpu, type Loss, ready, tiny } from './testing.ts';
+import { createCompute } from '../compute.ts';
+import { type Context, cpu, type Loss, ready, tiny } from '../testing.ts';
 
 const losses: Record<string, { loss: (context: Context) => unknown; says: RegExp }> = {
   'a loss that is not a scalar': {

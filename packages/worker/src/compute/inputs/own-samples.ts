@@ -27,10 +27,10 @@ import {
   type PlanRequest,
   sha256ToCompare,
 } from '@lockstep/data';
-import type { Run } from '../core/events.ts';
-import type { Compute } from './compute-interface.ts';
-import { ascending } from './round/read-job.ts';
-import type { GradientJob } from './gradient-job.ts';
+import type { Run } from '../../core/events.ts';
+import type { Compute } from '../compute-interface.ts';
+import { ascending } from '../round/read-job.ts';
+import type { GradientJob } from '../gradient-job.ts';
 import { supplyingSamples } from './supply-samples.ts';
 
 export interface OwnData {

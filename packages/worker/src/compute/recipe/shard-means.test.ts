@@ -16,10 +16,10 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { createCompute } from './compute.ts';
-import type { LocalCompute } from './compute-interface.ts';
-import type { GradientAnswer } from './gradient-job.ts';
-import { cpu } from './testing.ts';
+import { createCompute } from '../compute.ts';
+import type { LocalCompute } from '../compute-interface.ts';
+import type { GradientAnswer } from '../gradient-job.ts';
+import { cpu } from '../testing.ts';
 
 interface Context {
   readonly tf: Tf;

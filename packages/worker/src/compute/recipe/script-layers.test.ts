@@ -8,8 +8,8 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import type { LocalCompute } from './compute-interface.ts';
-import { ready } from './testing.ts';
+import type { LocalCompute } from '../compute-interface.ts';
+import { ready } from '../testing.ts';
 
 type Layers = (tf: Tf) => unknown[];
 

@@ -44,7 +44,7 @@ async function examine(): Promise<Finding> {
  * as workers do.
  */
 async function train(backend: Backend): Promise<Finding> {
-  const { createCompute } = await import('./compute.ts');
+  const { createCompute } = await import('../compute.ts');
   try {
     await trainKnownStep(backend.tf);
     const recipe = builtInRecipe('classifier');

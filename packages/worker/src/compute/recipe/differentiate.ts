@@ -5,10 +5,10 @@
 import type { Phase, Scalar, Tensor, Tf } from '@lockstep/shared';
 import { LockstepError, updatedNetworks } from '@lockstep/shared';
 import type { PhaseFunction } from '@lockstep/tensorflow';
-import type { Weights } from '../networks/networks.ts';
+import type { Weights } from '../../networks/networks.ts';
 import { createPhasePass } from './phase-pass.ts';
 import { applyAll, callLoss, type Model, whereIs } from './recipe-functions.ts';
-import { weightName, withWeight } from './tensors.ts';
+import { weightName, withWeight } from '../inputs/tensors.ts';
 
 /**
  * Least mean number of elements for which a gradient stays in parts: reading one more tensor takes

@@ -4,8 +4,8 @@ import test from 'node:test';
 import type { Recipe, Tf } from '@lockstep/shared';
 import { defineRecipe, LockstepError, msg, option } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import type { LocalCompute } from './compute-interface.ts';
-import { createCompute } from './compute.ts';
+import type { LocalCompute } from '../compute-interface.ts';
+import { createCompute } from '../compute.ts';
 import { describeNetworks } from './describe-networks.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;

@@ -17,8 +17,8 @@ import {
   stepName,
   streams,
 } from '@lockstep/shared';
-import type { DeviceNoise } from './device-noise.ts';
-import type { DrawNoise } from './phase-pass.ts';
+import type { DeviceNoise } from '../gpu/device-noise.ts';
+import type { DrawNoise } from '../recipe/phase-pass.ts';
 import type { FieldBytes, Rows } from './tensors.ts';
 
 type DrawnRows = Readonly<Record<string, Float32Array>>;

@@ -11,10 +11,10 @@ import {
 } from '@lockstep/shared';
 import type { PhaseInputs } from '@lockstep/tensorflow';
 import { describeTensor } from '@lockstep/models';
-import type { Network, Weights } from '../networks/networks.ts';
-import type { Pass } from '../networks/pass.ts';
-import { subjectOf } from '../networks/subjects.ts';
-import { withWeight } from './tensors.ts';
+import type { Network, Weights } from '../../networks/networks.ts';
+import type { Pass } from '../../networks/pass.ts';
+import { subjectOf } from '../../networks/subjects.ts';
+import { withWeight } from '../inputs/tensors.ts';
 
 export type Networks = Readonly<Record<string, Network>>;
 export type WeightsByNetwork = Readonly<Record<string, Weights>>;

@@ -5,8 +5,8 @@
  */
 import { isSharedMemory, movedLength } from '@lockstep/shared';
 import { type DeviceFlat, gpuFailure } from '@lockstep/tensorflow';
-import type { Weights } from '../networks/networks.ts';
-import type { ComputeContext } from './compute-context.ts';
+import type { Weights } from '../../networks/networks.ts';
+import type { ComputeContext } from '../compute-context.ts';
 import type { Device } from './device.ts';
 
 export function createDeviceWeights(

@@ -12,7 +12,7 @@ import {
   shardSizes,
   shardStarts,
 } from '@lockstep/shared';
-import type { SampleTable } from '../core/events.ts';
+import type { SampleTable } from '../../core/events.ts';
 import type { FieldBytes } from './tensors.ts';
 
 type Place = {

@@ -38,18 +38,18 @@ import {
 } from '@lockstep/shared';
 import { vocabularyOf } from '@lockstep/models';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
-import { drawsInInference } from '../networks/seeded-random.ts';
-import { sourceLineOf, subjectOf } from '../networks/subjects.ts';
-import type { ComputeContext } from './compute-context.ts';
+import { drawsInInference } from '../../networks/seeded-random.ts';
+import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';
+import type { ComputeContext } from '../compute-context.ts';
 import { checkedSums } from './check-sums.ts';
-import type { Device } from './device.ts';
+import type { Device } from '../gpu/device.ts';
 import { findFittingShards, isMemoryFull } from './fitting-shards.ts';
-import { createLogits } from './generation/generate.ts';
-import type { Stats, Rows } from './tensors.ts';
-import type { Networks, WeightsByNetwork } from './recipe-functions.ts';
-import { drawingInputs, fixedRows, fixedSamples, seed, unitSamples } from './fixed-rows.ts';
-import type { DrawNoise } from './phase-pass.ts';
-import { areMeansOfShards, type MeansOf } from './shard-means.ts';
+import { createLogits } from '../generation/generate.ts';
+import type { Stats, Rows } from '../inputs/tensors.ts';
+import type { Networks, WeightsByNetwork } from '../recipe/recipe-functions.ts';
+import { drawingInputs, fixedRows, fixedSamples, seed, unitSamples } from '../inputs/fixed-rows.ts';
+import type { DrawNoise } from '../recipe/phase-pass.ts';
+import { areMeansOfShards, type MeansOf } from '../recipe/shard-means.ts';
 
 /**
  * First random stream for the noise of layers. Before it, within `streams.fingerprint`, are those

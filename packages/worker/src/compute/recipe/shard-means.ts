@@ -12,8 +12,8 @@ import {
   stepName,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import type { Stats, Rows } from './tensors.ts';
-import { fixedRows, fixedSamples, unitSamples } from './fixed-rows.ts';
+import type { Stats, Rows } from '../inputs/tensors.ts';
+import { fixedRows, fixedSamples, unitSamples } from '../inputs/fixed-rows.ts';
 
 /**
  * Computes the loss and metrics of a phase, or the metrics of an evaluation, over `count` samples.

@@ -5,7 +5,7 @@
  */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { DeviceFlat, Gather, Gpu } from '@lockstep/tensorflow';
-import type { FieldBytes } from './tensors.ts';
+import type { FieldBytes } from '../inputs/tensors.ts';
 
 export type InputMemory = ReturnType<typeof createInputMemory>;
 

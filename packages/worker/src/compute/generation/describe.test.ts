@@ -9,7 +9,7 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
-import { createCompute } from './compute.ts';
+import { createCompute } from '../compute.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');

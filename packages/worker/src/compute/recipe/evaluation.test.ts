@@ -17,7 +17,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
-import { createCompute } from './compute.ts';
+import { createCompute } from '../compute.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');
