@@ -50,6 +50,46 @@ async function tableOfCalls(repeats: number): Promise<Report['tables'][number]> 
   return { caption: 'Milliseconds for a call on one batch, after the first', columns, rows };
 }
 
+const loopScript = fileURLToPath(new URL('fit-loop.mjs', import.meta.url));
+const loops = [
+  { name: 'dense', shown: 'dense GAN of the example, batch 128, two workers', steps: 40 },
+  { name: 'convolutional', shown: 'convolutional GAN, batch 64, two workers', steps: 10 },
+  { name: 'transformer', shown: 'small transformer, batch 16, `lockstep/node` alone', steps: 10 },
+] as const;
+const loopWays = ['plain', 'lockstep'] as const;
+
+/** Measures loops of `trainOnBatch`, beside plain TF.js. */
+async function measureLoops(repeats: number, quick: boolean): Promise<Report['tables'][number]> {
+  const rows: string[][] = [];
+  for (const { name, shown, steps } of loops) {
+    const stepsMs = { plain: [] as number[], lockstep: [] as number[] };
+    let workerBytes = 0;
+    for (let repeat = 0; repeat < repeats; repeat += 1)
+      for (const way of repeat % 2 === 0 ? loopWays : loopWays.toReversed()) {
+        const output = await run(process.execPath, [
+          loopScript,
+          name,
+          way,
+          String(steps / (quick ? 5 : 1)),
+        ]);
+        const found = JSON.parse(output.trim().split('\n').at(-1)!) as {
+          stepsMs: number[];
+          workerBytes: number;
+        };
+        stepsMs[way].push(...found.stepsMs);
+        workerBytes = Math.max(workerBytes, found.workerBytes);
+      }
+    rows.push([
+      shown,
+      ...loopWays.map((way) => withRange(spreadOf(stepsMs[way]))),
+      (median(stepsMs.plain) / median(stepsMs.lockstep)).toFixed(2),
+      (workerBytes / 1e9).toFixed(2),
+    ]);
+  }
+  const columns = ['loop', 'plain TF.js', 'Lockstep', 'speed-up', 'GB of all workers'];
+  return { caption: 'Milliseconds for a step of a loop: median (range)', columns, rows };
+}
+
 interface Sample {
   readonly model: string;
   readonly way: (typeof ways)[number];
@@ -70,6 +110,13 @@ export async function fit(
   const fault = await backendFault('tensorflow');
   if (fault !== undefined)
     return { ...about, tables: [], notes: [`Skipped. ${fault}`], results: [] };
+  // The table of loops alone has a place of its own in the document.
+  if (rows?.join() === 'loops') {
+    const title =
+      'Loops of `trainOnBatch`, with Lockstep and with plain TF.js on the same TensorFlow.';
+    const tables = [await measureLoops(repeats, quick)];
+    return { name: 'fit-loops', title, tables, notes: [], results: [] };
+  }
   const chosen = models.filter(({ name }) => rows?.includes(name) ?? true);
   const results: Sample[] = [];
   for (let repeat = 0; repeat < repeats; repeat += 1)
@@ -112,6 +159,7 @@ export async function fit(
         ? [{ caption: 'Samples per second: median (range)', columns, rows: table }]
         : []),
       ...((rows?.includes('calls') ?? true) ? [await tableOfCalls(repeats)] : []),
+      ...((rows?.includes('loops') ?? true) ? [await measureLoops(repeats, quick)] : []),
     ],
     notes: chosen.length > 0 ? ['Rates are those of the second and third epoch.'] : [],
     results,

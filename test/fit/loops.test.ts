@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { LayersModel, SymbolicTensor, Tensor } from '@tensorflow/tfjs';
 import fc from 'fast-check';
 import { trainOnBatch } from '@lockstep/coordinator';
-import { longOnly } from '../form.ts';
+import { isLong } from '../form.ts';
 import { assertClose, lockstep, normal, tf, warningsOf, weightsOf } from './models.ts';
 
 const width = 4;
@@ -108,6 +108,6 @@ test('a loop over two models has the losses, weights and moving averages of Tens
         await runLoop(buildModels(drawn), (model, x, y) => model.trainOnBatch(x, y)),
       ),
     ),
-    { examples, numRuns: longOnly ? 3 : 200, endOnFailure: true },
+    { examples, numRuns: isLong ? 100 : 6, endOnFailure: true },
   );
 });

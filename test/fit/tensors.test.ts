@@ -28,7 +28,7 @@ const chain = fc.array(
 const script = fc.record({
   inputs: chain,
   targets: chain,
-  // Each other pair of types starts workers.
+  // Each other pair of types is compiled anew.
   dtype: fc.constantFrom<DataType>('float32', 'float32', 'int32', 'bool'),
   areTargetsInputs: fc.boolean(),
   isDataset: fc.boolean(),

@@ -84,7 +84,12 @@ export type { Architecture } from './families/family.ts';
 export { portableLog } from '@lockstep/shared';
 export { untrainedTokens } from './bases/untrained-tokens.ts';
 export { findBackwardLayers } from './recipes/backward-layers.ts';
-export { type CompiledModel, lossAndMetrics, type ScriptModel } from './recipes/compiled-model.ts';
+export {
+  type CompiledModel,
+  lossAndMetrics,
+  nameRecipeFile,
+  type ScriptModel,
+} from './recipes/compiled-model.ts';
 export {
   allLayers,
   isOwnClass,

@@ -48,6 +48,7 @@ export {
   executions,
   formerPrecision,
   gpuArithmetic,
+  maximumVariants,
   replicaArithmetic,
   newestArithmetic,
   readRunSettings,

@@ -5,7 +5,7 @@
 import { lossAndMetrics } from '@lockstep/models';
 import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
 import { checkRealTargets, type Sharding } from './differences.ts';
-import type { Results } from './script-pool.ts';
+import type { Results } from './pool/turn.ts';
 import { headLength, type Rows, tensorsOf, withoutClassWeights } from './rows.ts';
 import { refuse } from './script-tf.ts';
 import { unwatched } from './weight-watch.ts';

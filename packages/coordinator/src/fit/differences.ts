@@ -73,12 +73,6 @@ export interface Divisibility {
   readonly dependsOnSize: boolean;
 }
 
-/** What is known of the models that one pool serves. */
-export interface Shardings {
-  divisibility?: Divisibility;
-  readonly bySize: Map<number, Sharding>;
-}
-
 /**
  * Finds out whether a batch can be cut into shards. The samples are made up, so that the answer
  * does not depend on the batch that comes first.

@@ -2,7 +2,7 @@
 import type { LayersModel } from '@lockstep/shared';
 import { type CallbackArgs, type Callbacks, createCallbacks, type Logs } from './callbacks.ts';
 import type { Context } from './calls.ts';
-import type { Results } from './script-pool.ts';
+import type { Results } from './pool/turn.ts';
 import { type EpochData, inGroups } from './epoch-data.ts';
 import type { EpochRecord, JournalCall, WeightedResults } from './journal.ts';
 import { warnOnce } from './notices.ts';

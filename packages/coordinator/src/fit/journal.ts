@@ -9,7 +9,7 @@ import { resolve } from 'node:path';
 import { weightsInOrder } from '@lockstep/models';
 import { type LayersModel, LockstepError, makeDirectory, sha256, type Tf } from '@lockstep/shared';
 import { acquireLock } from '../storage/disk/lock.ts';
-import type { Results } from './script-pool.ts';
+import type { Results } from './pool/turn.ts';
 import { type JournalFiles, openJournalFiles } from './journal-files.ts';
 import { isDisposed, restoreModel, saveModel } from './model-file.ts';
 import { describeModel } from './model-recipe.ts';

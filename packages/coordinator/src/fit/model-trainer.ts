@@ -5,45 +5,29 @@
 import type { LayersModel, Tf } from '@lockstep/shared';
 import { compareLosses } from './compare-losses.ts';
 import { conform } from './conform.ts';
-import {
-  checkRealTargets,
-  chooseSharding,
-  probeDivisibility,
-  type Sharding,
-  type Shardings,
-} from './differences.ts';
-import { type Caller, type Position, type Results, ScriptPool } from './script-pool.ts';
-import {
-  describeModel,
-  type Description,
-  firstChange,
-  metricNames,
-  modelKey,
-  recipeText,
-  weightNames,
-} from './model-recipe.ts';
+import { checkRealTargets, type Sharding } from './differences.ts';
+import { describeModel, type Description, firstChange, modelKey } from './model-recipe.ts';
+import { findSharding, findSource, type ModelSource } from './model-source.ts';
 import { warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
 import { OrderLength } from './order-length.ts';
 import { refuseOwnState } from './own-state.ts';
-import { type Field, type Rows, specsOf } from './rows.ts';
+import { acquirePool, type SharedPool } from './pool/shared-pool.ts';
+import { evaluateBatches, type Results, trainBatches, type Turn } from './pool/turn.ts';
+import type { Field, Rows } from './rows.ts';
 import { refuse } from './script-tf.ts';
-import { createWeightSync } from './weight-sync.ts';
 import { unwatched } from './weight-watch.ts';
-import {
-  acquirePool,
-  closePool,
-  makeRoomForPool,
-  type KeptPool,
-  releasePool,
-} from './idle-pools.ts';
 
 /** One call of `fit`, `fitDataset` or `trainOnBatch`. */
 export interface Call {
   readonly model: LayersModel;
   readonly options: FitOptions;
   /** The model at the call's first batch, and that batch's fields. */
-  first?: { description: Description; readonly fields: readonly Field[] };
+  first?: {
+    readonly description: Description;
+    readonly source: ModelSource;
+    readonly fields: readonly Field[];
+  };
   /** The size of the largest batch so far. */
   batchSize: number;
   /** Estimates for progress reports: the samples in an epoch, and the step at the call's end. */
@@ -54,6 +38,8 @@ export interface Call {
 
 /** The first batch of so many calls is checked in the script, which slows `trainOnBatch`. */
 const mostCheckedCalls = 8;
+/** A model that changes after so many single steps in a row is warned of. */
+const changesBeforeWarning = 3;
 
 /** Splits batches into orders: those of the usual size go together, and may end with another. */
 function inOrders(batches: readonly Rows[], batchSize: number, mayEndWithOther: boolean): Rows[][] {
@@ -73,9 +59,14 @@ export class ModelTrainer {
   largestBatch = 0;
   private readonly tf: Tf;
   /** The pool of the call under way. */
-  private kept: KeptPool | undefined;
-  /** The model as it was last described, and its `modelKey`. */
-  private known: { readonly description: Description; readonly key: string } | undefined;
+  private pool: SharedPool | undefined;
+  /** The model as it was last described, its `modelKey`, and its steps at that time. */
+  private known:
+    | { readonly description: Description; readonly key: string; readonly steps: number }
+    | undefined;
+  /** Its `modelKey` before that, and how often in a row it has become another after one step. */
+  private formerKey: string | undefined;
+  private changesInARow = 0;
   private orderLength = new OrderLength();
   private checkedCalls = 0;
 
@@ -101,12 +92,12 @@ export class ModelTrainer {
     const isFirst = call.first === undefined;
     const batches = this.conformed(call, given);
     for (const { ids } of batches) call.batchSize = Math.max(call.batchSize, ids.length);
-    const { pool, sync, sharding, position } = await this.prepare(call, batches[0]!);
+    const sharding = this.prepare(call, batches[0]!);
     if (isFirst && this.isChecking) {
       const { tf } = this;
       this.checkedCalls += 1;
       await compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
-        pool.evaluate([rows], position(), false),
+        this.takeTurn(call, sharding, (turn) => evaluateBatches(turn, [rows], false)),
       );
       unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }
@@ -116,16 +107,17 @@ export class ModelTrainer {
       for (let start = 0; start < alike.length;) {
         if (all.length > 0 && call.model.stopTraining) return all.flat();
         const order = alike.slice(start, (start += orderLength.steps));
-        const startMs = performance.now();
-        let trainedMs = startMs;
-        const results = await pool.train(order, position(), (each) => {
-          trainedMs = performance.now();
-          onStep(each);
+        await this.takeTurn(call, sharding, async (turn) => {
+          const startMs = performance.now();
+          let trainedMs = startMs;
+          const results = await trainBatches(turn, order, (each) => {
+            trainedMs = performance.now();
+            onStep(each);
+          });
+          all.push(results);
+          this.steps += order.length;
+          orderLength.note(order.length, trainedMs - startMs, performance.now() - trainedMs);
         });
-        all.push(results);
-        sync.pull(call.model, order.length);
-        this.steps += order.length;
-        orderLength.note(order.length, trainedMs - startMs, performance.now() - trainedMs);
       }
     return all.flat();
   }
@@ -133,29 +125,29 @@ export class ModelTrainer {
   /** Evaluates batches, after a call's first `train`. Returns means, each with its samples. */
   async evaluate(call: Call, given: readonly Rows[]): Promise<[Results, number][]> {
     const batches = this.conformed(call, given);
-    const { pool, sharding, position } = await this.prepare(call, batches[0]!);
+    const sharding = this.prepare(call, batches[0]!);
     if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
       warnOnce(
-        `Validation pools in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
+        `Validation runs in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
       );
     const all: [Results, number][] = [];
     for (const order of inOrders(batches, call.batchSize, true)) {
       const samples = order.reduce((sum, { ids }) => sum + ids.length, 0);
-      all.push([await pool.evaluate(order, position(), true), samples]);
+      const evaluate = (turn: Turn): Promise<Results> => evaluateBatches(turn, order, true);
+      all.push([await this.takeTurn(call, sharding, evaluate), samples]);
     }
     return all;
   }
 
-  /** Ends the workers of the call under way, which rejects with `reason`. */
+  /** Ends the call under way, which rejects with `reason`, and the workers that only it needs. */
   async close(reason?: unknown): Promise<void> {
-    const { kept } = this;
-    if (kept !== undefined) await closePool(kept, reason);
+    await this.pool?.abandon(this, reason);
   }
 
   /** Keeps the workers for a later call, at the end of this one. */
   release(): void {
-    if (this.kept?.pool.isOpen === true) releasePool(this.kept);
-    this.kept = undefined;
+    this.pool?.release();
+    this.pool = undefined;
   }
 
   private conformed(call: Call, batches: readonly Rows[]): Rows[] {
@@ -163,8 +155,8 @@ export class ModelTrainer {
     return unwatched(() => batches.map((rows) => conform(this.tf, call.model, fields, rows)));
   }
 
-  /** Returns a pool that can train the script's model as it is now, on batches like this one. */
-  private async prepare(call: Call, { fields }: Rows) {
+  /** Checks the script's model as it is now, and decides how batches like this one are cut. */
+  private prepare(call: Call, { fields }: Rows): Sharding {
     const { tf } = this;
     const { model, batchSize } = call;
     const description = describeModel(tf, model);
@@ -174,76 +166,60 @@ export class ModelTrainer {
         `${change} has changed during training, and workers still have what it was. Change it between two calls, such as those of a loop with epochs: 1.`,
       );
     if (call.first === undefined) {
-      call.first = { description, fields };
-      await this.acquire(call);
+      this.noteChanges(call, fields, description);
+      const source = findSource({ tf, model, fields, batchSize }, this.known!.key);
+      call.first = { description: this.known!.description, source, fields };
     }
-    const kept = this.kept!;
-    const sharding = this.shardingOf(call, kept.shardings);
-    const sync = kept.sync!;
-    // Each order first takes over what the script has changed.
-    const position = (): Position => ({
-      round: this.steps,
-      batchSize,
-      sharding,
-      changed: sync.push(model),
-    });
-    return { pool: kept.pool, sync, sharding, position };
+    const { first, options } = call;
+    return findSharding(
+      { tf, model, fields: first.fields, batchSize },
+      first.source,
+      options.shards,
+    );
   }
 
-  /** Takes an idle pool, or starts one. */
-  private async acquire(call: Call): Promise<void> {
-    const { tf } = this;
-    const { model, options } = call;
-    const first = call.first!;
-    if (this.known === undefined || firstChange(this.known.description, first.description)) {
-      unwatched(() => refuseOwnState(tf, model, first.fields, call.batchSize));
-      // The script's layers have been called, and may have filled caches.
-      const description = (first.description = describeModel(tf, model));
-      this.known = { description, key: modelKey(tf, model, description) };
-      this.orderLength = new OrderLength();
-      this.checkedCalls = Math.min(this.checkedCalls, mostCheckedCalls - 1);
-    }
-    const { signal: _, log, ...lasting } = options;
-    const key = JSON.stringify([this.known.key, specsOf(first.fields), lasting]);
-    const caller = {
-      stepsLeft: () => Math.max(0, call.lastStep - this.steps),
-      announce: (sentence: string) => call.announce(sentence),
-      log,
-    };
-    const kept = (this.kept =
-      acquirePool(key, this) ?? (await this.start(call, { key, options: lasting }, caller)));
-    kept.pool.caller = caller;
-    const network = await kept.pool.network();
-    if (kept.user !== this || kept.sync === undefined)
-      kept.sync = createWeightSync(tf, model, network, kept.weightNames);
-    kept.user = this;
+  /** Checks a model that is new, or has changed since its last call. */
+  private noteChanges(
+    { model, batchSize }: Call,
+    fields: readonly Field[],
+    now: Description,
+  ): void {
+    const { tf, known, steps } = this;
+    const change = known && firstChange(known.description, now);
+    if (known !== undefined && change === undefined) return;
+    unwatched(() => refuseOwnState(tf, model, fields, batchSize));
+    // The script's layers have been called, and may have filled caches.
+    const description = describeModel(tf, model);
+    const key = modelKey(tf, model, description);
+    // Workers keep both forms of a model that changes back and forth.
+    const isCostly = known?.steps === steps - 1 && key !== this.formerKey;
+    this.changesInARow = isCostly ? this.changesInARow + 1 : 0;
+    if (this.changesInARow === changesBeforeWarning)
+      warnOnce(
+        `${change} changes in every step, and workers compile the model anew for each value, which is slow. Change it less often, or pass it as an input of the model or a column of the targets.`,
+      );
+    this.formerKey = known?.key;
+    this.known = { description, key, steps };
+    this.orderLength = new OrderLength();
+    this.checkedCalls = Math.min(this.checkedCalls, mostCheckedCalls - 1);
   }
 
-  private async start(
+  private takeTurn<Result>(
     call: Call,
-    { key, options }: Pick<KeptPool, 'key' | 'options'>,
-    caller: Caller,
-  ): Promise<KeptPool> {
-    const { model, batchSize, samples } = call;
-    const { fields } = call.first!;
-    const recipe = recipeText(this.tf, model, { batchSize, data: specsOf(fields) });
-    const shardings: Shardings = { bySize: new Map() };
-    const first = { round: this.steps, batchSize, sharding: this.shardingOf(call, shardings) };
-    await makeRoomForPool(this);
-    call.options.signal?.throwIfAborted();
-    const setup = { recipe, fields, samples, options, first, caller };
-    const pool = new ScriptPool({ ...setup, metricNames: metricNames(model) });
-    return { key, options, pool, weightNames: weightNames(model), shardings, user: this };
-  }
-
-  private shardingOf({ model, first, batchSize, options }: Call, known: Shardings): Sharding {
-    if (!known.bySize.has(batchSize))
-      unwatched(() => {
-        if (known.divisibility?.dependsOnSize !== false)
-          known.divisibility = probeDivisibility(this.tf, model, first!.fields, batchSize);
-        const sharding = chooseSharding(model, known.divisibility, batchSize, options.shards);
-        known.bySize.set(batchSize, sharding);
-      });
-    return known.bySize.get(batchSize)!;
+    sharding: Sharding,
+    work: (turn: Turn) => Promise<Result>,
+  ): Promise<Result> {
+    const { model, options, batchSize, samples, announce } = call;
+    const stepsLeft = (): number => Math.max(0, call.lastStep - this.steps);
+    const trained = {
+      tf: this.tf,
+      model,
+      owner: this,
+      source: call.first!.source,
+      round: this.steps,
+    };
+    const request = { ...trained, batchSize, sharding, options, samples, stepsLeft, announce };
+    this.pool ??= acquirePool(options);
+    return this.pool.takeTurn(request, work);
   }
 }

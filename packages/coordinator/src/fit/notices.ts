@@ -1,5 +1,5 @@
 /** The messages of `fit` to the script's user, in the terms of the script. */
-import type { OptionSyntax } from '@lockstep/shared';
+import { LockstepError, type OptionSyntax } from '@lockstep/shared';
 
 const told = new Set<string>();
 
@@ -24,3 +24,13 @@ export const scriptSyntax: OptionSyntax = {
     ].join(' with ');
   },
 };
+
+/** Rewords an error of a pool for a script. */
+export function rewordForScript(error: unknown): unknown {
+  if (!(error instanceof LockstepError)) return error;
+  const sentence =
+    error.code === 'diverged'
+      ? 'The loss or its gradient is not finite. Lower the learning rate, or look for NaN in the data.'
+      : error.structured.print(scriptSyntax);
+  return new LockstepError(error.code, sentence, { cause: error });
+}

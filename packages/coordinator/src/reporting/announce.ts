@@ -24,18 +24,9 @@ export interface Announcement {
   readonly log: Logger;
 }
 
-export function announce({
-  endpoint,
-  url,
-  link,
-  isOpenToRead,
-  hasKeys,
-  options,
-  prepared,
-  run: opened,
-  log,
-}: Announcement): void {
-  const { bind, data, metricsPort, spawn, learningRate } = options;
+export function announce(announcement: Announcement): void {
+  const { options, prepared, run: opened, log } = announcement;
+  const { data, learningRate } = options;
   const { recipe, dataset } = prepared;
   const { run, totalSteps } = prepared.plan;
   const { checkpoint } = opened;
@@ -55,6 +46,13 @@ export function announce({
     log.info(
       `With only ${dataset.count} images, --recipe ${defaultRecipes.fewImages} is likely to give cleaner and larger ones, and sooner (docs/guides/images.md).`,
     );
+  announceAddresses(announcement);
+}
+
+/** Says where workers and people can connect, and warns if strangers can too. */
+export function announceAddresses(announcement: Omit<Announcement, 'prepared' | 'run'>): void {
+  const { endpoint, url, link, isOpenToRead, hasKeys, options, log } = announcement;
+  const { bind, metricsPort, spawn } = options;
   const isDefault =
     spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;
   if (!isDefault) log.info(`Listening at ${endpoint}. Metrics at ${url}/metrics`);

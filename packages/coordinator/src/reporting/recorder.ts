@@ -26,8 +26,9 @@ import { createWorkerTimes } from './worker-times.ts';
 export interface RecorderOptions extends PreviewWriterOptions {
   readonly plan: Plan;
   readonly recipe: Recipe;
-  readonly dataset: DatasetInfo;
-  readonly checkpoints: CheckpointWriter;
+  readonly dataset: Pick<DatasetInfo, 'count'>;
+  /** Absent in a pool, which writes no checkpoints, as is `identity`. */
+  readonly checkpoints?: CheckpointWriter;
   readonly metrics: Metrics;
   readonly progress: Progress;
   /** Further reporters: the live page, TensorBoard, a program that trains. */
@@ -43,7 +44,7 @@ export interface RecorderOptions extends PreviewWriterOptions {
    */
   readonly computesWith: (numerics: Numerics) => void;
   /** The fields that all checkpoints of the run have in common. */
-  readonly identity: Pick<Checkpoint, 'lockstepVersion' | 'run' | 'datasetSha256'>;
+  readonly identity?: Pick<Checkpoint, 'lockstepVersion' | 'run' | 'datasetSha256'>;
   readonly clock: Clock;
 }
 
@@ -177,7 +178,7 @@ function writeCheckpoint(
   const { cursor, versions, fingerprint, skippedRounds, isLast } = checkpoint;
   const roundsPerStep = plan.phases.reduce((sum, phase) => sum + phase.repeat, 0);
   const written: Checkpoint = {
-    ...identity,
+    ...identity!,
     runId: plan.runId,
     cursor,
     roundsIntoStep: cursor.round - cursor.step * roundsPerStep,
@@ -187,5 +188,5 @@ function writeCheckpoint(
     partial: { ...partial },
     networks: networks.map((network) => ({ ...network, version: versions[network.name]! })),
   };
-  checkpoints.write(written, isLast);
+  checkpoints!.write(written, isLast);
 }

@@ -68,7 +68,7 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
   });
   if (checkpointError === undefined) await persistently(directory.flush, log.warn);
   const resumeHint =
-    step === 0 || runtime.state.plan.isDriven === true
+    step === 0
       ? ''
       : ` Resume with: ${commandFor('coordinator')} --resume --run-dir ${shellWord(directory.path)}`;
   const resumable = (error: unknown): unknown =>

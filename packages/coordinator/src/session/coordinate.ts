@@ -34,13 +34,12 @@ import {
   sharingNote,
   workersOnCpu,
 } from './local-workers/plan-local-workers.ts';
-import { dataOfScript, heldOutOfScript } from './script-run.ts';
 import { runSession, type SessionOptions } from './session.ts';
 import { unsuitableSchedules, workNote } from './warnings.ts';
 
 export interface Coordination extends Pick<
   SessionOptions,
-  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep' | 'script' | 'earlyHealth'
+  'log' | 'startProgress' | 'stop' | 'isOneJob' | 'onStep' | 'earlyHealth'
 > {
   readonly commandLine: CommandLine;
   readonly origin: Origin;
@@ -60,7 +59,7 @@ export interface SessionResult {
  * began.
  */
 export async function coordinate(asked: Coordination): Promise<SessionResult | undefined> {
-  const { commandLine, origin, log, script } = asked;
+  const { commandLine, origin, log } = asked;
   if (origin.choice !== undefined) log.info(origin.choice);
   for (const warning of origin.warnings ?? []) log.warn(warning);
   const resumed = origin.resumes === undefined ? undefined : origin.base;
@@ -84,7 +83,6 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
     stored: about,
     source,
     secret,
-    open: script && (async () => dataOfScript(script)),
     log,
   }).then((prepared) => (about === undefined ? withDownload(prepared, source, log) : prepared));
   // It may take minutes to read the data and to download a model.
@@ -95,8 +93,7 @@ export async function coordinate(asked: Coordination): Promise<SessionResult | u
   }
   try {
     await offer.before({ ...prepared.plan, dataset: prepared.dataset });
-    const heldOut = script === undefined ? prepared.heldOut : heldOutOfScript(script);
-    return await trainIn(coordination, { ...prepared, heldOut }, expected, { source, secret });
+    return await trainIn(coordination, prepared, expected, { source, secret });
   } finally {
     await prepared.close();
   }
@@ -197,17 +194,7 @@ async function trainIn(
 }
 
 async function trainOrFinish(
-  {
-    origin,
-    resolved,
-    log,
-    startProgress,
-    stop,
-    isOneJob,
-    onStep,
-    script,
-    earlyHealth,
-  }: Coordination,
+  { origin, resolved, log, startProgress, stop, isOneJob, onStep, earlyHealth }: Coordination,
   wanted: PreparedRun,
   run: OpenRun,
   access: Access,
@@ -216,11 +203,7 @@ async function trainOrFinish(
   const { checkpoint, directory } = run;
   const best = await openBest(resolved, wanted, run, log);
   const step = checkpoint?.cursor.step ?? 0;
-  // A script that drives its run judges it too.
-  const watch =
-    script === undefined
-      ? await openCollapseWatch(directory.path, step, wanted.plan.qualityImages > 0)
-      : undefined;
+  const watch = await openCollapseWatch(directory.path, step, wanted.plan.qualityImages > 0);
   const isEnough = step < wanted.plan.totalSteps && best?.endedWith(step) === true;
   const prepared = isEnough ? { ...wanted, plan: { ...wanted.plan, totalSteps: step } } : wanted;
   if (isEnough)
@@ -265,7 +248,6 @@ async function trainOrFinish(
     stop,
     isOneJob,
     onStep,
-    script,
     earlyHealth,
   });
 }

@@ -1,10 +1,8 @@
-/** A run within a program, for `train` and `fit`: without terminal, signals and exit code. */
+/** A run within a program, for `train`: without terminal, signals and exit code. */
 import {
-  bothLoggers,
   checkOptionValues,
   defaultsOf,
   LockstepError,
-  type Logger,
   type Settings,
   type ValuesOf,
 } from '@lockstep/shared';
@@ -35,14 +33,9 @@ export interface TrainingResult extends Summary {
   readonly directory: string;
 }
 
-interface Program extends Pick<Coordination, 'onStep' | 'script'> {
-  /** Gets each entry of the log, whatever the log level. */
-  readonly listener?: Logger;
-}
-
 export async function runInProgram(
   { signal, log = () => {}, ...options }: TrainOptions,
-  { listener, ...program }: Program,
+  program: Pick<Coordination, 'onStep'>,
 ): Promise<TrainingResult> {
   signal?.throwIfAborted();
   const ended = new AbortController();
@@ -63,7 +56,6 @@ export async function runInProgram(
       resolved,
       logFile,
       ...console,
-      log: listener === undefined ? console.log : bothLoggers(console.log, listener),
       stop,
       ...program,
     });
@@ -77,12 +69,12 @@ export async function runInProgram(
 }
 
 /** Not a terminal: progress goes to the log from time to time. */
-function streamTo(log: (line: string) => void): ProgressStream {
+export function streamTo(log: (line: string) => void): ProgressStream {
   const ignore = (): void => {};
   return { isTTY: false, write: (line) => log(line.trimEnd()), on: ignore, off: ignore };
 }
 
-function commandLineOf({
+export function commandLineOf({
   resume,
   step,
   config,

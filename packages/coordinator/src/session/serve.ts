@@ -2,6 +2,7 @@
  * Puts a run's runtime together from files, sockets and a clock, which are real in a session and
  * simulated in tests.
  */
+import type { DatasetInfo } from '@lockstep/data';
 import { atOnce, free, type Manifests, type Chunked, version } from '@lockstep/shared';
 import { createRecorder, type RecorderOptions } from '../reporting/recorder.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
@@ -28,6 +29,7 @@ export interface ServeOptions
   extends
     Omit<RuntimeOptions, MadeHere>,
     Omit<RecorderOptions, 'checkpoints' | 'resumed' | 'identity'> {
+  readonly dataset: DatasetInfo;
   /** The learning rate that replaces those of the recipe, if one does. */
   readonly learningRate: number | undefined;
   readonly checkpoint: Checkpoint | undefined;

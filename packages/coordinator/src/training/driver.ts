@@ -3,6 +3,7 @@
  * process. It has no data and no length of its own: it carries out an order, and rests until the
  * next one. The program keeps the model, so the run writes no checkpoints.
  */
+import type { Recipe, RunSettings } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
@@ -10,7 +11,16 @@ import type { Order } from './core/events.ts';
 import type { Batches } from './data/batches.ts';
 import type { HeldOut } from './data/held-out.ts';
 
+/** A model with the shapes and the batch size for which workers compile it. */
+export interface Variant {
+  readonly recipe: Recipe;
+  /** In a pool of several, `run.variant` tells them apart, and the first has the index 0. */
+  readonly run: RunSettings;
+}
+
 export interface Driver {
+  /** The variant that was selected last. */
+  variant(): Variant;
   /** The batches that the order under way trains on, by the cursor's step. */
   readonly batches: Batches;
   /** The samples that the order under way evaluates. */

@@ -97,7 +97,9 @@ export class Runtime {
   readonly state: State;
   private readonly options: RuntimeOptions;
   private readonly recorder: HeldObserver;
-  private readonly trainer: Trainer;
+  private trainer: Trainer;
+  /** The trainer of each variant of a pool, by its index. Other runs have one. */
+  private readonly trainers: Trainer[];
   private readonly fetches: Fetches;
   private readonly returns: Returns;
   private readonly basePieces: BasePieces;
@@ -123,8 +125,15 @@ export class Runtime {
     this.recorder = withHolding(options.recorder);
     this.state = new State(plan, start, clock.nowMs());
     this.trainer = createTrainer(options);
-    this.fetches = createFetches({ send: transport.send, release: this.trainer.release });
-    this.returns = createReturns(this.trainer);
+    this.trainers = [this.trainer];
+    this.fetches = createFetches({
+      send: transport.send,
+      release: (flat) => this.trainer.release(flat),
+    });
+    this.returns = createReturns({
+      model: this.model,
+      segments: (direction) => this.trainer.segments(direction),
+    });
     this.basePieces = createBasePieces(plan.run.bases, (frames, to) => this.send(frames, to));
     this.ended = new Promise<Ending>((resolve) => (this.end = resolve)).then((ending) =>
       this.close(ending),
@@ -165,7 +174,7 @@ export class Runtime {
    * unasked, and whole.
    */
   private backlogBytes(): number {
-    const networks = [...(this.trainer.model()?.values() ?? [])];
+    const networks = this.trainers.flatMap((trainer) => [...(trainer.model()?.values() ?? [])]);
     return networks.reduce((sum, { weights }) => sum + 2 * weights.byteLength, spareBacklogBytes);
   }
 
@@ -351,6 +360,9 @@ export class Runtime {
           this.emit({ type: 'order', ...order }),
         );
         break;
+      case 'select':
+        this.select(effect);
+        break;
       case 'deliver':
         this.options.driver!.generated(effect.generated as Float32Array);
         break;
@@ -364,6 +376,13 @@ export class Runtime {
         recorder.emit(effect);
     }
     return undefined;
+  }
+
+  private select({ index, isNew }: Do<'select'>): void {
+    const { recipe } = this.options.driver!.variant();
+    if (isNew)
+      this.trainers[index] = createTrainer({ ...this.options, recipe, restored: undefined });
+    this.trainer = this.trainers[index]!;
   }
 
   private *welcome({ message, region: offered }: Do<'welcome'>): Chunked<void> {

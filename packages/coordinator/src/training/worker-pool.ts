@@ -2,6 +2,7 @@
  * The entrance to workers for a program that keeps its own loop: `fit`, `sample` and `evaluate`. A
  * pool trains on batches, evaluates and infers, as often as it is asked, with the same processes.
  * Behind it is the one training core (`core/orders.ts`), so a worker may die here as in any run.
+ * `session/pool/open-worker-pool.ts` opens one.
  */
 import type { GenerateRequest } from '@lockstep/outputs';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
@@ -9,7 +10,7 @@ import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
 import type { Order, OrderChanges } from './core/events.ts';
 import type { Batch } from './data/batches.ts';
-import type { Driver } from './driver.ts';
+import type { Driver, Variant } from './driver.ts';
 
 /**
  * Starts workers and a runtime with this driver, and ends them when `signal` is aborted. Rejects
@@ -50,12 +51,13 @@ interface Underway {
 
 /** Its calls must not overlap. Each rejects if the workers are lost, or the pool is closed. */
 export class WorkerPool {
-  /** Resolves with the model once the workers are ready. It may be changed between calls. */
-  readonly ready: Promise<Model>;
   /** Resolves when the workers have ended, for whatever reason. */
   readonly ended: Promise<void>;
   /** The steps of all orders that are done. */
   steps = 0;
+  /** The selected variant, and its model once the workers are ready for it. */
+  private variant: Variant;
+  private ready: Promise<Model>;
   private readonly stop = new AbortController();
   private failure: { readonly error: unknown } | undefined;
   private waiting!: { resolve(model: Model): void; reject(error: unknown): void };
@@ -63,7 +65,8 @@ export class WorkerPool {
   private underway: Underway = {};
   private memory = new Uint8Array(0);
 
-  constructor(host: PoolHost) {
+  constructor(first: Variant, host: PoolHost) {
+    this.variant = first;
     this.ready = this.untilResting();
     // A host may ask the pool how far it is, so it starts when this has returned.
     this.ended = Promise.resolve()
@@ -77,6 +80,17 @@ export class WorkerPool {
 
   get isOpen(): boolean {
     return this.failure === undefined && !this.stop.signal.aborted;
+  }
+
+  /**
+   * Turns to a variant for the following calls, and resolves with its model, which may be changed
+   * between them. Workers build a variant in its first turn. Later turns take no message.
+   */
+  select(variant: Variant): Promise<Model> {
+    if (variant === this.variant) return this.ready;
+    this.variant = variant;
+    this.ready = this.order({ task: 'select', run: variant.run }, {});
+    return this.ready;
   }
 
   /**
@@ -120,13 +134,14 @@ export class WorkerPool {
     return this.ended;
   }
 
-  private async order(order: Order, underway: Underway): Promise<void> {
+  private async order(order: Order, underway: Underway): Promise<Model> {
     await this.ready;
     const done = this.untilResting();
     this.underway = underway;
     if (this.failure === undefined) this.carryOut(order);
-    await done;
+    const model = await done;
     this.underway = {};
+    return model;
   }
 
   private untilResting(): Promise<Model> {
@@ -143,6 +158,7 @@ export class WorkerPool {
   private createDriver(): Driver {
     const source = (): EvaluationRequest['source'] => this.underway.source!;
     return {
+      variant: () => this.variant,
       batches: {
         bytes: 0,
         until: () => undefined,

@@ -71,6 +71,9 @@ export function lossAndMetrics(
   return [losses.reduce((sum, loss) => tf.add(sum, loss)), ...metrics];
 }
 
+/** Names the file of a script's further model, which lies beside the recipe of its first. */
+export const nameRecipeFile = (hash: string): string => `recipe-${hash.slice(0, 16)}.cjs`;
+
 export function compiledModelRecipe(
   facts: CompiledModel,
   scriptOf: (tf: Tf) => ScriptModel,

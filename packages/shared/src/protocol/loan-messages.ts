@@ -41,6 +41,8 @@ export const loan = z.object({
   type: z.literal('loan'),
   ...fence,
   loan: loanId,
+  /** As in WORK. */
+  variant: whole.exactOptional(),
   members: listOf(member, maximumMembers),
   networks: listOf(
     z.object({

@@ -63,6 +63,8 @@ const hello = z.object({
 const ready = z.object({
   type: z.literal('ready'),
   ...fence,
+  /** In a pool: the id of the variant that the WELCOME had. */
+  variant: whole.exactOptional(),
   manifests: z.record(name, manifestSchema),
   /**
    * SHA-256 over every phase's gradient from fixed inputs on the run's shapes: workers with equal
@@ -173,6 +175,7 @@ export type ToCoordinator = z.infer<typeof toCoordinator>;
 
 /**
  * WELCOME, the coordinator's answer to HELLO, with the run's settings. Answered by READY or LEAVE.
+ * A pool sends another one for each further variant.
  */
 const welcome = z.object({
   type: z.literal('welcome'),

@@ -82,6 +82,9 @@ export const arithmeticVariable = 'LOCKSTEP_ARITHMETIC';
 
 export const maximumShards = 4096;
 
+/** Most variants that the workers of a pool keep compiled. */
+export const maximumVariants = 16;
+
 const whole = z.int().min(1);
 
 /**
@@ -110,6 +113,15 @@ const runSettings = z
      * one host, and have had equal ones for another. Never stored.
      */
     skipsFingerprint: z.literal(true).exactOptional(),
+    /**
+     * In a pool that holds several models, or one with several shapes, each is a variant with
+     * settings of its own. No `id` comes twice. A worker keeps a variant compiled until another one
+     * takes its `index`. Never stored.
+     */
+    variant: z
+      .object({ id: whole, index: z.int().min(0).lt(maximumVariants) })
+      .readonly()
+      .exactOptional(),
     seed: z.int().min(0),
     batchSize: whole.max(2 ** 20),
     shardCount: whole.max(maximumShards),

@@ -79,6 +79,8 @@ export const work = z.object({
   ...fence,
   workId,
   task: z.enum(tasks),
+  /** In a pool: the id of the variant to compute, for which the worker has said READY. */
+  variant: whole.exactOptional(),
   /**
    * Which phase or evaluation of the recipe to compute: an index into recipe.phases or, for
    * `evaluate`, recipe.evaluations, after whose last comes `quality`.
@@ -160,6 +162,7 @@ export type Work = z.infer<typeof work>;
 export const start = work
   .pick({
     workId: true,
+    variant: true,
     versions: true,
     sends: true,
     states: true,

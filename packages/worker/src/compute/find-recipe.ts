@@ -2,8 +2,15 @@
  * Finds the recipe of a run. Code is never sent: the worker has the recipe itself, built in or in
  * its --recipe, and the hashes must match.
  */
-import { loadBuiltInRecipe, type LoadedRecipe, loadRecipe, recipeNames } from '@lockstep/models';
-import { LockstepError, type Recipe, type RunSettings } from '@lockstep/shared';
+import { dirname, join } from 'node:path';
+import {
+  loadBuiltInRecipe,
+  type LoadedRecipe,
+  loadRecipe,
+  nameRecipeFile,
+  recipeNames,
+} from '@lockstep/models';
+import { exists, LockstepError, type Recipe, type RunSettings } from '@lockstep/shared';
 
 /**
  * Loads the worker's own copy of a run's recipe. Throws `recipe-mismatch` if its hash is not that
@@ -18,6 +25,7 @@ export async function findRecipe(
       ? builtIn(wanted)
       : await loadRecipe(recipeFile, wanted.given && (() => wanted.given!));
   if (hash === wanted.hash) return recipe;
+  if (recipe.isFromScript) return findScriptRecipe(wanted, dirname(recipeFile!));
   const hint =
     recipeFile === undefined
       ? "if the coordinator has a recipe file, give this worker a copy of it with --recipe; otherwise install the coordinator's version of Lockstep"
@@ -25,6 +33,18 @@ export async function findRecipe(
   throw new LockstepError(
     'recipe-mismatch',
     `The recipe '${recipe.name}' on this machine (${hash.slice(0, 12)}) is not the run's '${wanted.name}' (${wanted.hash.slice(0, 12)}): ${hint}.`,
+  );
+}
+
+/** Loads a further model of a script, from the folder that has the recipe of its first. */
+async function findScriptRecipe({ hash }: RunSettings['recipe'], folder: string): Promise<Recipe> {
+  const name = nameRecipeFile(hash);
+  const file = join(folder, name);
+  const loaded = (await exists(file)) ? await loadRecipe(file) : undefined;
+  if (loaded?.hash === hash) return loaded.recipe;
+  throw new LockstepError(
+    'recipe-mismatch',
+    `The script trains a model whose recipe is not in ${folder} on this machine. Share the script's newest folder workers-N with this machine, or copy all of its files recipe*.cjs there.`,
   );
 }
 

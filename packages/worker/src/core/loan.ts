@@ -2,7 +2,7 @@
 import { type Loan, splitFence } from '@lockstep/shared';
 import { nextRoundOf } from './ahead.ts';
 import type { Effect, Event, RoundOrder } from './events.ts';
-import { isCurrent } from './membership.ts';
+import { isCurrent, withVariant } from './membership.ts';
 import type { State } from './state.ts';
 
 export function takeLoan(state: State, order: Loan): Effect[] {
@@ -13,7 +13,7 @@ export function takeLoan(state: State, order: Loan): Effect[] {
   state.computing = undefined;
   state.handedOut = undefined;
   state.holds = {};
-  return [{ do: 'borrow', order }];
+  return withVariant(state, order.variant, { do: 'borrow', order });
 }
 
 export function inLoan(

@@ -83,6 +83,7 @@ export function join(
   if (state.fence?.term !== fence.term || state.fence.runId !== fence.runId) {
     state.losses = undefined;
     state.newestWorkId = 0;
+    state.variants.clear();
   }
   state.fence = fence;
   state.welcomedMs = nowMs;
@@ -131,9 +132,31 @@ export function finishPreparing(
   return state.stage === 'preparing' ? beReady(state, state.prepared) : [];
 }
 
-function beReady(state: State, { built }: NonNullable<State['prepared']>): Effect[] {
+function beReady(state: State, { run, built }: NonNullable<State['prepared']>): Effect[] {
+  const { variant } = run;
   state.stage = 'member';
-  return [{ do: 'ready', message: { type: 'ready', ...state.fence!, ...built } }];
+  state.variantId = variant?.id;
+  if (variant !== undefined) state.variants.set(variant.index, run);
+  const facts = { ...built, ...(variant && { variant: variant.id }) };
+  return [{ do: 'ready', message: { type: 'ready', ...state.fence!, ...facts } }];
+}
+
+/**
+ * Returns the effects that carry out `job` with the variant of this id. That is built already, so
+ * preparing it takes no time, and no READY follows.
+ */
+export function withVariant(state: State, id: number | undefined, job: Effect): Effect[] {
+  if (id === state.variantId) return [job];
+  const run = [...state.variants.values()].find(({ variant }) => variant!.id === id);
+  if (run === undefined)
+    return leave(
+      state,
+      'The coordinator asked for a model that it has not announced.',
+      'compute-failed',
+    );
+  state.variantId = id;
+  state.prepared = undefined;
+  return [{ do: 'prepare', run }, job];
 }
 
 /** Ends the worker, and tells the coordinator if there is one. */

@@ -28,6 +28,9 @@ export interface State {
   fence: Fence | undefined;
   prepared: { readonly run: Run; readonly built: NetworkFacts } | undefined;
   preparing: Run | undefined;
+  /** The variants of a pool that the worker has built, by their index, and the id of that in use. */
+  readonly variants: Map<number, Run>;
+  variantId: number | undefined;
   /** Highest number of a WORK or a loan in this term of the coordinator; 0 before the first. */
   newestWorkId: number;
   computing: Pick<Order, 'term' | 'workId' | 'isStarted'> | undefined;
@@ -68,6 +71,8 @@ export function createState(
     fence: undefined,
     prepared: undefined,
     preparing: undefined,
+    variants: new Map(),
+    variantId: undefined,
     newestWorkId: 0,
     computing: undefined,
     handedOut: undefined,

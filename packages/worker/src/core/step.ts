@@ -17,6 +17,7 @@ import {
   seek,
   seekAgain,
   seekInVain,
+  withVariant,
 } from './membership.ts';
 import type { State } from './state.ts';
 
@@ -95,7 +96,7 @@ function takeWork(state: State, order: Order): Effect[] {
     ];
   for (const network of sends) state.holds[network] = versions[network]!;
   state.computing = order;
-  return [{ do: 'compute', order }];
+  return withVariant(state, order.variant, { do: 'compute', order });
 }
 
 /** Computes the next round that was handed out ahead, as if its WORK had come. */

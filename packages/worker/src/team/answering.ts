@@ -18,6 +18,7 @@ import { tensorsOf } from '../wire/inbound.ts';
 import { createSharing, type MemorySharing } from '../wire/sharing.ts';
 import { type Answers, flatsOf, type TeamRequest } from './messages.ts';
 import { createReplicaAnswering } from './replica-answering.ts';
+import { keepVariants } from './variants.ts';
 
 type RequestOfKind<Kind extends TeamRequest['ask']> = Extract<TeamRequest, { ask: Kind }>;
 
@@ -39,6 +40,10 @@ export function createAnswering(
   let compute: LocalCompute | undefined;
   /** Number of the last answer to a job: the version of its arrays in shared memory. */
   let answers = 0;
+  const obtainCompute = keepVariants(async (run, recipeFile: string | undefined) => {
+    const recipe = await findRecipe(run.recipe, recipeFile);
+    return createCompute({ backend: backendFor(run, backend), recipe, run, warn });
+  });
 
   async function prepare({
     run,
@@ -50,8 +55,7 @@ export function createAnswering(
     settings = run;
     compute?.dispose();
     compute = undefined;
-    const recipe = await findRecipe(run.recipe, recipeFile);
-    compute = await createCompute({ backend: backendFor(run, backend), recipe, run, warn });
+    compute = await obtainCompute(run, recipeFile);
     const { manifests, longestGradient, rounded } = compute;
     let remark: Reason | undefined;
     const fingerprint = await compute.fingerprint((reason) => (remark = reason));

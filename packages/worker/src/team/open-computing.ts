@@ -13,6 +13,7 @@ import type { Options } from '../options/option-table.ts';
 import { findDevices, processesFor } from './devices.ts';
 import { openTeam } from './team.ts';
 import { startTeamProcess } from './team-process.ts';
+import { cacheByVariant, keepVariants } from './variants.ts';
 
 export interface WorkerBackend {
   readonly backend: string;
@@ -59,6 +60,7 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
   const data = path === undefined ? undefined : await import('../compute/inputs/own-samples.ts');
   const request = await data?.prepareOwnData({ ...flags, path: path! }, workerOptions.runConfig);
   let own: OwnData | undefined;
+  const loadRecipe = cacheByVariant((run) => findRecipe(run.recipe, workerOptions.recipe));
   const { loaded, ...opened } = await (processes === 1
     ? openHere(workerOptions, log)
     : openWithTeam({ ...workerOptions, processes }, log));
@@ -71,7 +73,7 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
     pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable,
     dataSha256: () => own?.sha256,
     async createCompute(run) {
-      const recipe = await findRecipe(run.recipe, workerOptions.recipe);
+      const recipe = await loadRecipe(run);
       own = await data?.openOwnData(request!, run, recipe, log);
       const compute = await opened.createCompute(run, recipe);
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
@@ -83,8 +85,9 @@ async function openHere(options: Options, log: Logger) {
   const loaders = { ...ownLoaders, findGpus: () => listGpus(process.env, { log }) };
   const { backend, skipped } = await loadBackend(options.backend, options.gpu, loaders);
   const { name, device, remark, pinsOnlyWritable = false } = backend;
-  const create = (run: Run, recipe: Recipe) =>
-    createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn });
+  const create = keepVariants((run, recipe: Recipe) =>
+    createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn }),
+  );
   return {
     loaded: { backend: name, device, remark, skipped, pinsOnlyWritable },
     createCompute: create,

@@ -50,6 +50,7 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
     warn: (sentence) => log.warn(sentence),
   });
   const [loaded] = await Promise.all(members.map((member) => member.open()));
+  let lastNumber = 0;
   return {
     /** Backend and device that the first process has loaded. */
     loaded: loaded!,
@@ -64,6 +65,7 @@ export async function openTeam({ gpus, backend, recipeFile, start, clock, log }:
           run,
           prepared: { ...prepared!, replicaCheck },
           members,
+          nextNumber: () => (lastNumber += 1),
           threads,
           clock,
           log,
@@ -82,20 +84,23 @@ interface PreparedTeam extends Pick<TeamOptions, 'clock' | 'log'> {
   readonly run: Run;
   readonly prepared: ComputeFacts;
   readonly members: readonly Member[];
+  /** Returns a new `Weights.number`. All runs of the team use the same shared memory. */
+  readonly nextNumber: () => number;
   /** Threads that add the processes' gradients. */
   readonly threads: Threads;
 }
 
 function createTeamCompute(team: PreparedTeam): Compute {
-  const { run, prepared, members, log } = team;
+  const { run, prepared, members, nextNumber, log } = team;
   const { manifests, longestGradient, rounded, fingerprint, remark } = prepared;
   const weights = new Map<string, Weights>();
-  let number = 0;
   let hasWarned = false;
-  const inputsOf = ({ samples = new Uint8Array(0), averages = {} }: Partial<Inputs>): Inputs => {
-    number += 1;
-    return { weights, samples, averages, number };
-  };
+  const inputsOf = ({ samples = new Uint8Array(0), averages = {} }: Partial<Inputs>): Inputs => ({
+    weights,
+    samples,
+    averages,
+    number: nextNumber(),
+  });
   const byOne = async (task: Task, partial: Partial<Inputs>): Promise<Float32Array> => {
     const inputs = inputsOf(partial);
     const { flats } = await askAny(members, (member) => member.compute(task, inputs));
@@ -108,7 +113,7 @@ function createTeamCompute(team: PreparedTeam): Compute {
     rounded,
     ...replicasOf(team, weights),
     setWeights(network, version, flat, state) {
-      number += 1;
+      const number = nextNumber();
       weights.set(
         network,
         nextWeights(weights.get(network), manifests[network]!, { version, flat, state, number }),

@@ -51,6 +51,7 @@ export interface MemorySharing {
 export function createSharing(pinsOnlyWritable = (): boolean => false): MemorySharing {
   const own = createRegion();
   let theirs: RegionReader | undefined;
+  let theirToken: string | undefined;
   let table: SampleTable | undefined;
   let mailbox: Mailbox | undefined;
   let hasMailbox = false;
@@ -59,9 +60,15 @@ export function createSharing(pinsOnlyWritable = (): boolean => false): MemorySh
       return own && { ...own.offer, ...(mailbox && { doorbell: mailbox.doorbell }) };
     },
     open(region, samples) {
-      theirs?.close();
-      theirs =
-        region === undefined ? undefined : openRegion(region, pinsOnlyWritable() ? 'pin' : 'read');
+      // Each variant of a pool comes with the same region, whose pages stay mapped.
+      if (theirs === undefined || region?.token !== theirToken) {
+        theirs?.close();
+        theirs =
+          region === undefined
+            ? undefined
+            : openRegion(region, pinsOnlyWritable() ? 'pin' : 'read');
+        theirToken = region?.token;
+      }
       table = theirs && samples && tableIn(theirs, samples);
       hasMailbox = mailbox?.connect(theirs && region) === true;
     },

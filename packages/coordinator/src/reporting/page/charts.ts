@@ -148,7 +148,9 @@ function createChart(kind: ChartKind, container: HTMLElement) {
   function showValues(index: number | null | undefined): void {
     const data = uplot?.data;
     const values = lines.map((line, position) =>
-      typeof index === 'number' ? data?.[position + 1]?.[index] : line.values.at(-1),
+      typeof index === 'number'
+        ? data?.[position + 1]?.[index]
+        : line.values.findLast((value) => value !== null),
     );
     caption
       .querySelectorAll('.value')

@@ -14,21 +14,33 @@ import type {
 type Flags = Pick<Options, 'seed' | 'execution' | 'onNonfinite' | 'wire' | 'arithmetic'> &
   Pick<Options, 'precision' | 'epsilon' | 'batchSize' | 'shards' | 'pictureSize'>;
 
+const defaultPrecision: Precision = 'tf32';
+
 export function planNumerics(
   flags: Flags,
   model: ConfiguredModel,
-  { batch: { batchSize, shardCount } }: TrainingData,
-  { scheduleSteps, evaluateEvery }: Schedule,
+  { batch }: TrainingData,
+  schedule: Schedule,
   { devices }: PlanContext,
 ): NumericsPlan {
-  const { seed, execution, onNonfinite, wire, arithmetic } = flags;
-  const { recipe, hash, given, needs } = model;
-  const precision = choosePrecision(flags, needs, devices);
+  const precision = choosePrecision(flags, model.needs, devices);
+  const run = collectRunSettings({ ...flags, precision }, model, batch, schedule);
+  return { run, precision, dependsOnDevices: dependsOnDevices(flags, model) };
+}
+
+/** Returns the settings that workers get. A pool has no schedule. */
+export function collectRunSettings(
+  flags: Flags,
+  { recipe, hash, given }: Pick<ConfiguredModel, 'recipe' | 'hash' | 'given'>,
+  { batchSize, shardCount }: Pick<NumericsPlan['run'], 'batchSize' | 'shardCount'>,
+  { scheduleSteps, evaluateEvery = 0 }: Partial<Schedule> = {},
+): NumericsPlan['run'] {
+  const { seed, execution, onNonfinite, wire, arithmetic, precision = defaultPrecision } = flags;
   // TF32 would round the norms by which a private run clips its gradients.
   const computedIn = flags.epsilon === undefined ? precision : 'float32';
   // A setting is left out if it has the value of the runs before there was a choice. The order of
   // the settings is part of the salt of a private run's key.
-  const run: NumericsPlan['run'] = {
+  return {
     recipe: { name: recipe.name, hash, ...(given && { given }) },
     batchSize,
     shardCount,
@@ -41,7 +53,6 @@ export function planNumerics(
     ...(scheduleSteps !== undefined && { scheduleSteps }),
     ...(findPlateauNetwork(recipe) !== undefined && evaluateEvery !== 0 && { evaluateEvery }),
   };
-  return { run, precision, dependsOnDevices: dependsOnDevices(flags, model) };
 }
 
 function choosePrecision(
@@ -51,7 +62,7 @@ function choosePrecision(
 ): Precision {
   const takesHalf =
     halfPrecision === true && devices === 'gpu' && execution !== 'eager' && epsilon === undefined;
-  return precision ?? (takesHalf ? 'half' : 'tf32');
+  return precision ?? (takesHalf ? 'half' : defaultPrecision);
 }
 
 /** Whether batch, shards, settings, the size of images or the precision differ on GPUs and CPUs. */

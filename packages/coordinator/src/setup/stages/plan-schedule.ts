@@ -89,7 +89,7 @@ function defaultInterval(
   return hasTestSplit === true ? Math.max(100, Math.ceil(totalSteps / 10)) : undefined;
 }
 
-function planPhases(recipe: Recipe): PlannedPhase[] {
+export function planPhases(recipe: Recipe): PlannedPhase[] {
   return recipe.phases.map((phase) => {
     const readsData = dataInputsOf(recipe, phase).length > 0;
     return {

@@ -65,14 +65,14 @@ export type OrderedWork =
   | { readonly task: 'gradient'; readonly steps: number }
   /** `evaluation`: its index in the plan. */
   | { readonly task: 'evaluate'; readonly evaluation: number; readonly samples: number }
-  | { readonly task: 'generate'; readonly request: Payload };
+  | { readonly task: 'generate'; readonly request: Payload }
+  /** Turn to the variant that has these settings. Done when enough workers have built it. */
+  | { readonly task: 'select'; readonly run: RunSettings };
 
 /** How a driven run differs from what it was after the order before. */
 export interface OrderChanges {
   /** The number of the first round, which keys its noise. Default: the run's next. */
   readonly round?: number;
-  /** The batch size and its shards from now on. Default: as they are. */
-  readonly batch?: Pick<RunSettings, 'batchSize' | 'shardCount' | 'skipsFingerprint'>;
   /**
    * The part of the model that the program has changed while the run rested. `weights`: perhaps the
    * optimizer too. Default: nothing.
@@ -317,6 +317,8 @@ export type Effect =
     }
   /** Hand the model to the program that drives the run, until its next `order`. */
   | { readonly do: 'rest' }
+  /** Turn to the pool's variant at this index. `isNew`: it replaces the one that was there. */
+  | { readonly do: 'select'; readonly index: number; readonly isNew: boolean }
   /** Hand what a worker has generated for an order to the program that gave it. */
   | { readonly do: 'deliver'; readonly generated: Payload }
   | { readonly do: 'save-grid'; readonly step: number; readonly generated: Payload }

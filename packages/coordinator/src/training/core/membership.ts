@@ -38,7 +38,7 @@ type Hello = Extract<Event, { type: 'hello' }>;
  * given before is forgotten.
  */
 export function greet(state: State, event: Hello): void {
-  const { type: _, region, ...identity } = event;
+  const { type: _, ...identity } = event;
   const { peer, name, readsData } = identity;
   removeWorker(state, peer, 'disconnected', 'it connected again');
   if (state.workers.size >= maximumWorkers)
@@ -62,6 +62,7 @@ export function greet(state: State, event: Hello): void {
   }
   state.workers.set(peer, {
     ...identity,
+    variants: new Map(),
     contact: undefined,
     hasData: false,
     hasMailbox: false,
@@ -85,9 +86,16 @@ export function greet(state: State, event: Hello): void {
     needRequests: 0,
     shardsCommitted: 0,
   });
+  welcome(state, state.workers.get(peer)!);
+}
+
+/** Tells a worker the settings of the run, for which it then builds its networks. */
+function welcome(state: State, worker: Worker): void {
+  const { peer, backend, readsData, region } = worker;
+  worker.welcomedVariant = state.plan.run.variant?.id;
   const { dataSpec } = state.plan;
   const wildcard = state.plan.lending?.wildcard;
-  const mesh = needsMesh(state.plan, deviceKindOf(identity.backend))
+  const mesh = needsMesh(state.plan, deviceKindOf(backend))
     ? ({ isMesh: true, ...(wildcard && { wildcard }) } as const)
     : {};
   const message = {
@@ -98,6 +106,22 @@ export function greet(state: State, event: Hello): void {
     ...mesh,
   } as const;
   state.effects.push({ do: 'welcome', message, region });
+}
+
+/** Lets a worker compute the pool's present variant: at once if it has built that, else after. */
+export function turnToVariant(state: State, worker: Worker): void {
+  const { id, index } = state.plan.run.variant!;
+  const built = worker.variants.get(index);
+  worker.isReady = built?.id === id;
+  if (built?.id === id) {
+    worker.hasDeviceReplica = built.hasDeviceReplica;
+    worker.replicaFault = built.replicaFault;
+    return;
+  }
+  // A WELCOME makes the worker drop a late answer.
+  worker.work = undefined;
+  worker.deadlineMs = state.nowMs + readyTimeoutMs(state.plan, worker.readsData);
+  welcome(state, worker);
 }
 
 function readyTimeoutMs({ workerTimeoutMs, joinTimeoutMs }: Plan, readsData = false): number {
@@ -156,7 +180,10 @@ export function admit(
   const { manifestKey, manifests, fingerprint, dataSha256, remark, carrier, replicaFault } = event;
   const { name, peer, host, pid, backend, device } = worker;
   const { round } = state.cursor;
-  if (worker.isReady) return;
+  const { variant } = state.plan.run;
+  if (worker.isReady || event.variant !== worker.welcomedVariant) return;
+  // The pool has turned to another variant meanwhile. This one is checked in its next turn.
+  if (event.variant !== variant?.id) return turnToVariant(state, worker);
   state.fingerprint ??= fingerprint;
   if (state.manifestKey === undefined) {
     state.manifestKey = manifestKey;
@@ -187,6 +214,11 @@ export function admit(
   worker.hasDeviceReplica = event.hasDeviceReplica === true && state.isNormInBlocks;
   worker.replicaFault = replicaFault;
   state.failure = undefined;
+  const hasJoined = worker.variants.size > 0;
+  const { hasDeviceReplica } = worker;
+  if (variant !== undefined)
+    worker.variants.set(variant.index, { id: variant.id, hasDeviceReplica, replicaFault });
+  if (hasJoined) return;
   noteJoin(state, name);
   state.effects.push(
     { do: 'settle', peer, carrier },
@@ -307,7 +339,7 @@ export function removeWorker(
   workers.delete(peer);
   const { name, shardsCommitted } = worker;
   const { round } = cursor;
-  if (worker.isReady)
+  if (worker.isReady || worker.variants.size > 0)
     effects.push({
       do: 'record',
       entry: { event: 'worker-left', worker: name, cause, reason, round, shardsCommitted },

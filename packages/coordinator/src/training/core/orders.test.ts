@@ -3,7 +3,17 @@ import { test } from 'node:test';
 import type { Effect, ModelChange, Order } from './events.ts';
 import type { State } from './state.ts';
 import { step } from './step.ts';
-import { create, join, kinds, result } from './testing.ts';
+import {
+  assignedIn,
+  create,
+  join,
+  kinds,
+  plan,
+  ready,
+  refusals,
+  result,
+  hello,
+} from './testing.ts';
 
 function driven(): State {
   const state = create({
@@ -52,22 +62,68 @@ test('workers get the weights again, the frozen ones too, only if the program ha
   assert.deepEqual(evaluate('weights'), ['generator', 'discriminator']);
 });
 
-test('at another round, or with another batch, workers join anew and earlier answers do not count', () => {
+test('at another round, workers stay and get all weights, and earlier answers do not count', () => {
   const state = driven();
   order(state, { task: 'gradient', steps: 1, round: 0 });
   const late = result(state, 'a', [0, 1, 2, 3]);
   completeStep(state);
-  const batch = { batchSize: 6, shardCount: 2 };
-  assert.deepEqual(kinds(order(state, { task: 'gradient', steps: 1, round: 0, batch })), ['bye']);
-  const joined = join(state, 'a');
-  assert.deepEqual(joined.find((each) => each.do === 'assign')!.shards, [0, 1]);
+  const effects = order(state, { task: 'gradient', steps: 1, round: 0 });
+  assert.deepEqual(kinds(effects), ['begin', 'assign']);
+  const { sends, held } = effects.find((each) => each.do === 'assign')!;
+  assert.deepEqual([sends, held], [plan.networks, []]);
   assert.deepEqual(kinds(step(state, late, 0)), ['count-dropped']);
-  step(state, result(state, 'a', [0, 1]), 0);
-  assert.deepEqual(kinds(step(state, { type: 'committed' }, 0)), ['complete-step', 'rest']);
-  assert.deepEqual(kinds(order(state, { task: 'gradient', steps: 1, round: 1, batch })), [
-    'begin',
-    'assign',
-  ]);
+  assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'rest']);
+});
+
+/** A pool whose workers `a` and `b` have built the variant 1. A variant has `2 * id` shards. */
+function createPool() {
+  const settings = (id: number, index: number) => ({
+    ...plan.run,
+    shardCount: 2 * id,
+    variant: { id, index },
+  });
+  const state = create({ isDriven: true, run: settings(1, 0) });
+  const build = (peer: string, variant: number, fingerprint = `f${variant}`): Effect[] =>
+    step(state, ready(state, peer, { variant, manifestKey: `m${variant}`, fingerprint }), 0);
+  const select = (id: number, index: number): string[] =>
+    kinds(order(state, { task: 'select', run: settings(id, index) }));
+  for (const peer of ['a', 'b']) {
+    step(state, hello(peer), 0);
+    build(peer, 1);
+  }
+  return { state, build, select };
+}
+
+test('workers build a variant once, until another takes its index', () => {
+  const { state, build, select } = createPool();
+  assert.deepEqual(select(2, 1), ['select', 'welcome', 'welcome']);
+  assert.deepEqual(kinds(build('a', 2)), ['initialise', 'training', 'rest']);
+  assert.deepEqual(build('b', 2), []);
+  assert.deepEqual(select(1, 0), ['select', 'rest']);
+  assert.deepEqual(select(2, 1), ['select', 'rest']);
+  assert.deepEqual(select(3, 1), ['select', 'welcome', 'welcome']);
+  assert.deepEqual(build('a', 2), [], 'a READY that was repeated');
+  assert.equal(kinds(build('a', 3))[0], 'initialise');
+  assert.deepEqual(kinds(step(state, { type: 'down', peer: 'b' }, 0)), ['worker-left']);
+});
+
+test('a slow worker goes on with the present variant, and each fingerprint of it is checked', () => {
+  for (const fingerprint of ['f2', 'other']) {
+    const { state, build, select } = createPool();
+    select(2, 1);
+    build('a', 2);
+    select(1, 0);
+    build('b', 2, fingerprint);
+    assert.equal(state.workers.get('b')!.isReady, true);
+    assert.deepEqual(select(2, 1), ['select', 'welcome', 'rest']);
+    const codes = refusals(build('b', 2, fingerprint)).map(({ code }) => code);
+    assert.deepEqual(
+      [codes, assignedIn(order(state, { task: 'gradient', steps: 1 }))],
+      fingerprint === 'f2'
+        ? [[], { a: [0, 1], b: [2, 3] }]
+        : [['numerics-mismatch'], { a: [0, 1, 2, 3] }],
+    );
+  }
 });
 
 test('generated samples go to the program that ordered them, also after their worker has died', () => {

@@ -1,13 +1,17 @@
 /** A run that a program drives (`../worker-pool.ts`): it carries out an order, and then rests. */
+import type { RunSettings } from '@lockstep/shared';
 import { firstBatchOf } from './cursor.ts';
 import type { Order } from './events.ts';
-import { dismiss } from './membership.ts';
+import { dismiss, removeWorker, turnToVariant } from './membership.ts';
 import { countUpdate } from './rounds.ts';
-import type { State } from './state.ts';
+import { readyWorkers, type State, type VariantState } from './state.ts';
 
 export function takeOrder(state: State, order: Order): void {
-  const { changed = 'nothing' } = order;
-  moveTo(state, order);
+  const { round = state.cursor.round } = order;
+  const isMoved = round !== state.cursor.round || order.task === 'select';
+  const changed = isMoved ? 'weights' : (order.changed ?? 'nothing');
+  if (isMoved) moveTo(state, round);
+  if (order.task === 'select') select(state, order.run);
   state.isResting = false;
   if (order.task === 'gradient') state.restStep = state.cursor.step + order.steps;
   if (order.task === 'generate') state.orderedGeneration = order.request;
@@ -31,26 +35,47 @@ export function takeOrder(state: State, order: Order): void {
 }
 
 /**
- * Goes on at another round or with another batch, if the order names one. The workers then join
- * anew, as after a restart of the coordinator: so nothing that they were told before can count, and
- * they prepare for the batch.
+ * Goes on with another model, whose rounds have numbers of their own. Late answers still cannot
+ * count, since each names its WORK.
  */
-function moveTo(state: State, { round = state.cursor.round, batch }: Order): void {
-  const { plan, cursor, workers } = state;
-  const run = { ...plan.run, ...batch };
-  const isResized = run.batchSize !== plan.run.batchSize || run.shardCount !== plan.run.shardCount;
-  if (round === cursor.round && !isResized) return;
-  for (const peer of workers.keys()) dismiss(state, peer, '');
-  workers.clear();
-  state.stage = 'starved';
-  state.joinDeadlineMs = state.nowMs + plan.joinTimeoutMs;
-  state.cursor = { ...cursor, round };
+function moveTo(state: State, round: number): void {
+  state.cursor = { ...state.cursor, round };
   state.repeatedRound = undefined;
   state.starUntil = { ...state.starUntil, round: 0 };
-  if (!isResized) return;
+  for (const worker of state.workers.values()) {
+    worker.handedOut = undefined;
+    // A replica is known by its round alone, so its worker joins anew.
+    if (worker.replica?.isTraining !== true) continue;
+    dismiss(state, worker.peer, '');
+    removeWorker(state, worker.peer, 'timeout', 'it was still training the previous model');
+  }
+}
+
+/** Saves the state of the present variant, and turns to the one with these settings. */
+function select(state: State, run: RunSettings): void {
+  const { plan, variants, manifestKey, fingerprint, pace, computeMs, returnMs } = state;
+  const last = plan.run.variant!;
+  const saved = { manifestKey, fingerprint, pace, computeMs, returnMs };
+  variants.set(last.index, { id: last.id, saved });
+  const { id, index } = run.variant!;
+  const isNew = variants.get(index)?.id !== id;
+  Object.assign(state, isNew ? createVariantState() : variants.get(index)!.saved);
   state.plan = { ...plan, run };
-  state.fingerprint = undefined;
-  state.pace.clear();
+  state.effects.push({ do: 'select', index, isNew });
+  for (const worker of readyWorkers(state)) turnToVariant(state, worker);
+  if (readyWorkers(state).length >= plan.minWorkers) return;
+  state.stage = 'starved';
+  state.joinDeadlineMs = state.nowMs + plan.joinTimeoutMs;
+}
+
+function createVariantState(): VariantState {
+  return {
+    manifestKey: undefined,
+    fingerprint: undefined,
+    pace: new Map(),
+    computeMs: undefined,
+    returnMs: 0,
+  };
 }
 
 /** Lets a driven run rest if its order is carried out. Returns whether it rests. */

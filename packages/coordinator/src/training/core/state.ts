@@ -146,12 +146,26 @@ export interface Difference {
   readonly wrong: readonly Worker[];
 }
 
+/** What a worker has said in its READY for a variant of a pool. */
+export interface BuiltVariant extends Pick<Worker, 'hasDeviceReplica' | 'replicaFault'> {
+  readonly id: number;
+}
+
+/** The part of the state that each variant of a pool has for itself. */
+export type VariantState = Pick<
+  State,
+  'manifestKey' | 'fingerprint' | 'pace' | 'computeMs' | 'returnMs'
+>;
+
 /** A worker process that takes part, from its HELLO until it leaves or connects again. */
-export interface Worker extends Omit<Hello, 'type' | 'region'> {
+export interface Worker extends Omit<Hello, 'type'> {
   /** Index of the worker's buffer in shared memory: the lowest that was free when it joined. */
   readonly seat: number;
   /** Whether the worker has built its networks and may compute: false between WELCOME and READY. */
   isReady: boolean;
+  /** In a pool: the id of the variant in its last WELCOME, and those that it has built, by index. */
+  welcomedVariant?: number | undefined;
+  readonly variants: Map<number, BuiltVariant>;
   contact: Contact | undefined;
   /** Whether it finds the samples of a round itself: in shared memory, or in its own `--data`. */
   hasData: boolean;
@@ -243,6 +257,8 @@ export class State {
   isResting = false;
   /** What the order under way asks a worker to generate, if anything. */
   orderedGeneration: Payload;
+  /** The variants of a pool as they were at the end of their last turn, by index. */
+  readonly variants = new Map<number, { readonly id: number; readonly saved: VariantState }>();
 
   cursor: Cursor;
   /** How often each network's weights have been updated. */
@@ -251,7 +267,7 @@ export class State {
   readonly workers = new Map<PeerId, Worker>();
   task: Task | undefined;
   nextWorkId = 1;
-  readonly pace: Pace = new Map();
+  pace: Pace = new Map();
   /**
    * Number of the round that is computed for the second time, since its loss or gradient was not
    * finite.

@@ -32,7 +32,8 @@ export function loanMessage({ to, round, message }: Do<'lend'>, plan: Plan, mode
   });
   const { runId, term } = plan;
   const updates = plan.phases.map((phase) => phase.updates);
-  return encode({ type: 'loan', runId, term, peer: to, round, ...message, networks, updates });
+  const header = { type: 'loan', runId, term, peer: to, round } as const;
+  return encode({ ...header, ...message, variant: plan.run.variant?.id, networks, updates });
 }
 
 /** The MODEL messages for one member. `segments`: all of the model's. */

@@ -40,7 +40,7 @@ interface Load extends Pick<
 export function* load(
   effect: Do<'assign'>,
   trainer: Trainer,
-  run: Pick<Plan['run'], 'wire'>,
+  run: Pick<Plan['run'], 'wire' | 'variant'>,
   threads: Threads = oneThread,
 ): Chunked<Load> {
   const { task, sends, versions, workId, seat } = effect;
@@ -57,7 +57,13 @@ export function* load(
   const weights: KeyedFlat[] = [];
   for (const network of sent)
     weights.push(
-      yield* weightsOf(network, versions[network.name]!, weightFormat(run, task), threads),
+      yield* weightsOf(
+        network,
+        nameSharedWeights(network.name, run),
+        versions[network.name]!,
+        weightFormat(run, task),
+        threads,
+      ),
     );
   return {
     flats: [
@@ -86,15 +92,24 @@ export function* load(
   };
 }
 
+/** Names the place of a network's weights in shared memory. Each variant of a pool has its own. */
+export function nameSharedWeights(
+  network: string,
+  { variant }: Pick<Plan['run'], 'variant'>,
+): string {
+  return variant === undefined ? network : `${network} of variant ${variant.index}`;
+}
+
 function* weightsOf(
   network: Network,
+  key: string,
   version: number,
   format: ShortFormat | undefined,
   threads: Threads,
 ): Chunked<KeyedFlat> {
   const { name, weights } = network;
   if (format === undefined)
-    return { key: name, version, live: weights, snapshot: () => weightsToSend(network, threads) };
+    return { key, version, live: weights, snapshot: () => weightsToSend(network, threads) };
   return {
     key: `rounded ${name}`,
     version,
@@ -171,7 +186,8 @@ export function workMessage(
 ) {
   const { to: peer, cursor, evaluation, hasData, workId, task, shards, versions, sends } = effect;
   const { runId, term } = plan;
-  const common = { runId, term, peer, round: cursor.round, workId, versions, sends, ...load };
+  const fence = { runId, term, peer, round: cursor.round };
+  const common = { ...fence, workId, variant: plan.run.variant?.id, versions, sends, ...load };
   if (effect.isHandedOut) return { type: 'start', ...common, timed: timed || undefined } as const;
   return {
     type: 'work',

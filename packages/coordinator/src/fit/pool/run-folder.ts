@@ -1,4 +1,4 @@
-/** The folder of one driven run, with its recipe: in the script's run directory, or temporary. */
+/** The folder of one pool, with its recipes: in the script's run directory, or temporary. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { hostname, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';

@@ -1,0 +1,72 @@
+/** What is known of a kind of model: of all that have the same layers, loss, optimizer and fields. */
+import type { LayersModel, Tf } from '@lockstep/shared';
+import {
+  chooseSharding,
+  type Divisibility,
+  probeDivisibility,
+  type Sharding,
+} from './differences.ts';
+import { metricNames, recipeText, weightNames } from './model-recipe.ts';
+import { type Field, specsOf } from './rows.ts';
+import { unwatched } from './weight-watch.ts';
+
+export interface ModelSource {
+  /** The `modelKey`, which is the same for other shapes. */
+  readonly modelKey: string;
+  /** The text of the recipe, and the names in it: those of the first model of this kind. */
+  readonly recipe: string;
+  readonly weightNames: readonly string[];
+  readonly metricNames: readonly string[];
+  readonly weightBytes: number;
+  divisibility?: Divisibility;
+  /** By batch size and wanted number of shards. */
+  readonly shardings: Map<string, Sharding>;
+}
+
+export interface ModelWithBatch {
+  readonly tf: Tf;
+  readonly model: LayersModel;
+  readonly fields: readonly Field[];
+  readonly batchSize: number;
+}
+
+const maximumSources = 64;
+/** The one that was used last is at the end. */
+const sources = new Map<string, ModelSource>();
+
+/** Returns the same object for all models of a kind. */
+export function findSource(
+  { tf, model, fields, batchSize }: ModelWithBatch,
+  modelKey: string,
+): ModelSource {
+  const data = specsOf(fields);
+  const key = JSON.stringify([modelKey, data]);
+  const source = sources.get(key) ?? {
+    modelKey,
+    recipe: recipeText(tf, model, { batchSize, data }),
+    weightNames: weightNames(model),
+    metricNames: metricNames(model),
+    weightBytes: 4 * model.countParams(),
+    shardings: new Map(),
+  };
+  sources.delete(key);
+  sources.set(key, source);
+  if (sources.size > maximumSources) sources.delete(sources.keys().next().value!);
+  return source;
+}
+
+/** Decides how batches are cut, once for each size. `wanted`: the option `shards`. */
+export function findSharding(
+  { tf, model, fields, batchSize }: ModelWithBatch,
+  source: ModelSource,
+  wanted: number | undefined,
+): Sharding {
+  const key = `${batchSize} ${wanted}`;
+  if (!source.shardings.has(key))
+    unwatched(() => {
+      if (source.divisibility?.dependsOnSize !== false)
+        source.divisibility = probeDivisibility(tf, model, fields, batchSize);
+      source.shardings.set(key, chooseSharding(model, source.divisibility, batchSize, wanted));
+    });
+  return source.shardings.get(key)!;
+}

@@ -1,0 +1,168 @@
+/** One start of a script's workers: a `WorkerPool` for all of its models, and a run to watch. */
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { bothLoggers, type Logger, printed } from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import { resolveOptions } from '../../options/resolve-options.ts';
+import { createConsole } from '../../reporting/console.ts';
+import { createLogFile } from '../../reporting/log-file.ts';
+import { type Devices, workersOnCpu } from '../../session/local-workers/plan-local-workers.ts';
+import { openWorkerPool } from '../../session/pool/open-worker-pool.ts';
+import { recordPool } from '../../session/pool/record-pool.ts';
+import { commandLineOf, streamTo } from '../../session/run-in-program.ts';
+import type { Variant } from '../../training/driver.ts';
+import type { WorkerPool } from '../../training/worker-pool.ts';
+import { scriptSyntax, warnOnce } from '../notices.ts';
+import type { FitOptions } from '../options.ts';
+import { createWeightSync } from '../weight-sync.ts';
+import type { ModelLabels } from './model-labels.ts';
+import { createRunFolder, type RunFolder } from './run-folder.ts';
+import type { Turn, TurnRequest } from './turn.ts';
+import { Variants } from './variants.ts';
+
+/** A pool that no call needs reads its messages so often, since workers may join at any time. */
+const idleReadMs = 1000;
+const warningDelayMs = 900;
+/** The longest run that the option `steps` allows: more than any script reaches. */
+const mostSteps = 2 ** 31;
+
+/** Whether a script can end while its pool is open. The sockets for keys keep a process alive. */
+export const isInBackground = ({ keys }: FitOptions): boolean => keys === undefined;
+
+/** Keeps the process alive while a pool is needed. It is at first. */
+function createNeed() {
+  let wake = (): void => {};
+  const alive = setInterval(() => wake(), idleReadMs);
+  return {
+    whenNeeded: async (): Promise<void> =>
+      alive.hasRef() ? undefined : new Promise((resolve) => (wake = resolve)),
+    setNeeded(isNeeded: boolean): void {
+      if (!isNeeded) return void alive.unref();
+      alive.ref();
+      wake();
+    },
+    end: (): void => clearInterval(alive),
+  };
+}
+
+function resolvePoolOptions(options: FitOptions): Options {
+  const { signal: _signal, log: _log, runDir: _runDir, shards: _shards, ...given } = options;
+  const { spawn = true, metricsPort = 0, bind = spawn ? 'tcp://127.0.0.1:0' : undefined } = given;
+  const flags = { ...given, spawn, metricsPort, ...(bind && { bind }), checkpointEvery: 0 };
+  return resolveOptions(commandLineOf(flags), undefined);
+}
+
+/** Workers start with the first turn. Turns must not overlap. */
+export class ScriptPool {
+  private readonly options: Options;
+  private readonly labels: ModelLabels;
+  private readonly folder: RunFolder;
+  private readonly variants: Variants;
+  private readonly need: ReturnType<typeof createNeed>;
+  private readonly closed = new AbortController();
+  /** The turn under way, or the last one. */
+  private request: TurnRequest;
+  private pool: WorkerPool | undefined;
+  private devices: Devices | undefined;
+  private hasWorkers = true;
+  private hasFailed = false;
+
+  constructor(first: TurnRequest, labels: ModelLabels) {
+    this.request = first;
+    this.labels = labels;
+    this.options = resolvePoolOptions(first.options);
+    this.folder = createRunFolder(first.options.runDir);
+    this.variants = new Variants(this.folder.path, this.options);
+    this.need = createNeed();
+  }
+
+  /**
+   * False if the workers have ended, or if their number was chosen for a model with fewer shards
+   * than this new one has.
+   */
+  canServe({ source, sharding: { shards } }: TurnRequest): boolean {
+    const { options, devices } = this;
+    if (!this.hasWorkers || this.pool?.isOpen !== true) return false;
+    const followsShards =
+      options.spawn && options.workers === undefined && devices?.gpus.length === 0;
+    if (!followsShards || this.variants.hasModel(source)) return true;
+    return workersOnCpu(options, { shards, weightBytes: 0 }) <= devices.workers;
+  }
+
+  setNeeded(isNeeded: boolean): void {
+    this.need.setNeeded(isNeeded || !this.hasWorkers);
+  }
+
+  /** Resolves when the workers are ready for a model. */
+  async beginTurn(request: TurnRequest): Promise<Turn> {
+    const { tf, model, owner, source } = request;
+    this.request = request;
+    const variant = await this.variants
+      .obtain(request)
+      .finally(() => this.closed.signal.throwIfAborted());
+    const pool = (this.pool ??= this.open(variant));
+    const network = (await pool.select(variant)).get('model')!;
+    if (variant.user?.owner !== owner)
+      variant.user = { owner, sync: createWeightSync(tf, model, network, source.weightNames) };
+    return { ...request, pool, sync: variant.user.sync };
+  }
+
+  /** Ends the workers. A turn that is under way rejects with `reason`. */
+  async close(reason?: unknown): Promise<void> {
+    this.closed.abort(reason);
+    this.setNeeded(true);
+    await this.pool?.close(reason);
+    this.need.end();
+    this.folder.release();
+  }
+
+  private open(first: Variant): WorkerPool {
+    const { options, request } = this;
+    const logFile = createLogFile();
+    const stream = streamTo((line) => this.request.options.log?.(line));
+    const { log, startProgress } = createConsole(options.logLevel, logFile, stream);
+    const path = join(this.folder.path, 'run');
+    const pool: WorkerPool = openWorkerPool({
+      options,
+      runId: `${first.recipe.name}-${randomBytes(4).toString('hex')}`,
+      first,
+      recipeFile: this.variants.recipeFile,
+      expectedSteps: () => Math.min(mostSteps, pool.steps + this.request.stepsLeft()),
+      whenNeeded: isInBackground(request.options) ? this.need.whenNeeded : undefined,
+      onWorkersLost: () => {
+        this.hasWorkers = false;
+        this.setNeeded(true);
+      },
+      openObserver: async (starting) => {
+        this.devices = starting.devices;
+        const recording = { path, logFile, startProgress, samples: request.samples };
+        const { link, recorder, ...observer } = await recordPool(starting, recording);
+        request.announce(`Live page at ${link}`);
+        return {
+          ...observer,
+          recorder: { emit: (fact) => recorder.emit(this.labels.label(fact, this.request.owner)) },
+        };
+      },
+      log: bothLoggers(log, this.createScriptLogger()),
+    });
+    void pool.ended.then(() => {
+      this.hasFailed = !this.closed.signal.aborted;
+      this.need.end();
+    });
+    return pool;
+  }
+
+  /** Creates the logger that tells the script's user, in the terms of the script. */
+  private createScriptLogger(): Logger {
+    // A warning waits a moment: if the pool fails, its error says the same once.
+    const warn: Logger['warn'] = (sentence) => {
+      const tell = (): void => void (this.hasFailed || warnOnce(printed(sentence, scriptSyntax)));
+      setTimeout(tell, warningDelayMs);
+    };
+    // Without local workers, the log says how to start some.
+    const info: Logger['info'] = (sentence) => {
+      if (!this.options.spawn) this.request.announce(printed(sentence, scriptSyntax));
+    };
+    return { debug: () => {}, info, warn, error: warn };
+  }
+}

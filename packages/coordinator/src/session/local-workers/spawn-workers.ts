@@ -1,0 +1,49 @@
+import { findLauncher, type Logger, makeDirectory } from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import type { Runtime } from '../../training/runtime.ts';
+import type { RunKeys } from '../keys/run-keys.ts';
+import { type Devices, planLocalWorkers, reachableLocally } from './plan-local-workers.ts';
+import { type LocalWorkers, type SpawnOptions, startLocalWorkers } from './processes.ts';
+
+/** How long workers have to end by themselves when their run is over. */
+export const workerGraceMs = 800;
+
+interface Spawning extends Pick<SpawnOptions, 'logDirectory' | 'clock' | 'isInBackground'> {
+  readonly options: Options;
+  readonly recipeFile: string | undefined;
+  readonly devices: Devices;
+  readonly keys: RunKeys | undefined;
+  readonly log: Logger;
+  /** Called when the last local worker has ended for good, and so the run will. */
+  readonly onWorkersLost?: (() => void) | undefined;
+}
+
+/** Starts the workers of `--spawn`, if it is given, and tells the runtime of those that give up. */
+export async function spawnWorkers(
+  spawning: Spawning,
+  endpoint: string,
+  runtime: Runtime,
+): Promise<LocalWorkers | undefined> {
+  const { options, recipeFile, devices, keys, logDirectory, clock, log } = spawning;
+  if (!options.spawn) return undefined;
+  await makeDirectory(logDirectory);
+  const flags = {
+    ...options,
+    endpoint: reachableLocally(endpoint),
+    recipeFile,
+    key: keys?.spawned,
+  };
+  return startLocalWorkers({
+    workers: planLocalWorkers(flags, devices),
+    launcher: await findLauncher(),
+    logDirectory,
+    logLine: log.warn,
+    gaveUp(failure) {
+      spawning.onWorkersLost?.();
+      runtime.spawnGaveUp(failure);
+    },
+    gaveUpOne: (failure) => runtime.emit({ type: 'worker-given-up', ...failure }),
+    clock,
+    isInBackground: spawning.isInBackground === true,
+  });
+}

@@ -1,0 +1,50 @@
+/** The part of a plan that says which workers take part, and how they work together. */
+import {
+  commandFor,
+  leastSegmentBytes,
+  leavesHost,
+  modelSegmentBytes,
+  type Recipe,
+  type RunSettings,
+  shellWord,
+  wildcards,
+} from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import type { Plan } from '../training/core/plan.ts';
+import { timeoutsOf } from './timeouts.ts';
+
+interface PlannedModel {
+  readonly recipe: Recipe;
+  readonly recipeFile: string | undefined;
+  readonly run: RunSettings;
+}
+
+export function planWorkers(
+  options: Options,
+  { recipe, recipeFile, run }: PlannedModel,
+  workers: number,
+  endpoint: string,
+) {
+  const reachable = endpoint.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, 'tcp://THIS-HOST');
+  const flags = `${options.keys === undefined ? '' : ' --key FILE'}${recipeFile === undefined ? '' : ` --recipe ${shellWord(recipeFile)}`}`;
+  return {
+    workersWanted: workers,
+    // An audit compares two workers' answers.
+    minWorkers: Math.max(options.minWorkers, options.audit > 0 ? 2 : 1),
+    ...timeoutsOf(options, run),
+    lending: {
+      topology: options.topology,
+      prefersStar: recipe.topology === 'star',
+      sharesMemory: options.carrier !== 'inline',
+      segmentBytes: leastSegmentBytes(options.wire),
+      modelSegmentBytes,
+      wildcard: wildcards.find((host) => endpoint.startsWith(`tcp://${host}:`)),
+      isOpen: leavesHost(options.bind),
+    },
+    allowMixedNumerics: options.allowMixedNumerics,
+    auditRate: options.audit,
+    workerCommand: options.spawn
+      ? undefined
+      : `${commandFor('worker')} --connect ${reachable}${flags}`,
+  } satisfies Partial<Plan>;
+}
