@@ -11,6 +11,11 @@ import type { Sums } from './sums.ts';
 
 export type Slicing = ReturnType<typeof createSlicing>;
 
+/** The empty slices of a small model have equal bounds, and each needs its own buffer. */
+interface SliceBounds extends Bounds {
+  readonly index: number;
+}
+
 /**
  * Cuts the sums into segments, and each segment into a slice for each member. With buckets, no
  * segment reaches from one into the next.
@@ -22,14 +27,16 @@ export function createSlicing(group: Group, sums: Sums, hasBuckets: boolean) {
   const count = hasBuckets ? Math.max(bucketCount, least) : least;
   const segments = Array.from({ length: count }, (_, segment) => segment);
   const rangeOf = (segment: number): Bounds => sliceBounds(length, count, segment);
-  const boundsOf = (member: number, segment: number): Bounds =>
-    sliceBounds(length, size * count, segment * size + member);
+  const boundsOf = (member: number, segment: number): SliceBounds => {
+    const index = segment * size + member;
+    return { ...sliceBounds(length, size * count, index), index };
+  };
   const sliceAt = (
-    bounds: Bounds,
+    bounds: SliceBounds,
     name: string,
     fill: (buffer: () => Float32Array) => Float32Array,
   ): Slice => {
-    const key = `${name} ${bounds.start} to ${bounds.end} of ${length}`;
+    const key = `${name}, slice ${bounds.index}, ${bounds.start} to ${bounds.end} of ${length}`;
     return {
       key,
       flat: fill(() => group.buffer(key, bounds.end - bounds.start)),
