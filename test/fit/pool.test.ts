@@ -194,10 +194,15 @@ test('workers that were stopped while idle are replaced', { skip: needsProc }, a
   process.kill(Number(events[1]), 'SIGTERM');
   await until('the end of the run', async () => {
     const log = await readFile(join(runDir, 'workers-1/run/events.jsonl'), 'utf8');
-    return log.includes('has ended') || undefined;
+    const config = await readFile(join(runDir, 'workers-1/run/config.json'), 'utf8');
+    return (log.includes('has ended') && config.includes('"fingerprint"')) || undefined;
   });
+  // The new ones keep the directory's arithmetic, as after an upgrade.
+  await writeFile(join(runDir, 'workers-1/run/config.json'), '{ "arithmetic": 7 }');
   await train(model, 8);
   assert.equal(starts(), 2);
+  const config = await readFile(join(runDir, 'workers-2/run/config.json'), 'utf8');
+  assert.equal(JSON.parse(config).arithmetic, 7);
 });
 
 test('a script ends while its live page is watched', { skip: needsProc }, async (t) => {

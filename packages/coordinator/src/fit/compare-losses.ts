@@ -33,7 +33,10 @@ export async function compareLosses(
   const isMean = unwatched(() => checkRealTargets(tf, model, first(headLength), sharding));
   const rows = first(sharding.isMean ? (isMean ? headLength : 1) : Infinity);
   const compute = (): number => unwatched(() => tf.tidy(() => scriptLoss(tf, model, rows)));
-  const [[theirs], ours] = await Promise.all([evaluate(rows), Promise.resolve().then(compute)]);
+  const losses = [evaluate(rows), Promise.resolve().then(compute)] as const;
+  // If the script's side throws, the workers still finish before another model's turn.
+  await Promise.allSettled(losses);
+  const [[theirs], ours] = await Promise.all(losses);
   const isClose = Math.abs(theirs! - ours) <= lossTolerance * Math.abs(ours) + 1e-5;
   // A model that draws noise outside of training differs from itself, and cannot be compared.
   if (!isClose && Number.isFinite(ours) && compute() === ours)

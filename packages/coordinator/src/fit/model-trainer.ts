@@ -96,8 +96,10 @@ export class ModelTrainer {
     if (isFirst && this.isChecking) {
       const { tf } = this;
       this.checkedCalls += 1;
-      await compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
-        this.takeTurn(call, sharding, (turn) => evaluateBatches(turn, [rows], false)),
+      await this.takeTurn(call, sharding, (turn) =>
+        compareLosses(tf, call.model, batches[0]!, sharding, (rows) =>
+          evaluateBatches(turn, [rows], false),
+        ),
       );
       unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }

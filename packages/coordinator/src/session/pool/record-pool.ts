@@ -51,7 +51,7 @@ export async function recordPool(
   const isOpenToRead = metricsToken === undefined && !isLoopback(http.host);
   const hasKeys = options.keys !== undefined;
   announceAddresses({ endpoint, url: http.url, link, isOpenToRead, hasKeys, options, log });
-  const sharing = { ...options, ...first.run, ...devices, shards: first.run.shardCount };
+  const sharing = { ...options, ...first.run, ...devices };
   for (const note of [sharingNote(options, devices), workNote(sharing, false)])
     if (note !== undefined) log.warn(note);
   return {
