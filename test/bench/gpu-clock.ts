@@ -1,9 +1,10 @@
 /**
  * Preloaded into a worker on a timed stand-in: tells it what each function of TensorFlow is
  * predicted to take (`roofline.ts`). It listens where the worker calls TensorFlow's C interface, so
- * the worker is the program that users run.
+ * the worker is the program that users run. It also notes in the stand-in's file `graphs` after how many
+ * steps each graph of a network was compiled.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import type { LibraryHandle } from 'koffi';
@@ -19,8 +20,7 @@ const graphDef = protobuf
     `syntax = "proto3";
     message GraphDef { repeated NodeDef node = 1; }
     message NodeDef { string name = 1; string op = 2; repeated string input = 3; map<string, AttrValue> attr = 5; }
-    message AttrValue { int32 type = 6; NameAttrList func = 10; }
-    message NameAttrList { string name = 1; }`,
+    message AttrValue { int32 type = 6; }`,
   )
   .root.lookupType('GraphDef');
 
@@ -28,7 +28,7 @@ interface Node {
   readonly name: string;
   readonly op: string;
   readonly input: string[];
-  readonly attr: Record<string, { readonly type: number; readonly func?: { name: string } }>;
+  readonly attr: Record<string, { readonly type: number }>;
 }
 
 interface TimedFunction {
@@ -46,9 +46,16 @@ function endsOf(kernels: readonly Kernel[]): Float64Array {
   return Float64Array.from([0, ...kernels.map(({ seconds }) => (endNs += 1e9 * seconds))]);
 }
 
+function noteGraph(): void {
+  const directory = process.env['STAND_IN_DIRECTORY']!;
+  const losses = join(directory, 'run/losses.jsonl');
+  const steps = existsSync(losses) ? readFileSync(losses, 'utf8').split('\n').length - 1 : 0;
+  appendFileSync(join(directory, 'graphs'), `${steps}\n`);
+}
+
 function predict(api: CApi, bytes: Uint8Array): TimedFunction {
   const { node: nodes } = graphDef.decode(bytes) as unknown as { node: Node[] };
-  const sources = nodes.flatMap(({ name, input }) => [name, ...input]);
+  const sources = nodes.flatMap(({ name, op, input }) => (op === 'NoOp' ? [] : [name, ...input]));
   const names = [...new Set(sources.filter((source) => !source.startsWith('^')))];
   const types = inferTypes(api, bytes, names.join());
   const shapes = new Map(names.map((name, index) => [name, types[index]!.shape ?? []]));
@@ -56,8 +63,8 @@ function predict(api: CApi, bytes: Uint8Array): TimedFunction {
     nodes,
     (source) => shapes.get(source)!.map(Math.abs),
     ({ attr }) => ['SrcT', 'DstT'].map((key) => (attr[key] ?? attr['T'])?.type),
-    ({ attr }) => functions.get(attr['f']?.func?.name ?? '')?.kernels,
   );
+  if (nodes.some(({ op }) => /MatMul|Conv2D/.test(op))) noteGraph();
   const isCompiled = nodes.some(({ attr }) => '_XlaCompile' in attr);
   return { kernels, isCompiled, endsNs: endsOf(kernels), launches: 0 };
 }

@@ -106,12 +106,20 @@ function startWorkers(
   environment: Readonly<Record<string, string>>,
 ): Program[] {
   const dumping = `--xla_dump_to=${directory}/hlo --xla_dump_hlo_module_re=cluster`;
-  const clock = ['--import', 'tsx', '--import', fileOf('gpu-clock.ts')];
   return Array.from({ length: count }, (_, gpu) =>
-    start(process.execPath, [...clock, bins.worker, ...flagsOf({ gpu, connect })], {
-      environment: { ...environment, ...(isXla && { XLA_FLAGS: dumping }) },
-    }),
+    startTimedWorker(gpu, connect, { ...environment, ...(isXla && { XLA_FLAGS: dumping }) }),
   );
+}
+
+export function startTimedWorker(
+  gpu: number,
+  connect: string,
+  environment: NodeJS.ProcessEnv,
+): Program {
+  const clock = ['--import', 'tsx', '--import', fileOf('gpu-clock.ts')];
+  return start(process.execPath, [...clock, bins.worker, ...flagsOf({ gpu, connect })], {
+    environment,
+  });
 }
 
 async function startPeers(

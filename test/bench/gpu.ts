@@ -13,7 +13,7 @@ import { a100, ddpSeconds } from './gpu-prediction.ts';
 import { measureStep, type Step } from './gpu-step.ts';
 import { smolLm } from './lora.ts';
 import type { Options } from './options.ts';
-import { flagsOf, lastLines, root, start } from './processes.ts';
+import { flagsOf, lastLines, root, run, start } from './processes.ts';
 import { peer } from './pytorch.ts';
 import type { Report } from './report.ts';
 import { whole } from './statistics.ts';
@@ -25,6 +25,7 @@ import { flagsFor } from './subjects.ts';
  */
 const subjects = {
   'conv-gan': 450,
+  'conv-gan-64': 300,
   gan: 450,
   'pictures-64': 150,
   gpt: 50,
@@ -180,12 +181,42 @@ async function compare(
         rows: predicted,
       },
     ],
-    notes: [...notesOf(options, results), peerNotes[name]],
+    notes: [
+      ...notesOf(options, results),
+      peerNotes[name],
+      ...(await describeHostOfDdp(options, results)),
+    ],
     results,
   };
 }
 
+/** Says what DDP's step of `conv-gan` takes with its own host time, if this Python has PyTorch. */
+async function describeHostOfDdp(
+  { python, slowdown }: Options,
+  results: readonly Measured[],
+): Promise<string[]> {
+  const rows = results.filter(({ subject }) => subject === 'conv-gan');
+  if (rows.length === 0) return [];
+  if (!(await hasModule(python, 'torch')))
+    return ["DDP's host time is not measured: --python has no PyTorch."];
+  const { seconds, kernels } = JSON.parse(
+    await run(python, [peer('ddp_host.py')], { timeoutMs: 600_000 }),
+  ) as Record<'seconds' | 'kernels', number>;
+  const hostSeconds = seconds / slowdown + kernels * a100.launchSeconds;
+  const steps = rows.map(
+    ({ workers, peerSeconds }) =>
+      `${(1000 * Math.max(hostSeconds, peerSeconds!)).toFixed(1)} ms on ${workers}`,
+  );
+  return [
+    `Eager DDP's own host takes ${(1000 * hostSeconds).toFixed(1)} ms for a step of conv-gan with its ${kernels} launches, measured on tiny tensors in a group of one, and scaled alike. If that overlaps perfectly with the GPU, its step takes ${[...new Set(steps)].join(' and ')} GPUs.`,
+  ];
+}
+
+const hasModule = async (python: string, name: string): Promise<boolean> =>
+  (await start(python, ['-c', `import ${name}`]).ended.catch(() => undefined))?.code === 0;
+
 async function flagsOfSubject(subject: Subject, directory: string): Promise<string[]> {
+  if (subject === 'conv-gan-64') return flagsOf({ set: 'width=64', 'quality-images': 0 });
   if (isMnistGan(subject)) return flagsOf({ recipe: subject, 'quality-images': 0 });
   const large = largeModels[subject];
   if (large !== undefined) {
@@ -266,8 +297,7 @@ async function secondsOfPeft(
   rows: number,
   recompute: boolean,
 ): Promise<number | undefined> {
-  if ((await start(python, ['-c', 'import peft']).ended.catch(() => undefined))?.code !== 0)
-    return undefined;
+  if (!(await hasModule(python, 'peft'))) return undefined;
   const given = [
     model,
     rows,

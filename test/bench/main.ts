@@ -10,6 +10,7 @@ import { runProgram } from '@lockstep/shared';
 import { hasBlock, replaceBlock } from './document.ts';
 import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
+import { gpuRun, gpuSweep } from './gpu-sweep.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
 import { describeMachine, machineLine, untilQuiet } from './machine.ts';
@@ -56,8 +57,13 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
     about: 'the time of a step on a stand-in whose kernels take as long as predicted for an A100',
     run: gpu,
   },
+  'gpu-sweep': {
+    about: 'the default GAN there with other batches and shards, a kill, a join and a slow GPU',
+    run: gpuSweep,
+  },
+  'gpu-run': { about: 'the whole default run there, from its start to its end', run: gpuRun },
   'gpu-llama': {
-    about: 'the same for LoRA on Llamas of 1B and 8B, with and without XLA, beside PEFT',
+    about: 'as gpu, for LoRA on Llamas of 1B and 8B, with and without XLA, beside PEFT',
     run: gpuLlama,
   },
   wasm: {

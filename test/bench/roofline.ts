@@ -32,7 +32,16 @@ function kernel(name: string, bytes: number, flops = 0, numberBytes = 4): Kernel
 }
 
 /** Operations that only describe memory anew. */
-const views = ['Placeholder', 'Const', 'Reshape', 'ExpandDims', 'Squeeze', 'Identity', 'Bitcast'];
+const views = [
+  'Placeholder',
+  'Const',
+  'NoOp',
+  'Reshape',
+  'ExpandDims',
+  'Squeeze',
+  'Identity',
+  'Bitcast',
+];
 const { bfloat16, float16, uint8, int8 } = allTypes;
 const typeBytes: Readonly<Record<number, number>> = {
   [bfloat16]: 2,
@@ -71,19 +80,17 @@ type Node = Pick<GraphNode, 'name' | 'op' | 'input'>;
 
 /**
  * One kernel for each operation of a graph. `typesOf`: the TF_DataTypes that a node reads and
- * writes. `called`: the kernels of a node that calls a function, and undefined for any other.
+ * writes.
  */
 export function kernelsOfNodes<Each extends Node>(
   nodes: readonly Each[],
   shapeOf: (source: string) => Shape,
   typesOf: (node: Each) => readonly (number | undefined)[],
-  called: (node: Each) => readonly Kernel[] | undefined = () => undefined,
 ): Kernel[] {
   const viewed = new Set(nodes.flatMap(({ op, input }) => (op === 'Bitcast' ? input : [])));
   return nodes.flatMap((node) => {
     const { name, op, input } = node;
     if (views.includes(op) || (op === 'Slice' && viewed.has(name))) return [];
-    if (called(node) !== undefined) return called(node)!;
     const inputs = input.filter((source) => !source.startsWith('^')).map(shapeOf);
     const output = shapeOf(name);
     const [read, written] = typesOf(node).map((type) => typeBytes[type ?? 0] ?? 4) as [
@@ -102,7 +109,7 @@ export function kernelsOfNodes<Each extends Node>(
 function flopsOf(op: string, inputs: readonly Shape[], output: Shape): number {
   const convolution = (filter: Shape, result: Shape): number =>
     2 * elementCount(result) * elementCount(filter.slice(0, 3));
-  if (op === 'Conv2D') return convolution(inputs[1]!, output);
+  if (op.endsWith('Conv2D')) return convolution(inputs[1]!, output);
   if (op === 'Conv2DBackpropInput') return convolution(inputs[1]!, inputs[2]!);
   if (op === 'Conv2DBackpropFilter') return convolution(output, inputs[2]!);
   if (!op.includes('MatMul')) return 0;
