@@ -1,6 +1,7 @@
 /**
- * Everything that is refused before anything starts, with real programs: the exit code, one
- * sentence without a stack, and nothing created or bound.
+ * Everything that is refused before anything starts: the exit code, one sentence without a stack,
+ * and nothing created or bound. Each code comes from a real program at least once. The short form
+ * checks the other refusals of a training's flags and files in this process.
  *
  * One list for each code of the error table. Codes that only a running run produces are in
  * `exit-codes.test.ts`; the types make sure that every code is in one of the two. Each rule has its
@@ -12,9 +13,24 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { type ErrorCode, errorTable, version } from '@lockstep/shared';
+import { type ErrorCode, errorTable, LockstepError, version } from '@lockstep/shared';
+import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
+import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
+import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
+import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
+import { coordinate } from '../../packages/coordinator/src/session/coordinate.ts';
+import { findOrigin } from '../../packages/coordinator/src/setup/origin.ts';
+import { isLong } from '../form.ts';
 import type { lateCodes } from './exit-codes.ts';
-import { refusal, root, start, temporaryDirectory, tinyRecipe, within } from './harness.ts';
+import {
+  type Program,
+  refusal,
+  root,
+  start,
+  temporaryDirectory,
+  tinyRecipe,
+  within,
+} from './harness.ts';
 
 interface Refusal {
   readonly program?: 'worker';
@@ -454,12 +470,22 @@ const cases: Readonly<
   },
 };
 
+/** The codes that depend only on flags and files, and not on a process's ports or environment. */
+const ofFlagsAndFiles: readonly ErrorCode[] = [
+  'usage',
+  'config-invalid',
+  'data-invalid',
+  'recipe-invalid',
+  'init-invalid',
+  'resume-invalid',
+];
+
 for (const [code, byName] of Object.entries(cases) as [
   keyof typeof cases,
   Readonly<Record<string, Case>>,
 ][]) {
   describe(`${code} (exit code ${errorTable[code].exitCode})`, { concurrency: 2 }, () => {
-    for (const [name, each] of Object.entries(byName)) {
+    for (const [index, [name, each]] of Object.entries(byName).entries()) {
       test(name, async (t) => {
         const scratch = await temporaryDirectory(t);
         const {
@@ -475,17 +501,18 @@ for (const [code, byName] of Object.entries(cases) as [
         // A command is the first word.
         const command = args[0]?.startsWith('-') === false ? 1 : 0;
         const line = [...args.slice(0, command), ...own, ...runDirectory, ...args.slice(command)];
-        const started = start(t, program, line, { TMPDIR: scratch, ...environment });
-        let complaint = '';
-        started.child.stderr!.on('data', (text: string) => (complaint += text));
-        const found = await within(started, 'a refusal', started.exited);
+        const isTraining = program === 'coordinator' && command === 0;
+        const { complaint, ...found } =
+          !isLong && index > 0 && isTraining && ofFlagsAndFiles.includes(code)
+            ? await refuseHere(line)
+            : await readRefusal(start(t, program, line, { TMPDIR: scratch, ...environment }));
         // It waited for a coordinator, so the backend works.
         if (
           code === 'backend-unavailable' &&
           found.code === errorTable['coordinator-unreachable'].exitCode
         )
           return t.skip(`${args[1]} works here`);
-        assert.equal(found.code, errorTable[code].exitCode, started.output());
+        assert.equal(found.code, errorTable[code].exitCode, complaint);
         assert.match(
           complaint,
           new RegExp(`^${program}: [^\\n]+\\.\\n$`),
@@ -514,6 +541,39 @@ describe('asked for help', { concurrency: 2 }, () => {
     });
   }
 });
+
+interface Ending {
+  readonly code: number | null;
+  /** What the program wrote to standard error. */
+  readonly complaint: string;
+}
+
+async function readRefusal(program: Program): Promise<Ending> {
+  let complaint = '';
+  program.child.stderr!.on('data', (text: string) => (complaint += text));
+  const { code } = await within(program, 'a refusal', program.exited);
+  return { code, complaint };
+}
+
+/** Begins a training in this process, and returns how the coordinator would end. */
+async function refuseHere(args: readonly string[]): Promise<Ending> {
+  const logFile = createLogFile();
+  try {
+    // A training that is accepted by mistake ends for lack of workers.
+    const commandLine = await parseCommandLine([...args, '--join-timeout', '1']);
+    const origin = await findOrigin(commandLine);
+    const resolved = resolveOptions(commandLine, origin.base);
+    const console = createConsole('error', logFile);
+    const stop = new Promise<never>(() => {});
+    await coordinate({ commandLine, origin, resolved, logFile, ...console, stop });
+    return { code: 0, complaint: '' };
+  } catch (error) {
+    if (!(error instanceof LockstepError)) throw error;
+    return { code: error.exitCode, complaint: `coordinator: ${error.message}\n` };
+  } finally {
+    logFile.close();
+  }
+}
 
 /**
  * Adds the tiny recipe and addresses of its own to a program's flags, unless the case has others,

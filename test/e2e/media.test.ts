@@ -1,6 +1,6 @@
 /**
- * Music, sound and video from their folders to their files, with equal bits for 1, 2 and 3 workers,
- * through kill -9 and a resume.
+ * Music, sound and video from their folders to their files, with equal bits for any number of
+ * workers, through kill -9 and a resume.
  */
 import assert from 'node:assert/strict';
 import { readdir, readFile, rename } from 'node:fs/promises';
@@ -9,6 +9,7 @@ import { test, type TestContext } from 'node:test';
 import { describeData } from '@lockstep/data';
 import { media } from '../../packages/data/src/media/kinds.ts';
 import { mediaOutputs } from '../../packages/outputs/src/media-outputs.ts';
+import { isLong } from '../form.ts';
 import { eventually, start, startRun, within } from './harness.ts';
 import { trainHere } from './here.ts';
 import { writeRecipeData } from './recipe-data.ts';
@@ -37,7 +38,7 @@ for (const { kind, defaultRecipe, previewEnding, nouns } of allMedia)
       '--backend',
       'wasm',
       '--workers',
-      '2',
+      isLong ? '2' : '1',
       '--checkpoint-every',
       '1',
       '--steps',
@@ -54,15 +55,15 @@ for (const { kind, defaultRecipe, previewEnding, nouns } of allMedia)
     );
     killed.child.kill('SIGKILL');
     await within(killed, 'its end', killed.exited);
-    const steps = ['--steps', String((await killed.losses()).length + 4)];
+    const steps = ['--steps', String((await killed.losses()).length + (isLong ? 4 : 2))];
     const resumed = await trainHere(t, {
       directory,
-      args: ['--resume', '--workers', '3', '--checkpoint-every', '0', ...steps],
+      args: ['--resume', '--workers', isLong ? '3' : '2', '--checkpoint-every', '0', ...steps],
     });
     const alone = await trainHere(t, { args: [...args, ...steps], inherits: true });
 
     await t.test(
-      'two workers, killed with their coordinator and resumed as three, give the weights of one',
+      'a run that is killed, and resumed with more workers, gives the weights of one worker',
       async () => {
         assert.equal((await alone.completed()).recipe, defaultRecipe);
         assert.deepEqual(

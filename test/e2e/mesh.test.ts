@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { isLong } from '../form.ts';
 import {
   eventually,
   needsSignals,
@@ -80,7 +81,8 @@ async function withWorkers(
 }
 
 describe('replicas', { concurrency: false }, () => {
-  for (const wire of ['float32', 'bf16', 'bf16-both', 'fp8-int8', 'int8-both'])
+  // wire.test.ts has replicas in bfloat16 too.
+  for (const wire of ['float32', 'fp8-int8', 'int8-both', ...(isLong ? ['bf16', 'bf16-both'] : [])])
     test(`give the weights, losses and evaluations of a star with --wire ${wire}, through shared memory and in messages`, async (t) => {
       const args = [...(await everyUpdateRun(t)), '--wire', wire];
       const expected = await resultOf(await trainHere(t, { args: [...args, ...star] }));

@@ -14,6 +14,7 @@ import { after, before, describe, test } from 'node:test';
 import { recipeNames } from '@lockstep/models';
 import { version } from '@lockstep/shared';
 import { copyOf } from '../../packages/models/src/recipes/built-in-copy.ts';
+import { isLong } from '../form.ts';
 import { startRun, root, type Summary } from './harness.ts';
 import { lockedVersions } from './locked-versions.ts';
 
@@ -27,7 +28,7 @@ const names = [
   'worker',
 ] as const;
 const length = ['--steps', '4', '--grid-every', '0'];
-const workers = ['--workers', '2', '--spawn', '--backend', 'wasm'];
+const workers = ['--workers', isLong ? '2' : '1', '--spawn', '--backend', 'wasm'];
 const anyPorts = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
 interface Outcome {
@@ -83,8 +84,10 @@ after(() => rm(scratch, { recursive: true, force: true }));
 
 describe('an installed package', { timeout: 10 * 60_000 }, () => {
   for (const name of names) {
-    test(`${name}: publint and attw find nothing wrong`, async () => {
+    test(`${name}: the linters of packages find nothing wrong`, async () => {
       await succeeded(bin('publint'), ['--strict', tarball(name)], root);
+      // The packages share their settings for types, and programs import only the coordinator's.
+      if (!isLong && name !== 'coordinator') return;
       // ESM only, on purpose: `require` of a module with top-level await cannot work.
       await succeeded(bin('attw'), ['--profile', 'esm-only', '--no-emoji', tarball(name)], root);
     });
@@ -248,8 +251,10 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     assert.deepEqual(JSON.parse(await succeeded(process.execPath, ['stopping.mjs'])), {
       refused: ['usage', 'usage', 'recipe-invalid'],
       early: ['before', 'no patience'],
-      stopped: { byLoop: 'enough', byResult: 'enough', seen: [1, 2] },
-      resumed: { seen: [3, 4], weightsSha256: weights },
+      stopped: { byLoop: 'enough', byResult: 'enough' },
+      // Both lives together: a step that was under way may finish before the run stops.
+      seen: [1, 2, 3, 4],
+      weightsSha256: weights,
       listeners: 0,
     });
   });
@@ -371,20 +376,19 @@ const stoppingProgram = `
   } catch (reason) {
     byLoop = reason;
   }
-  const stopped = { byLoop, byResult: await failure(first), seen };
+  const stopped = { byLoop, byResult: await failure(first) };
 
   const second = train({ resume: true, runDir: 'stopped', spawn: true, bind: 'tcp://127.0.0.1:0', metricsPort: 0 });
-  const more = [];
-  for await (const { step } of second) more.push(step);
+  for await (const { step } of second) seen.push(step);
   const { weightsSha256 } = await second.result;
   const listeners = ['SIGINT', 'SIGTERM', 'SIGHUP'].reduce((sum, name) => sum + process.listenerCount(name), 0);
-  console.log(JSON.stringify({ refused, early, stopped, resumed: { seen: more, weightsSha256 }, listeners }));
+  console.log(JSON.stringify({ refused, early, stopped, seen, weightsSha256, listeners }));
 `;
 
 const twoRunsProgram = `
   import { train } from '@lockstep/coordinator';
   const one = (runDir) => train({
-    recipe: './my-recipe.ts', spawn: true, backend: 'wasm', steps: 4, gridEvery: 0, runDir, bind: 'tcp://127.0.0.1:0', metricsPort: 0,
+    recipe: './my-recipe.ts', workers: 1, spawn: true, backend: 'wasm', steps: 4, gridEvery: 0, runDir, bind: 'tcp://127.0.0.1:0', metricsPort: 0,
   }).result;
   const results = await Promise.all([one('two-a'), one('two-b')]);
   console.log(JSON.stringify(results.map(({ weightsSha256 }) => weightsSha256)));

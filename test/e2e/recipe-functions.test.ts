@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { longOnly } from '../form.ts';
 import { endless, startRun, startWorker, temporaryDirectory, within } from './harness.ts';
 import { trainHere } from './here.ts';
 import { stepsDone, writeCaptioned, writeImages } from './scenarios.ts';
@@ -39,30 +40,34 @@ const small =
     ' ',
   );
 
-for (const [what, write, own, ofWorkers] of [
-  ['whose images are changed at random', writeImages, recipe, recipe],
-  ['on images with captions', writeCaptioned, small, small.slice(0, 2)],
+for (const [what, write, own, ofWorkers, skip] of [
+  ['whose images are changed at random', writeImages, recipe, recipe, false],
+  ['on images with captions', writeCaptioned, small, small.slice(0, 2), longOnly],
 ] as const)
-  test(`a worker killed with -9 changes no bit of a run ${what}, and neither does a resume`, async (t) => {
-    const data = join(await temporaryDirectory(t), 'data');
-    await write(data);
-    const args = [...own, '--data', data, '--shards', '4'];
-    const run = await startRun(t, { args: [...args, '--workers', '2', ...endless] });
-    const [, killed] = await Promise.all(
-      ['a', 'b'].map((name) => startWorker(t, run, [...ofWorkers, '--name', name])),
-    );
-    await stepsDone(run, 3);
-    killed!.child.kill('SIGKILL');
-    await within(killed!, 'its end', killed!.exited);
-    const steps = (await run.losses()).length + 10;
-    await stepsDone(run, steps);
-    run.child.kill('SIGTERM');
-    await within(run, 'its end', run.exited);
-    const directory = join(data, '..', 'alone');
-    await trainHere(t, { args: [...args, '--steps', '5'], directory });
-    const alone = await trainHere(t, { args: ['--resume', '--steps', String(steps)], directory });
-    assert.deepEqual((await run.losses()).slice(0, steps), await alone.losses());
-  });
+  test(
+    `a worker killed with -9 changes no bit of a run ${what}, and neither does a resume`,
+    { skip },
+    async (t) => {
+      const data = join(await temporaryDirectory(t), 'data');
+      await write(data);
+      const args = [...own, '--data', data, '--shards', '4'];
+      const run = await startRun(t, { args: [...args, '--workers', '2', ...endless] });
+      const [, killed] = await Promise.all(
+        ['a', 'b'].map((name) => startWorker(t, run, [...ofWorkers, '--name', name])),
+      );
+      await stepsDone(run, 3);
+      killed!.child.kill('SIGKILL');
+      await within(killed!, 'its end', killed!.exited);
+      const steps = (await run.losses()).length + 10;
+      await stepsDone(run, steps);
+      run.child.kill('SIGTERM');
+      await within(run, 'its end', run.exited);
+      const directory = join(data, '..', 'alone');
+      await trainHere(t, { args: [...args, '--steps', '5'], directory });
+      const alone = await trainHere(t, { args: ['--resume', '--steps', String(steps)], directory });
+      assert.deepEqual((await run.losses()).slice(0, steps), await alone.losses());
+    },
+  );
 
 test('settings are refused where there are none', async (t) => {
   await assert.rejects(

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { longOnly } from '../form.ts';
 import {
   bins,
   endless,
@@ -53,15 +54,19 @@ async function openTutorial(t: TestContext) {
   return { page, commands, directory, start, run };
 }
 
-test('on wasm, the first run of the tutorial ends with the evaluation and the hash of its page', async (t) => {
-  const { page, commands, run } = await openTutorial(t);
-  const [data = '', , calm = ''] = commands;
-  await run(data);
-  const output = (await run(`${calm} --backend wasm ${ports}`, wholeRunMs)).output();
-  const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
-  assert.equal(shown.length, 2);
-  for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);
-});
+test(
+  'on wasm, the first run of the tutorial ends with the evaluation and the hash of its page',
+  { skip: longOnly },
+  async (t) => {
+    const { page, commands, run } = await openTutorial(t);
+    const [data = '', , calm = ''] = commands;
+    await run(data);
+    const output = (await run(`${calm} --backend wasm ${ports}`, wholeRunMs)).output();
+    const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
+    assert.equal(shown.length, 2);
+    for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);
+  },
+);
 
 test(
   'the tutorial ends with the same weights twice, and its model is used',

@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { refusals } from '../../packages/tensorflow/src/backends/refused-on-gpu.ts';
 import { layerCases } from './cases.ts';
+import { bundledFile } from '../bundled-program.ts';
 import type { Tried, TriedAll } from './try.ts';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
@@ -26,7 +27,7 @@ const hasNative = existsSync(
 const tolerance = 1e-4;
 
 async function tryAll(backend: string): Promise<TriedAll> {
-  const args = ['--conditions=source', '--import', 'tsx', 'test/layers/try.ts', backend];
+  const args = [...(await bundledFile(`${root}test/layers/try.ts`)), backend];
   const { stdout } = await promisify(execFile)(process.execPath, args, {
     cwd: root,
     maxBuffer: 2 ** 26,

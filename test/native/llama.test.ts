@@ -9,6 +9,7 @@ import { test } from 'node:test';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { startRun, temporaryDirectory } from '../e2e/harness.ts';
 import { cacheIn } from '../e2e/here.ts';
+import { isLong } from '../form.ts';
 import { requireBuild } from './tensorflow.ts';
 
 test('in graphs, two workers that compute activations again give the adapter of one that keeps them', async (t) => {
@@ -69,9 +70,9 @@ test('a base in 4 bits, and half precision, give one adapter for any number of w
   const train = async (name: string, ...own: string[]) =>
     (await (await startRun(t, { directory: join(folder, name), args: own })).completed())
       .weightsSha256;
-  await train('resumed', ...args, '--workers', '3', '--steps', '2');
+  await train('resumed', ...args, '--workers', isLong ? '3' : '2', '--steps', '2');
   assert.deepEqual(
-    await train('resumed', ...common, '--resume', '--steps', '4'),
+    await train('resumed', ...common, '--resume', '--workers', isLong ? '3' : '1', '--steps', '4'),
     await train('alone', ...args, '--workers', '1', '--steps', '4'),
   );
 });

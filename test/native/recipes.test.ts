@@ -48,7 +48,7 @@ const recipes: Record<
   augmented: { load: async () => (await loadRecipe(augmented)).recipe, name: augmented },
 };
 
-const counts = isLong ? ([1, 2, 3] as const) : ([1, 3] as const);
+const counts = isLong ? ([1, 2, 3] as const) : ([1, 2] as const);
 /** Recipes that real processes train as well. */
 const trained = isLong ? Object.keys(recipes) : ['gpt'];
 
@@ -80,9 +80,11 @@ function assertClose(found: ShardOutcome, wanted: ShardOutcome): void {
  * some of their operations.
  */
 const joined = ['gpt', 'conv-gan', 'diffusion', 'flow'];
+/** Recipes that only the long form compares, since others have their layers and losses. */
+const variations = ['digits', 'aae', 'conditional-gan', 'dense-gan'];
 
 for (const [title, { load }] of Object.entries(recipes).filter(
-  ([title]) => !joined.includes(title),
+  ([title]) => !joined.includes(title) && (isLong || !variations.includes(title)),
 )) {
   test(`${title}: compiled gradients equal eager ones bit for bit, in every phase, for both shard sizes and by two workers`, async (t) => {
     const tf = await loadNative(t);

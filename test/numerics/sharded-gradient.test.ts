@@ -11,6 +11,7 @@ import {
   shardStarts,
 } from '@lockstep/shared';
 import { builtInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
+import { isLong } from '../form.ts';
 import { largeRecipes, randomPixels, readyCompute, relativeDistance } from './setup.ts';
 import { sumOfTwo, wholeRound } from './two-workers.ts';
 
@@ -95,9 +96,13 @@ test('however six shards are assigned, the coordinator gets the same bits', asyn
 
 /**
  * Every built-in recipe but the large ones and `dcgan`, which has state that the coordinator sends:
- * it trains in `test/e2e/recipes.test.ts`.
+ * it trains in `test/e2e/recipes.test.ts`. The short form has a few of different families.
  */
-for (const name of recipeNames.filter((each) => each !== 'dcgan' && !largeRecipes.includes(each))) {
+const compared = isLong
+  ? recipeNames.filter((each) => each !== 'dcgan' && !largeRecipes.includes(each))
+  : ['conv-gan', 'digits', 'vae', 'classifier', 'diffusion', 'table'];
+
+for (const name of compared) {
   test(`${name}: two workers give the bits of one, in every phase`, async () => {
     const recipe = builtInRecipe(name);
     const batch = { batchSize: 4, shardCount: 3 } as const;

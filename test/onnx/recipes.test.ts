@@ -64,11 +64,8 @@ async function exportedWithNoise(t: TestContext, runDir: string): Promise<string
   return to;
 }
 
-/** The short form has each kind of network and of sampler once. */
-const inShort =
-  'digits conv-gan dcgan stylegan classifier resnet-classifier pictures points numbers table gpt'.split(
-    ' ',
-  );
+/** The short form has each kind of network and of sampler once, with those of programs.test.ts. */
+const inShort = 'conv-gan dcgan stylegan resnet-classifier pictures table gpt'.split(' ');
 const withLoop = ['diffusion', 'pictures', 'points', 'sound', 'stylegan', 'video'];
 const withZeros = ['diffusion', 'pictures', 'flow', 'points', 'sound', 'table', 'video'];
 const moreFlags: Readonly<Record<string, string[]>> = {

@@ -15,7 +15,7 @@ import {
   within,
 } from '../e2e/harness.ts';
 import { quick } from '../e2e/scenarios.ts';
-import { longOnly } from '../form.ts';
+import { isLong, longOnly } from '../form.ts';
 import { timeoutMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
 
 const systems: Record<string, PlayedSystem> = {
@@ -26,7 +26,7 @@ const free = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
 for (const [name, system] of Object.entries(systems)) {
   test(
-    `on ${name}, TensorFlow is installed, and a run on it resumes with the same bits and is sampled`,
+    `on ${name}, TensorFlow is installed, and a run on it ${isLong ? 'resumes with the same bits and is sampled' : 'trains'}`,
     { skip: system.skip },
     async (t) => {
       const cwd = join(await temporaryDirectory(t), 'mon café');
@@ -55,6 +55,7 @@ for (const [name, system] of Object.entries(systems)) {
       };
       const tiny = ['--recipe', tinyRecipe, ...quick];
       const whole = await train('whole', ...tiny, '--workers', '1', '--steps', '6');
+      if (!isLong) return;
       await train('parts', ...tiny, '--workers', '2', '--steps', '3');
       assert.deepEqual(await train('parts', '--resume', '--steps', '6'), whole);
       await run(bins.coordinator, 'sample', '--run-dir', 'parts', '--count', '4');
