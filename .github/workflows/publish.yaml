@@ -13,8 +13,13 @@ jobs:
   test:
     uses: ./.github/workflows/test.yaml
 
+  long:
+    uses: ./.github/workflows/gate.yaml
+    with:
+      long: true
+
   publish:
-    needs: test
+    needs: [test, long]
     runs-on: ubuntu-latest
     environment: npm
     timeout-minutes: 20

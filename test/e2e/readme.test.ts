@@ -1,7 +1,8 @@
 /**
  * Every command in the README, in docs/reference/cli.md and in the comments of examples/, on a
  * clean copy of the project, as a newcomer would type it; training ones are shortened by extra
- * flags.
+ * flags. The short form runs a newcomer's first commands. Of the others, whose recipes and formats
+ * have tests of their own, it only checks the flags.
  *
  * A command that is there but not in this file's tables fails the test, and the other way round.
  */
@@ -10,6 +11,11 @@ import { spawn } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
+import { predict } from '../../packages/coordinator/src/commands/predicting/predict.ts';
+import { sample } from '../../packages/coordinator/src/commands/sampling/sample.ts';
+import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
+import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import type { TestReference } from '../faults/table.ts';
@@ -151,7 +157,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
   },
   'node examples/data.mjs': async (checkout) => {
     const { code, output } = await checkout.run(
-      'node examples/data.mjs && node examples/data.mjs book',
+      `node examples/data.mjs ${isLong ? '' : 'patients book'} && node examples/data.mjs book`,
     );
     assert.equal(code, 0, output);
     assert.match(output, /book\.txt is there already/);
@@ -316,6 +322,23 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
   },
 };
 
+/** The commands that the short form runs too. */
+const firstCommands = [
+  'npm ci && npm start',
+  'npm run link',
+  'coordinator --help',
+  'worker --help',
+  'coordinator recipe gan > my-gan.ts',
+  'coordinator --resume',
+  'coordinator --config runs/NAME/config.json --spawn',
+  'coordinator --spawn --recipe examples/lsgan.mjs',
+  'coordinator export --to runs/page',
+  'coordinator doctor',
+  'node examples/data.mjs',
+  'coordinator --spawn',
+  'coordinator watch --run-dir DIR',
+];
+
 const onFourGpus = {
   file: 'test/gpu/stand-in/machines.test.ts',
   name: 'four workers train the GAN on four GPUs',
@@ -334,7 +357,7 @@ const coveredElsewhere: Record<string, TestReference> = {
     file: 'test/gpu/gpu.test.ts',
     name: 'a report begins with what doctor found',
   },
-  'npm ci && npm test': { file: '.ci/run', name: 'npm test ||' },
+  'npm ci && npm test': { file: '.ci/run', name: '--suite=npm-test' },
 };
 const knownCommands = [...Object.keys(commands), ...Object.keys(coveredElsewhere)];
 
@@ -368,7 +391,24 @@ test('the commands work on a clean copy', async (t) => {
     run: (line) => shell(line, directory, environment),
   };
   for (const [command, check] of Object.entries(commands))
-    await t.test(command, (inner) => check(checkout, inner));
+    if (isLong || firstCommands.includes(command))
+      await t.test(command, (inner) => check(checkout, inner));
+});
+
+test('the coordinator accepts the flags of the other commands', async (t) => {
+  const empty = await temporaryDirectory(t);
+  const onRuns = new Map(Object.entries({ sample, predict, export: exportModel }));
+  const assertAccepted = async (line: string): Promise<void> => {
+    const [, ...args] = line.match(/"[^"]*"|\S+/g)!.map((word) => word.replaceAll('"', ''));
+    const command = onRuns.get(args[0]!);
+    if (command === undefined) resolveOptions(await parseCommandLine(args), undefined);
+    // These commands look for their run once they have checked their flags.
+    else await assert.rejects(command([...args.slice(1), '--run-dir', empty]), /holds no run/);
+  };
+  for (const line of Object.keys(commands))
+    if (!firstCommands.includes(line)) await t.test(line, () => assertAccepted(line));
+  for (const line of ['coordinator --stepps 3', 'coordinator sample --cuont 3'])
+    await assert.rejects(assertAccepted(line), /Unknown argument/);
 });
 
 // Without '--' npm takes the flags as its own: the command prints nothing and exits with 1.

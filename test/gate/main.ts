@@ -15,7 +15,11 @@ import { budgetSeconds, npmTest, setupSeconds, suites } from './suites.ts';
 const changeHours = 6;
 
 const { values } = parseArgs({
-  options: { all: { type: 'boolean', default: false }, since: { type: 'string' } },
+  options: {
+    all: { type: 'boolean', default: false },
+    long: { type: 'boolean', default: false },
+    since: { type: 'string' },
+  },
 });
 const projectFiles = git('ls-files', '--cached', '--others', '--exclude-standard');
 // A test file without a suite ends the run here.
@@ -30,7 +34,11 @@ const changedFiles =
         ...git('ls-files', '--others', '--exclude-standard'),
       ];
 const change = { commit: git('rev-parse', 'HEAD')[0]!, changedFiles, projectFiles };
-const choices = selectSuites(suites, change, values.all ? Infinity : budgetSeconds - setupSeconds);
+const choices = selectSuites(
+  suites,
+  change,
+  values.all || values.long ? Infinity : budgetSeconds - setupSeconds,
+);
 const running = choices.filter(({ runs }) => runs).map(({ suite }) => suite);
 const leftOut = choices.filter(({ runs }) => !runs).map(({ suite }) => suite);
 

@@ -39,8 +39,7 @@ export interface Suite {
  */
 export const budgetSeconds = 1200;
 /**
- * Installation, checks and the site take this long. They wait for CUDA, and optional installations
- * run meanwhile.
+ * Installation, checks and the site take this long. Optional installations run meanwhile.
  */
 export const setupSeconds = 235;
 
@@ -82,7 +81,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'main-job',
-    seconds: 260,
+    seconds: 150,
     tests: [
       ...e2e('five-packages http'),
       ...standIn('machines main-job'),
@@ -94,7 +93,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'readme',
-    seconds: 130,
+    seconds: 35,
     tests: e2e('readme'),
     covers: ['README.md', 'docs/reference/cli.md', 'examples/'],
     needs: [],
@@ -133,7 +132,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'native',
-    seconds: 140,
+    seconds: 130,
     tests: ['test/native/'],
     covers: [
       ...sources('tensorflow', 'backends binding installer store'),
@@ -191,7 +190,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'faults',
-    seconds: 105,
+    seconds: 70,
     tests: ['test/faults/', 'test/fuzz/'],
     covers: [
       'test/simulation/',
@@ -219,7 +218,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'options',
-    seconds: 35,
+    seconds: 20,
     tests: e2e('bad-input config recipe-errors searched-once'),
     covers: [
       ...sources('coordinator', 'options setup columns'),
@@ -230,7 +229,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'stand-in',
-    seconds: 95,
+    seconds: 60,
     tests: ['test/gpu/'],
     covers: [
       'examples/gpus.ipynb',
@@ -242,14 +241,14 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'test-gpu',
-    seconds: 165,
+    seconds: 50,
     tests: ['test/gpu/gpu.test.ts'],
     covers: ['test/gpu/checks.ts', 'test/gpu/main.ts', ...sources('models', 'families')],
     needs: ['cuda', 'native'],
   },
   {
     name: 'cuda-numbers',
-    seconds: 85,
+    seconds: 70,
     tests: standIn('conformance kernels llama replicas'),
     covers: [
       'packages/tensorflow/cuda/',
@@ -261,7 +260,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'recipes',
-    seconds: 120,
+    seconds: 110,
     tests: ['test/e2e/'],
     covers: [
       'packages/coordinator/',
@@ -286,7 +285,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'installation',
-    seconds: 135,
+    seconds: 85,
     tests: e2e('one-package packages public-examples tutorial'),
     covers: [
       'package.json',
@@ -336,7 +335,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'onnx',
-    seconds: 75,
+    seconds: 65,
     tests: ['test/onnx/'],
     covers: [...sources('tensorflow', 'onnx'), ...sources('coordinator', 'commands/exporting')],
     needs: ['chromium', 'native', 'onnxruntime'],
@@ -350,7 +349,7 @@ export const suites: readonly Suite[] = [
   },
   {
     name: 'systems',
-    seconds: 85,
+    seconds: 70,
     tests: ['test/systems/'],
     covers: [
       'packages/shared/src/program/system.ts',
@@ -375,20 +374,20 @@ export const suites: readonly Suite[] = [
  * test in them counts as hung after four times that duration instead of five minutes.
  */
 export const slowFiles: Readonly<Record<string, number>> = {
-  'test/native/main-job.test.ts': 555,
-  'test/e2e/readme.test.ts': 820,
-  'test/gpu/stand-in/recipes.test.ts': 495,
+  'test/native/main-job.test.ts': 280,
+  'test/e2e/readme.test.ts': 220,
+  'test/gpu/stand-in/recipes.test.ts': 140,
   'test/e2e/packages.test.ts': 185,
-  'test/e2e/tutorial.test.ts': 180,
+  'test/e2e/tutorial.test.ts': 120,
   'test/browser/drawing-page.test.ts': 165,
   'test/gpu/stand-in/machines.test.ts': 160,
   'test/onnx/recipes.test.ts': 160,
   'test/systems/life.test.ts': 150,
-  'test/faults/simulated-bugs.test.ts': 270,
-  'test/gpu/stand-in/replicas.test.ts': 350,
+  'test/faults/simulated-bugs.test.ts': 80,
+  'test/gpu/stand-in/replicas.test.ts': 300,
   'test/gpu/stand-in/main-job.test.ts': 250,
   'test/gpu/stand-in/conformance.test.ts': 120,
-  'test/gpu/gpu.test.ts': 990,
+  'test/gpu/gpu.test.ts': 330,
   'test/clusters/hosts.test.ts': 200,
   'test/e2e/one-package.test.ts': 195,
   'test/onnx/programs.test.ts': 110,
