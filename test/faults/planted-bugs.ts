@@ -115,7 +115,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'what is built has no program for threads',
     file: 'scripts/build.mjs',
-    find: ", thread: 'numbers/threads/thread'",
+    find: "thread: 'numbers/threads/thread',",
     replace: '',
     shownBy: e2e('same-bits', 'when a worker joins half-way, and the first is killed with -9'),
   },
