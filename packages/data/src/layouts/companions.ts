@@ -12,29 +12,31 @@ import {
   withoutEnding,
 } from '../common/file-list.ts';
 import type { SampleKind } from './sample-kind.ts';
-import type { Conventions } from './spec.ts';
+import type { CompanionNames, Conventions } from './spec.ts';
 
-const kinds =
-  'masks?|masklabel|condlabel|seg|segmentations?|trimaps?|depth|alpha|matte|thumb(?:nail)?s?|gt|annotations?';
-const suffix = `[ _-](?:${kinds})(?:[ _-]?\\d+)?`;
-/**
- * Matches `1_mask` and `1-masklabel`, and any further name after the key of a sample in WebDataset:
- * `1.seg`.
- */
-const suffixed = new RegExp(`^(.+?)(?:${suffix}|\\.[a-z]\\w*)$`, 'i');
+/** Matches any further name after the key of a sample in WebDataset: `1.seg`. */
 const further = /^(.+?)\.[a-z]\w*$/i;
-/** Matches the end of `1.rf.abc_mask`, as Roboflow names masks. */
-const lastSuffix = new RegExp(`${suffix}$`, 'i');
-const companionFolder = new RegExp(
-  `(?:^|[ _-])(?:${kinds}|labels|ground[ _-]?truth)(?:\\.zip)?$|^(?:segmentation|conditioning|source$)`,
-  'i',
-);
-/**
- * Other such names may be classes (`with_mask`, `alpha`), unless the images that they belong to are
- * in a folder such as `images`.
- */
-const sureFolder = /masks|trimaps|annotations|labels|segmentation|truth|thumbnails|conditioning/i;
-const mainFolder = /im(?:a?ge?s?)|photos|frames|target/i;
+
+interface Patterns {
+  /** Matches `1_mask` and `1-masklabel`, and what `further` matches. */
+  readonly suffixed: RegExp;
+  /** Matches the end of `1.rf.abc_mask`, as Roboflow names masks. */
+  readonly lastSuffix: RegExp;
+  readonly companionFolder: RegExp;
+  readonly sureFolder: RegExp;
+  readonly mainFolder: RegExp;
+}
+
+function compilePatterns({ words, folders, sureFolders, mainFolders }: CompanionNames): Patterns {
+  const suffix = `[ _-](?:${words})(?:[ _-]?\\d+)?`;
+  return {
+    suffixed: new RegExp(`^(.+?)(?:${suffix}|\\.[a-z]\\w*)$`, 'i'),
+    lastSuffix: new RegExp(`${suffix}$`, 'i'),
+    companionFolder: new RegExp(`(?:^|[ _-])(?:${words})(?:\\.zip)?$|${folders}`, 'i'),
+    sureFolder: new RegExp(sureFolders, 'i'),
+    mainFolder: new RegExp(mainFolders, 'i'),
+  };
+}
 
 /** The files that are no samples, by the reason for it. */
 export function findCompanions(
@@ -42,9 +44,13 @@ export function findCompanions(
   { hasMasks, preferredFormats }: SampleKind,
   conventions: Conventions,
 ): Map<string, ListedFile[]> {
+  const patterns = compilePatterns(conventions.companionNames);
+  const { suffixed, lastSuffix } = patterns;
   const byStem = grouped(files, ({ name }) => withoutEnding(name));
   const masks = new Set(
-    hasMasks ? [...inCompanionFolders(files), ...pngsBesideJpegs(byStem, files.length)] : [],
+    hasMasks
+      ? [...inCompanionFolders(files, patterns), ...pngsBesideJpegs(byStem, files.length)]
+      : [],
   );
   const copies = inCopiedFolders(files, conventions);
   const rankOf = ({ name }: ListedFile): number =>
@@ -88,7 +94,10 @@ function pngsBesideJpegs(
 }
 
 /** The files of folders such as `masks/`, if most of them have the names of images elsewhere. */
-function inCompanionFolders(files: readonly ListedFile[]): Set<ListedFile> {
+function inCompanionFolders(
+  files: readonly ListedFile[],
+  { suffixed, companionFolder, sureFolder, mainFolder }: Patterns,
+): Set<ListedFile> {
   const byFolder = grouped(files, ({ name }) =>
     name
       .split('/')

@@ -66,13 +66,48 @@ export type Dialect = z.infer<typeof dialectSchema>;
 export const dialectsSchema = z.record(z.string(), dialectSchema.extend({ sha256: z.string() }));
 export type Dialects = z.infer<typeof dialectsSchema>;
 
+/** A regular expression, which is matched in either case. */
+const patternSchema = z.string().refine((source) => {
+  try {
+    return Boolean(new RegExp(source));
+  } catch {
+    return false;
+  }
+}, 'is no regular expression');
+
+/** The names by which masks, thumbnails and the like are told from samples. */
+const companionNamesSchema = z.object({
+  /** The words that mark a file (`1_mask`) or a folder (`train_masks`), as alternatives. */
+  words: patternSchema,
+  /** Further names of their folders. */
+  folders: patternSchema,
+  /**
+   * Those of their folders that cannot be classes. Others (`with_mask`, `alpha`) count only if the
+   * images that they belong to are in `mainFolders`.
+   */
+  sureFolders: patternSchema,
+  mainFolders: patternSchema,
+});
+export type CompanionNames = z.infer<typeof companionNamesSchema>;
+
+/** The names for stored runs whose spec has none. They must not change. */
+export const firstCompanionNames: CompanionNames = {
+  words:
+    'masks?|masklabel|condlabel|seg|segmentations?|trimaps?|depth|alpha|matte|thumb(?:nail)?s?|gt|annotations?',
+  folders:
+    '(?:^|[ _-])(?:labels|ground[ _-]?truth)(?:[.]zip)?$|^(?:segmentation|conditioning|source$)',
+  sureFolders: 'masks|trimaps|annotations|labels|segmentation|truth|thumbnails|conditioning',
+  mainFolders: 'im(?:a?ge?s?)|photos|frames|target',
+};
+
 /**
  * The conventions that sort the files of a folder. They apply to each file, so a spec names them
- * and not their result. A change that sorts any file otherwise needs a new field.
+ * and not their result. A change that sorts any file otherwise needs another value, or a new field.
  */
 export const conventionsSchema = z.object({
   /** Whether masks, thumbnails and copies of samples are left out. */
   skipsCompanions: z.boolean(),
+  companionNames: companionNamesSchema.default(firstCompanionNames),
   /** Whether `1.rf.abc_mask.png` is a mask of `1.rf.abc.png`. */
   findsMasksAfterDots: z.boolean(),
   /** Whether a folder is a copy of another only if bytes agree, beside names and sizes. */
@@ -86,11 +121,3 @@ export const conventionsSchema = z.object({
   knowsMediaLayouts: z.boolean(),
 });
 export type Conventions = z.infer<typeof conventionsSchema>;
-
-export const allConventions: Conventions = {
-  skipsCompanions: true,
-  findsMasksAfterDots: true,
-  comparesCopies: true,
-  matchesMediaNames: true,
-  knowsMediaLayouts: true,
-};

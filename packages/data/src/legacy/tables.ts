@@ -22,6 +22,7 @@ export function tableRulesOf(run: StoredData | undefined): TableRules {
     findsLongRows: run === undefined || run.spec !== undefined,
     checksPixelNames: !keeps(run, 'takesAllForPixels'),
     findsLastLabel: !keeps(run, 'missesLastLabel'),
+    readsPixelNames: run === undefined || run.spec !== undefined,
     stripsUnits: !keeps(run, 'takesUnitsForWords'),
     findsCodes: !keeps(run, 'roundsCodes'),
     dropsTotals: !keeps(run, 'learnsTotals'),

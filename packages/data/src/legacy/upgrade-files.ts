@@ -9,6 +9,7 @@ import { classesOf, labelsOf } from '../layouts/labels.ts';
 import {
   captionSourceSchema,
   type Conventions,
+  firstCompanionNames,
   labelSourceSchema,
   type LayoutSpec,
   splitsSchema,
@@ -97,6 +98,7 @@ function conventionsOf(
   const knowsMedia = !keeps(run, 'surveysImagesAlone');
   return {
     skipsCompanions: include === undefined && (knowsMedia || format !== 'media'),
+    companionNames: firstCompanionNames,
     findsMasksAfterDots: !keeps(run, 'missesMasksAfterDots'),
     comparesCopies: knowsMedia,
     matchesMediaNames: !keeps(run, 'matchesWholeNames'),

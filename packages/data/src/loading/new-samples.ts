@@ -20,7 +20,7 @@ import { readPicture } from '../images/read-image.ts';
 import { withDateOrdersOf } from '../tables/infer-date-orders.ts';
 import { withMarksOf } from '../tables/infer-decimal-marks.ts';
 import { sniffTable } from '../tables/infer-format.ts';
-import { inferFurtherColumns } from '../tables/infer-pixels.ts';
+import { inferFurtherColumns, inferPixelColumns } from '../tables/infer-pixels.ts';
 import {
   modelColumns,
   type ModelSample,
@@ -29,7 +29,7 @@ import {
   type TrainingRequest,
   withNames,
 } from '../tables/new-rows.ts';
-import { pixelsOfRow } from '../tables/pixel-table.ts';
+import { pixelsOfRow, withoutColumns } from '../tables/pixel-table.ts';
 import { cellOf, type Table } from '../tables/table.ts';
 import type { Row } from '../tables/table-rows.ts';
 
@@ -218,12 +218,15 @@ async function openPixels(
   known: TrainingRequest['known'],
 ): Promise<NewSamples> {
   const table = await sniffTable([path], sheet);
-  const pixelsOf = pixelsOfRow(
-    table,
-    elementCount(spec.shape),
-    inferFurtherColumns(table),
-    known.isLabelLast === true,
-  );
+  const furtherColumns = inferFurtherColumns(table);
+  const isLabelLast = known.isLabelLast === true;
+  const pixelColumns =
+    known.pixelColumns && inferPixelColumns(withoutColumns(table, furtherColumns), isLabelLast);
+  const pixelsOf = pixelsOfRow(table, elementCount(spec.shape), {
+    furtherColumns,
+    isLabelLast,
+    pixelColumns,
+  });
   return {
     ...table,
     hasDecimalComma: false,

@@ -13,7 +13,7 @@ import { counted, sized } from '../common/wording.ts';
 import { findAnnotations } from '../layouts/annotations.ts';
 import { areThumbnails, belongingTo } from '../layouts/belongings.ts';
 import { inferDialect } from '../layouts/infer-dialect.ts';
-import { allConventions } from '../layouts/spec.ts';
+import { allConventions } from '../layouts/infer-conventions.ts';
 import { media } from './kinds.ts';
 import type { Medium, Source } from './medium.ts';
 import { sourcesOf } from './survey-media.ts';

@@ -46,6 +46,16 @@ export function decisionsOnPixels(
   return isLabelLast ? [{ topic: 'pixel label', summary }] : [];
 }
 
+export function decisionOnPixelNames(
+  { names }: Table,
+  { label, pixels }: { readonly label: number | undefined; readonly pixels: readonly number[] },
+): Decision {
+  const [first, second, last] = [0, 1, -1].map((at) => quoted(names[pixels.at(at)!]!));
+  const labels = label === undefined ? '' : `, and the label is ${quoted(names[label]!)}`;
+  const summary = `By their names, the pixels are ${first}, ${second} and so on to ${last}${labels}.`;
+  return { topic: 'pixel names', summary };
+}
+
 export function decisionsOnColumns(
   table: Table,
   { schema, doubts, totals }: ColumnTableSpec,

@@ -1,7 +1,8 @@
 /** Guesses whether the rows of a table are images, and which of its columns are no pixels. */
 import type { DataKind } from '../common/data-kind.ts';
 import type { TableRules } from './infer-rules.ts';
-import { isLabelName, isSquare, labelColumn, withoutColumns } from './pixel-table.ts';
+import { isByte, isLabelName, isSquare, labelColumn, withoutColumns } from './pixel-table.ts';
+import type { PixelColumns } from './spec.ts';
 import { firstRowOf, type Table } from './table.ts';
 import type { Row } from './table-rows.ts';
 
@@ -15,7 +16,61 @@ export async function holdsPixels(
 ): Promise<boolean> {
   const narrow = withoutColumns(table, further);
   const hasNames = table.hasNames && rules.checksPixelNames;
-  return isPixelTable({ ...narrow, hasNames }, await firstRowOf(narrow), wanted, hasTarget);
+  const row = await firstRowOf(narrow);
+  return (
+    isPixelTable({ ...narrow, hasNames }, row, wanted, hasTarget) ||
+    (rules.readsPixelNames && wanted !== 'numbers' && hasBytesBesideLabel(narrow, row))
+  );
+}
+
+/** Whether a large table has bytes, in any notation, under the names of pixels or under no names. */
+function hasBytesBesideLabel(table: Table, { cells }: Row): boolean {
+  const { names, hasNames } = table;
+  const label = inferPixelColumns(table, false)?.label;
+  if (label === undefined || names.length <= certainPixels) return false;
+  return names.every((name, column) =>
+    hasNames
+      ? column === label || (isPixelName(name) && isByte(cells[column]!))
+      : isByte(cells[column]!),
+  );
+}
+
+/**
+ * Finds the label and the order of the pixels by the names of a table without further columns.
+ * Undefined if they make no square.
+ */
+export function inferPixelColumns(
+  { names }: Table,
+  isLabelLast: boolean,
+): PixelColumns | undefined {
+  const byPosition = labelColumn(names, isLabelLast);
+  if (byPosition === undefined) return undefined;
+  const others = [...names.keys()].filter((column) => !isPixelName(names[column]!));
+  const label = byPosition >= 0 && others.length === 1 ? others[0]! : byPosition;
+  const order = sortByNumbers(
+    [...names.keys()].filter((column) => column !== label),
+    names,
+  );
+  return order === undefined ? { label } : { label, order };
+}
+
+/**
+ * Sorts columns by the numbers in their names. Undefined if they are in order, or if their names
+ * differ in more than numbers.
+ */
+function sortByNumbers(columns: readonly number[], names: readonly string[]): number[] | undefined {
+  if (new Set(columns.map((column) => names[column]!.replaceAll(/\d+/g, '0'))).size > 1)
+    return undefined;
+  const sortBy = (keys: readonly number[][]): number[] =>
+    columns.toSorted(
+      (one, other) => keys[one]!.map((number, at) => number - keys[other]![at]!).find(Boolean) ?? 0,
+    );
+  const numbers = names.map((name) => (name.match(/\d+/g) ?? []).map(Number));
+  // Of two numbers, either may be the row: `1x1, 1x2` and `x1y1, x2y1` are both in order.
+  const orders = [sortBy(numbers), sortBy(numbers.map((each) => each.toReversed()))];
+  return orders.some((order) => order.every((column, at) => column === columns[at]))
+    ? undefined
+    : orders[0];
 }
 
 /**

@@ -18,6 +18,8 @@ export const currentTableRules = {
   checksPixelNames: true,
   /** The label in a table of pixels without names may be its last column. */
   findsLastLabel: true,
+  /** Names give the order of pixels and their label, and pixels may be written as 2.55e+02. */
+  readsPixelNames: true,
   /** Few numbers with a unit are numbers, and no categories. */
   stripsUnits: true,
   /** Codes such as 042 and 0042 are categories, and a generated table may have keys. */

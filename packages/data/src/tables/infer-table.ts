@@ -9,12 +9,18 @@ import { decimalMarksOf } from './infer-decimal-marks.ts';
 import type { Evidence } from './infer-evidence.ts';
 import { sniffTable } from './infer-format.ts';
 import { inferGroupColumn } from './infer-groups.ts';
-import { endsWithLabel, holdsPixels, inferFurtherColumns } from './infer-pixels.ts';
+import {
+  endsWithLabel,
+  holdsPixels,
+  inferFurtherColumns,
+  inferPixelColumns,
+} from './infer-pixels.ts';
 import { privateRulesFor } from './infer-private-columns.ts';
 import { currentTableRules, type TableRules } from './infer-rules.ts';
 import { inferSchema } from './infer-schema.ts';
 import { rivalOfTarget } from './infer-target.ts';
 import { lineOfTotals } from './infer-totals.ts';
+import { withoutColumns } from './pixel-table.ts';
 import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from './spec.ts';
 import { maximumCells, refuseLargeTable, type Table, withoutLine } from './table.ts';
 import { type TableSchema, targetOf } from './table-schema.ts';
@@ -42,10 +48,15 @@ export async function inferPixels(
   { wanted, table: choices }: TableRequest,
   rules: TableRules = currentTableRules,
 ): Promise<PixelTableSpec | undefined> {
-  if (!(await holdsPixels(table, furtherColumns, rules, wanted, choices?.hasTarget)))
+  // A table with --target is one of columns, unless it is one of pixels by position too.
+  const asked = choices?.target === undefined ? rules : { ...rules, readsPixelNames: false };
+  if (!(await holdsPixels(table, furtherColumns, asked, wanted, choices?.hasTarget)))
     return undefined;
   const isLabelLast = rules.findsLastLabel && (await endsWithLabel(table));
-  return { kind: 'pixel-table', ...table.format, furtherColumns, isLabelLast };
+  const byName = rules.readsPixelNames && {
+    pixelColumns: inferPixelColumns(withoutColumns(table, furtherColumns), isLabelLast),
+  };
+  return { kind: 'pixel-table', ...table.format, furtherColumns, isLabelLast, ...byName };
 }
 
 /** The columns that were inferred last: a run asks before it has a recipe, and after. */

@@ -7,10 +7,11 @@ import { profileColumns } from './column-profile.ts';
 import { refuseUnanswered } from './describe-table.ts';
 import { withMarksOf } from './infer-decimal-marks.ts';
 import { sniffTable } from './infer-format.ts';
-import { holdsPixels, inferFurtherColumns } from './infer-pixels.ts';
+import { holdsPixels, inferFurtherColumns, inferPixelColumns } from './infer-pixels.ts';
 import { currentTableRules, type TableRules } from './infer-rules.ts';
 import type { TableRequest } from './infer-table.ts';
 import { lineOfTotals } from './infer-totals.ts';
+import { withoutColumns } from './pixel-table.ts';
 import type { TableFiles, TableSpec } from './spec.ts';
 import { firstRowOf, sha256OfFiles } from './table.ts';
 import { findColumns, namesBy, namesOf } from './table-schema.ts';
@@ -29,7 +30,10 @@ export async function inferTestTable(
     const furtherColumns = inferFurtherColumns(table);
     if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))
       refuseData(`${table.path} does not hold pixels, as the table ${train[0]} does.`);
-    return { ...spec, test: { ...file, furtherColumns } };
+    const byName = spec.pixelColumns && {
+      pixelColumns: inferPixelColumns(withoutColumns(table, furtherColumns), spec.isLabelLast),
+    };
+    return { ...spec, test: { ...file, furtherColumns, ...byName } };
   }
   const { schema, layout } = spec;
   const indexes = findColumns(namesOf(schema.columns), namesBy(schema, table));

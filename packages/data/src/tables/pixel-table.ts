@@ -1,6 +1,8 @@
 /** Reads tables whose rows are the pixels of one square grey image, with or without its label. */
 import { type Column, columnInMemory } from '../common/file-dataset.ts';
+import type { PixelTableSpec } from './spec.ts';
 import {
+  type Example,
   forEachRow,
   mapRows,
   quoted,
@@ -8,10 +10,13 @@ import {
   refuseTable,
   type Table,
 } from './table.ts';
+import { missingNumber, missingWord } from './table-numbers.ts';
 import type { Row } from './table-rows.ts';
 
 export const isLabelName = (name: string): boolean => /^(label|class|target|digit)$/i.test(name);
 export const isSquare = (count: number): boolean => count > 1 && Number.isInteger(Math.sqrt(count));
+export const isByte = (cell: string): boolean =>
+  cell !== '' && (Number(cell) & 255) === Number(cell);
 
 export function withoutColumns(table: Table, columns: readonly number[]): Table {
   if (columns.length === 0) return table;
@@ -35,36 +40,128 @@ export function labelColumn(names: readonly string[], isLabelLast = false): numb
     : undefined;
 }
 
+type Reading = Pick<PixelTableSpec, 'furtherColumns' | 'isLabelLast' | 'pixelColumns'>;
+
+/**
+ * What labels may be: `bytes`, which are the numbers of classes; the names of a training split's
+ * classes; or `any`, where labels are names unless all are bytes.
+ */
+export type AllowedLabels = 'bytes' | readonly string[] | 'any';
+
+/** The positions of the label and the pixels in the whole table. Undefined unless they fit it. */
+export function locateColumns(
+  { names }: Table,
+  { furtherColumns, isLabelLast, pixelColumns }: Reading,
+): { readonly label: number | undefined; readonly pixels: readonly number[] } | undefined {
+  const kept = [...names.keys()].filter((column) => !furtherColumns.includes(column));
+  const at =
+    pixelColumns?.label ??
+    labelColumn(
+      kept.map((column) => names[column]!),
+      isLabelLast,
+    );
+  if (at === undefined) return undefined;
+  const others = kept.filter((column) => column !== kept[at]);
+  const pixels = pixelColumns?.order?.map((each) => kept[each]!) ?? others;
+  return isSquare(pixels.length) && pixels.length === others.length
+    ? { label: kept[at], pixels }
+    : undefined;
+}
+
 /** Reads the images of a table, and their labels. Throws `data-invalid`. */
-export async function readPixels(table: Table, isLabelLast: boolean): Promise<Column[]> {
-  const { path, names } = table;
-  const label = labelColumn(names, isLabelLast) ?? refuseChangedTable(path);
-  const side = Math.sqrt(names.length - Number(label >= 0));
-  const labels: number[] = [];
+export async function readPixels(
+  table: Table,
+  reading: Reading,
+  allowed: AllowedLabels,
+): Promise<Column[]> {
+  const { path } = table;
+  const { label, pixels } = locateColumns(table, reading) ?? refuseChangedTable(path);
+  const side = Math.sqrt(pixels.length);
+  const labels: Example[] = [];
+  // A cell is a slice that keeps its whole piece of the file in memory, so equal ones share one.
+  const cells = new Map<string, string>();
   const images: Uint8Array[] = [];
   await forEachRow(table, (row) => {
-    const values = bytesOf(table, row);
-    if (label >= 0) labels.push(...values.splice(label, 1));
-    images.push(Uint8Array.from(values));
+    images.push(readBytes(table, row, pixels));
+    if (label === undefined) return;
+    const cell = row.cells[label]!;
+    if (!cells.has(cell)) cells.set(cell, cell);
+    labels.push({ line: row.line, cell: cells.get(cell)! });
   });
   const image = columnInMemory(
     { name: 'image', shape: [side, side], dtype: 'uint8', path },
     path,
     Buffer.concat(images),
   );
-  const field = { name: 'label', shape: [], dtype: 'uint8', path } as const;
-  return label < 0 ? [image] : [image, columnInMemory(field, path, Uint8Array.from(labels))];
+  return label === undefined ? [image] : [image, readLabels(table, label, labels, allowed)];
 }
 
-function bytesOf(table: Table, { line, cells }: Row): number[] {
-  const values = cells
-    .slice(0, table.names.length)
-    .map((cell) => (cell === '' ? NaN : Number(cell)));
-  const wrong = values.findIndex((value) => !Number.isInteger(value) || value < 0 || value > 255);
-  if (wrong < 0) return values;
+function readLabels(
+  table: Table,
+  column: number,
+  labels: readonly Example[],
+  allowed: AllowedLabels,
+): Column {
+  const { path } = table;
+  const field = { name: 'label', shape: [], path };
+  const notByte = labels.find(({ cell }) => !isByte(cell));
+  if (notByte === undefined && typeof allowed === 'string')
+    return columnInMemory(
+      { ...field, dtype: 'uint8' },
+      path,
+      Uint8Array.from(labels, ({ cell }) => Number(cell)),
+    );
+  if (allowed === 'bytes') refuseCell(table, column, notByte!, byteText);
+  const areWords = (allowed === 'any' ? labels.map(({ cell }) => cell) : allowed).some(
+    (cell) => Number.isNaN(Number(cell)) && !missingNumber.test(cell),
+  );
+  const own = labels.map(
+    (label) =>
+      parseClass(label.cell, areWords) ??
+      refuseCell(table, column, label, 'whole number or name of a class'),
+  );
+  const compare = areWords
+    ? undefined
+    : (one: string, other: string): number => Number(one) - Number(other);
+  const names = allowed === 'any' ? [...new Set(own)].toSorted(compare) : allowed;
+  const numbers = new Map(names.map((name, number) => [name, number]));
+  const values = Int32Array.from(
+    own,
+    (name, row) =>
+      numbers.get(name) ?? refuseCell(table, column, labels[row]!, 'class of the training split'),
+  );
+  return columnInMemory({ ...field, dtype: 'int32', names }, path, values);
+}
+
+/** The name of a class, which is the same for 300 and 300.0. Undefined for fractions and gaps. */
+function parseClass(cell: string, areWords: boolean): string | undefined {
+  if (missingWord.test(cell)) return undefined;
+  if (areWords) return cell;
+  return Number.isSafeInteger(Number(cell)) ? String(Number(cell)) : undefined;
+}
+
+const byteText = 'whole number from 0 to 255';
+
+function readBytes(table: Table, { line, cells }: Row, columns: readonly number[]): Uint8Array {
+  const bytes = new Uint8Array(columns.length);
+  columns.forEach((column, at) => {
+    const cell = cells[column]!;
+    const value = Number(cell);
+    bytes[at] = value;
+    if (cell === '' || bytes[at] !== value) refuseCell(table, column, { line, cell }, byteText);
+  });
+  return bytes;
+}
+
+function refuseCell(
+  table: Table,
+  column: number,
+  { line, cell }: Example,
+  expected: string,
+): never {
   refuseTable(
     table.path,
-    `${table.locationOf(line)}, column ${wrong + 1} holds no whole number from 0 to 255, but ${quoted(cells[wrong]!)}`,
+    `${table.locationOf(line)}, column ${column + 1} holds no ${expected}, but ${quoted(cell)}`,
   );
 }
 
@@ -75,20 +172,13 @@ function bytesOf(table: Table, { line, cells }: Row): number[] {
 export function pixelsOfRow(
   table: Table,
   count: number,
-  further: readonly number[],
-  isLabelLast: boolean,
+  reading: Reading,
 ): (row: Row) => Uint8Array {
-  const narrow = withoutColumns(table, further);
-  const { path, names } = narrow;
-  const label = labelColumn(names, isLabelLast);
-  if (label === undefined || names.length - Number(label >= 0) !== count)
+  const pixels = locateColumns(table, reading)?.pixels;
+  if (pixels?.length !== count)
     refuseTable(
-      path,
+      table.path,
       `the model answers for images of ${count} pixels, and it has ${table.names.length} columns. Give --data a folder of images`,
     );
-  return (row) => {
-    const cells = row.cells.filter((_, column) => !further.includes(column));
-    const values = bytesOf(narrow, { ...row, cells });
-    return Uint8Array.from(values.filter((_, column) => column !== label));
-  };
+  return (row) => readBytes(table, row, pixels);
 }

@@ -42,12 +42,22 @@ const testFormat = tableFormat.extend({ sha256: z.string() });
 /** The positions of the columns that are neither pixels nor their label. */
 const furtherColumns = z.array(z.int().min(0));
 
+/** Where the label and the pixels are, as positions in the table without its further columns. */
+const pixelColumns = z.object({
+  /** -1 in a table without labels. */
+  label: z.int().min(-1),
+  /** The column of each pixel, row by row. Absent if they are in that order. */
+  order: z.array(z.int().min(0)).optional(),
+});
+
 const pixelTableSpec = tableFormat.extend({
   kind: z.literal('pixel-table'),
   furtherColumns,
   /** Whether the label is the last column, unless one is called so. Otherwise it is the first. */
   isLabelLast: z.boolean(),
-  test: testFormat.extend({ furtherColumns }).optional(),
+  /** Absent in a run that reads pixels by position, also those of tests and predictions. */
+  pixelColumns: pixelColumns.optional(),
+  test: testFormat.extend({ furtherColumns, pixelColumns: pixelColumns.optional() }).optional(),
 });
 
 const columnTableSpec = tableFormat.extend({
@@ -84,6 +94,7 @@ export const tableSpecSchema = z.discriminatedUnion('kind', [columnTableSpec, pi
 export type TableLayout = z.infer<typeof tableLayout>;
 export type TableFormat = z.infer<typeof tableFormat>;
 export type RecordFormat = z.infer<typeof recordFormat>;
+export type PixelColumns = z.infer<typeof pixelColumns>;
 export type PixelTableSpec = z.infer<typeof pixelTableSpec>;
 export type ColumnTableSpec = z.infer<typeof columnTableSpec> & {
   /**
@@ -98,6 +109,7 @@ export type TableSpec = ColumnTableSpec | PixelTableSpec;
 export interface KnownTable extends TableFormat {
   readonly schema?: TableSchema | undefined;
   readonly isLabelLast?: boolean | undefined;
+  readonly pixelColumns?: PixelColumns | undefined;
 }
 
 /** The files of a table: one for each split, or shards of Parquet. */

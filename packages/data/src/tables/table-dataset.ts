@@ -2,6 +2,7 @@
  * Tables as data sets. Each column is a field, or each row is a label and the pixels of a square
  * grey image, as in Kaggle's MNIST.
  */
+import { isDeepStrictEqual } from 'node:util';
 import type { ReadOptions } from '../common/data-request.ts';
 import { type Dataset, distinguished, fieldBytes } from '../common/dataset.ts';
 import { type Column, columnInMemory, fileDataset } from '../common/file-dataset.ts';
@@ -9,6 +10,7 @@ import { decisionOnGroups, noGroups } from '../common/groups.ts';
 import { cacheLatest } from '../common/latest.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import {
+  decisionOnPixelNames,
   decisionOnTotals,
   decisionsOnColumns,
   decisionsOnLayout,
@@ -16,7 +18,7 @@ import {
   refuseUnanswered,
   remarksOn,
 } from './describe-table.ts';
-import { readPixels, withoutColumns } from './pixel-table.ts';
+import { type AllowedLabels, locateColumns, readPixels } from './pixel-table.ts';
 import { readTable } from './read-table.ts';
 import type { ColumnTableSpec, PixelTableSpec, TableFiles, TableSpec } from './spec.ts';
 import { identityOf, quoted, refuseChangedTable, type Table, withoutLine } from './table.ts';
@@ -35,9 +37,10 @@ export async function openTable(
 ): Promise<Dataset> {
   if (options.split === 'train') return openTraining(spec, files.train, options);
   const table = await readTable(files.test!, spec.test!);
-  return spec.kind === 'pixel-table'
-    ? pixelDataset(table, { ...spec, ...spec.test })
-    : testDataset(table, spec, await openTraining(spec, files.train, options));
+  const training = await openTraining(spec, files.train, options);
+  if (spec.kind === 'table') return testDataset(table, spec, training);
+  const classes = training.fields.find(({ name }) => name === 'label')?.names;
+  return pixelDataset(table, { ...spec, ...spec.test }, classes ?? 'bytes');
 }
 
 async function openTraining(
@@ -49,22 +52,37 @@ async function openTraining(
   const key = [stamp, { ...spec, test: undefined }, options.holdOut, options.isIndependent];
   return latestTraining(key, async () => {
     const table = await readTable(paths, spec);
+    // With named classes, one row of a private run could change the numbers of all others.
     const dataset = await (spec.kind === 'pixel-table'
-      ? pixelDataset(table, spec)
+      ? pixelDataset(table, spec, options.isIndependent ? 'bytes' : 'any')
       : columnDataset(table, spec, options));
     return { ...dataset, decisions: [...decisionsOnLayout(table), ...dataset.decisions!] };
   });
 }
 
-async function pixelDataset(table: Table, spec: PixelTableSpec): Promise<Dataset> {
+async function pixelDataset(
+  table: Table,
+  spec: PixelTableSpec,
+  allowed: AllowedLabels,
+): Promise<Dataset> {
   const { furtherColumns, isLabelLast } = spec;
-  const columns = await readPixels(withoutColumns(table, furtherColumns), isLabelLast);
+  const columns = await readPixels(table, spec, allowed);
+  const located = locateColumns(table, spec);
+  const isByPosition = isDeepStrictEqual(
+    located,
+    locateColumns(table, { furtherColumns, isLabelLast }),
+  );
   const variants = [
     ...variantsOfLayout(table),
     ...(furtherColumns.length > 0 ? [`without the columns ${furtherColumns.join()}`] : []),
     ...(furtherColumns.length === 0 && isLabelLast ? ['with the label last'] : []),
+    ...(isByPosition ? [] : ['with columns by name']),
   ];
-  const dataset = { ...datasetOf(table, columns), decisions: decisionsOnPixels(table, spec) };
+  const decisions = [
+    ...decisionsOnPixels(table, spec),
+    ...(isByPosition ? [] : [decisionOnPixelNames(table, located!)]),
+  ];
+  const dataset = { ...datasetOf(table, columns), decisions };
   return variants.reduce<Dataset>(distinguished, dataset);
 }
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { listFiles } from '../../common/file-list.ts';
-import { allConventions } from '../../layouts/spec.ts';
+import { allConventions } from '../../layouts/infer-conventions.ts';
 import { loadDataset } from '../../plan-data.ts';
 import { writeFiles } from '../../testing.ts';
 import type { Source } from '../medium.ts';

@@ -1,0 +1,11 @@
+import { type Conventions, firstCompanionNames } from './spec.ts';
+
+/** The conventions of new runs. Each run stores them, so a change here affects no stored run. */
+export const allConventions: Conventions = {
+  skipsCompanions: true,
+  companionNames: firstCompanionNames,
+  findsMasksAfterDots: true,
+  comparesCopies: true,
+  matchesMediaNames: true,
+  knowsMediaLayouts: true,
+};
