@@ -85,7 +85,7 @@ groups:
         expr: max by (job, run_id) (last_over_time(lockstep_run_collapsed{sign="quality"}[5m])) == 1
         labels: { severity: critical }
         annotations:
-          summary: The images of {{ $labels.run_id }} have become much worse, or have lost their variety.
+          summary: The images of {{ $labels.run_id }} are noise, have become much worse, or have lost their variety.
           runbook_url: docs/reference/runbook.md#lockstepqualitycollapsed
 
       - alert: LockstepLossBlownUp

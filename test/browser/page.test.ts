@@ -58,6 +58,20 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     assert.match((await other.textContent('body'))!, /a token is needed/);
   });
 
+  test('draws a curve of a single point', async (t) => {
+    const { directory } = await trainHere(t, { args: [...length, '--steps', '1'] });
+    const watch = start(t, 'coordinator', ['watch', '--run-dir', directory]);
+    const url = await eventually(
+      watch,
+      'its address',
+      () => /http:\/\/[\d.:]+\//.exec(watch.output())?.[0],
+    );
+    const { page, errors } = await openPage(t, browser, url);
+    await page.locator('.chart canvas').first().waitFor(timeLimit);
+    await until(page, 'a point', () => isDrawn(page));
+    assert.deepEqual(errors, []);
+  });
+
   test('says whom a run waits for, and why it failed', async (t) => {
     const recipe = join(await temporaryDirectory(t), 'runaway.mjs');
     await writeFile(recipe, runaway);

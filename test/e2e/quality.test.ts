@@ -1,10 +1,11 @@
 /** The evaluation `quality`, and what a run does when it collapses. */
 import assert from 'node:assert/strict';
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { PNG } from 'pngjs';
-import { silentLogger } from '@lockstep/shared';
+import { plainLogger, silentLogger } from '@lockstep/shared';
+import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
@@ -57,24 +58,83 @@ test('a run that collapses warns once, also when resumed, and keeps the checkpoi
   const [warning, advice, ...others] = warningsOf(first);
   assert.match(warning!, /has collapsed by step 3\d/);
   assert.match(advice!, /the fid of its images has risen/);
-  assert.match(advice!, new RegExp(`sample --run-dir \\S+ --step ${sound}$`));
+  assert.match(advice!, new RegExp(`sample --run-dir \\S+ --step ${sound}'`));
   assert.deepEqual(others, []);
 
   const { directory } = first;
   const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '55'] });
   assert.equal(warningsOf(resumed).length, 1);
-  assert.match(warningsOf(resumed)[0]!, new RegExp(`--step ${sound}$`));
+  assert.match(warningsOf(resumed)[0]!, new RegExp(`--step ${sound}'`));
   assert.deepEqual(await readdir(join(directory, 'checkpoints')), [
     `step-0000${sound}`,
     'step-000055',
   ]);
+
+  const said: string[] = [];
+  await readTrainedRun(
+    { runDir: directory, step: undefined, recipe: undefined, ignoresData: true },
+    plainLogger((line) => said.push(line)),
+  );
+  assert.match(said.join(), new RegExp(`has collapsed.* --step ${sound} takes that one`));
+
+  const advised = /--config .* --learning-rate 0\.025$/.exec(advice!)![0].split(' ');
+  const next = await trainHere(t, { args: [...advised, '--steps', '1'], inherits: true });
+  const { fid, coverage } = quality!.best!;
+  const [start] = await next.evaluations();
+  assert.deepEqual(
+    [start!['step'], start!['metrics'], warningsOf(next)],
+    [0, { fid, coverage }, []],
+  );
+  const message = new RegExp(`--init-from \\S+step-0000${sound}`);
+  for (const args of [
+    ['--resume', '--learning-rate', '0.01'],
+    ['--init-from', directory],
+  ])
+    await assert.rejects(trainHere(t, { directory, args: [...args, '--step', String(sound)] }), {
+      message,
+    });
+
+  await trainHere(t, { directory, args: ['--resume', '--steps', '56', '--quality-images', '0'] });
+  assert.deepEqual(await readdir(join(directory, 'checkpoints')), [
+    `step-0000${sound}`,
+    'step-000056',
+  ]);
+});
+
+test('a fine-tuning that ruins its start warns, and its best model is the best that exists', async (t) => {
+  const few = ['--quality-images', '16', '--keep-best', 'fid'];
+  const first = await train(t, ...few, '--steps', '5');
+  const ruinous = [
+    '--init-from',
+    join(first.directory, 'best-model'),
+    '--learning-rate',
+    '50',
+    '--steps',
+    '1',
+  ];
+  const run = await train(t, ...few, ...ruinous, '--workers', '2', '--topology', 'mesh');
+  const { best, weightsSha256 } = await summaryOf(run);
+  assert.deepEqual([best!.step, best!.weightsSha256], [0, (await first.summary()).weightsSha256]);
+  assert.match(warningsOf(run).at(-1)!, /has collapsed.*step-000000 .* --learning-rate 25$/);
+  assert.deepEqual((await (await train(t, ...ruinous)).summary()).weightsSha256, weightsSha256);
+
+  const { directory } = run;
+  const lines = await run.evaluations();
+  await trainHere(t, { directory, args: ['--resume', '--step', '0'] });
+  assert.deepEqual(
+    [await run.evaluations(), (await run.summary()).weightsSha256],
+    [lines, weightsSha256],
+  );
+  await rm(join(directory, 'checkpoints/step-000000'), { recursive: true });
+  await trainHere(t, { directory, args: ['--resume', '--steps', '2', '--quality-images', '0'] });
+  assert.equal((await summaryOf(run)).best!.step, 1);
 });
 
 test('without scores, the loss shows the collapse', async (t) => {
   const run = await train(t, '--steps', '60', '--checkpoint-every', '4', '--keep', '8');
   const [warning, advice] = warningsOf(run);
   assert.match(warning!, /has collapsed by step 33: its loss has risen/);
-  assert.match(advice!, /--step 4$/);
+  assert.match(advice!, /--step 4'.*step-000004 /);
 });
 
 test('--keep-best fid needs no other flag', async (t) => {

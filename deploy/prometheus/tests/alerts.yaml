@@ -303,7 +303,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: lockstep, run_id: noise }
             exp_annotations:
-              summary: The images of noise have become much worse, or have lost their variety.
+              summary: The images of noise are noise, have become much worse, or have lost their variety.
               runbook_url: docs/reference/runbook.md#lockstepqualitycollapsed
       - alertname: LockstepLossBlownUp
         eval_time: 2m

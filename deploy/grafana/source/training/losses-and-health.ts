@@ -90,7 +90,7 @@ export const lossesAndHealth: Row = {
       {
         title: 'Collapse',
         description:
-          '1 while the run is much worse than it was: by the quality of its images, or by its loss. The checkpoint from before is kept.',
+          '1 while the run is much worse than it was, or generates only noise: by the quality of its images, or by its loss. The checkpoint from before is kept.',
         width: 6,
       },
       { '{{sign}}': `lockstep_run_collapsed{${run}}` },

@@ -45,7 +45,7 @@ export const sourceTable = {
   },
   step: {
     describe: 'With --resume: go back to the checkpoint of this step, and delete later ones',
-    check: whole(1, 2 ** 31),
+    check: whole(0, 2 ** 31),
   },
   config: {
     describe: 'Take options from the config.json of a run. Other flags override it',

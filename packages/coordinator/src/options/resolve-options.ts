@@ -18,11 +18,11 @@ import {
   namesQuality,
   option,
   type OptionTable,
-  shellWord,
 } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
 import type { CommandLine } from './command-line.ts';
 import { formerTable, withPresentNames } from './former-names.ts';
+import { continueCommand } from './new-run-commands.ts';
 import { fixedOptions, type Options, optionTable } from './option-table.ts';
 
 /**
@@ -75,7 +75,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   );
   if (resume && base !== undefined) {
     refuseOtherRecipe(typed.recipe, fromFile.recipe as Options['recipe'], base);
-    refuseChanges(typed, fromFile, base);
+    refuseChanges(typed, fromFile, base, step);
   }
   if (typed.steps !== undefined || typed.epochs !== undefined) {
     fromFile.steps = fromFile.epochs = undefined;
@@ -191,7 +191,12 @@ function refuseOtherRecipe(
   );
 }
 
-function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained }: Base): void {
+function refuseChanges(
+  typed: Partial<Options>,
+  run: Values,
+  { path, isUntrained }: Base,
+  step: number | undefined,
+): void {
   const before = { ...defaultsOf(optionTable), ...run };
   const name = fixedOptions.find(
     (each) => typed[each] !== undefined && !isDeepStrictEqual(typed[each], before[each]),
@@ -199,9 +204,8 @@ function refuseChanges(typed: Partial<Options>, run: Values, { path, isUntrained
   if (name === undefined) return;
   const flag = flagOf(name);
   const value = before[name];
-  const directory = dirname(path);
   const change = typed[name] === true ? flag : `${flag} ${String(typed[name])}`;
-  const command = `${commandFor('coordinator')} --config ${shellWord(path)} --init-from ${shellWord(directory)} --init-optimizer ${change}`;
+  const command = continueCommand(dirname(path), step, change);
   const advice =
     isUntrained === true || run.epsilon !== undefined || shapingOptions.includes(name)
       ? 'or start a new run.'

@@ -1,30 +1,24 @@
 /** Tells of a run that has collapsed: once when it happens, and at its end with a way back. */
+import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
+import { continueCommand, repeatCommand } from '../options/new-run-commands.ts';
 import { type RunSink, sinkOf } from '../reporting/fact.ts';
 import type { Metrics } from '../reporting/metrics/metrics.ts';
-import { newestStepUpTo } from '../storage/checkpoint/name.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
-import { collapseSigns, type CollapseWatch, createCollapseWatch } from '../storage/run/collapse.ts';
-import { readEvaluations, readLosses, totalLoss } from '../storage/run/line-files.ts';
+import { findBestCheckpoints, type Judges } from '../storage/run/best-checkpoints.ts';
+import { findBestEvaluations } from '../storage/run/best-evaluations.ts';
+import {
+  collapseSigns,
+  type CollapseWatch,
+  findLastingCollapse,
+  lowestFid,
+} from '../storage/run/collapse.ts';
+import { totalLoss } from '../storage/run/line-files.ts';
+import type { FinishedRun } from '../storage/run/results.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { EvaluationJudge } from '../training/observers.ts';
 
-/** Creates the watch of a run, and shows it the first `steps` steps, which are done already. */
-export async function openCollapseWatch(
-  path: string,
-  steps: number,
-  hasQuality: boolean,
-): Promise<CollapseWatch> {
-  const watch = createCollapseWatch(hasQuality);
-  if (steps === 0) return watch;
-  for await (const { step, value } of readLosses(path))
-    if (step <= steps) watch.takeLoss(step, value);
-  for (const line of await readEvaluations(path))
-    if (line.step <= steps) watch.takeEvaluation(line);
-  return watch;
-}
-
-interface Reporters {
+interface Reporters extends Pick<Judges, 'best'> {
   readonly directory: Pick<RunDirectory, 'appendEvent'>;
   readonly metrics: Pick<Metrics, 'instruments'>;
   readonly log: Pick<Logger, 'warn'>;
@@ -35,7 +29,7 @@ interface Reporters {
  */
 export function followCollapse(
   watch: CollapseWatch,
-  { directory, metrics, log }: Reporters,
+  { best, directory, metrics, log }: Reporters,
 ): RunSink & EvaluationJudge {
   let hasWarned = watch.first() !== undefined;
   const report = (): void => {
@@ -59,26 +53,38 @@ export function followCollapse(
     take(line) {
       const isBest = watch.takeEvaluation(line);
       report();
+      // With --keep-best, its metric decides which step the live page names.
+      if (isBest && best === undefined)
+        directory.appendEvent({
+          event: 'best-evaluation',
+          ...findBestEvaluations(lowestFid, [line])[0],
+        });
       return isBest ? { isBest } : {};
     },
   };
 }
 
 /**
- * The last words of a run that has not recovered from a collapse. `generates`: whether `sample`
- * takes its model.
+ * Ends the log of a run that has not recovered from a collapse with the command that trains on.
+ * Epsilon would not cover the choice of a checkpoint, so a private run gets no advice.
  */
-export async function collapseAdvice(
-  watch: CollapseWatch | undefined,
-  { path, checkpointsPath }: Pick<RunDirectory, 'path' | 'checkpointsPath'>,
-  generates: boolean,
-): Promise<string | undefined> {
-  const collapse = watch?.present('quality') ?? watch?.present('loss');
-  if (collapse === undefined) return undefined;
+export async function adviseAfterCollapse(finished: Omit<FinishedRun, 'networks'>): Promise<void> {
+  const { recipe, run, resolvedFlags } = finished.prepared;
+  const { path, checkpointsPath } = finished.directory;
+  const collapse = findLastingCollapse(finished.watch);
+  if (collapse === undefined || run.privacy !== undefined) return;
   const verdict = `The last model has collapsed: ${collapse.facts}.`;
-  const step = newestStepUpTo(await checkpointNames(checkpointsPath), watch!.soundStep() ?? 0);
-  if (step === undefined)
-    return `${verdict} No checkpoint is from before: train again with a lower --learning-rate.`;
-  const command = `${commandFor('coordinator')} ${generates ? 'sample' : 'export --to DIR'} --run-dir ${shellWord(path)} --step ${step}`;
-  return `${verdict} The checkpoint of step ${step} was kept, which commands take with --step: ${command}`;
+  // The flag sets the rate of all networks, and is to raise none.
+  const rates = Object.values(recipe.optimizers).map(({ learningRate }) => learningRate);
+  const rate = resolvedFlags?.learningRate ?? Math.min(...rates.filter((each) => each > 0));
+  const lower = `--learning-rate ${Number((rate / 2).toPrecision(3))}`;
+  const [best] = findBestCheckpoints(finished, await checkpointNames(checkpointsPath));
+  if (best?.isSound !== true)
+    return finished.log.warn(
+      `${verdict} No checkpoint is from before. Train again at a lower rate: ${repeatCommand(path, lower)}`,
+    );
+  const use = findOutputKind(recipe) === undefined ? 'export --to DIR' : 'sample';
+  finished.log.warn(
+    `${verdict} The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(path)} --step ${best.step}'. Train on from there at a lower rate: ${continueCommand(path, best.step, lower)}`,
+  );
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { findOutputKind, throughputUnit } from '@lockstep/outputs';
+import { throughputUnit } from '@lockstep/outputs';
 import {
   commandFor,
   fromReason,
@@ -28,7 +28,7 @@ import {
 import { readSummary, type RunDirectory } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import type { Ending } from '../training/runtime.ts';
-import { collapseAdvice } from './collapse-warnings.ts';
+import { adviseAfterCollapse } from './collapse-warnings.ts';
 import { nextCommands } from './next-commands.ts';
 import { overfittingOf } from './overfitting.ts';
 import type { RunServices } from './serve.ts';
@@ -199,18 +199,6 @@ export async function finishRun(
     log.info(line);
   await adviseAfterCollapse(run);
   return summary;
-}
-
-/** Epsilon would not cover the choice of a checkpoint, so a private run gets no advice. */
-async function adviseAfterCollapse({
-  watch,
-  directory,
-  prepared: { recipe, run },
-  log,
-}: Pick<FinishedRun, 'watch' | 'directory' | 'prepared' | 'log'>): Promise<void> {
-  if (run.privacy !== undefined) return;
-  const advice = await collapseAdvice(watch, directory, findOutputKind(recipe) !== undefined);
-  if (advice !== undefined) log.warn(advice);
 }
 
 function rounded(value: number): number {

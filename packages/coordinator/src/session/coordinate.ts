@@ -2,7 +2,14 @@
  * One run from its options to its end, for `main.ts` and `train`. What can be refused is refused
  * before workers can connect.
  */
-import { LockstepError, type Logger, qualityName, readToken, silentLogger } from '@lockstep/shared';
+import {
+  canScoreQuality,
+  LockstepError,
+  type Logger,
+  qualityName,
+  readToken,
+  silentLogger,
+} from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
@@ -14,14 +21,15 @@ import { readRunMetadata } from '../setup/run-metadata.ts';
 import { readEvaluations } from '../storage/run/line-files.ts';
 import { openRun, type OpenRun } from '../setup/open-run.ts';
 import { type Origin, runsNear } from '../setup/origin.ts';
-import { checkEvaluated } from '../setup/evaluations.ts';
+import { checkEvaluated, describeScores } from '../setup/evaluations.ts';
 import { planRun } from '../setup/plan-run.ts';
 import type { PlanContext, PreparedRun, RunPlan } from '../setup/plan.ts';
 import { describePrivacy } from '../setup/privacy.ts';
 import { inheritOptions } from '../setup/second-stage/earlier-stage.ts';
 import { openSecret } from '../storage/run/privacy-secret.ts';
-import type { BestEvaluation, Summary } from '../storage/run/summary.ts';
-import { openCollapseWatch } from './collapse-warnings.ts';
+import type { BestEvaluation } from '../storage/run/best-evaluations.ts';
+import type { Summary } from '../storage/run/summary.ts';
+import { openCollapseWatch } from '../storage/run/review-run.ts';
 import { finishRun } from './conclude.ts';
 import { expectDevices, type ExpectedDevices, OtherDevices } from './expected-devices.ts';
 import { openRunKeys } from './keys/run-keys.ts';
@@ -203,7 +211,9 @@ async function trainOrFinish(
   const { checkpoint, directory } = run;
   const best = await openBest(resolved, wanted, run, log);
   const step = checkpoint?.cursor.step ?? 0;
-  const watch = await openCollapseWatch(directory.path, step, wanted.plan.qualityImages > 0);
+  const { qualityImages, totalSteps } = wanted.plan;
+  const scores = qualityImages > 0 ? 'on' : canScoreQuality(wanted.recipe) ? 'off' : 'never';
+  const watch = await openCollapseWatch(directory.path, step, { scores, totalSteps });
   const isEnough = step < wanted.plan.totalSteps && best?.endedWith(step) === true;
   const prepared = isEnough ? { ...wanted, plan: { ...wanted.plan, totalSteps: step } } : wanted;
   if (isEnough)
@@ -219,6 +229,8 @@ async function trainOrFinish(
       checkpoint,
     );
   }
+  const scoresNote = describeScores(resolved, prepared);
+  if (scoresNote !== undefined) log.info(scoresNote);
   if (prepared.key !== undefined) announcePrivacy(prepared, resolved, step, log);
   const known = {
     checkpoint: checkpoint?.backend,
@@ -302,7 +314,8 @@ async function openBest(
     metric,
     patience,
     totalSteps,
-    lastEvaluation: qualityImages > 0 ? qualityName : recipe.evaluations!.at(-1)!.name,
+    lastEvaluation:
+      qualityImages > 0 ? qualityName : (recipe.evaluations?.at(-1)?.name ?? qualityName),
     better: record,
     log,
   };

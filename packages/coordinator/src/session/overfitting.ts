@@ -36,8 +36,9 @@ export function courseOf(evaluations: readonly EvaluationLine[]): Course | undef
   const metric = ['loss', ...names].find((name) => names.includes(name) && orderOfMetric(name));
   if (metric === undefined) return undefined;
   const sign = orderOfMetric(metric) === 'min' ? 1 : -1;
-  const points = evaluations
-    .filter(({ evaluation }) => evaluation === first!.evaluation)
+  const lines = evaluations.filter(({ evaluation }) => evaluation === first!.evaluation);
+  const points = lines
+    .filter(({ samples }) => samples === lines.at(-1)!.samples)
     .map(({ step, metrics }) => ({ step, value: metrics[metric]! }))
     .filter(({ value }) => Number.isFinite(value));
   const last = points.at(-1);

@@ -9,6 +9,7 @@ import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkpoint/writer.ts';
 import { type InitialWeights, takeWeights } from '../setup/initial-weights/initial-weights.ts';
+import { findBestCheckpoints } from '../storage/run/best-checkpoints.ts';
 import type { Best } from '../storage/run/best.ts';
 import type { CollapseWatch } from '../storage/run/collapse.ts';
 import { checkpointManifests } from '../storage/checkpoint/header.ts';
@@ -16,7 +17,7 @@ import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { lowerRates } from '../training/arithmetic/lower-rates.ts';
 import { manifestKeyOf } from '../training/arithmetic/manifest-key.ts';
 import { createModel, type Model } from '../training/arithmetic/model.ts';
-import { firstEvaluation, isGridDue, startOfRun } from '../training/core/cursor.ts';
+import { firstBatchOf, firstEvaluation, isGridDue, startOfRun } from '../training/core/cursor.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { Start } from '../training/core/state.ts';
 import { Runtime, type RuntimeOptions } from '../training/runtime.ts';
@@ -123,8 +124,7 @@ function createCheckpoints(
       directory.flush().then(() =>
         store.write(value, {
           ...taking,
-          bestStep: best?.found()?.step,
-          soundStep: watch?.soundStep(),
+          spare: (names) => findBestCheckpoints({ best, watch }, names).map(({ step }) => step),
         }),
       ),
     written: ({ path, bytes }, seconds) => {
@@ -148,7 +148,8 @@ function createCheckpoints(
 
 /**
  * Where training begins, and which evaluation or grid of the last step is still due. `hasGrid`:
- * whether a step has its grid already.
+ * whether a step has its grid already. `initialEvaluation`: the index of an evaluation to run
+ * before the first step, which has to be the last.
  */
 export async function startOf(
   plan: Plan,
@@ -158,11 +159,16 @@ export async function startOf(
     evaluated: [],
     wrongWorkers: [],
   },
+  initialEvaluation?: number,
 ): Promise<Start> {
+  const isUntouched = (checkpoint?.cursor.round ?? 0) === 0 && evaluated.length === 0;
+  const initial = isUntouched &&
+    initialEvaluation !== undefined && { evaluation: firstBatchOf(plan, initialEvaluation) };
   if (checkpoint === undefined)
     return {
       cursor: startOfRun,
       versions: Object.fromEntries(plan.networks.map((name) => [name, 0])),
+      ...initial,
       gridDue: false,
       wrongWorkers,
     };
@@ -173,6 +179,7 @@ export async function startOf(
     // If the run was stopped between the end of a step and its evaluations or its grid, these come
     // first.
     evaluation: firstEvaluation(plan, cursor, evaluated.length),
+    ...initial,
     gridDue: isGridDue(plan, cursor) && !(await hasGrid(cursor.step)),
     manifestKey: manifestKeyOf(checkpointManifests(checkpoint)),
     fingerprint,

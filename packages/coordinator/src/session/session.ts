@@ -12,6 +12,7 @@ import {
   exists,
   isLoopback,
   type Stop,
+  qualityIndex,
   systemClock,
   threadsBeside,
   version,
@@ -238,6 +239,9 @@ async function planOf(
   };
   const hasPreview = async (step: number): Promise<boolean> =>
     previewer !== undefined && exists(join(directory.path, previewPath(step, previewer.format)));
-  const start = await startOf(plan, checkpoint, hasPreview, directory);
+  // The scores of the weights of --init-from show later whether training has ruined them.
+  const scoresStart = options.initFrom !== undefined && prepared.plan.qualityImages > 0;
+  const initialEvaluation = scoresStart ? qualityIndex(recipe) : undefined;
+  const start = await startOf(plan, checkpoint, hasPreview, directory, initialEvaluation);
   return { plan, start, previewer };
 }

@@ -48,6 +48,18 @@ export function asksForQuality(
   );
 }
 
+/** A sentence for the log, if the data limits a run's scores, or options rest without them. */
+export function describeScores(
+  { evaluateEvery, keepBest, qualityImages }: EvaluationFlags,
+  { plan, dataset }: PreparedRun,
+): string | undefined {
+  if (qualityImages === 0 && !plan.evaluates && (evaluateEvery ?? keepBest) !== undefined)
+    return 'With --quality-images 0 nothing is evaluated any more. The best checkpoint so far is kept.';
+  return plan.qualityImages > 0 && plan.qualityImages === dataset.count
+    ? `fid and coverage compare ${dataset.count} generated images with as many real ones, which are all that the data has.`
+    : undefined;
+}
+
 /** Refuses flags for evaluations that the run lacks. */
 export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isNew: boolean): void {
   const { name, evaluations = [] } = recipe;
@@ -61,6 +73,8 @@ export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isN
       `--quality-images scores generated images, and the recipe '${name}' has none to score. Drop it.`,
     );
   if (evaluateEvery === undefined && keepBest === undefined) return;
+  // The flags with which a run began stay in its config.json when its scores are turned off.
+  if (!isNew && flags.qualityImages === 0 && canScoreQuality(recipe)) return;
   const names = [...evaluations.map((each) => each.name), ...(hasQuality ? [qualityName] : [])];
   const flag = evaluateEvery === undefined ? '--keep-best' : '--evaluate-every';
   if (names.length === 0) {
@@ -69,7 +83,7 @@ export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isN
       refuse(`${lack}. Leave out ${flag}, or add them to the recipe (docs/reference/recipes.md).`);
     refuse(
       epsilon === undefined
-        ? `${lack}, and --quality-images 0 turns off the scores of its images. Leave out one of it and ${flag}.`
+        ? `${lack}, and --quality-images 0 turns off the scores of its images. Leave out one of it and ${flag}, also in the file of --config.`
         : `${lack}, and scores of its images would read the training data without noise. Leave out ${flag} in a private run.`,
     );
   }

@@ -15,6 +15,7 @@ import {
   tokenizerName,
 } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
+import { initFromFlag } from '../options/new-run-commands.ts';
 import { optionTable } from '../options/option-table.ts';
 import type { Base, ConfigFile } from '../options/resolve-options.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
@@ -49,6 +50,11 @@ export async function findOrigin(
 ): Promise<Origin> {
   const { resume, config, step, typed } = commandLine;
   const { resumes, choice } = resume ? await resumedDirectory(commandLine) : noRun;
+  if (!resume && step !== undefined && typeof typed.initFrom === 'string')
+    throw new LockstepError(
+      'usage',
+      `--step requires --resume. To start a new run from that step, drop it and give ${initFromFlag(typed.initFrom, step)}`,
+    );
   if (resumes === undefined && step !== undefined)
     throw new LockstepError(
       'resume-invalid',

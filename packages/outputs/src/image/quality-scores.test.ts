@@ -37,3 +37,14 @@ test('coverage is about 0.97 for the same distribution, as Naeem et al. derive, 
 test('features that are not finite give no numbers', () => {
   assert.deepEqual(scoresOf(real.with(7, Infinity)), { fid: NaN, coverage: NaN });
 });
+
+test('copies of real images do not change coverage, and a single image gives a finite fid', () => {
+  const repeat = (rows: number): Float32Array =>
+    real.map((_, at) => real[at % (rows * qualityFeatures)]!);
+  const first = (values: Float32Array): Float32Array => values.subarray(0, 40 * qualityFeatures);
+  const { coverage } = createQualityScores(first(real))(first(features(2)));
+  assert.ok(coverage > 0.8);
+  assert.equal(createQualityScores(repeat(40))(features(2)).coverage, coverage);
+  const { fid } = createQualityScores(repeat(1))(repeat(1).map((value) => value / 2));
+  assert.ok(Math.abs(fid - 25) < 0.01, String(fid));
+});

@@ -17,15 +17,25 @@ export function createQualityScores(
 ): (generated: Float32Array) => QualityScores {
   const rowsOf = (values: Float32Array, most = Infinity): Rows =>
     asRows(values.subarray(0, most * qualityFeatures), qualityFeatures);
+  // Copies would be one another's nearest neighbours, at a distance that no other image is within.
+  const distinct = dropCopies(rowsOf(real, mostCovered));
   const distanceOf = createRelativeFrechet(rowsOf(real));
-  const coverageOf = createCoverage(rowsOf(real, mostCovered));
+  const coverageOf = createCoverage(distinct);
   return (generated) =>
     generated.every(Number.isFinite)
       ? {
           fid: 100 * distanceOf(rowsOf(generated)),
-          coverage: coverageOf(rowsOf(generated, mostCovered)),
+          coverage: coverageOf(rowsOf(generated, distinct.count)),
         }
       : { fid: NaN, coverage: NaN };
+}
+
+function dropCopies({ values, count, width }: Rows): Rows {
+  const rows = Array.from({ length: count }, (_, row) =>
+    Array.from(values.subarray(row * width, (row + 1) * width)),
+  );
+  const distinct = new Map(rows.map((row) => [row.join(), row]));
+  return asRows(Float32Array.from([...distinct.values()].flat()), width);
 }
 
 /** These scores for the report of `coordinator evaluate`. */

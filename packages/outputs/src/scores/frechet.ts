@@ -50,16 +50,21 @@ export function wideFrechetDistance(a: Rows, b: Rows): number {
 
 /**
  * Creates the function that computes the Frechet distance of samples to `real`, as a share of the
- * total variance of `real`: so it does not depend on the scale of the features.
+ * total variance of `real`: so it does not depend on the scale of the features. If all rows of
+ * `real` are equal, their squared length takes its place.
  */
 export function createRelativeFrechet(real: Rows): (samples: Rows) => number {
   const first = gaussianOf(real);
   const one = first.covariance;
+  const isConstant = real.values.every((value, at) => value === real.values[at % real.width]);
+  const scale = isConstant
+    ? first.mean.reduce((sum, value) => sum + value * value, 0) || 1
+    : one.trace();
   return (samples) => {
     const second = gaussianOf(samples);
     const other = second.covariance;
     const spread = one.trace() + other.trace() - 2 * traceOfRoot(one, other);
-    return (betweenMeans(first, second) + spread) / one.trace();
+    return (betweenMeans(first, second) + spread) / scale;
   };
 }
 

@@ -10,7 +10,7 @@ import {
 } from '@lockstep/shared';
 import type { Checkpoint } from '../../storage/checkpoint/header.ts';
 import { checkpointOfStep, type Latest, latestCheckpoint } from '../../storage/checkpoint/read.ts';
-import { betterStep } from '../../storage/run/better-step.ts';
+import { nameBestCheckpoint } from '../../storage/run/review-run.ts';
 import { openFields, type OpenDataOptions } from '../../training/data/open-data.ts';
 import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
@@ -77,8 +77,8 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   const directory = join(path, 'checkpoints');
   const { checkpoint, path: from } =
     step === undefined ? await newest(directory) : await checkpointOfStep(directory, step);
-  const better = step === undefined ? await betterStep(path, checkpoint.cursor.step) : undefined;
-  if (better !== undefined) log.info(`${better.sentence} --step ${better.step} takes that one.`);
+  if (step === undefined)
+    await nameBestCheckpoint(path, checkpoint.cursor.step, (best) => `--step ${best}`, log);
   const open = readsData
     ? undefined
     : ({ request }: OpenDataOptions) =>

@@ -294,7 +294,12 @@ function optionsOf(
     // Dashes in a thin, pale line cannot be seen.
     dash: alpha === '' ? dashes[dash]! : [],
     spanGaps: true,
-    points: { show: false },
+    // A line needs two points.
+    points: {
+      show: ({ data }, series) => Array.from(data[series]!).filter(Number.isFinite).length === 1,
+      size: 7,
+      fill: styleOf(`--line-${colour}`),
+    },
   });
   const isPale = isSmoothed(lines);
   return {

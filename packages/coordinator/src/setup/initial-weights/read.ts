@@ -29,7 +29,7 @@ import {
   weightsFile,
 } from '@lockstep/models';
 import { latestCheckpoint, readCheckpoint } from '../../storage/checkpoint/read.ts';
-import { betterStep } from '../../storage/run/better-step.ts';
+import { nameBestCheckpoint } from '../../storage/run/review-run.ts';
 import type { InitialWeights } from './initial-weights.ts';
 import { type InitSource, localPath } from './source.ts';
 
@@ -101,9 +101,14 @@ async function readRun(
       skipped[0]?.replace(/\.$/, '') ?? 'it has no checkpoint yet: let it train until it has one',
     );
   const { networks, cursor } = latest.checkpoint;
-  const better = chosen === path ? await betterStep(path, cursor.step) : undefined;
-  if (better !== undefined)
-    log.warn(`${better.sentence} --init-from ${shellWord(better.path)} takes that one.`);
+  if (chosen === path)
+    await nameBestCheckpoint(
+      path,
+      cursor.step,
+      (_, best) => `--init-from ${shellWord(best)}`,
+      log,
+      'warn',
+    );
   const weightsOf = ({ parameters }: Layout, flat: Float32Array): NamedWeight[] =>
     parameters.map(({ name, shape, offset }) => ({
       name,

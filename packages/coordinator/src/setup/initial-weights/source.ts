@@ -12,7 +12,9 @@ import {
 import { exists, isDirectory, type Logger } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Base } from '../../options/resolve-options.ts';
-import { parseCheckpointName } from '../../storage/checkpoint/name.ts';
+import { parseCheckpointName, stepName } from '../../storage/checkpoint/name.ts';
+import { readSummary } from '../../storage/run/run-directory.ts';
+import type { Summary } from '../../storage/run/summary.ts';
 import { readRunMetadata } from '../run-metadata.ts';
 
 /** What lies at `nameOrPath`, which is a path or `hf:OWNER/NAME`. */
@@ -115,6 +117,9 @@ export async function locateModel(nameOrPath: string, log: Logger): Promise<Mode
   if (path === undefined) return { kind: 'published', nameOrPath };
   const directory = await findRunDirectory(path);
   if (directory !== undefined) return { kind: 'run', nameOrPath, directory };
+  const exported = await findExportedCheckpoint(path);
+  if (exported !== undefined)
+    return { kind: 'run', nameOrPath: exported, directory: join(path, '..') };
   const adapter = await findPeftAdapter(path);
   if (adapter !== undefined) return { kind: 'adapter', nameOrPath, adapter, path };
   const isLayersModel =
@@ -129,6 +134,19 @@ async function findRunDirectory(path: string): Promise<string | undefined> {
     parseCheckpointName(basename(path)) !== undefined;
   const directory = isCheckpoint ? join(path, '../..') : path;
   return (await isDirectory(join(directory, 'checkpoints'))) ? directory : undefined;
+}
+
+/** Returns the checkpoint from which a run's model/ or best-model/ was exported, if it is one. */
+async function findExportedCheckpoint(path: string): Promise<string | undefined> {
+  const [run, name] = [join(path, '..'), basename(resolve(path))];
+  const checkpoints = join(run, 'checkpoints');
+  if (!['model', 'best-model'].includes(name) || !(await isDirectory(checkpoints)))
+    return undefined;
+  const { steps, best } = ((await readSummary(run)) ?? {}) as Partial<Summary>;
+  const step = name === 'model' ? steps : best?.step;
+  if (step === undefined) return undefined;
+  const checkpoint = join(checkpoints, stepName(step));
+  return (await exists(checkpoint)) ? checkpoint : undefined;
 }
 
 /** Returns the path of a model's files. One from the hub is downloaded, unless it is cached. */

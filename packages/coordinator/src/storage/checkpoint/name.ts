@@ -1,15 +1,13 @@
 /** Names of checkpoints and of other files made after a step, and their order. Pure. */
+import { stepName } from '../../options/step-name.ts';
+
+export { stepName };
 
 /** How far a run was when something was saved. */
 export interface Position {
   readonly step: number;
   /** How many rounds of the next step were committed already. */
   readonly roundsIntoStep: number;
-}
-
-/** `step-000500`, the name of what was saved after a step. */
-export function stepName(step: number): string {
-  return `step-${String(step).padStart(6, '0')}`;
 }
 
 /** The name of a checkpoint's directory: `step-000500`, or `step-000500-round-1` inside a step. */

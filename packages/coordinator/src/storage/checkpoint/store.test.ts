@@ -129,17 +129,8 @@ describe('the checkpoint store', () => {
     const store = await openCheckpointStore(scratchDirectory(t), 2);
     const taking = { taken: () => {}, signal: new AbortController().signal };
     for (const step of [1, 2, 3, 4, 5])
-      await store.write(exampleCheckpoint(step), { ...taking, bestStep: step < 2 ? 1 : 2 });
+      await store.write(exampleCheckpoint(step), { ...taking, spare: () => [step < 2 ? 1 : 2] });
     assert.deepEqual(fileNames(store.directory), ['step-000002', 'step-000004', 'step-000005']);
-  });
-
-  test('keeps the newest one from before a collapse', async (t) => {
-    const store = await openCheckpointStore(scratchDirectory(t), 2);
-    const taking = { taken: () => {}, signal: new AbortController().signal };
-    for (const step of [10, 20]) await store.write(exampleCheckpoint(step));
-    for (const step of [30, 40])
-      await store.write(exampleCheckpoint(step), { ...taking, soundStep: 25 });
-    assert.deepEqual(fileNames(store.directory), ['step-000020', 'step-000030', 'step-000040']);
   });
 
   test('does not count damaged checkpoints among those it keeps, and removes them when they are old', async (t) => {

@@ -14,7 +14,7 @@ import {
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { type EncodedCheckpoint, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName } from './header.ts';
-import { checkpointName, newestStepUpTo, stepName } from './name.ts';
+import { checkpointName, stepName } from './name.ts';
 import { checkpointNames, isUsable } from './read.ts';
 
 /**
@@ -31,10 +31,8 @@ export interface CheckpointWriteOptions {
    * throws the signal's reason.
    */
   readonly signal: AbortSignal;
-  /** The step of the best evaluation, whose checkpoint is kept, however old it is. */
-  readonly bestStep?: number | undefined;
-  /** The newest checkpoint up to this step is kept too: it is from before a collapse. */
-  readonly soundStep?: number | undefined;
+  /** Chooses, from the names of all checkpoints, the steps to keep however old they are. */
+  readonly spare?: (names: readonly string[]) => readonly number[];
 }
 
 export interface WrittenCheckpoint {
@@ -88,15 +86,12 @@ export async function openCheckpointStore(directory: string, keep = 3): Promise<
     return { path, bytes };
   }
   /**
-   * Keeps the newest usable checkpoints, the one just written, the best and the sound one. Removes
+   * Keeps the newest usable checkpoints, the one just written, and the spared ones. Removes
    * all older ones, usable or not.
    */
   async function prune(justWritten: string, taking?: CheckpointWriteOptions): Promise<void> {
     const names = await checkpointNames(directory);
-    const { bestStep, soundStep } = taking ?? {};
-    const spared = [bestStep, soundStep && newestStepUpTo(names, soundStep)].flatMap((step) =>
-      step === undefined ? [] : [stepName(step)],
-    );
+    const spared = taking?.spare?.(names).map(stepName) ?? [];
     let kept = 0;
     for (const name of names) {
       if (spared.includes(name) && kept >= keep) continue;

@@ -93,3 +93,10 @@ test('of several evaluations the first that has the metric counts, and one that 
     assert.match(logged.pop()!, /no evaluation has it/);
   }
 });
+
+test('step 0 may be the best but uses no patience, and other samples begin a new comparison', () => {
+  const best = createBest(judged('accuracy:max', [], 1).options, []);
+  assert.deepEqual(best.take(line(0, { accuracy: 0.9 })), { isBest: true });
+  assert.deepEqual(best.take(line(1, { accuracy: 0.5 })), {});
+  assert.deepEqual(best.take({ ...line(2, { accuracy: 0.4 }), samples: 90 }), { isBest: true });
+});

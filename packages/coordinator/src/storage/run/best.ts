@@ -5,7 +5,7 @@
 import { judgedMetric, judgedValue, type Logger } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Verdict } from '../../training/core/events.ts';
-import type { BestEvaluation } from './summary.ts';
+import { type BestEvaluation, findBestEvaluations } from './best-evaluations.ts';
 
 export type Best = ReturnType<typeof createBest>;
 
@@ -41,15 +41,15 @@ export function createBest(
 ) {
   const judged = judgedMetric(metric)!;
   const { name, order } = judged;
-  let best: BestEvaluation | undefined;
-  /** How many evaluations there were since the best one. */
+  const evaluations = [...history];
+  const findBest = (): BestEvaluation | undefined => findBestEvaluations(metric, evaluations)[0];
+  /** The best evaluation after training began, by its number of samples: --patience counts from it. */
+  const records = new Map<number, EvaluationLine>();
+  /** How many evaluations there were since the last record. */
   let worse = 0;
-  let lastStep = 0;
+  let lastStep: number | undefined;
   const metrics = new Set<string>();
 
-  const isBetter = (value: number): boolean =>
-    Number.isFinite(value) &&
-    (best === undefined || (order === 'min' ? value < best.value : value > best.value));
   const judge = (line: EvaluationLine): Verdict | undefined => {
     const { step, evaluation } = line;
     for (const each of Object.keys(line.metrics)) metrics.add(`${evaluation}/${each}`);
@@ -57,22 +57,27 @@ export function createBest(
     // If several evaluations of a step have the metric, the first counts.
     if (value === undefined || step === lastStep) return undefined;
     lastStep = step;
-    if (isBetter(value)) {
-      [best, worse] = [{ step, evaluation, metric: name, value }, 0];
-      return { isBest: true };
-    }
-    worse += 1;
+    if (step === 0) return {};
+    const rivals = [records.get(line.samples) ?? [], line].flat();
+    const isRecord = findBestEvaluations(metric, rivals)[0]?.step === step;
+    if (isRecord) records.set(line.samples, line);
+    worse = isRecord ? 0 : worse + 1;
     return worse >= patience ? { isEnough: true } : {};
   };
   for (const line of history) judge(line);
 
   return {
     take(line: EvaluationLine): Verdict {
+      evaluations.push(line);
       const verdict = judge(line);
-      if (verdict === undefined && line.evaluation === lastEvaluation && line.step !== lastStep) {
+      const best = findBest();
+      const isBest = verdict !== undefined && best?.step === line.step;
+      // Step 0 has no evaluation but `quality`.
+      const isLastOfStep = line.evaluation === lastEvaluation && line.step > 0;
+      if (isLastOfStep && line.step !== lastStep) {
         const sentence = `--keep-best ${metric}: no evaluation has it. There are ${[...metrics].join(', ')}.`;
         // Only a run that was never evaluated before is refused: others went on without the metric.
-        if (history.length === 0 && line.step < totalSteps)
+        if (history.every(({ step }) => step === 0) && line.step < totalSteps)
           return {
             refusal: {
               code: 'usage',
@@ -81,12 +86,12 @@ export function createBest(
           };
         log.warn(sentence);
       }
-      if (verdict?.isBest) {
+      if (isBest) {
         const extreme = order === 'min' ? 'lowest' : 'highest';
         log.info(
           `The ${extreme} ${name} so far: the checkpoint of step ${line.step} is kept (--keep-best ${metric}).`,
         );
-        better(best!);
+        better(best);
       }
       if (verdict?.isEnough) {
         const since = worse === 1 ? 'The evaluation was' : `${worse} evaluations in a row were`;
@@ -94,9 +99,11 @@ export function createBest(
           `${since} no better than that of step ${best?.step ?? 0}: the run ends here (--patience).`,
         );
       }
-      return verdict ?? {};
+      return { ...verdict, ...(isBest && { isBest }) };
     },
-    found: () => best,
+    metric,
+    evaluations: evaluations as readonly EvaluationLine[],
+    found: findBest,
     /** Whether --patience ended the run after this step. */
     endedWith: (step: number) => step === lastStep && worse >= patience,
   };

@@ -1,19 +1,21 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type CollapseWatch, createCollapseWatch } from './collapse.ts';
+import { stepName } from '../checkpoint/name.ts';
+import { findBestCheckpoints } from './best-checkpoints.ts';
+import { type CollapseWatch, createCollapseWatch, type WatchOptions } from './collapse.ts';
 
 /** A watch that has seen these scores, 100 steps apart. */
 function scored(
-  scores: readonly (readonly [fid: number, coverage: number])[],
-  hasQuality = true,
+  scores: readonly (readonly [fid: number, coverage: number, samples?: number])[],
+  options: Partial<WatchOptions> = {},
 ): CollapseWatch {
-  const watch = createCollapseWatch(hasQuality);
-  for (const [index, [fid, coverage]] of scores.entries())
+  const watch = createCollapseWatch({ scores: 'on', totalSteps: 100 * scores.length, ...options });
+  for (const [index, [fid, coverage, samples = 64]] of scores.entries())
     watch.takeEvaluation({
       step: 100 * (index + 1),
       evaluation: 'quality',
       split: 'train',
-      samples: 64,
+      samples,
       metrics: { fid, coverage },
     });
   return watch;
@@ -21,7 +23,7 @@ function scored(
 
 /** A watch that has seen each loss for so many steps. */
 function trained(...parts: readonly (readonly [loss: number, steps: number])[]): CollapseWatch {
-  const watch = createCollapseWatch(false);
+  const watch = createCollapseWatch({ scores: 'never', totalSteps: 1000 });
   const losses = parts.flatMap(([loss, steps]) => Array<number>(steps).fill(loss));
   for (const [index, loss] of losses.entries()) watch.takeLoss(index + 1, loss);
   return watch;
@@ -31,7 +33,7 @@ test('scores that swing early, or triple near 0, are no collapse', () => {
   // prettier-ignore
   const watch = scored([[40, 0.1], [90, 0.02], [12, 0.6], [1, 0.9], [4, 0.8]]);
   assert.equal(watch.first(), undefined);
-  assert.equal(watch.soundStep(), 400);
+  assert.equal(watch.scores()!.best!.step, 400);
 });
 
 test('a fid far above its lowest, one that is no number, and lost coverage are', () => {
@@ -40,7 +42,7 @@ test('a fid far above its lowest, one that is no number, and lost coverage are',
   for (const [last, facts] of cases) {
     const watch = scored([[9, 0.7], [2, 0.9], last]);
     assert.match(watch.present('quality')!.facts, facts);
-    assert.deepEqual([watch.first()!.step, watch.soundStep()], [300, 200]);
+    assert.deepEqual([watch.first()!.step, watch.scores()!.best!.step], [300, 200]);
   }
 });
 
@@ -61,7 +63,7 @@ test("a recipe's own evaluation of that name is not judged", () => {
         [2, 0.9],
         [60, 0.1],
       ],
-      false,
+      { scores: 'never' },
     ).scores(),
     undefined,
   );
@@ -71,7 +73,7 @@ test('a loss that stays far above the first one has blown up, and the steps befo
   const watch = trained([2, 100], [20, 50], [500, 50]);
   assert.match(watch.present('loss')!.facts, /from 2 in the first step to a median of 500/);
   assert.equal(watch.first()!.step, 163);
-  assert.equal(watch.soundStep(), 88);
+  assert.equal(watch.calmStep(), 88);
 });
 
 test('spikes, a loss that leaves 0, and one that falls far below it have not', () => {
@@ -80,5 +82,63 @@ test('spikes, a loss that leaves 0, and one that falls far below it have not', (
     trained([1e-4, 50], [0.5, 50]),
     trained([3, 1], [-4000, 50]),
   ])
-    assert.deepEqual([watch.first(), watch.soundStep()], [undefined, undefined]);
+    assert.deepEqual([watch.first(), watch.calmStep()], [undefined, undefined]);
+});
+
+const uncovered = (...fids: number[]): [number, number][] => fids.map((fid) => [fid, 0]);
+const flat = uncovered(...Array<number>(12).fill(100));
+
+/** The steps that are kept among these, the best first. Those that are not sound are negative. */
+const keptAmong = (watch: CollapseWatch, ...steps: number[]): number[] =>
+  findBestCheckpoints({ watch }, steps.map(stepName)).map(({ step, isSound }) =>
+    isSound ? step : -step,
+  );
+
+test('a run that stays at the scores of noise has collapsed, and has no sound checkpoint', () => {
+  const watch = scored(uncovered(150, 103, 290, 270, 260));
+  assert.match(watch.present('quality')!.facts, /score like noise.*fid of 260/);
+  assert.deepEqual(keptAmong(watch, 200, 500), [-200]);
+  assert.equal(scored(flat).first()!.step, 1000);
+  assert.equal(scored(uncovered(NaN, NaN, NaN, NaN, NaN)).first()!.step, 500);
+});
+
+test('noise is no collapse early in a run, in few scores, or while it improves', () => {
+  for (const watch of [
+    scored(flat, { totalSteps: 5000 }),
+    scored(flat.slice(0, 9)),
+    scored(uncovered(100, 250, 250)),
+    // A healthy run of dense-gan, whose moving average follows its weights slowly.
+    scored(uncovered(133, 133, 134, 133, 133, 132, 130, 128, 125, 121)),
+    scored(flat.map(() => [350, 0.4])),
+  ])
+    assert.equal(watch.first(), undefined);
+});
+
+test('scores of another number of images are no collapse, and no recovery from one', () => {
+  const healthy = scored([
+    [12, 0.9],
+    [49, 0.3, 32],
+  ]);
+  assert.deepEqual([healthy.first(), keptAmong(healthy, 100, 200)], [undefined, [200, 100]]);
+  const collapsed = scored([
+    [2, 0.9],
+    [99, 0],
+    [99, 0, 32],
+  ]);
+  assert.deepEqual(keptAmong(collapsed, 100, 200, 300), [100, -300]);
+});
+
+test('the best checkpoint is one that exists, also with scores turned off, or by the loss', () => {
+  const watch = scored(
+    [
+      [3, 0.9],
+      [5, 0.9],
+      [2, 0.9],
+      [99, 0],
+    ],
+    { scores: 'off' },
+  );
+  assert.deepEqual(keptAmong(watch, 100, 200, 400), [100]);
+  assert.equal(watch.present('quality'), undefined);
+  assert.deepEqual(keptAmong(trained([2, 100], [500, 50]), 40, 80, 120), [80]);
 });

@@ -5,7 +5,8 @@ import type { Plan } from '../../training/core/plan.ts';
 import { epsilonAfter } from '../../training/privacy/spent.ts';
 import type { Checkpoint } from '../checkpoint/header.ts';
 import { stepName } from '../checkpoint/name.ts';
-import { readCheckpoint } from '../checkpoint/read.ts';
+import { checkpointNames, readCheckpoint } from '../checkpoint/read.ts';
+import { findBestCheckpoints } from './best-checkpoints.ts';
 import type { Best } from './best.ts';
 import type { CollapseWatch } from './collapse.ts';
 import { exportNetwork, isExported } from './model-export.ts';
@@ -57,7 +58,10 @@ type SummaryMeasurements = Pick<
 >;
 
 export interface FinishedRun {
-  readonly prepared: Pick<Plan, 'run' | 'phases' | 'totalSteps'> & { readonly recipe: Recipe };
+  readonly prepared: Pick<Plan, 'run' | 'phases' | 'totalSteps'> & {
+    readonly recipe: Recipe;
+    readonly resolvedFlags?: { readonly learningRate?: number | undefined };
+  };
   readonly directory: RunDirectory;
   readonly networks: readonly TrainedNetwork[];
   readonly best: Best | undefined;
@@ -69,11 +73,11 @@ export async function resultsOf(
   finished: FinishedRun,
   { runId, ...measured }: SummaryMeasurements,
 ) {
-  const { prepared, directory, networks, best, watch, log } = finished;
+  const { prepared, directory, networks, watch } = finished;
   const quality = watch?.scores();
   const collapse = watch?.first();
   const { recipe, run, phases, totalSteps } = prepared;
-  const bestModel = await readBestModel(best, directory, log);
+  const bestModel = await readBestModel(finished);
   const summary: Summary = {
     runId,
     recipe: recipe.name,
@@ -93,26 +97,27 @@ export async function resultsOf(
   return { summary, exports: [...exportsOf(directory, networks), ...bestExports] };
 }
 
-/**
- * The model of the best evaluation, from its checkpoint. Undefined if there is none or, with a
- * warning, if it cannot be used.
- */
-async function readBestModel(
-  best: Best | undefined,
-  { checkpointsPath }: RunDirectory,
-  log: Logger,
-) {
-  const found = best?.found();
-  if (found === undefined) return undefined;
-  try {
-    const networks = trainedNetworks(
-      await readCheckpoint(join(checkpointsPath, stepName(found.step))),
-    );
-    return { networks, summary: { ...found, ...(await hashesOf(networks)) } };
-  } catch (error) {
-    if (!(error instanceof LockstepError) || error.code !== 'resume-invalid') throw error;
-    log.warn(`The best model, of step ${found.step}, cannot be exported: ${error.message}`);
-    return undefined;
+/** Reads the model for best-model/: of the best checkpoint by `--keep-best` that can be read. */
+async function readBestModel({ best, watch, directory: { checkpointsPath }, log }: FinishedRun) {
+  const wanted = best?.found();
+  if (wanted === undefined) return undefined;
+  const names = new Set(await checkpointNames(checkpointsPath));
+  if (!names.has(stepName(wanted.step)))
+    log.warn(`The best model, of step ${wanted.step}, cannot be exported: it has no checkpoint.`);
+  for (;;) {
+    const found = findBestCheckpoints({ best, watch }, [...names]).find(
+      ({ chosenBy }) => chosenBy === 'keep-best',
+    )?.evaluation;
+    if (found === undefined) return undefined;
+    const name = stepName(found.step);
+    try {
+      const networks = trainedNetworks(await readCheckpoint(join(checkpointsPath, name)));
+      return { networks, summary: { ...found, ...(await hashesOf(networks)) } };
+    } catch (error) {
+      if (!(error instanceof LockstepError) || error.code !== 'resume-invalid') throw error;
+      log.warn(`The best model, of step ${found.step}, cannot be exported: ${error.message}`);
+      names.delete(name);
+    }
   }
 }
 

@@ -1,5 +1,6 @@
 /** summary.json: what a finished run was, and what it made. People's scripts rely on the fields. */
 import { littleEndianBytes, type Privacy, sha256InPieces } from '@lockstep/shared';
+import type { BestEvaluation } from './best-evaluations.ts';
 import type { ScoredStep } from './collapse.ts';
 
 /**
@@ -43,13 +44,6 @@ export interface Summary extends WeightHashes {
   readonly collapsedAtStep?: number;
   /** The best evaluation, and the weights of its step, which are in best-model/. */
   readonly best?: (BestEvaluation & WeightHashes) | undefined;
-}
-
-export interface BestEvaluation {
-  readonly step: number;
-  readonly evaluation: string;
-  readonly metric: string;
-  readonly value: number;
 }
 
 /** The SHA-256 of weights, in hex. Hashes in pieces: do not change the weights meanwhile. */

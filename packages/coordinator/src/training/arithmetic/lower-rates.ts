@@ -14,6 +14,8 @@ export function lowerRates(
   line: EvaluationLine,
 ): { readonly sentences: readonly string[]; readonly refusal?: Failure } {
   const sentences: string[] = [];
+  // The scores of the weights of --init-from change no weight.
+  if (line.step === 0) return { sentences };
   // The evaluation at the end counts only if a longer run would have it too.
   if (evaluateEvery === undefined || line.step % evaluateEvery > 0) return { sentences };
   for (const { name, optimizer } of model.values()) {

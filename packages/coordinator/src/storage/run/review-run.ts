@@ -1,0 +1,79 @@
+/** Judges a stored run by its files, as its coordinator did while it trained. */
+import { join } from 'node:path';
+import { judgedMetric, LockstepError, type Logger } from '@lockstep/shared';
+import { stepName } from '../checkpoint/name.ts';
+import { checkpointNames } from '../checkpoint/read.ts';
+import { type BestCheckpoint, findBestCheckpoints, type Judges } from './best-checkpoints.ts';
+import {
+  type CollapseWatch,
+  createCollapseWatch,
+  findLastingCollapse,
+  type WatchOptions,
+} from './collapse.ts';
+import { readEvaluations, readLosses } from './line-files.ts';
+import { readRunConfig } from './run-directory.ts';
+
+/** Creates the watch of a run, and shows it the first `steps` steps, which are done already. */
+export async function openCollapseWatch(
+  path: string,
+  steps: number,
+  options: WatchOptions,
+): Promise<CollapseWatch> {
+  const watch = createCollapseWatch(options);
+  for await (const { step, value } of readLosses(path))
+    if (step <= steps) watch.takeLoss(step, value);
+  for (const line of await readEvaluations(path))
+    if (line.step <= steps) watch.takeEvaluation(line);
+  return watch;
+}
+
+/**
+ * Tells a reader of a run's newest checkpoint if that has collapsed, or if another one is better.
+ * `flagsFor` returns the flags with which the reader takes another. `keepBestLevel`: how a
+ * better checkpoint of `--keep-best` is logged.
+ */
+export async function nameBestCheckpoint(
+  directory: string,
+  newestStep: number,
+  flagsFor: (step: number, path: string) => string,
+  log: Pick<Logger, 'info' | 'warn'>,
+  keepBestLevel: 'info' | 'warn' = 'info',
+): Promise<void> {
+  const judges = await readJudges(directory, newestStep).catch((error: unknown): Judges => {
+    if (!(error instanceof LockstepError)) throw error;
+    log.warn(`The run's best checkpoint is unknown: ${error.message}`);
+    return {};
+  });
+  const checkpoints = join(directory, 'checkpoints');
+  const [best] = findBestCheckpoints(judges, await checkpointNames(checkpoints));
+  const collapse = findLastingCollapse(judges.watch);
+  const taking = `Taking step ${newestStep}, the newest.`;
+  const offer = (other: BestCheckpoint): string =>
+    `Step ${other.step} is ${describeChoice(other)}: ${flagsFor(other.step, join(checkpoints, stepName(other.step)))} takes that one.`;
+  if (collapse !== undefined)
+    log.warn(
+      `${taking} It has collapsed: ${collapse.facts}. ${best?.isSound ? offer(best) : 'No checkpoint is from before.'}`,
+    );
+  // In a healthy run, an earlier fid is often a little lower by chance.
+  else if (best?.evaluation !== undefined && best.step !== newestStep)
+    log[best.chosenBy === 'keep-best' ? keepBestLevel : 'info'](`${taking} ${offer(best)}`);
+}
+
+function describeChoice({ chosenBy, evaluation }: BestCheckpoint): string {
+  if (evaluation === undefined) return 'the last before the loss rose';
+  const flag = chosenBy === 'keep-best' ? ' (--keep-best)' : '';
+  return `the best${flag}, with ${evaluation.metric} ${Number(evaluation.value.toPrecision(5))}`;
+}
+
+async function readJudges(directory: string, newestStep: number): Promise<Judges> {
+  const config = (await readRunConfig(directory).catch(() => undefined)) ?? {};
+  const { keepBest, qualityImages, steps, epsilon } = config as Readonly<Record<string, unknown>>;
+  // Epsilon would not cover the choice of a checkpoint.
+  if (epsilon !== undefined) return {};
+  const watch = await openCollapseWatch(directory, newestStep, {
+    scores: qualityImages === undefined ? 'never' : qualityImages === 0 ? 'off' : 'on',
+    totalSteps: typeof steps === 'number' ? steps : newestStep,
+  });
+  if (typeof keepBest !== 'string' || judgedMetric(keepBest) === undefined) return { watch };
+  return { watch, best: { metric: keepBest, evaluations: await readEvaluations(directory) } };
+}
