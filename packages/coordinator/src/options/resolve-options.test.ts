@@ -253,7 +253,7 @@ describe('coordinator options', () => {
         await arithmeticOf({ about: {}, arithmetic: 2 }),
         await arithmeticOf({}),
       ],
-      [1, 2, 7],
+      [1, 2, 8],
     );
   });
 
