@@ -9,7 +9,8 @@ import * as tf from '@tensorflow/tfjs';
 import { trainOnBatch } from 'lockstep';
 
 const steps = Number(process.argv[2] ?? 5000);
-const lockstep = { log: console.log, ...JSON.parse(process.argv[3] ?? '{}') };
+const log = (line) => /Live page|Start one with/.test(line) && console.log(line);
+const lockstep = { log, ...JSON.parse(process.argv[3] ?? '{}') };
 const batchSize = 128;
 const latentSize = 100;
 const pixels = 28 * 28;

@@ -44,7 +44,7 @@ function createTransformerStep() {
   for (let block = 0; block < 2; block += 1) {
     const normalized = apply('layerNormalization', stream);
     const [query, key, value] = [0, 1, 2].map(() => apply('dense', normalized, { units: 64 }));
-    const weights = apply('softmax', apply('dot', [query, key], { axes: 2 }));
+    const weights = apply('softmax', apply('dot', [query, key], { axes: 2 }), { axis: -1 });
     stream = apply('add', [stream, apply('dot', [weights, value], { axes: [2, 1] })]);
     const hidden = apply('dense', apply('layerNormalization', stream), {
       units: 256,
