@@ -5,7 +5,8 @@ import * as tf from '@tensorflow/tfjs';
 import { trainOnBatch } from '@lockstep/coordinator';
 
 const [name, way, steps] = process.argv.slice(2);
-const warmUpSteps = 3;
+// Lockstep checks a model's first eight calls against the script.
+const warmUpSteps = 9;
 
 // Plain TF.js gets the same TensorFlow, and then its own gradients back.
 const stock = Object.values(tf).flatMap((kernel) => tf.getGradient(kernel) ?? []);
