@@ -387,6 +387,8 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/gpu/stand-in/replicas.test.ts': 300,
   'test/gpu/stand-in/main-job.test.ts': 250,
   'test/gpu/stand-in/conformance.test.ts': 120,
+  'test/gpu/stand-in/failures.test.ts': 200,
+  'test/gpu/stand-in/rounds.test.ts': 200,
   'test/gpu/gpu.test.ts': 330,
   'test/clusters/hosts.test.ts': 200,
   'test/e2e/one-package.test.ts': 195,
