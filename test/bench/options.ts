@@ -30,7 +30,7 @@ export interface Options {
   readonly slowdown: number;
   /** Speeds of the links that `links` measures, in megabits a second. */
   readonly speeds: readonly number[];
-  /** Names of the rows that `links`, `large`, `fit` and `gpu` measure; undefined: all. */
+  /** Names of the rows that `links`, `large`, `fit`, `gpu` and `gpu-sweep` measure; undefined: all. */
   readonly rows: readonly string[] | undefined;
   /** Name of the network that the benchmarks `training`, `strong` and `profile` train. */
   readonly recipe: SubjectName;
