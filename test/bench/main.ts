@@ -97,7 +97,8 @@ ${Object.entries(benchmarks)
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], or models of gpu and fit
+                     large [star,checkpoints,mesh], models of gpu and fit, or settings of
+                     gpu-sweep [128,1024,default,spares,star,mesh,slow-star,slow-mesh]
   --recipe NAME      what training, strong and profile train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
                      pictures-64 or stylegan; for training also llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
