@@ -52,15 +52,18 @@ export function createAnswering(
         const round = readJob(job, weights);
         const { sums, pending, hasBuckets = false } = await compute(round);
         const overlap = { share: 1 / round.shards.length, hidesCopies: device !== undefined };
+        const compileSeconds = stages.takeCompileSeconds();
         return {
           nodes: round.nodes,
-          pending: pending && guardBuckets(what, round, pending),
-          overlap: hasBuckets && stages.allows(round, 'buckets') ? overlap : undefined,
-          copied: copied && {
-            toDevice: copied.toDevice - toDevice,
-            fromDevice: copied.fromDevice - fromDevice,
-          },
-          compileSeconds: stages.takeCompileSeconds(),
+          ...(pending && { pending: guardBuckets(what, round, pending) }),
+          ...(hasBuckets && stages.allows(round, 'buckets') && { overlap }),
+          ...(copied && {
+            copied: {
+              toDevice: copied.toDevice - toDevice,
+              fromDevice: copied.fromDevice - fromDevice,
+            },
+          }),
+          ...(compileSeconds !== undefined && { compileSeconds }),
           ...sums,
         };
       });
