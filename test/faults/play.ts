@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import type { TestContext } from 'node:test';
-import { eventually, startRun, temporaryDirectory, tinyRecipe } from '../e2e/harness.ts';
+import { eventually, startRun, temporaryDirectory, tinyRecipe, within } from '../e2e/harness.ts';
 import { eventsNamed, hold, type Outcome, stepsDone } from '../e2e/scenarios.ts';
 import { assertNothingLeft, tracesOf } from '../e2e/processes.ts';
 import { type Cluster, shape, startCluster } from './cluster.ts';
@@ -90,7 +90,8 @@ export async function play(t: TestContext, planned: Scenario): Promise<void> {
     if (!late.includes(each.name)) each.start();
   }
   for (const [index, entry] of entries.entries()) {
-    await (moments[index] ?? moment(cluster, entry.at));
+    const passed = moments[index] && within(cluster.run, JSON.stringify(entry.at), moments[index]);
+    await (passed ?? moment(cluster, entry.at));
     await actions[entry.do](cluster, entry);
     if (entry.at !== undefined && 'phase' in entry.at && entry.do !== 'kill')
       actions.continue(cluster, { to: entry.at.of });

@@ -121,7 +121,8 @@ export const faults: readonly Fault[] = [
       'through shared memory': {
         carrier: 'shm',
         entries: [
-          { at: { message: 'work', nth: 21, of: 'a' }, do: 'kill', to: 'a' },
+          // Only the round after each checkpoint is sure to take a WORK: others use the mailbox.
+          { at: { message: 'work', nth: 2, of: 'a' }, do: 'kill', to: 'a' },
           { do: 'start', to: 'a' },
         ],
         shows: [lost('a')],
@@ -337,7 +338,7 @@ export const faults: readonly Fault[] = [
       },
       'through shared memory': {
         carrier: 'shm',
-        messages: [{ of: 'a', message: 'result', nth: 5, times: 10, do: 'replay' }],
+        messages: [{ of: 'a', message: 'result', nth: 2, times: 3, do: 'replay' }],
       },
     },
     tests: [
