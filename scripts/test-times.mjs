@@ -1,5 +1,4 @@
-// Reporter for node:test: after all files, the seconds of each suite and of the slowest processes,
-// as test/gate/suites.ts lists them.
+// Reporter for node:test: after all files, the seconds of each suite and of the slowest processes.
 import { relative, resolve, sep } from 'node:path';
 
 const slowestFiles = 25;

@@ -1,10 +1,9 @@
 // Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long]
-// [--suite NAME]... [FILE-OR-DIR...]`. The suites are those of test/gate/suites.ts. Without suites
-// and files it runs:
-// - `npm test`: the suite npm-test;
+// [--suite NAME]... [FILE-OR-DIR...]`. Without suites and files it runs:
+// - `npm test`: the quick suites of test/suites.ts;
 // - `npm run test:all` (--others): all other suites;
 // - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that
-//   test/form.ts leaves out otherwise.
+//   test/support/form.ts leaves out otherwise.
 // Tests of webgpu run on SwiftShader if `npm run swiftshader` has fetched it.
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -30,11 +29,10 @@ import { testVariables } from './swiftshader/environment.mjs';
 process.env.npm_execpath ??= 'npm';
 
 const sources = register({ namespace: 'gate' });
-const { npmTest, slowFiles, suites } = await sources.import(
-  '../test/gate/suites.ts',
+const { findSuite, quickSuites, sharingSuites, slowFiles, testRoots } = await sources.import(
+  '../test/suites.ts',
   import.meta.url,
 );
-const { suiteOf } = await sources.import('../test/gate/select.ts', import.meta.url);
 await sources.unregister();
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -48,13 +46,6 @@ const { values, positionals } = parseArgs({
 });
 const isLong = values.long;
 if (isLong) process.env.LOCKSTEP_FUZZ_SEED ??= String(randomInt(1, 2 ** 31));
-const unknown = values.suite.find((name) => !suites.some((suite) => suite.name === name));
-if (unknown !== undefined) {
-  console.error(
-    `There is no suite '${unknown}'. The suites are ${suites.map(({ name }) => name).join(', ')}.`,
-  );
-  process.exit(1);
-}
 const files = chosenFiles().sort();
 if (files.length === 0) {
   // node would pass.
@@ -75,7 +66,7 @@ const reporters = ['spec', './scripts/test-times.mjs'].flatMap((reporter) => [
   `--test-reporter=${reporter}`,
   '--test-reporter-destination=stdout',
 ]);
-// test/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its
+// test/support/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its
 // test file and keeps its output open.
 const bound = isLong ? [] : ['--test-timeout=1800000'];
 if (isLong)
@@ -110,17 +101,21 @@ rmSync(own, { recursive: true });
 process.exit(status ?? 1);
 
 function chosenFiles() {
-  const inSuites = (isChosen) =>
-    testFiles(['packages', 'test']).filter((file) => isChosen(suiteOf(file, suites)));
-  if (values.suite.length > 0)
-    return [
-      ...new Set([
-        ...inSuites(({ name }) => values.suite.includes(name)),
-        ...testFiles(positionals),
-      ]),
-    ];
-  if (positionals.length > 0) return testFiles(positionals);
-  return inSuites((suite) => isLong || (suite === npmTest) !== values.others);
+  const named = [...values.suite.flatMap(listSuite), ...testFiles(positionals)];
+  if (values.suite.length + positionals.length > 0) return [...new Set(named)];
+  return testFiles(testRoots).filter(
+    (file) => isLong || quickSuites.includes(findSuite(file)) !== values.others,
+  );
+}
+
+/** Returns the files of a suite, or exits if there is none of that name. */
+function listSuite(name) {
+  const all = testFiles(testRoots);
+  const members = all.filter((file) => findSuite(file) === name);
+  if (members.length > 0) return members;
+  const names = [...new Set(all.map(findSuite))].sort().join(', ');
+  console.error(`There is no suite '${name}'. The suites are ${names}.`);
+  return process.exit(1);
 }
 
 /** Those among `places`, and in folders among them; from the root, with `/` on every system. */
@@ -129,9 +124,12 @@ function testFiles(places) {
   return places.flatMap((place) => {
     const path = join(root, place);
     if (statSync(path).isFile()) return [named(path)];
-    return readdirSync(path, { recursive: true })
-      .map((file) => named(join(path, file)))
-      .filter((file) => file.endsWith('.test.ts') && !/\/(node_modules|dist)\//.test(file));
+    const inside = readdirSync(path, { withFileTypes: true }).filter((entry) =>
+      entry.isDirectory()
+        ? !/^(node_modules|dist)$/.test(entry.name)
+        : entry.name.endsWith('.test.ts'),
+    );
+    return testFiles(inside.map(({ name }) => join(place, name)));
   });
 }
 
@@ -143,7 +141,7 @@ function testFiles(places) {
 function processes(files) {
   const groups = new Map();
   for (const file of files) {
-    const group = `${suiteOf(file, suites).name}/${groupOf(file, readFileSync(join(root, file), 'utf8'))}`;
+    const group = `${findSuite(file)}/${groupOf(file, readFileSync(join(root, file), 'utf8'))}`;
     groups.set(group, [...(groups.get(group) ?? []), file]);
   }
   const parts = [...groups].flatMap(([group, all]) => {
@@ -178,9 +176,12 @@ function processes(files) {
  * wasm have a third, unless they need it unloaded or use another backend too.
  */
 function groupOf(file, source) {
-  const [, unit, folder] =
-    /^(packages\/[^/]+|test\/(?:house|gate))\/|^(test\/(?:e2e|numerics))\//.exec(file) ?? [];
-  const group = unit ?? (/from '\.\/(?:here|setup)\.ts'/.test(source) ? folder : undefined);
+  const [, unit] = /^(packages\/[^/]+|test\/repository)\//.exec(file) ?? [];
+  const computesHere =
+    sharingSuites.includes(findSuite(file)) &&
+    /'\.\.\/support\/(here|numerics)\.ts'/.test(source) &&
+    !source.includes('support/tensorflow.ts');
+  const group = unit ?? (computesHere ? dirname(file) : undefined);
   if (group === undefined || /^before\(/m.test(source)) return file;
   if (source.includes('loadWasm'))
     return /setBackend|referenceTf|testing\.ts'/.test(source) ? file : `${group}/wasm`;
@@ -199,16 +200,16 @@ function entryPoint(name, members) {
   const quoted = (path) => JSON.stringify(join(root, path));
   const lines = members.map((member) => `import ${quoted(member)};`);
   if (members.length > 1) {
-    lines.unshift(`import { loaded } from ${quoted('test/loading.ts')};`);
+    lines.unshift(`import { loaded } from ${quoted('test/support/loading.ts')};`);
     lines.push('loaded();');
   }
   if (!isLong) {
-    lines.unshift(`import { allowSeconds } from ${quoted('test/watchdog.ts')};`);
+    lines.unshift(`import { allowSeconds } from ${quoted('test/support/watchdog.ts')};`);
     lines.push(
       `allowSeconds(${4 * Math.max(...members.map((member) => slowFiles[member] ?? 0))});`,
     );
   }
-  lines.unshift(`import ${quoted('test/seed.ts')};`);
+  lines.unshift(`import ${quoted('test/support/seed.ts')};`);
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, lines.join('\n'));
   return file;

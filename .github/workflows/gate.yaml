@@ -33,4 +33,4 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
       - run: apt-get update && apt-get install --yes --no-install-recommends python3-venv
-      - run: .ci/run ${{ inputs.long && '--long' || '--all' }}
+      - run: .ci/run ${{ inputs.long && '--long' || '' }}

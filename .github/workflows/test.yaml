@@ -53,7 +53,7 @@ jobs:
       - run: npm test
       - name: The reference hashes of Linux on x64, kills and a resume, and an install of the package
         if: ${{ !cancelled() }}
-        run: node scripts/test.mjs test/e2e/reference-runs.test.ts test/systems/life.test.ts test/e2e/one-package.test.ts
+        run: node scripts/test.mjs test/compatibility/reference-runs.test.ts test/systems/life.test.ts test/installation/one-package.test.ts
       - name: TensorFlow is installed with Node alone, trains, resumes and samples
         if: ${{ !cancelled() }}
         run: node scripts/test.mjs --long test/systems/tensorflow.test.ts

@@ -13,10 +13,10 @@ import type { Browser, Page } from 'playwright-core';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
-import { root, start, temporaryDirectory } from '../e2e/harness.ts';
-import { cacheIn, trainHere } from '../e2e/here.ts';
-import { recipeFile, writeCaptioned, writeImages } from '../e2e/scenarios.ts';
-import { tinyStylegan } from '../e2e/tiny-stylegan.ts';
+import { root, start, temporaryDirectory } from '../support/harness.ts';
+import { cacheIn, trainHere } from '../support/here.ts';
+import { recipeFile, writeCaptioned, writeImages } from '../support/scenarios.ts';
+import { tinyStylegan } from '../support/tiny-stylegan.ts';
 import {
   focused,
   isSideways,
@@ -25,8 +25,8 @@ import {
   serve,
   startBrowser,
   violations,
-} from './browser.ts';
-import { longOnly } from '../form.ts';
+} from '../support/browser.ts';
+import { longOnly } from '../support/form.ts';
 
 const training = '--steps 4 --batch-size 16 --grid-every 0'.split(' ');
 const fixture = (name: string): string => join(root, 'test/fixtures', name);

@@ -16,8 +16,8 @@ import {
   startRun,
   temporaryDirectory,
   tinyRecipe,
-} from '../e2e/harness.ts';
-import { serve, startBrowser } from './browser.ts';
+} from '../support/harness.ts';
+import { serve, startBrowser } from '../support/browser.ts';
 
 const desktop = { viewport: { width: 1280, height: 900 } };
 const variants: Readonly<Record<string, BrowserContextOptions>> = {

@@ -9,10 +9,10 @@ import type { Browser, Page } from 'playwright-core';
 import { describeData } from '@lockstep/data';
 import { media } from '../../packages/data/src/media/kinds.ts';
 import { mediaOutputs } from '../../packages/outputs/src/media-outputs.ts';
-import { eventually, start } from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { writeRecipeData } from '../e2e/recipe-data.ts';
-import { noChromium, openPage, serve, startBrowser, violations } from './browser.ts';
+import { eventually, start } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { writeRecipeData } from '../support/recipe-data.ts';
+import { noChromium, openPage, serve, startBrowser, violations } from '../support/browser.ts';
 
 const allMedia = media.map((medium) => ({
   ...medium,

@@ -7,7 +7,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test, type TestContext } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
-import { runaway } from '../e2e/exit-codes.ts';
+import { runaway } from '../support/exit-codes.ts';
 import {
   endless,
   eventually,
@@ -19,12 +19,19 @@ import {
   temporaryDirectory,
   tinyRecipe,
   within,
-} from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { startProxy } from '../e2e/proxy.ts';
-import { spawnOne } from '../e2e/scenarios.ts';
-import { longOnly } from '../form.ts';
-import { focused, isSideways, noChromium, openPage, startBrowser, violations } from './browser.ts';
+} from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { startProxy } from '../support/proxy.ts';
+import { spawnOne } from '../support/scenarios.ts';
+import { longOnly } from '../support/form.ts';
+import {
+  focused,
+  isSideways,
+  noChromium,
+  openPage,
+  startBrowser,
+  violations,
+} from '../support/browser.ts';
 import { hasImage, isDrawn, length, timeLimit, shows, until } from './live-page.ts';
 
 const stepShown = (address: string | null): number => Number(/step-(\d+)/.exec(address!)![1]);
@@ -108,7 +115,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     await shows(page, 'Finished: All 60 steps are done.');
   });
 
-  // What the page is told of them is in test/e2e/stragglers.test.ts too.
+  // What the page is told of them is in test/lifecycle/stragglers.test.ts too.
   test(
     'names who is late and why, and who is in quarantine for it',
     { skip: longOnly },

@@ -7,9 +7,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
-import { eventually, root, start } from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { noChromium, openPage, serve, startBrowser, violations } from './browser.ts';
+import { eventually, root, start } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { noChromium, openPage, serve, startBrowser, violations } from '../support/browser.ts';
 
 const training = '--steps 20 --grid-every 10'.split(' ');
 const recipe = [

@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { IPod } from 'kubernetes-models/v1/Pod';
-import { root } from '../e2e/harness.ts';
-import { until } from '../e2e/processes.ts';
-import { longOnly } from '../form.ts';
+import { root } from '../support/harness.ts';
+import { until } from '../support/processes.ts';
+import { longOnly } from '../support/form.ts';
 import { skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 
 const overlay = (name: string): string => join(root, 'deploy/kubernetes/overlays', name);

@@ -8,8 +8,8 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
-import { launch, temporaryDirectory } from '../e2e/harness.ts';
-import { freePort, until } from '../e2e/processes.ts';
+import { launch, temporaryDirectory } from '../support/harness.ts';
+import { freePort, until } from '../support/processes.ts';
 
 const programs = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kubectl'];
 const missing = programs.filter((name) => spawnSync(name, ['--help']).error !== undefined);

@@ -11,7 +11,7 @@ import { parse } from 'yaml';
 import { parseCommandLine as parseCoordinator } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { optionTable as workerTable } from '../../packages/worker/src/options/option-table.ts';
-import { root } from '../e2e/harness.ts';
+import { root } from '../support/harness.ts';
 
 interface Service {
   readonly image: string;

@@ -16,7 +16,7 @@ import { schemas } from '../../deploy/kubernetes/source/job-sets.ts';
 import { parseCommandLine as parseCoordinator } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { optionTable as workerTable } from '../../packages/worker/src/options/option-table.ts';
-import { root } from '../e2e/harness.ts';
+import { root } from '../support/harness.ts';
 
 interface Container {
   readonly name: string;

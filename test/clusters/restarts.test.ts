@@ -24,9 +24,9 @@ import {
   temporaryDirectory,
   tinyRecipe,
   within,
-} from '../e2e/harness.ts';
-import { freePort, until } from '../e2e/processes.ts';
-import { quick, steps, stepsDone, undisturbed } from '../e2e/scenarios.ts';
+} from '../support/harness.ts';
+import { freePort, until } from '../support/processes.ts';
+import { quick, steps, stepsDone, undisturbed } from '../support/scenarios.ts';
 
 /** Decides, from how a process ended, whether it is started again, done or failed. */
 type Rule = (exit: Exit) => 'again' | 'done' | 'failed';

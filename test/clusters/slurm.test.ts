@@ -21,10 +21,10 @@ import {
   temporaryDirectory,
   tinyRecipe,
   within,
-} from '../e2e/harness.ts';
-import { gpus, library, machine } from '../e2e/gpu-machine.ts';
+} from '../support/harness.ts';
+import { gpus, library, machine } from '../support/gpu-machine.ts';
 import { skipWithoutSlurm, type Slurm, startSlurm } from './slurm.ts';
-import { longOnly } from '../form.ts';
+import { longOnly } from '../support/form.ts';
 
 const options = [
   '--recipe',

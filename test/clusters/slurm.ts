@@ -20,8 +20,8 @@ import {
   type Program,
   root as project,
   temporaryDirectory,
-} from '../e2e/harness.ts';
-import { freePort } from '../e2e/processes.ts';
+} from '../support/harness.ts';
+import { freePort } from '../support/processes.ts';
 
 const root = process.env['LOCKSTEP_SLURM'] ?? '/';
 const libraries = join(

@@ -16,12 +16,12 @@ import {
   startRun,
   startWorker,
   within,
-} from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { type Host, needsDelays, startHosts } from '../e2e/hosts.ts';
-import { resultOf } from '../e2e/replicas.ts';
-import { eventsNamed, recipeFile, stepsDone } from '../e2e/scenarios.ts';
-import { skipWithoutPrometheus, startPrometheus } from '../monitoring/prometheus.ts';
+} from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { type Host, needsDelays, startHosts } from '../support/hosts.ts';
+import { resultOf } from '../support/replicas.ts';
+import { eventsNamed, recipeFile, stepsDone } from '../support/scenarios.ts';
+import { skipWithoutPrometheus, startPrometheus } from '../support/prometheus.ts';
 
 const coordinatorPort = 5555;
 const meshPort = 5600;

@@ -9,8 +9,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Dealer } from 'zeromq';
 import { type Clock, listen, pieceBytes } from '@lockstep/shared';
 import { createMemoryNetwork } from '../simulation/memory-transport.ts';
-import { until } from '../e2e/processes.ts';
-import { startProxy } from '../e2e/proxy.ts';
+import { until } from '../support/processes.ts';
+import { startProxy } from '../support/proxy.ts';
 import { bytes, client, server, texts } from './transport-ends.ts';
 
 test('frames in flight are lost when a connection of a memory network is cut, both sides learn of it, and the client reconnects', async (t) => {

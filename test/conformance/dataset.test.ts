@@ -12,7 +12,7 @@ import fc from 'fast-check';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { idx, npy as npyOf, warnings, writeFiles } from '../../packages/data/src/testing.ts';
-import { temporaryDirectory } from '../e2e/harness.ts';
+import { temporaryDirectory } from '../support/harness.ts';
 
 const count = 6;
 const side = 32;

@@ -10,7 +10,7 @@ import { readSpacedSamples } from '../../packages/outputs/src/media/splits.ts';
 import { media } from '../../packages/data/src/media/kinds.ts';
 import { withOutput } from '../../packages/outputs/src/media-outputs.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
-import { writeRecipeData } from '../e2e/recipe-data.ts';
+import { writeRecipeData } from '../support/recipe-data.ts';
 
 const distance = (one: Uint8Array, other: Uint8Array): number =>
   one.reduce((sum, level, at) => sum + Math.abs(level - other[at]!), 0);

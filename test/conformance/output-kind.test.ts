@@ -33,9 +33,9 @@ import { parseCommandLine } from '../../packages/coordinator/src/options/command
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { describeRun } from '../../packages/coordinator/src/reporting/describe-run.ts';
 import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
-import { root, temporaryDirectory } from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { writeRecipeData } from '../e2e/recipe-data.ts';
+import { root, temporaryDirectory } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { writeRecipeData } from '../support/recipe-data.ts';
 import { silentLog } from '../simulation/coordinator.ts';
 import { series, seriesRecipe } from './series-kind.ts';
 

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Program, within } from '../e2e/harness.ts';
-import { freeze, thaw } from '../e2e/processes.ts';
-import type { Faults } from '../e2e/proxy.ts';
-import { fill } from '../e2e/small-disk.ts';
+import { type Program, within } from '../support/harness.ts';
+import { freeze, thaw } from '../support/processes.ts';
+import type { Faults } from '../support/proxy.ts';
+import { fill } from '../support/small-disk.ts';
 import { type Cluster, clockFileOf, type Place } from './cluster.ts';
 import type { MessageType, FrameRule, Mangle } from './frame-link.ts';
 

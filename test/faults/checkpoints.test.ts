@@ -19,12 +19,12 @@ import {
 } from '../../packages/coordinator/src/storage/checkpoint/read.ts';
 import { openCheckpointStore } from '../../packages/coordinator/src/storage/checkpoint/store.ts';
 import { exampleCheckpoint } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
-import { root, temporaryDirectory } from '../e2e/harness.ts';
-import { until } from '../e2e/processes.ts';
+import { root, temporaryDirectory } from '../support/harness.ts';
+import { until } from '../support/processes.ts';
 import { createRandom } from '../simulation/random.ts';
-import { mountSmallDisk } from '../e2e/small-disk.ts';
+import { mountSmallDisk } from '../support/small-disk.ts';
 import { failing, needsFiu } from './tools.ts';
-import { isLong } from '../form.ts';
+import { isLong } from '../support/form.ts';
 
 const length = 5000;
 /**

@@ -15,9 +15,9 @@ import {
   startRun,
   temporaryDirectory,
   tinyRecipe,
-} from '../e2e/harness.ts';
-import { freePort, privateTemporary } from '../e2e/processes.ts';
-import { type Proxy, startProxy } from '../e2e/proxy.ts';
+} from '../support/harness.ts';
+import { freePort, privateTemporary } from '../support/processes.ts';
+import { type Proxy, startProxy } from '../support/proxy.ts';
 import { type FrameLink, openFrameLink } from './frame-link.ts';
 import { makeNetwork, type Network } from './network.ts';
 import { shiftedBy } from './tools.ts';

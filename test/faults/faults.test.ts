@@ -1,8 +1,8 @@
 import { describe, test } from 'node:test';
-import { needsProc } from '../e2e/processes.ts';
+import { needsProc } from '../support/processes.ts';
 import { faults } from './table.ts';
 import { play } from './play.ts';
-import { isLong } from '../form.ts';
+import { isLong } from '../support/form.ts';
 
 /**
  * Whether all scenarios are played, as in `npm run test:faults`. `npm run test:all` plays those

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { connect, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { Dealer } from 'zeromq';
-import { startRun, within } from '../e2e/harness.ts';
-import { quick, spawnOne, steps, stepsDone, undisturbed } from '../e2e/scenarios.ts';
+import { startRun, within } from '../support/harness.ts';
+import { quick, spawnOne, steps, stepsDone, undisturbed } from '../support/scenarios.ts';
 
 const strangers = 400;
 

@@ -17,7 +17,7 @@ import {
   toCoordinator,
   toWorker,
 } from '@lockstep/shared';
-import type { Direction } from '../e2e/proxy.ts';
+import type { Direction } from '../support/proxy.ts';
 import type { LinkKeys } from './network.ts';
 
 export type MessageType = Message['type'];

@@ -7,16 +7,16 @@
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
-import { median } from '../bench/statistics.ts';
-import { eventually } from '../e2e/harness.ts';
-import { assertNothingLeft, needsProc, tracesOf } from '../e2e/processes.ts';
-import type { Outcome } from '../e2e/scenarios.ts';
+import { median } from '../../bench/statistics.ts';
+import { eventually } from '../support/harness.ts';
+import { assertNothingLeft, needsProc, tracesOf } from '../support/processes.ts';
+import type { Outcome } from '../support/scenarios.ts';
 import { createRandom, type Random } from '../simulation/random.ts';
 import { type Cluster, startCluster } from './cluster.ts';
 import { coordinator, actions } from './actions.ts';
 import type { Entry } from './plan.ts';
 import { play, steps, undisturbed } from './play.ts';
-import { longOnly } from '../form.ts';
+import { longOnly } from '../support/form.ts';
 
 const repeats = 20;
 const runs = 20;

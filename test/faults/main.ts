@@ -10,7 +10,7 @@ import { randomInt } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { root } from '../e2e/harness.ts';
+import { root } from '../support/harness.ts';
 import { documentFaults, outcomesIn } from './document.ts';
 import { networkTraits, networkVariable } from './network.ts';
 import { findOutcomes } from './outcomes.ts';

@@ -8,15 +8,21 @@
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
-import { eventually, pauseVariable, type Run, temporaryDirectory, within } from '../e2e/harness.ts';
-import { assertNothingLeft, needsProc, tracesOf } from '../e2e/processes.ts';
+import {
+  eventually,
+  pauseVariable,
+  type Run,
+  temporaryDirectory,
+  within,
+} from '../support/harness.ts';
+import { assertNothingLeft, needsProc, tracesOf } from '../support/processes.ts';
 import { type CarrierMix, startCluster } from './cluster.ts';
-import { mountSmallDisk } from '../e2e/small-disk.ts';
+import { mountSmallDisk } from '../support/small-disk.ts';
 import { actions } from './actions.ts';
 import { drawPlan, rage } from './nemesis.ts';
 import { traitsAsked } from './network.ts';
 import { undisturbed } from './play.ts';
-import { isLong } from '../form.ts';
+import { isLong } from '../support/form.ts';
 
 const seconds = Number(process.env['LOCKSTEP_NEMESIS_SECONDS'] ?? (isLong ? 20 : 10));
 /**

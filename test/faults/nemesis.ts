@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorTable } from '@lockstep/shared';
-import type { Program } from '../e2e/harness.ts';
+import type { Program } from '../support/harness.ts';
 import { createRandom } from '../simulation/random.ts';
 import type { Cluster } from './cluster.ts';
 import {

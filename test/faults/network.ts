@@ -12,8 +12,8 @@ import {
   readWorkerKey,
   type ServerKeys,
 } from '@lockstep/shared';
-import type { Faults } from '../e2e/proxy.ts';
-import { makeKeys } from '../e2e/scenarios.ts';
+import type { Faults } from '../support/proxy.ts';
+import { makeKeys } from '../support/scenarios.ts';
 
 /**
  * Properties of the network under a run, which can be combined. `mesh`: workers exchange tensors

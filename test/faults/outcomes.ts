@@ -1,7 +1,7 @@
 /** Runs every test that the table of faults names, and tells what each fault came to. */
 import { join, relative } from 'node:path';
 import { run } from 'node:test';
-import { root } from '../e2e/harness.ts';
+import { root } from '../support/harness.ts';
 import type { Outcomes } from './document.ts';
 import type { Fault, TestReference } from './table.ts';
 

@@ -11,8 +11,8 @@ export interface PlantedProcessBug extends PlantedBug {
   readonly shownBy: TestReference;
 }
 
-const e2e = (file: string, name: string): TestReference => ({
-  file: `test/e2e/${file}.test.ts`,
+const inSuite = (file: string, name: string): TestReference => ({
+  file: `test/${file}.test.ts`,
   name,
 });
 
@@ -27,29 +27,38 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
     find: 'recipe: recipeFile,',
     replace: 'recipe: undefined,',
-    shownBy: e2e('same-bits', 'when the run is stopped and resumed with another number of workers'),
+    shownBy: inSuite(
+      'smoke/same-bits',
+      'when the run is stopped and resumed with another number of workers',
+    ),
   },
   {
     name: 'a worker that is stopped outlives its coordinator',
     file: 'packages/coordinator/src/session/local-workers/worker-process.ts',
     find: '    ...launcher,\n',
     replace: '    ...launcher.slice(0, 0),\n',
-    shownBy: e2e('leftovers', 'after kill -9 of the coordinator while a worker of it is stopped'),
+    shownBy: inSuite(
+      'lifecycle/leftovers',
+      'after kill -9 of the coordinator while a worker of it is stopped',
+    ),
   },
   {
     name: 'a worker that was killed is not started again',
     file: 'packages/coordinator/src/session/local-workers/processes.ts',
     find: 'timer = clock.after(backoffMs, start);',
     replace: '',
-    shownBy: e2e('leftovers', 'after kill -9 of a spawned worker: it is started again'),
+    shownBy: inSuite(
+      'lifecycle/leftovers',
+      'after kill -9 of a spawned worker: it is started again',
+    ),
   },
   {
     name: 'a worker that freezes is never killed',
     file: 'packages/coordinator/src/session/local-workers/processes.ts',
     find: '      process?.kill();\n    });\n  }',
     replace: '    });\n  }',
-    shownBy: e2e(
-      'faults',
+    shownBy: inSuite(
+      'lifecycle/faults',
       'a spawned worker that freezes is killed and started again, with the same bits',
     ),
   },
@@ -58,29 +67,32 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/shared/src/program/signals.ts',
     find: "SIGUSR2: { code: 'stopped' }",
     replace: 'SIGUSR2: {}',
-    shownBy: e2e('exit-codes', 'a worker that is preempted'),
+    shownBy: inSuite('lifecycle/exit-codes', 'a worker that is preempted'),
   },
   {
     name: 'a second signal changes nothing',
     file: 'packages/shared/src/program/signals.ts',
     find: 'if (stopping) process.exit(128 + constants.signals[signal]);',
     replace: 'if (stopping && constants.signals[signal] === 0) process.exit();',
-    shownBy: e2e('lifecycle', 'a second signal ends the process at once'),
+    shownBy: inSuite('lifecycle/lifecycle', 'a second signal ends the process at once'),
   },
   {
     name: 'the terminal takes its programs with it',
     file: 'packages/shared/src/program/signals.ts',
     find: "process.on('SIGHUP', ",
     replace: "process.on('SIGCONT', ",
-    shownBy: e2e('dead-output', 'a terminal that closes: the run completes with the same bits'),
+    shownBy: inSuite(
+      'lifecycle/dead-output',
+      'a terminal that closes: the run completes with the same bits',
+    ),
   },
   {
     name: 'two coordinators take one run directory',
     file: 'packages/coordinator/src/storage/disk/lock.ts',
     find: "'another process';\n",
     replace: "'another process';\n  return { release: async () => {} };\n",
-    shownBy: e2e(
-      'lifecycle',
+    shownBy: inSuite(
+      'lifecycle/lifecycle',
       'a second coordinator on the same run directory or endpoint is refused',
     ),
   },
@@ -89,49 +101,58 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/shared/src/protocol/transport/zmq.ts',
     find: 'heartbeatTimeout: 5000',
     replace: 'heartbeatTimeout: 1000',
-    shownBy: e2e('slow-link', 'a worker that is stopped for three seconds stays connected'),
+    shownBy: inSuite(
+      'network/slow-link',
+      'a worker that is stopped for three seconds stays connected',
+    ),
   },
   {
     name: 'the socket of a run is left behind',
     file: 'packages/shared/src/protocol/transport/zmq.ts',
     find: 'await rm(path, { force: true })',
     replace: 'await rm(`${path}.old`, { force: true })',
-    shownBy: e2e('leftovers', 'after a completed run, over ipc'),
+    shownBy: inSuite('lifecycle/leftovers', 'after a completed run, over ipc'),
   },
   {
     name: 'every key opens a run that has keys',
     file: 'packages/coordinator/src/session/keys/run-keys.ts',
     find: 'authorized.has(key) || ',
     replace: "authorized.has(key) || key !== '' || ",
-    shownBy: e2e('keys', 'a run with keys lets in no stranger'),
+    shownBy: inSuite('network/keys', 'a run with keys lets in no stranger'),
   },
   {
     name: 'a full disk ends the run at its next checkpoint',
     file: 'packages/coordinator/src/session/serve.ts',
     find: 'metrics.instruments.checkpointFailures.inc({});',
     replace: 'if (process.pid > 0) process.exit(10);',
-    shownBy: e2e('faults', 'on a full disk training goes on'),
+    shownBy: inSuite('lifecycle/faults', 'on a full disk training goes on'),
   },
   {
     name: 'what is built has no program for threads',
     file: 'scripts/build.mjs',
     find: "thread: 'numbers/threads/thread',",
     replace: '',
-    shownBy: e2e('same-bits', 'when a worker joins half-way, and the first is killed with -9'),
+    shownBy: inSuite(
+      'smoke/same-bits',
+      'when a worker joins half-way, and the first is killed with -9',
+    ),
   },
   {
     name: 'the manual is not packed',
     file: 'packages/shared/package.json',
     find: ',\n    "docs"',
     replace: '',
-    shownBy: e2e('one-package', 'pnpm installs the tarball of a clean copy'),
+    shownBy: inSuite('installation/one-package', 'pnpm installs the tarball of a clean copy'),
   },
   {
     name: 'everybody on the machine can read the keys',
     file: 'packages/coordinator/src/session/keys/make-keys.ts',
     find: 'mode: 0o600',
     replace: 'mode: 0o644',
-    shownBy: e2e('keys', 'are made for their owner alone, added one by one, and never replaced'),
+    shownBy: inSuite(
+      'network/keys',
+      'are made for their owner alone, added one by one, and never replaced',
+    ),
   },
   {
     name: 'ZeroMQ sends what is left after its socket is closed',
@@ -149,8 +170,8 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/shared/src/program/output.ts',
     find: "for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});",
     replace: '',
-    shownBy: e2e(
-      'dead-output',
+    shownBy: inSuite(
+      'lifecycle/dead-output',
       'exit code and last sentence are those of the error, although nobody can read it',
     ),
   },
@@ -159,8 +180,8 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/storage/checkpoint/store.ts',
     find: 'await sweepTemporaries(directory);',
     replace: 'if (keep === 0) await sweepTemporaries(directory);',
-    shownBy: e2e(
-      'leftovers',
+    shownBy: inSuite(
+      'lifecycle/leftovers',
       'after kill -9 of the coordinator: its workers end too, and the next start sweeps',
     ),
   },
@@ -169,14 +190,14 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/reporting/log-file.ts',
     find: "openSync(path, 'a')",
     replace: "openSync(path, 'w')",
-    shownBy: e2e('dead-output', 'a resumed run continues the log of the run'),
+    shownBy: inSuite('lifecycle/dead-output', 'a resumed run continues the log of the run'),
   },
   {
     name: 'four of eight GPUs have no worker',
     file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
     find: '(gpus.length || defaultWorkers)',
     replace: '(gpus.length / 2 || defaultWorkers)',
-    shownBy: e2e('gpus', 'eight GPUs: --spawn alone starts a worker for each'),
+    shownBy: inSuite('lifecycle/gpus', 'eight GPUs: --spawn alone starts a worker for each'),
   },
   {
     name: 'a column whose numbers can be read both ways ignores the decimal commas of the others',

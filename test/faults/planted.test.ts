@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { root } from '../e2e/harness.ts';
-import { longOnly } from '../form.ts';
+import { root } from '../support/harness.ts';
+import { longOnly } from '../support/form.ts';
 import { plantedBugs } from './planted-bugs.ts';
 import { missedBugs } from './planted.ts';
 

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { copyProject, linkPackages } from '../e2e/clean-copy.ts';
+import { copyProject, linkPackages } from '../support/clean-copy.ts';
 import { patternOf } from './outcomes.ts';
 import type { PlantedProcessBug } from './planted-bugs.ts';
 import type { TestReference } from './table.ts';

@@ -5,11 +5,17 @@
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import type { TestContext } from 'node:test';
-import { eventually, startRun, temporaryDirectory, tinyRecipe, within } from '../e2e/harness.ts';
-import { eventsNamed, hold, type Outcome, stepsDone } from '../e2e/scenarios.ts';
-import { assertNothingLeft, tracesOf } from '../e2e/processes.ts';
+import {
+  eventually,
+  startRun,
+  temporaryDirectory,
+  tinyRecipe,
+  within,
+} from '../support/harness.ts';
+import { eventsNamed, hold, type Outcome, stepsDone } from '../support/scenarios.ts';
+import { assertNothingLeft, tracesOf } from '../support/processes.ts';
 import { type Cluster, shape, startCluster } from './cluster.ts';
-import { mountSmallDisk } from '../e2e/small-disk.ts';
+import { mountSmallDisk } from '../support/small-disk.ts';
 import { actions, placeOf, programOf, ruleOf } from './actions.ts';
 import { traitsAsked } from './network.ts';
 import type { Entry, Evidence, Moment, Scenario } from './plan.ts';

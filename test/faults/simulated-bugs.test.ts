@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { type PlantedBug, plantedBugs } from '../simulation/planted-bugs.ts';
 import { huntPlantedBugs } from '../simulation/planted.ts';
 import { simulate } from '../simulation/simulate.ts';
-import { isLong } from '../form.ts';
+import { isLong } from '../support/form.ts';
 
 const worlds = 400;
 /**

@@ -8,11 +8,11 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { errorTable } from '@lockstep/shared';
-import { eventually, pauseVariable, root, temporaryDirectory, within } from '../e2e/harness.ts';
-import { assertNothingLeft, needsProc, tracesOf } from '../e2e/processes.ts';
+import { eventually, pauseVariable, root, temporaryDirectory, within } from '../support/harness.ts';
+import { assertNothingLeft, needsProc, tracesOf } from '../support/processes.ts';
 import { startCluster } from './cluster.ts';
 import { drawPlan, rage } from './nemesis.ts';
-import { longOnly } from '../form.ts';
+import { longOnly } from '../support/form.ts';
 
 const seconds = 600;
 const workers = ['a', 'b', 'c'];

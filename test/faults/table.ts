@@ -3,10 +3,10 @@
  * shows it. `test/faults/README.md` is made from this table. A scenario is played by
  * `faults.test.ts`; a test elsewhere is named.
  */
-import { waitForLate } from '../e2e/scenarios.ts';
+import { waitForLate } from '../support/scenarios.ts';
 import { coordinator } from './actions.ts';
 import type { Scenario } from './plan.ts';
-import { hangVariable } from '../e2e/harness.ts';
+import { hangVariable } from '../support/harness.ts';
 
 export interface TestReference {
   readonly file: string;
@@ -35,8 +35,8 @@ export interface Fault {
 
 const lost = (worker: string, cause = 'disconnected') =>
   ({ event: 'worker-left', with: { worker, cause } }) as const;
-const e2e = (file: string, name: string): TestReference => ({
-  file: `test/e2e/${file}.test.ts`,
+const inSuite = (file: string, name: string): TestReference => ({
+  file: `test/${file}.test.ts`,
   name,
 });
 const own = (file: string, name: string): TestReference => ({
@@ -95,7 +95,9 @@ export const faults: readonly Fault[] = [
         inMesh: { shows: [lost('b'), lost('a')] },
       },
     },
-    tests: [e2e('same-bits', 'when a worker joins half-way, and the first is killed with -9')],
+    tests: [
+      inSuite('smoke/same-bits', 'when a worker joins half-way, and the first is killed with -9'),
+    ],
   },
   {
     id: 3,
@@ -171,7 +173,7 @@ export const faults: readonly Fault[] = [
         shows: [lost('a'), lost('b')],
       },
     },
-    tests: [e2e('faults', 'below --min-workers the run pauses and says so')],
+    tests: [inSuite('lifecycle/faults', 'below --min-workers the run pauses and says so')],
   },
   {
     id: 7,
@@ -179,8 +181,8 @@ export const faults: readonly Fault[] = [
     expected:
       'It is started again later and later, and given up if its work never counts; the run goes on without it.',
     tests: [
-      e2e(
-        'leftovers',
+      inSuite(
+        'lifecycle/leftovers',
         'after kill -9 of a spawned worker: it is started again, each time a little later',
       ),
       beside(
@@ -207,9 +209,9 @@ export const faults: readonly Fault[] = [
       ]),
     ),
     tests: [
-      e2e('faults', 'a worker that stops in the middle of a round is not waited for'),
-      e2e('faults', 'a suspended worker is removed after --worker-timeout'),
-      e2e('faults', 'a spawned worker that freezes is killed and started again'),
+      inSuite('lifecycle/faults', 'a worker that stops in the middle of a round is not waited for'),
+      inSuite('lifecycle/faults', 'a suspended worker is removed after --worker-timeout'),
+      inSuite('lifecycle/faults', 'a spawned worker that freezes is killed and started again'),
     ],
   },
   {
@@ -231,8 +233,8 @@ export const faults: readonly Fault[] = [
     expected:
       'It gets fewer shards, its late shards are copied to others, and the log names it with the cause.',
     tests: [
-      e2e(
-        'stragglers',
+      inSuite(
+        'lifecycle/stragglers',
         'a worker that computes longer and one with a slow link are named within ten steps',
       ),
       beside(
@@ -384,8 +386,11 @@ export const faults: readonly Fault[] = [
     expected:
       'It never reaches the weights: the round is computed once more; then the run ends with step, phase and a code of its own, or skips the update (`--on-nonfinite skip`).',
     tests: [
-      e2e('not-finite', 'skips them with `skip`'),
-      e2e('faults', 'a run that diverges names the step, keeps the checkpoint before it'),
+      inSuite('recipes/not-finite', 'skips them with `skip`'),
+      inSuite(
+        'lifecycle/faults',
+        'a run that diverges names the step, keeps the checkpoint before it',
+      ),
     ],
   },
   {
@@ -465,7 +470,10 @@ export const faults: readonly Fault[] = [
     },
     tests: [
       own('kills', 'kills of the coordinator at random times'),
-      e2e('lifecycle', 'workers started by hand outlive a coordinator killed with -9'),
+      inSuite(
+        'lifecycle/lifecycle',
+        'workers started by hand outlive a coordinator killed with -9',
+      ),
     ],
   },
   {
@@ -474,9 +482,12 @@ export const faults: readonly Fault[] = [
     expected:
       'The second is refused with the process of the first, on another host that shares its disk too. One whose process or disk stands still for 15 s loses the run to the second, and ends when it finds out.',
     tests: [
-      e2e('lifecycle', 'a second coordinator on the same run directory or endpoint is refused'),
-      e2e(
-        'other-host',
+      inSuite(
+        'lifecycle/lifecycle',
+        'a second coordinator on the same run directory or endpoint is refused',
+      ),
+      inSuite(
+        'network/other-host',
         'a coordinator on another host is refused while the first lives, and takes over from one that stands still',
       ),
       beside(
@@ -504,8 +515,14 @@ export const faults: readonly Fault[] = [
     },
     tests: [
       own('checkpoints', 'a disk that is full at random times'),
-      e2e('faults', 'on a full disk training goes on, the last checkpoint ends it with the path'),
-      e2e('faults', 'a disk that has room again while the last checkpoint waits for it'),
+      inSuite(
+        'lifecycle/faults',
+        'on a full disk training goes on, the last checkpoint ends it with the path',
+      ),
+      inSuite(
+        'lifecycle/faults',
+        'a disk that has room again while the last checkpoint waits for it',
+      ),
     ],
   },
   {
@@ -544,10 +561,13 @@ export const faults: readonly Fault[] = [
     fault: 'A checkpoint of another recipe, other data or other options',
     expected: 'Refused, with the difference. Any number of workers may resume.',
     tests: [
-      e2e('bad-input', 'another recipe'),
-      e2e('bad-input', 'other data'),
-      e2e('bad-input', 'a changed flag'),
-      e2e('same-bits', 'when the run is stopped and resumed with another number of workers'),
+      inSuite('commands/bad-input', 'another recipe'),
+      inSuite('commands/bad-input', 'other data'),
+      inSuite('commands/bad-input', 'a changed flag'),
+      inSuite(
+        'smoke/same-bits',
+        'when the run is stopped and resumed with another number of workers',
+      ),
     ],
   },
   {
@@ -564,7 +584,7 @@ export const faults: readonly Fault[] = [
         'data/src/arrays/idx',
         'gzip that is truncated, damaged, or followed by other bytes is refused',
       ),
-      e2e('bad-input', 'counts that disagree'),
+      inSuite('commands/bad-input', 'counts that disagree'),
     ],
   },
   {
@@ -572,8 +592,8 @@ export const faults: readonly Fault[] = [
     fault: 'A worker of another version or recipe',
     expected: 'Refused, with both versions in the sentence.',
     tests: [
-      e2e(
-        'faults',
+      inSuite(
+        'lifecycle/faults',
         'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused',
       ),
     ],
@@ -590,8 +610,8 @@ export const faults: readonly Fault[] = [
     },
     tests: [
       beside('shared/src/protocol/codec', 'never throws, whatever bytes arrive'),
-      e2e(
-        'faults',
+      inSuite(
+        'lifecycle/faults',
         'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused',
       ),
     ],
@@ -631,8 +651,8 @@ export const faults: readonly Fault[] = [
     fault: 'A port in use, a host that cannot be resolved',
     expected: 'Refused at once, with address and flag.',
     tests: [
-      e2e('bad-input', 'the endpoint, by a program that is not Lockstep'),
-      e2e('bad-input', 'an address of another machine'),
+      inSuite('commands/bad-input', 'the endpoint, by a program that is not Lockstep'),
+      inSuite('commands/bad-input', 'an address of another machine'),
       beside('shared/src/program/http/listen', 'a port that is taken is refused by the real thing'),
     ],
   },
@@ -655,8 +675,8 @@ export const faults: readonly Fault[] = [
     fault: 'The kernel kills a worker that takes too much memory',
     expected: 'The same as kill -9.',
     tests: [
-      e2e(
-        'leftovers',
+      inSuite(
+        'lifecycle/leftovers',
         'after kill -9 of a spawned worker: it is started again, each time a little later',
       ),
     ],
@@ -678,7 +698,7 @@ export const faults: readonly Fault[] = [
     id: 40,
     fault: 'A GPU that is lost',
     expected: 'The worker ends with a code of its own, unless TensorFlow aborts it; others go on.',
-    tests: [e2e('exit-codes', 'a backend that breaks down after it was checked')],
+    tests: [inSuite('lifecycle/exit-codes', 'a backend that breaks down after it was checked')],
     untested: 'On a GPU itself.',
   },
   {
@@ -693,7 +713,7 @@ export const faults: readonly Fault[] = [
         ],
       },
     },
-    tests: [e2e('exit-codes', 'a worker that is preempted')],
+    tests: [inSuite('lifecycle/exit-codes', 'a worker that is preempted')],
   },
   {
     id: 42,
@@ -709,9 +729,9 @@ export const faults: readonly Fault[] = [
       },
     },
     tests: [
-      e2e('exit-codes', 'a coordinator that is preempted'),
-      e2e(
-        'lifecycle',
+      inSuite('lifecycle/exit-codes', 'a coordinator that is preempted'),
+      inSuite(
+        'lifecycle/lifecycle',
         'a second signal ends the process at once, with 128 plus its number, and no worker is left',
       ),
     ],
@@ -733,14 +753,16 @@ export const faults: readonly Fault[] = [
         ],
       },
     },
-    tests: [e2e('same-bits', 'when a worker joins half-way, and the first is killed with -9')],
+    tests: [
+      inSuite('smoke/same-bits', 'when a worker joins half-way, and the first is killed with -9'),
+    ],
   },
   {
     id: 44,
     fault: 'A flood of requests for metrics',
     expected: 'Answered with 429; training goes on.',
     tests: [
-      e2e('http', 'training stays live under a flood of scrapes'),
+      inSuite('monitoring/http', 'training stays live under a flood of scrapes'),
       beside('coordinator/src/reporting/http/server', 'clients that are slow to ask are cut off'),
     ],
   },
@@ -749,9 +771,9 @@ export const faults: readonly Fault[] = [
     fault: 'Nobody reads the output, or the disk of the log is full',
     expected: 'Training goes on; only lines of the log are lost.',
     tests: [
-      e2e('dead-output', ': the run completes with the same bits'),
-      e2e(
-        'dead-output',
+      inSuite('lifecycle/dead-output', ': the run completes with the same bits'),
+      inSuite(
+        'lifecycle/dead-output',
         'logs of the run directory on a full disk, or in a file that cannot be opened, are lost',
       ),
     ],
@@ -763,8 +785,8 @@ export const faults: readonly Fault[] = [
       'The loan ends, the furthest replica returns the model, and a new loan begins. No step is lost.',
     simulated: true,
     tests: [
-      e2e(
-        'mesh',
+      inSuite(
+        'network/mesh',
         'with keys lose a worker to kill -9, take a new one, and go on without a frozen one',
       ),
     ],
@@ -775,7 +797,12 @@ export const faults: readonly Fault[] = [
     expected:
       'The steps of the loan, about a minute at most, are computed again, and reported once.',
     simulated: true,
-    tests: [e2e('mesh', 'that all die cost steps, which are computed again and reported once')],
+    tests: [
+      inSuite(
+        'network/mesh',
+        'that all die cost steps, which are computed again and reported once',
+      ),
+    ],
   },
   {
     id: 48,
@@ -784,11 +811,14 @@ export const faults: readonly Fault[] = [
       'After SIGTERM the model is returned for a checkpoint. Either topology resumes the run.',
     simulated: true,
     tests: [
-      e2e(
-        'mesh',
+      inSuite(
+        'network/mesh',
         'return the model when all processes are stopped at once, and a star goes on from there',
       ),
-      e2e('mesh', 'go on from a star whose coordinator was killed, and outlive the next one too'),
+      inSuite(
+        'network/mesh',
+        'go on from a star whose coordinator was killed, and outlive the next one too',
+      ),
     ],
   },
   {

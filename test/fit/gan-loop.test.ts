@@ -8,7 +8,7 @@ import type { LayersModel } from '@tensorflow/tfjs';
 import { train } from '@lockstep/coordinator';
 import { createIdStream } from '@lockstep/data';
 import { inputRows, streams } from '@lockstep/shared';
-import { root, temporaryDirectory } from '../e2e/harness.ts';
+import { root, temporaryDirectory } from '../support/harness.ts';
 import { assertClose, lockstep, tf } from './models.ts';
 
 const steps = 4;

@@ -7,7 +7,7 @@ import type { Recipe } from '@lockstep/shared';
 import { recipeText } from '../../packages/coordinator/src/fit/model-recipe.ts';
 import * as authoring from '../../packages/models/src/recipes/authoring.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
-import { type LayerCase, layerCases } from '../layers/cases.ts';
+import { type LayerCase, layerCases } from '../numerics/layers/cases.ts';
 import { tf } from './models.ts';
 
 function modelOf({ shape, apply }: LayerCase): LayersModel {

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { LayersModel, SymbolicTensor, Tensor } from '@tensorflow/tfjs';
 import fc from 'fast-check';
 import { trainOnBatch } from '@lockstep/coordinator';
-import { isLong } from '../form.ts';
+import { isLong } from '../support/form.ts';
 import { assertClose, lockstep, normal, tf, warningsOf, weightsOf } from './models.ts';
 
 const width = 4;

@@ -6,8 +6,8 @@ import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Tensor } from '@tensorflow/tfjs';
 import { fit, type FitOptions, trainOnBatch } from '@lockstep/coordinator';
-import { launch, root, temporaryDirectory } from '../e2e/harness.ts';
-import { needsProc, processesNaming, until } from '../e2e/processes.ts';
+import { launch, root, temporaryDirectory } from '../support/harness.ts';
+import { needsProc, processesNaming, until } from '../support/processes.ts';
 import {
   assertClose,
   dense,

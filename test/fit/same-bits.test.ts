@@ -4,8 +4,8 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { FitOptions } from '@lockstep/coordinator';
-import { launch, root, temporaryDirectory } from '../e2e/harness.ts';
-import { needsProc, processesNaming, until } from '../e2e/processes.ts';
+import { launch, root, temporaryDirectory } from '../support/harness.ts';
+import { needsProc, processesNaming, until } from '../support/processes.ts';
 
 async function runScript(
   t: TestContext,

@@ -13,7 +13,7 @@ import {
   nativeCommand,
   type NativeKind,
 } from '../../packages/tensorflow/src/store/installation.ts';
-import { root, run } from '../bench/processes.ts';
+import { root, run } from '../../bench/processes.ts';
 
 const folder = 'lockstep-gpu';
 const builds: readonly NativeKind[] = ['cuda', 'tensorflow'];
@@ -21,15 +21,7 @@ const builds: readonly NativeKind[] = ['cuda', 'tensorflow'];
  * The project's own files in the archive: Lockstep itself, this test, and what it shares with
  * others.
  */
-const own = [
-  'package.json',
-  'tsconfig.json',
-  'packages',
-  'test/gpu',
-  'test/bench',
-  'test/numerics',
-  'test/e2e/recipe-files.ts',
-];
+const own = ['package.json', 'tsconfig.json', 'packages', 'test/gpu', 'bench', 'test/support'];
 /** Packages in the archive that run TypeScript. */
 const tools = ['tsx', 'esbuild', '@esbuild'].map((name) => join('node_modules', name));
 

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { gpuEnvironment, visibleGpus } from '@lockstep/shared';
-import { train, type Trained } from '../bench/coordinator.ts';
-import { flagsOf, kill, lastLines, start } from '../bench/processes.ts';
+import { train, type Trained } from '../../bench/coordinator.ts';
+import { flagsOf, kill, lastLines, start } from '../../bench/processes.ts';
 import { type Check, type Found, reasonOf, sharing } from './checks.ts';
 
 /** What a laptop's card of 4 GB has free before a worker opens it. */

@@ -10,10 +10,10 @@ import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
 import { builtInRecipe } from '@lockstep/models';
 import { visibleGpus } from '@lockstep/shared';
-import { bins, temporaryDirectory, train, type Trained } from '../bench/coordinator.ts';
-import { flagsOf, kill, lastLines, run, start } from '../bench/processes.ts';
-import { writeRecipeFiles } from '../e2e/recipe-files.ts';
-import { relativeDistance } from '../numerics/setup.ts';
+import { bins, temporaryDirectory, train, type Trained } from '../../bench/coordinator.ts';
+import { flagsOf, kill, lastLines, run, start } from '../../bench/processes.ts';
+import { writeRecipeFiles } from '../support/recipe-files.ts';
+import { relativeDistance } from '../support/numerics.ts';
 import type { Result } from './report.ts';
 
 export interface Sizes {

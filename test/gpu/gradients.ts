@@ -23,7 +23,7 @@ import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts'
 import { loadBackend } from '../../packages/tensorflow/src/backends/index.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
-import { busyWeights, seed } from '../numerics/setup.ts';
+import { busyWeights, seed } from '../support/numerics.ts';
 
 const [name, directory, batchText, ...recipes] = process.argv.slice(2) as [
   BackendName,

@@ -13,10 +13,10 @@ import {
   describeFinding,
   type Finding,
 } from '../../packages/coordinator/src/commands/doctor/finding.ts';
-import { bins } from '../bench/coordinator.ts';
-import { describeMachine, machineLine } from '../bench/machine.ts';
-import { run } from '../bench/processes.ts';
-import { gpt2s } from '../e2e/recipe-files.ts';
+import { bins } from '../../bench/coordinator.ts';
+import { describeMachine, machineLine } from '../../bench/machine.ts';
+import { run } from '../../bench/processes.ts';
+import { gpt2s } from '../support/recipe-files.ts';
 import { writeArchive } from './archive.ts';
 import { checkCard } from './card.ts';
 import { type Check, checkGradients, checkRecipes, checkWorkers, reasonOf } from './checks.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { launch, root, temporaryDirectory } from '../e2e/harness.ts';
+import { launch, root, temporaryDirectory } from '../support/harness.ts';
 
 const skip = process.platform === 'linux' ? false : 'notebooks with GPUs run on Linux';
 

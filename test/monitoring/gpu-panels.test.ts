@@ -1,11 +1,11 @@
 /** README's workers, on the stand-in for GPUs: a real Prometheus answers the panels about GPUs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eventually, start, startRun, temporaryDirectory } from '../e2e/harness.ts';
-import { isLong } from '../form.ts';
+import { eventually, start, startRun, temporaryDirectory } from '../support/harness.ts';
+import { isLong } from '../support/form.ts';
 import { gpuUuid } from '../gpu/stand-in/nvidia-smi.ts';
 import { standIn, withoutCuda } from '../gpu/stand-in/stand-in.ts';
-import { skipWithoutPrometheus, startPrometheus } from './prometheus.ts';
+import { skipWithoutPrometheus, startPrometheus } from '../support/prometheus.ts';
 import { shown, substituted } from './sources.ts';
 
 const timeoutMs = 280_000;

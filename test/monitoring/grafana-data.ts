@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { root } from '../e2e/harness.ts';
-import type { Series } from './prometheus.ts';
+import { root } from '../support/harness.ts';
+import type { Series } from '../support/prometheus.ts';
 import type { Panel } from './sources.ts';
 
 const directory = join(root, 'test/monitoring/grafana-data');

@@ -3,7 +3,7 @@
  * lines are red.
  */
 import assert from 'node:assert/strict';
-import { lastMinutes, type Prometheus } from './prometheus.ts';
+import { lastMinutes, type Prometheus } from '../support/prometheus.ts';
 import { dashboards } from './sources.ts';
 import { viewOf } from './view.ts';
 

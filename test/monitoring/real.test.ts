@@ -17,8 +17,8 @@ import {
   temporaryDirectory,
   tinyRecipe,
   within,
-} from '../e2e/harness.ts';
-import { recipeFile, stepsDone } from '../e2e/scenarios.ts';
+} from '../support/harness.ts';
+import { recipeFile, stepsDone } from '../support/scenarios.ts';
 import { noGrafana } from './grafana-data.ts';
 import {
   lastMinutes,
@@ -27,7 +27,7 @@ import {
   type Series,
   skipWithoutPrometheus,
   startPrometheus,
-} from './prometheus.ts';
+} from '../support/prometheus.ts';
 import { createReader } from './reader.ts';
 import { dashboards, drawn, rules, selectors, substituted } from './sources.ts';
 import { intervalsOf, variablesOf } from './variables.ts';

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { eventually, start, startRun } from '../e2e/harness.ts';
-import { eventsNamed } from '../e2e/scenarios.ts';
-import { isLong } from '../form.ts';
-import { skipWithoutPrometheus, startPrometheus } from './prometheus.ts';
+import { eventually, start, startRun } from '../support/harness.ts';
+import { eventsNamed } from '../support/scenarios.ts';
+import { isLong } from '../support/form.ts';
+import { skipWithoutPrometheus, startPrometheus } from '../support/prometheus.ts';
 
 const timeoutMs = 300_000;
 /** `real.test.ts` watches a star too. */

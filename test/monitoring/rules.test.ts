@@ -11,7 +11,7 @@ import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Ajv2019 } from 'ajv/dist/2019.js';
 import { stringify } from 'yaml';
-import { root, temporaryDirectory } from '../e2e/harness.ts';
+import { root, temporaryDirectory } from '../support/harness.ts';
 import { dashboards, deploy, readYaml, rules, substituted } from './sources.ts';
 
 const prometheus = join(deploy, 'prometheus');

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parser } from '@prometheus-io/lezer-promql';
 import { parse } from 'yaml';
-import { root } from '../e2e/harness.ts';
+import { root } from '../support/harness.ts';
 
 export const deploy = join(root, 'deploy');
 

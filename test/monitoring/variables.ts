@@ -2,7 +2,7 @@
  * The values that a dashboard's variables have when it is opened or refreshed, by Grafana's rules
  * and from Prometheus's answers.
  */
-import type { Prometheus, Window } from './prometheus.ts';
+import type { Prometheus, Window } from '../support/prometheus.ts';
 import { type Dashboard, substituted, type Variable } from './sources.ts';
 
 export interface Variables {

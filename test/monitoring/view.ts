@@ -3,7 +3,7 @@
  * Prometheus's answers in Grafana's texts and colours.
  */
 import { type Display, displayOf, type Named } from './grafana-data.ts';
-import type { Prometheus, Window } from './prometheus.ts';
+import type { Prometheus, Window } from '../support/prometheus.ts';
 import { type Dashboard, type Panel, substituted } from './sources.ts';
 import { intervalsOf, type Variables, variablesOf } from './variables.ts';
 

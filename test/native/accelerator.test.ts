@@ -26,8 +26,8 @@ import { loadNativePackage } from '../../packages/tensorflow/src/backends/native
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import { checkedSums } from '../../packages/worker/src/compute/checks/check-sums.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
-import { busyWeights, relativeDistance } from '../numerics/setup.ts';
-import { requireBuild } from './tensorflow.ts';
+import { busyWeights, relativeDistance } from '../support/numerics.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 import type { Recipe, RunSettings, Tensor } from '@lockstep/shared';
 import type { Backend, Terms } from '../../packages/tensorflow/src/backends/backend.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';

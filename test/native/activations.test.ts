@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
-import { loadNative } from './tensorflow.ts';
+import { loadNative } from '../support/tensorflow.ts';
 
 test('leaky ReLU is differentiated twice, as gradient penalties need', async (t) => {
   const tf = await loadNative(t);

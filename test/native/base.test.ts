@@ -2,7 +2,7 @@ import { test } from 'node:test';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { checkBase, checkQuantizedBase } from '../conformance/base-suite.ts';
 import { checkResNet } from '../conformance/resnet-suite.ts';
-import { requireBuild } from './tensorflow.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 test('a base whose matrices stay in 16 bits computes as plain tensors do, eager and compiled', async (t) => {
   if (requireBuild(t)) await checkBase(t, await loadTensorflow());

@@ -9,7 +9,7 @@ import { relativeDifference } from '../../packages/tensorflow/src/backends/testi
 import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
 import type { PhaseStats } from '../../packages/worker/src/compute/recipe/phases.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
-import { loadNative } from './tensorflow.ts';
+import { loadNative } from '../support/tensorflow.ts';
 
 const shape = [6, 5, 2] as const;
 const batch = 4;

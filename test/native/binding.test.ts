@@ -9,7 +9,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { Tensor } from '@lockstep/shared';
 import { bindingOf, tensorHandle } from '../../packages/tensorflow/src/binding/binding.ts';
-import { loadNative } from './tensorflow.ts';
+import { loadNative } from '../support/tensorflow.ts';
 
 async function load(t: TestContext) {
   const tf = await loadNative(t);

@@ -21,7 +21,7 @@ import {
 } from '../../packages/worker/src/compute/round/equal-bits.ts';
 import { replicaOf } from '../gpu/replica.ts';
 import { assertEqualInBuckets, cases, run } from './buckets.ts';
-import { loadNative, requireBuild } from './tensorflow.ts';
+import { loadNative, requireBuild } from '../support/tensorflow.ts';
 
 async function open(
   recipe: Recipe,

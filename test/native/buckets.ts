@@ -5,7 +5,7 @@ import { dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
 import type { Replica } from '../../packages/worker/src/compute/replica/replica.ts';
-import { everyUpdate, mostlyEmpty as mostlyEmptyFile } from '../e2e/replicas.ts';
+import { everyUpdate, mostlyEmpty as mostlyEmptyFile } from '../support/replicas.ts';
 
 /** Seven shards: one alone, one with two siblings, several sums, and a node that moves up alone. */
 export const run = { seed: 5, batchSize: 14, shardCount: 7 };

@@ -25,8 +25,8 @@ import { hasOp, requireXla } from '../../packages/tensorflow/src/backends/compil
 import type { Evaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
 import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
-import { loadNative } from './tensorflow.ts';
-import { longOnly } from '../form.ts';
+import { loadNative } from '../support/tensorflow.ts';
+import { longOnly } from '../support/form.ts';
 
 interface NativeCounts {
   getNumOfTensors(): number;

@@ -6,7 +6,7 @@ import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflo
 import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
 import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
-import { requireBuild } from './tensorflow.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 const shape = [8, 8, 3];
 const count = 8;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { temporaryDirectory } from '../e2e/harness.ts';
+import { temporaryDirectory } from '../support/harness.ts';
 import { chooseWheels } from '../../packages/tensorflow/src/installer/gpu-needs.ts';
 import { pins } from '../../packages/tensorflow/src/installer/pins.ts';
 

@@ -23,10 +23,10 @@ import {
 } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { temporaryDirectory } from '../e2e/harness.ts';
-import { cacheIn } from '../e2e/here.ts';
-import { relativeDistance } from '../numerics/setup.ts';
-import { requireBuild } from './tensorflow.ts';
+import { temporaryDirectory } from '../support/harness.ts';
+import { cacheIn } from '../support/here.ts';
+import { relativeDistance } from '../support/numerics.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 const rows = 2;
 const length = 24;

@@ -20,7 +20,7 @@ import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts'
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
-import { loadNative } from './tensorflow.ts';
+import { loadNative } from '../support/tensorflow.ts';
 
 const noisy = defineRecipe({
   name: 'noisy',

@@ -7,10 +7,10 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
-import { startRun, temporaryDirectory } from '../e2e/harness.ts';
-import { cacheIn } from '../e2e/here.ts';
-import { isLong } from '../form.ts';
-import { requireBuild } from './tensorflow.ts';
+import { startRun, temporaryDirectory } from '../support/harness.ts';
+import { cacheIn } from '../support/here.ts';
+import { isLong } from '../support/form.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 test('in graphs, two workers that compute activations again give the adapter of one that keeps them', async (t) => {
   if (!requireBuild(t)) return;

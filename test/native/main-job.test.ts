@@ -7,12 +7,19 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { builtInRecipe, defaultRecipes } from '@lockstep/models';
-import { scoreDigits } from '../e2e/digits.ts';
-import { eventually, type Program, type Run, start, startRun, stopWith } from '../e2e/harness.ts';
-import { eventsNamed } from '../e2e/scenarios.ts';
-import { skipWithoutPrometheus, startPrometheus } from '../monitoring/prometheus.ts';
-import { isLong } from '../form.ts';
-import { requireBuild } from './tensorflow.ts';
+import { scoreDigits } from '../support/digits.ts';
+import {
+  eventually,
+  type Program,
+  type Run,
+  start,
+  startRun,
+  stopWith,
+} from '../support/harness.ts';
+import { eventsNamed } from '../support/scenarios.ts';
+import { skipWithoutPrometheus, startPrometheus } from '../support/prometheus.ts';
+import { isLong } from '../support/form.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 const timeoutMs = 1_200_000;
 /** The losses are compared with one worker's until so many steps after the replacement has joined. */

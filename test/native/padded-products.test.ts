@@ -13,7 +13,7 @@ import {
   gainsFromPadding,
   withPaddedProducts,
 } from '../../packages/tensorflow/src/backends/padded-products.ts';
-import { loadNative } from './tensorflow.ts';
+import { loadNative } from '../support/tensorflow.ts';
 
 /** Sizes of dense layers: rows, inputs, units. */
 const layers = [

@@ -18,9 +18,9 @@ import { allowTf32 } from '../../packages/tensorflow/src/backends/tf32.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
-import { startRun } from '../e2e/harness.ts';
-import { busyWeights, randomPixels, relativeDistance } from '../numerics/setup.ts';
-import { requireBuild } from './tensorflow.ts';
+import { startRun } from '../support/harness.ts';
+import { busyWeights, randomPixels, relativeDistance } from '../support/numerics.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 const run = { seed: 5, batchSize: 12, shardCount: 3 };
 

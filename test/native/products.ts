@@ -2,7 +2,7 @@
  * A program for `signals.test.ts`: products of matrices on native TensorFlow, with a signal handler
  * like a worker's. Prints how often it ran.
  */
-import { loadBuilt } from './tensorflow.ts';
+import { loadBuilt } from '../support/tensorflow.ts';
 
 const tf = await loadBuilt();
 let signals = 0;

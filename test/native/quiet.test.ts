@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { start, startRun, tinyRecipe } from '../e2e/harness.ts';
-import { requireBuild } from './tensorflow.ts';
+import { start, startRun, tinyRecipe } from '../support/harness.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 const skip = process.platform !== 'linux' && 'needs Linux';
 

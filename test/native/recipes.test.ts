@@ -12,12 +12,12 @@ import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts'
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
-import { eventually, startRun, temporaryDirectory } from '../e2e/harness.ts';
-import { smallGpt } from '../e2e/small-gpt.ts';
-import { busyWeights } from '../numerics/setup.ts';
+import { eventually, startRun, temporaryDirectory } from '../support/harness.ts';
+import { smallGpt } from '../support/small-gpt.ts';
+import { busyWeights } from '../support/numerics.ts';
 import { sumOfTwo, wholeRound } from '../numerics/two-workers.ts';
-import { loadNative, repository, requireBuild } from './tensorflow.ts';
-import { isLong, longOnly } from '../form.ts';
+import { loadNative, repository, requireBuild } from '../support/tensorflow.ts';
+import { isLong, longOnly } from '../support/form.ts';
 
 const file = join(repository, 'test/fixtures/conditional.mjs');
 const gpt = smallGpt();

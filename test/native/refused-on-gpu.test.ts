@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { createReadStream, existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { explainRefusal, refusals } from '../../packages/tensorflow/src/backends/refused-on-gpu.ts';
-import { repository } from './tensorflow.ts';
+import { repository } from '../support/tensorflow.ts';
 
 const library = `${process.env['LOCKSTEP_NATIVE_DIR'] || `${repository}/.native`}/cuda/tensorflow/libtensorflow_cc.so.2`;
 /**

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { compilePhase } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import type { PhaseFunction } from '../../packages/tensorflow/src/backends/backend.ts';
-import { loadNative } from './tensorflow.ts';
+import { loadNative } from '../support/tensorflow.ts';
 
 test('rows that were looked up get their gradients added up, one after the other', async (t) => {
   const tf = await loadNative(t);

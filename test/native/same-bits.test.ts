@@ -4,9 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startRun, type Summary } from '../e2e/harness.ts';
-import { longOnly } from '../form.ts';
-import { requireBuild } from './tensorflow.ts';
+import { startRun, type Summary } from '../support/harness.ts';
+import { longOnly } from '../support/form.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 const common = [
   '--recipe',

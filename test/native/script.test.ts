@@ -1,8 +1,8 @@
 /** `lockstep/node` gives a script tfjs-node, which npm has installed without its addon. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { launch, temporaryDirectory } from '../e2e/harness.ts';
-import { requireBuild } from './tensorflow.ts';
+import { launch, temporaryDirectory } from '../support/harness.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 test('a script has file://, decodeImage and the faster gradients', async (t) => {
   if (!requireBuild(t)) return;

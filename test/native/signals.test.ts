@@ -10,7 +10,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { requireBuild } from './tensorflow.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 
 test('a flood of signals during products of matrices does no harm', async (t) => {
   if (!requireBuild(t)) return;

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
 import { trace } from '../../packages/tensorflow/src/backends/compile/trace.ts';
-import { loadNative } from './tensorflow.ts';
+import { loadNative } from '../support/tensorflow.ts';
 
 test('the filter of a convolution of 1 x 1 with strides has its gradient from a product', async (t) => {
   const tf = await loadNative(t);

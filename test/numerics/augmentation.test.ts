@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { augment, type Augmentation, augmentationNoiseSize } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
-import { randomPixels, readyCompute, relativeDistance, wasm } from './setup.ts';
+import { randomPixels, readyCompute, relativeDistance, wasm } from '../support/numerics.ts';
 
 const batchSize = 12;
 

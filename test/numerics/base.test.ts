@@ -1,7 +1,7 @@
 import { test } from 'node:test';
 import { checkBase, checkQuantizedBase } from '../conformance/base-suite.ts';
 import { checkResNet } from '../conformance/resnet-suite.ts';
-import { wasm } from './setup.ts';
+import { wasm } from '../support/numerics.ts';
 
 test('a base computes as plain tensors do, on wasm', async (t) => checkBase(t, await wasm()));
 

@@ -12,8 +12,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadBuiltInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
 import { mnistArguments } from '@lockstep/shared';
-import { root } from '../e2e/harness.ts';
-import { largeRecipes, readyCompute } from './setup.ts';
+import { root } from '../support/harness.ts';
+import { largeRecipes, readyCompute } from '../support/numerics.ts';
 
 interface Promised {
   readonly hash: string;

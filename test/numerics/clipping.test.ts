@@ -14,7 +14,7 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { bothSums, computeOf, privacyOf, samplesOf } from './clipping.ts';
-import { relativeDistance, wasm } from './setup.ts';
+import { relativeDistance, wasm } from '../support/numerics.ts';
 
 type Layers = (layers: Tf['layers'], tf: Tf) => LayersModel['layers'];
 type Context = { tf: Tf; net: Apply; x: Tensor; dice: Tensor };

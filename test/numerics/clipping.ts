@@ -8,7 +8,7 @@ import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { ComputeOptions } from '../../packages/worker/src/compute/compute-context.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
-import { busyWeights } from './setup.ts';
+import { busyWeights } from '../support/numerics.ts';
 
 export async function computeOf(
   backend: Backend,

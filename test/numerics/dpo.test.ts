@@ -11,7 +11,7 @@ import { adaptLlama } from '../../packages/models/src/families/llama/adapt-llama
 import { adapterWeights } from '../../packages/models/src/families/llama/adapter.ts';
 import { dpo } from '../../packages/models/src/families/llama/dpo.ts';
 import { llamaWeights } from '../../packages/models/src/families/llama/weights.ts';
-import { wasm } from './setup.ts';
+import { wasm } from '../support/numerics.ts';
 
 const fixture = (name: string): unknown =>
   JSON.parse(readFileSync(new URL(`../fixtures/${name}.json`, import.meta.url), 'utf8'));

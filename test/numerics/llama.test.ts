@@ -14,7 +14,7 @@ import {
   linearModules,
   llamaWeights,
 } from '../../packages/models/src/families/llama/weights.ts';
-import { wasm } from './setup.ts';
+import { wasm } from '../support/numerics.ts';
 
 type Measured = { logits: number[]; loss: number; gradients: number[] };
 const reference = JSON.parse(

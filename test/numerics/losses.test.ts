@@ -10,7 +10,14 @@ import { parameterCount } from './dense-network.ts';
 import type { Activation, DenseNetwork } from './dense-network.ts';
 import type { Gan, GanState, LossAndGradient } from './gan-reference.ts';
 import { discriminatorLoss, generatorLoss } from './gan-reference.ts';
-import { busyWeights, randomPixels, readyCompute, relativeDistance, seed, wasm } from './setup.ts';
+import {
+  busyWeights,
+  randomPixels,
+  readyCompute,
+  relativeDistance,
+  seed,
+  wasm,
+} from '../support/numerics.ts';
 
 function gan(noise: number, hidden: readonly number[], pixels: number, slope: number): Gan {
   const activations = (last: Activation): Activation[] => [...hidden.map(() => ({ slope })), last];

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { busyWeights, randomPixels, readyCompute, wasm } from './setup.ts';
+import { busyWeights, randomPixels, readyCompute, wasm } from '../support/numerics.ts';
 
 test('numTensors and numBytes are constant over 200 steps on wasm, and return to where they were', async () => {
   const { tf } = await wasm();

@@ -17,7 +17,7 @@ import {
 } from '../../packages/models/src/families/music/situation.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { inferencePass } from '../../packages/worker/src/networks/pass.ts';
-import { busyWeights, wasm } from './setup.ts';
+import { busyWeights, wasm } from '../support/numerics.ts';
 
 const format = formatWith({
   context: 32,

@@ -15,7 +15,7 @@ import {
 import { referenceTf } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
 import { setCorrections } from '../../packages/tensorflow/src/backends/corrections.ts';
 import { loadTensorFlow } from '../../packages/tensorflow/src/index.ts';
-import { isLong } from '../form.ts';
+import { isLong } from '../support/form.ts';
 import {
   type Input,
   mapInputs,
@@ -25,7 +25,7 @@ import {
   typed,
   unchecked,
 } from './operations.ts';
-import { seed } from '../seed.ts';
+import { seed } from '../support/seed.ts';
 
 const callCount = Number(process.env['LOCKSTEP_OPERATION_CALLS'] ?? (isLong ? 300 : 12));
 

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe, loadBuiltInRecipe } from '@lockstep/models';
 import { mnistArguments, type Recipe, type RecipeArguments, type Tensor } from '@lockstep/shared';
-import { randomPixels, readyCompute, wasm } from './setup.ts';
+import { randomPixels, readyCompute, wasm } from '../support/numerics.ts';
 
 const { tf } = await wasm();
 const settings = { width: 8, guidance: 2, drawingSteps: 4, flip: true };

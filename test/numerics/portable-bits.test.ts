@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { loadBuiltInRecipe, recipeNames } from '@lockstep/models';
-import { largeRecipes, readyCompute, wasm } from './setup.ts';
+import { largeRecipes, readyCompute, wasm } from '../support/numerics.ts';
 
 /** All that ECMAScript calls "implementation-approximated". */
 const approximated =

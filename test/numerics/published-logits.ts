@@ -7,7 +7,7 @@ import { takeWeights } from '../../packages/coordinator/src/setup/initial-weight
 import { readInitFrom } from '../../packages/coordinator/src/setup/initial-weights/testing.ts';
 import { createLogits } from '../../packages/worker/src/compute/generation/generate.ts';
 import { buildNetworks, manifestsOf } from '../../packages/worker/src/networks/networks.ts';
-import { wasm } from './setup.ts';
+import { wasm } from '../support/numerics.ts';
 
 export interface PublishedLogits {
   /** Logits for each token: [tokens, vocabulary] */

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { elementCount, sequence, uniform } from '@lockstep/shared';
 import { float32, writeSafetensors } from '../../packages/models/src/formats/testing.ts';
-import { seed } from './setup.ts';
+import { seed } from '../support/numerics.ts';
 
 export interface Gpt2Size {
   readonly layers: number;

@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import test from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import type { Recipe } from '@lockstep/shared';
-import { wasm } from './setup.ts';
+import { wasm } from '../support/numerics.ts';
 
 test('the SSIM of restored images is that of scikit-image', async () => {
   const { ssimOfRestored } = JSON.parse(

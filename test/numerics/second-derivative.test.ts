@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { mnistArguments } from '@lockstep/shared';
 import { wganGp } from '../../packages/models/src/families/gan/wgan-gp.ts';
-import { busyWeights, randomPixels, readyCompute } from './setup.ts';
+import { busyWeights, randomPixels, readyCompute } from '../support/numerics.ts';
 
 const batchSize = 12;
 const recipe = wganGp(6)(mnistArguments({}));

@@ -11,8 +11,8 @@ import {
   shardStarts,
 } from '@lockstep/shared';
 import { builtInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
-import { isLong } from '../form.ts';
-import { largeRecipes, randomPixels, readyCompute, relativeDistance } from './setup.ts';
+import { isLong } from '../support/form.ts';
+import { largeRecipes, randomPixels, readyCompute, relativeDistance } from '../support/numerics.ts';
 import { sumOfTwo, wholeRound } from './two-workers.ts';
 
 const example = await loadRecipe(
@@ -96,7 +96,7 @@ test('however six shards are assigned, the coordinator gets the same bits', asyn
 
 /**
  * Every built-in recipe but the large ones and `dcgan`, which has state that the coordinator sends:
- * it trains in `test/e2e/recipes.test.ts`. The short form has a few of different families.
+ * it trains in `test/recipes/recipes.test.ts`. The short form has a few of different families.
  */
 const compared = isLong
   ? recipeNames.filter((each) => each !== 'dcgan' && !largeRecipes.includes(each))

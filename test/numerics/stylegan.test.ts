@@ -18,8 +18,8 @@ import { writeTinyResNet } from '../../packages/models/src/families/resnet/testi
 import { reverseGradient } from '../../packages/models/src/families/stylegan/discriminator.ts';
 import { stylegan } from '../../packages/models/src/families/stylegan/stylegan.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { temporaryDirectory } from '../e2e/harness.ts';
-import { busyWeights, randomPixels, relativeDistance, seed, wasm } from './setup.ts';
+import { temporaryDirectory } from '../support/harness.ts';
+import { busyWeights, randomPixels, relativeDistance, seed, wasm } from '../support/numerics.ts';
 
 const batchSize = 2;
 

@@ -16,7 +16,7 @@ import {
 import { batchIn } from '../../packages/coordinator/src/training/data/read-ahead.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
-import { randomPixels } from './setup.ts';
+import { randomPixels } from '../support/numerics.ts';
 
 /** Size of the batch, in three shards, as `compute` was made for it. */
 export interface Batch {

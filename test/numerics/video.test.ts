@@ -6,7 +6,7 @@ import { modelOf } from '../../packages/models/src/families/video/model.ts';
 import type { Sizes } from '../../packages/models/src/families/video/networks.ts';
 import { edited } from '../../packages/models/src/families/video/sampling.ts';
 import { moved, subjectOffsets } from '../../packages/models/src/families/video/subject.ts';
-import { wasm } from './setup.ts';
+import { wasm } from '../support/numerics.ts';
 
 const frame = { rows: 7, columns: 9, channels: 1 };
 const sizes: Sizes = {

@@ -20,7 +20,14 @@ import {
 import { startOfRun } from '../../packages/coordinator/src/training/core/cursor.ts';
 import { createModel } from '../../packages/coordinator/src/training/arithmetic/model.ts';
 import { beginRound } from '../../packages/coordinator/src/training/arithmetic/round.ts';
-import { busyWeights, randomPixels, readyCompute, relativeDistance, seed, wasm } from './setup.ts';
+import {
+  busyWeights,
+  randomPixels,
+  readyCompute,
+  relativeDistance,
+  seed,
+  wasm,
+} from '../support/numerics.ts';
 
 const batchSize = 24;
 const pixels = 3;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { randomPixels, readyCompute, relativeDistance } from './setup.ts';
+import { randomPixels, readyCompute, relativeDistance } from '../support/numerics.ts';
 
 const batchSize = 64;
 const pixels = randomPixels(batchSize * 784);

@@ -8,10 +8,10 @@ import { symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
-import { serve, startBrowser } from '../browser/browser.ts';
-import { bins } from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { writeRecipeData } from '../e2e/recipe-data.ts';
+import { serve, startBrowser } from '../support/browser.ts';
+import { bins } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { writeRecipeData } from '../support/recipe-data.ts';
 import { outputOf, runtimeModules } from './runtimes.ts';
 
 const loads = 3;

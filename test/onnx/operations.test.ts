@@ -17,8 +17,8 @@ import {
 } from '@lockstep/shared';
 import { toOnnx, tracedSizes, useArithmetic } from '@lockstep/tensorflow';
 import { translations } from '../../packages/tensorflow/src/onnx/translations/index.ts';
-import { temporaryDirectory } from '../e2e/harness.ts';
-import { isLong } from '../form.ts';
+import { temporaryDirectory } from '../support/harness.ts';
+import { isLong } from '../support/form.ts';
 import {
   type Input,
   mapInputs,
@@ -26,9 +26,9 @@ import {
   runOperation,
   shownCall,
 } from '../numerics/operations.ts';
-import { wasm } from '../numerics/setup.ts';
+import { wasm } from '../support/numerics.ts';
 import { check, noRuntime, writeModel } from './runtimes.ts';
-import { seed } from '../seed.ts';
+import { seed } from '../support/seed.ts';
 
 const callCount = isLong ? 60 : 6;
 /** Sizes of the batch that are not traced. */

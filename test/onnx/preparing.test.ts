@@ -12,7 +12,7 @@ import { dateFeaturesIn } from '../../packages/coordinator/src/commands/exportin
 import { scaledIn } from '../../packages/coordinator/src/commands/exporting/onnx/scale-images.ts';
 import { Graph, type Value } from '../../packages/tensorflow/src/onnx/graph.ts';
 import { encodeModel, type Port } from '../../packages/tensorflow/src/onnx/model-file.ts';
-import { temporaryDirectory } from '../e2e/harness.ts';
+import { temporaryDirectory } from '../support/harness.ts';
 import { check, noRuntime } from './runtimes.ts';
 
 const bits = sequence(1, 0, 0, 0);

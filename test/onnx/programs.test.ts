@@ -9,9 +9,9 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../packages/data/src/testing.ts';
-import { noChromium, openPage, serve, startBrowser } from '../browser/browser.ts';
-import { bins, temporaryDirectory } from '../e2e/harness.ts';
-import { cacheIn, trainHere } from '../e2e/here.ts';
+import { noChromium, openPage, serve, startBrowser } from '../support/browser.ts';
+import { bins, temporaryDirectory } from '../support/harness.ts';
+import { cacheIn, trainHere } from '../support/here.ts';
 import { noRuntime, outputOf, python, runtimeModules } from './runtimes.ts';
 
 const coordinator = (...args: string[]): Promise<string> =>

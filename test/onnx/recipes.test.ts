@@ -13,11 +13,11 @@ import { exportForOnnx } from '../../packages/coordinator/src/commands/exporting
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { trainedNetworks } from '../../packages/coordinator/src/storage/run/results.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
-import { root, startRun, temporaryDirectory } from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { forGpt2, gpt2s, png, writeRecipeData } from '../e2e/recipe-data.ts';
-import { longOnly } from '../form.ts';
-import { requireBuild } from '../native/tensorflow.ts';
+import { root, startRun, temporaryDirectory } from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { forGpt2, gpt2s, png, writeRecipeData } from '../support/recipe-data.ts';
+import { longOnly } from '../support/form.ts';
+import { requireBuild } from '../support/tensorflow.ts';
 import { check, type Checked, noRuntime } from './runtimes.ts';
 
 const brief = '--steps 2 --batch-size 2 --shards 1 --grid-every 0'.split(' ');

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { OnnxModel } from '@lockstep/tensorflow';
-import { root } from '../e2e/harness.ts';
+import { root } from '../support/harness.ts';
 
 /** The folder with onnxruntime-node and onnxruntime-web. */
 export const runtimeModules = join(root, 'test/onnx/runtimes/node_modules');

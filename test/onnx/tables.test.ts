@@ -20,8 +20,8 @@ import type { DataInput, GeneratedColumn } from '@lockstep/shared';
 import { readTableProgram } from '../../packages/coordinator/src/commands/exporting/onnx/programs.ts';
 import { loadAsRun, said, valuesOf } from '../../packages/data/src/testing.ts';
 import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
-import { bins, root, temporaryDirectory } from '../e2e/harness.ts';
-import { cacheIn, trainHere } from '../e2e/here.ts';
+import { bins, root, temporaryDirectory } from '../support/harness.ts';
+import { cacheIn, trainHere } from '../support/here.ts';
 import { randomTable } from '../fixtures/random-tables.ts';
 import { noRuntime, outputOf, python } from './runtimes.ts';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { iterate, type Tensor } from '@lockstep/shared';
 import { type AxisSizes, toOnnx } from '@lockstep/tensorflow';
-import { temporaryDirectory } from '../e2e/harness.ts';
-import { wasm } from '../numerics/setup.ts';
+import { temporaryDirectory } from '../support/harness.ts';
+import { wasm } from '../support/numerics.ts';
 import { check, noRuntime, writeModel } from './runtimes.ts';
 
 const { tf } = await wasm();

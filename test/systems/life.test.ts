@@ -16,10 +16,10 @@ import {
   temporaryDirectory,
   tinyRecipe,
   within,
-} from '../e2e/harness.ts';
-import { trainHere } from '../e2e/here.ts';
-import { until } from '../e2e/processes.ts';
-import { eventsNamed, quick, spawnTwo } from '../e2e/scenarios.ts';
+} from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { until } from '../support/processes.ts';
+import { eventsNamed, quick, spawnTwo } from '../support/scenarios.ts';
 import { macos, timeoutMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
 
 const systems = {
@@ -27,7 +27,7 @@ const systems = {
   'a faked macOS': macos,
   'this system': {
     ...real,
-    skip: process.platform === 'linux' && 'test/e2e has all of this for Linux',
+    skip: process.platform === 'linux' && 'test/lifecycle has all of this for Linux',
   },
 };
 const free = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];

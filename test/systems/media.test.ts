@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { temporaryDirectory } from '../e2e/harness.ts';
-import { longOnly } from '../form.ts';
+import { temporaryDirectory } from '../support/harness.ts';
+import { longOnly } from '../support/form.ts';
 import { arm64, type PlayedSystem, real, startOn, windows } from './systems.ts';
 
 async function hashesOn(t: TestContext, system: PlayedSystem): Promise<string[]> {

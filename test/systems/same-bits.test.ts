@@ -7,10 +7,10 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { bins, root, startRun } from '../e2e/harness.ts';
-import { until } from '../e2e/processes.ts';
-import { eventsNamed, waitForLate } from '../e2e/scenarios.ts';
-import { longOnly } from '../form.ts';
+import { bins, root, startRun } from '../support/harness.ts';
+import { until } from '../support/processes.ts';
+import { eventsNamed, waitForLate } from '../support/scenarios.ts';
+import { longOnly } from '../support/form.ts';
 import { arm64, timeoutMs, startOn, windows } from './systems.ts';
 
 const reference = JSON.parse(

@@ -7,7 +7,13 @@ import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { afterwards, type Exit, type Program, root, temporaryDirectory } from '../e2e/harness.ts';
+import {
+  afterwards,
+  type Exit,
+  type Program,
+  root,
+  temporaryDirectory,
+} from '../support/harness.ts';
 
 export interface PlayedSystem {
   /** The program that takes the arguments of `node`. */

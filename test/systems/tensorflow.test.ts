@@ -13,9 +13,9 @@ import {
   temporaryDirectory,
   tinyRecipe,
   within,
-} from '../e2e/harness.ts';
-import { quick } from '../e2e/scenarios.ts';
-import { isLong, longOnly } from '../form.ts';
+} from '../support/harness.ts';
+import { quick } from '../support/scenarios.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { timeoutMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
 
 const systems: Record<string, PlayedSystem> = {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { loadRecipe } from '@lockstep/models';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
-import { root } from '../e2e/harness.ts';
-import { busyWeights, randomPixels, seed } from '../numerics/setup.ts';
+import { root } from '../support/harness.ts';
+import { busyWeights, randomPixels, seed } from '../support/numerics.ts';
 import { webgpu } from './adapter.ts';
 
 test('tensors and the bytes of the GPU are constant over four steps on webgpu, and return to where they were', async (t) => {

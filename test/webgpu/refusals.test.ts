@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
-import { refusal, temporaryDirectory } from '../e2e/harness.ts';
+import { refusal, temporaryDirectory } from '../support/harness.ts';
 import { webgpu } from './adapter.ts';
 
 async function refused(

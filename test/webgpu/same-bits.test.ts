@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type Run, startRun } from '../e2e/harness.ts';
-import { longOnly } from '../form.ts';
+import { type Run, startRun } from '../support/harness.ts';
+import { longOnly } from '../support/form.ts';
 import { webgpu } from './adapter.ts';
 
 /**

@@ -12,8 +12,8 @@ import {
   start,
   startRun,
   temporaryDirectory,
-} from '../../e2e/harness.ts';
-import { writeBase } from '../../e2e/made-up-base.ts';
+} from '../../support/harness.ts';
+import { writeBase } from '../../support/made-up-base.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 
 test('a base is uploaded once, and so is the data', { skip: withoutCuda }, async (t) => {

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
-import { start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
-import { longOnly } from '../../form.ts';
+import { start, startRun, temporaryDirectory } from '../../support/harness.ts';
+import { longOnly } from '../../support/form.ts';
 import { assertPassesOnStandIn } from './run-test-file.ts';
 import { countsOf, type Machine, standIn, withoutCuda } from './stand-in.ts';
 

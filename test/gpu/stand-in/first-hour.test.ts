@@ -4,7 +4,7 @@ import { copyFile, mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/
 import { delimiter, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
-import { launch, root, startRun, temporaryDirectory } from '../../e2e/harness.ts';
+import { launch, root, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { countsIn, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
 const timeoutMs = 600_000;

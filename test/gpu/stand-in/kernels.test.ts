@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { kernelsPtx } from '../../../packages/tensorflow/src/backends/accelerator/kernels.ptx.ts';
 import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
-import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
+import { launch, root, temporaryDirectory } from '../../support/harness.ts';
 import { standIn, withoutCuda } from './stand-in.ts';
 
 /** Rejects, with what the program printed, unless it ends with 0. */

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { startRun, temporaryDirectory } from '../../e2e/harness.ts';
-import { writeRecipeFiles } from '../../e2e/recipe-files.ts';
-import { requireBuild } from '../../native/tensorflow.ts';
+import { startRun, temporaryDirectory } from '../../support/harness.ts';
+import { writeRecipeFiles } from '../../support/recipe-files.ts';
+import { requireBuild } from '../../support/tensorflow.ts';
 import { assertCloseLosses } from './numbers.ts';
 import { countsIn, standIn, withoutCuda } from './stand-in.ts';
 

@@ -9,11 +9,11 @@ import { delimiter, join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
 import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
-import { eventually, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
-import { workerPid } from '../../e2e/processes.ts';
-import { eventsNamed } from '../../e2e/scenarios.ts';
-import { isLong, longOnly } from '../../form.ts';
-import { skipWithoutPrometheus, startPrometheus } from '../../monitoring/prometheus.ts';
+import { eventually, start, startRun, temporaryDirectory } from '../../support/harness.ts';
+import { workerPid } from '../../support/processes.ts';
+import { eventsNamed } from '../../support/scenarios.ts';
+import { isLong, longOnly } from '../../support/form.ts';
+import { skipWithoutPrometheus, startPrometheus } from '../../support/prometheus.ts';
 import { breakGpu, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
 /**

@@ -2,10 +2,16 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
-import { eventually, type Run, start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
-import { eventsNamed } from '../../e2e/scenarios.ts';
-import { requireBuild } from '../../native/tensorflow.ts';
-import { isLong } from '../../form.ts';
+import {
+  eventually,
+  type Run,
+  start,
+  startRun,
+  temporaryDirectory,
+} from '../../support/harness.ts';
+import { eventsNamed } from '../../support/scenarios.ts';
+import { requireBuild } from '../../support/tensorflow.ts';
+import { isLong } from '../../support/form.ts';
 import { assertCloseLosses } from './numbers.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 

@@ -1,6 +1,6 @@
 /** Compares what two runs have logged, as far as their precisions allow. */
 import assert from 'node:assert/strict';
-import type { Line } from '../../e2e/harness.ts';
+import type { Line } from '../../support/harness.ts';
 
 /** Asserts that losses and gradient norms agree. Returns the largest relative difference. */
 export function assertCloseLosses(

@@ -19,7 +19,7 @@ import { examineGpus } from '../../../packages/coordinator/src/commands/doctor/g
 import { gpusForWorkers } from '../../../packages/coordinator/src/session/local-workers/gpus.ts';
 import { createMetrics, gpusEveryMs } from '../../../packages/worker/src/metrics/metrics.ts';
 import { findDevices } from '../../../packages/worker/src/team/devices.ts';
-import { temporaryDirectory } from '../../e2e/harness.ts';
+import { temporaryDirectory } from '../../support/harness.ts';
 import { driverFolder, gpuUuid, type NvidiaSmi, writeNvidiaSmi } from './nvidia-smi.ts';
 import { oneA100, standIn, withoutCuda } from './stand-in.ts';
 

@@ -6,10 +6,10 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { recipeNames } from '@lockstep/models';
-import { bundledFile } from '../../bundled-program.ts';
-import { launch, temporaryDirectory } from '../../e2e/harness.ts';
-import { isLong, longOnly } from '../../form.ts';
-import { largeRecipes } from '../../numerics/setup.ts';
+import { bundledFile } from '../../support/bundled-program.ts';
+import { launch, temporaryDirectory } from '../../support/harness.ts';
+import { isLong, longOnly } from '../../support/form.ts';
+import { largeRecipes } from '../../support/numerics.ts';
 import type { Exercised } from './exercise.ts';
 import { standIn, withoutCuda } from './stand-in.ts';
 

@@ -30,10 +30,10 @@ import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts'
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { fixedSamples } from '../../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { findDisagreement } from '../../../packages/worker/src/compute/replica/check-gpu.ts';
-import { trainHere } from '../../e2e/here.ts';
-import { assertLent, everyUpdateRun, resultOf } from '../../e2e/replicas.ts';
-import { eventsNamed } from '../../e2e/scenarios.ts';
-import { isLong } from '../../form.ts';
+import { trainHere } from '../../support/here.ts';
+import { assertLent, everyUpdateRun, resultOf } from '../../support/replicas.ts';
+import { eventsNamed } from '../../support/scenarios.ts';
+import { isLong } from '../../support/form.ts';
 import * as buckets from '../../native/buckets.ts';
 import { replicaOf } from '../replica.ts';
 import { countsOf } from './stand-in.ts';

@@ -19,10 +19,10 @@ import {
 import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
 import { bindingOf } from '../../../packages/tensorflow/src/binding/binding.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
-import { root } from '../../e2e/harness.ts';
-import { trainHere } from '../../e2e/here.ts';
-import { everyUpdate, everyUpdateRun, mostlyEmpty, resultOf } from '../../e2e/replicas.ts';
-import { isLong } from '../../form.ts';
+import { root } from '../../support/harness.ts';
+import { trainHere } from '../../support/here.ts';
+import { everyUpdate, everyUpdateRun, mostlyEmpty, resultOf } from '../../support/replicas.ts';
+import { isLong } from '../../support/form.ts';
 import { replicaOf } from '../replica.ts';
 
 const { tf } = (await loadBackend('cuda', undefined)).backend;

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
-import { bundledFile } from '../../bundled-program.ts';
-import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
+import { bundledFile } from '../../support/bundled-program.ts';
+import { launch, root, temporaryDirectory } from '../../support/harness.ts';
 import { type Machine, standIn } from './stand-in.ts';
 
 /** Asserts that the file has tests, and that all of them pass. `file`: from the project's root. */

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
-import { start, startRun, temporaryDirectory } from '../../e2e/harness.ts';
-import { longOnly } from '../../form.ts';
+import { start, startRun, temporaryDirectory } from '../../support/harness.ts';
+import { longOnly } from '../../support/form.ts';
 import { rtx4090, shapes, t4, writeEmptyLlama, writeLongChats } from './language-models.ts';
 import { countsIn, type Machine, standIn, withoutCuda } from './stand-in.ts';
 

@@ -14,7 +14,7 @@ import { isOlder } from '@lockstep/shared';
 import { buildStandIn, replacedLibraries, tensorflowForCuda } from './build.ts';
 import { driverFolder, gpuUuid, type NvidiaSmi, writeNvidiaSmi } from './nvidia-smi.ts';
 
-/** How long a GPU that does not compute takes. Times of its kernels come from test/bench. */
+/** How long a GPU that does not compute takes. Times of its kernels come from bench/. */
 export interface Timing {
   /** Stretches all of its times, for a host that is so many times slower than the one predicted. */
   readonly slowdown: number;

@@ -21,9 +21,9 @@ import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { createEvaluator } from '../../../packages/worker/src/compute/recipe/evaluate.ts';
 import { areMeansOfShards } from '../../../packages/worker/src/compute/recipe/shard-means.ts';
 import { buildNetworks } from '../../../packages/worker/src/networks/networks.ts';
-import { launch, root, temporaryDirectory } from '../../e2e/harness.ts';
-import { isLong } from '../../form.ts';
-import { largeRecipes, relativeDistance } from '../../numerics/setup.ts';
+import { launch, root, temporaryDirectory } from '../../support/harness.ts';
+import { isLong } from '../../support/form.ts';
+import { largeRecipes, relativeDistance } from '../../support/numerics.ts';
 
 const { backend } = await loadBackend('cuda', undefined);
 const { tf } = backend;

@@ -4,7 +4,7 @@
  * colours that Grafana's library computes.
  */
 import type { Named } from '../grafana-data.ts';
-import type { Window } from '../prometheus.ts';
+import type { Window } from '../../support/prometheus.ts';
 import type { PanelView } from '../view.ts';
 
 const columnWidth = 50;

@@ -7,9 +7,9 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { eventually, root, type Run, startRun } from '../../e2e/harness.ts';
-import { eventsNamed, status, stepsDone } from '../../e2e/scenarios.ts';
-import { type Prometheus, startPrometheus, type Window } from '../prometheus.ts';
+import { eventually, root, type Run, startRun } from '../../support/harness.ts';
+import { eventsNamed, status, stepsDone } from '../../support/scenarios.ts';
+import { type Prometheus, startPrometheus, type Window } from '../../support/prometheus.ts';
 import { type Dashboard, dashboards } from '../sources.ts';
 import { type PanelView, viewOf } from '../view.ts';
 import { drawRow } from './draw.ts';

@@ -1,4 +1,4 @@
-/** That llama.cpp then cuts texts into the same tokens is tested in test/long/export.test.ts. */
+/** That llama.cpp then cuts texts into the same tokens is tested in test/language-models/export-peers.test.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { wordPatterns } from '../formats/gguf-vocabulary.ts';

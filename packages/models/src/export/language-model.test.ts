@@ -1,5 +1,5 @@
 /**
- * The files of tiny models, read back. test/long/export.test.ts has PEFT, transformers and
+ * The files of tiny models, read back. test/language-models/export-peers.test.ts has PEFT, transformers and
  * llama.cpp compute with them.
  */
 import assert from 'node:assert/strict';

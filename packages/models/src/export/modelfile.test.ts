@@ -1,6 +1,6 @@
 /**
  * That Ollama makes the same prompts of these templates is tested in
- * test/long/served-chats.test.ts.
+ * test/language-models/served-chats.test.ts.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import { bundledProgram } from '../../../../test/bundled-program.ts';
+import { bundledProgram } from '../../../../test/support/bundled-program.ts';
 
 const module = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href);
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
 import { describe, test } from 'node:test';
 import { system } from '@lockstep/shared';
-import { bundledProgram } from '../../../../test/bundled-program.ts';
+import { bundledProgram } from '../../../../test/support/bundled-program.ts';
 
 const notices = [
   'WARNING: All log messages before absl::InitializeLog() is called are written to STDERR\n',

@@ -19,7 +19,7 @@ import {
 import { loadRecipe } from '@lockstep/models';
 import fc from 'fast-check';
 import type { Backend } from '@lockstep/tensorflow';
-import { isLong } from '../../../../test/form.ts';
+import { isLong } from '../../../../test/support/form.ts';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
 import type { Run } from '../core/events.ts';

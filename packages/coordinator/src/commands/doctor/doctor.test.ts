@@ -1,5 +1,5 @@
 /**
- * With stand-ins for nvidia-smi, and for the processes that try backends. `test/e2e/gpus.test.ts`
+ * With stand-ins for nvidia-smi, and for the processes that try backends. `test/lifecycle/gpus.test.ts`
  * has the program.
  */
 import assert from 'node:assert/strict';

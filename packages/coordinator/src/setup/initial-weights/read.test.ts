@@ -1,6 +1,6 @@
 /**
  * Sources of initial weights on disk: what Lockstep exports, what TF.js saves, and what is refused.
- * Runs are in `test/e2e/init-from.test.ts`.
+ * Runs are in `test/recipes/init-from.test.ts`.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';

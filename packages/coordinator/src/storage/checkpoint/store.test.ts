@@ -18,7 +18,7 @@ import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
 import { setImmediate as turn, setTimeout as pause } from 'node:timers/promises';
 import { LockstepError } from '@lockstep/shared';
-import { bundledProgram } from '../../../../../test/bundled-program.ts';
+import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
 import { scratchDirectory, smallDisk } from '../../../../shared/src/disk/testing.ts';
 import { checkpointOfStep, latestCheckpoint, readCheckpoint } from './read.ts';
 import { openCheckpointStore, removeNewer } from './store.ts';

@@ -9,7 +9,7 @@ import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import type { TestContext } from 'node:test';
 import { LockstepError, system } from '@lockstep/shared';
-import { bundledProgram } from '../../../../../test/bundled-program.ts';
+import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { acquireLock } from './lock.ts';
 

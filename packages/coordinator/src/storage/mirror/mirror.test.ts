@@ -1,4 +1,4 @@
-/** What is copied when. The store itself: test/e2e/mirror.test.ts. */
+/** What is copied when. The store itself: test/lifecycle/mirror.test.ts. */
 import assert from 'node:assert/strict';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { bundledProgram } from '../../../../../test/bundled-program.ts';
+import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
 /** In a process of its own, as coordinators are: the path that it claims in `place/runs`. */

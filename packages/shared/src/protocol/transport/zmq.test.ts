@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { Dealer, Router } from 'zeromq';
-import { bundledProgram } from '../../../../../test/bundled-program.ts';
+import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
 import type { ClientTransport } from './transport.ts';
 import { connect, listen } from './zmq.ts';
 

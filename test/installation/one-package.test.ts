@@ -1,0 +1,183 @@
+/**
+ * The whole of Lockstep as one package: installed from a tarball by pnpm, and from this
+ * repository's git URL by npm, each into an empty project, where a recipe of several files trains.
+ * The long form alone has the second, which downloads everything that builds it once more.
+ *
+ * Without optional dependencies, which are large, and none of which is needed here.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { access, mkdir, mkdtemp, readFile, realpath, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { promisify } from 'node:util';
+import { longOnly } from '../support/form.ts';
+import { copyProject, linkPackages } from '../support/clean-copy.ts';
+import { root, type Summary } from '../support/harness.ts';
+import { lockedVersions } from './locked-versions.ts';
+
+const pnpm = ['--yes', '--package=pnpm@10.34.10', '--', 'pnpm'];
+const timeout = 840_000;
+const train =
+  '--workers 2 --spawn --backend wasm --steps 4 --grid-every 0 --bind tcp://127.0.0.1:0 --metrics-port 0 --run-dir run'.split(
+    ' ',
+  );
+let scratch = '';
+
+/**
+ * Environment without npm's settings: `npm run` passes this project's on to every npm below it, and
+ * with `ignore-scripts` nothing would be built.
+ */
+const environment = Object.fromEntries(
+  Object.entries(process.env).filter(([name]) => !name.toLowerCase().startsWith('npm_')),
+);
+
+async function run(cwd: string, command: string, args: readonly string[]): Promise<string> {
+  const { stdout } = await promisify(execFile)(command, [...args], {
+    cwd,
+    env: environment,
+    timeout,
+    maxBuffer: 2 ** 26,
+  });
+  return stdout.trim();
+}
+
+/** Makes an empty project with a recipe whose functions are in a file of their own. */
+async function makeProject(name: string): Promise<string> {
+  const project = join(scratch, name);
+  await mkdir(join(project, 'parts'), { recursive: true });
+  const overrides = lockedVersions();
+  await writeFile(
+    join(project, 'package.json'),
+    JSON.stringify({
+      name: 'my-project',
+      private: true,
+      type: 'module',
+      overrides,
+      pnpm: { overrides },
+    }),
+  );
+  const text = (await readFile(join(root, 'test/fixtures/typed-gan.ts'), 'utf8')).replace(
+    '@lockstep/coordinator',
+    'lockstep',
+  );
+  const [head, recipe] = text.split('export default ');
+  const parts = head!
+    .replace('defineRecipe, ', '')
+    .replaceAll(/^const (softplus|stack|adam)/gm, 'export const $1');
+  await writeFile(join(project, 'parts/model.ts'), parts);
+  const imports =
+    "import { defineRecipe, type Scalar } from 'lockstep';\nimport { adam, softplus, stack } from './parts/model.js';\n";
+  await writeFile(join(project, 'recipe.ts'), `${imports}export default ${recipe}`);
+  return project;
+}
+
+async function trained(project: string): Promise<Summary['weightsSha256']> {
+  await run(project, 'npx', ['--no', '--', 'coordinator', ...train, '--recipe', './recipe.ts']);
+  return (JSON.parse(await readFile(join(project, 'run/summary.json'), 'utf8')) as Summary)
+    .weightsSha256;
+}
+
+before(async () => {
+  scratch = await realpath(await mkdtemp(join(tmpdir(), 'lockstep-one-')));
+});
+after(() => rm(scratch, { recursive: true, force: true }));
+
+const skip = process.platform === 'win32' && 'needs symbolic links';
+
+describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, skip }, () => {
+  let weights: Summary['weightsSha256'];
+
+  test('pnpm installs the tarball of a clean copy, whose programs train a recipe of two files', async () => {
+    const copy = join(scratch, 'lockstep');
+    const project = await makeProject('pnpm');
+    await copyProject(copy);
+    await linkPackages(copy);
+    // Builds it, as npm does with a git URL, and leaves the tarball here.
+    const tarball = await run(project, 'npm', ['pack', '--silent', copy]);
+    await run(project, 'npx', [
+      ...pnpm,
+      'add',
+      '--prefer-offline',
+      '--no-optional',
+      '--ignore-scripts',
+      `./${tarball}`,
+    ]);
+    for (const name of ['coordinator', 'worker', 'lockstep-native'])
+      await access(join(project, 'node_modules/.bin', name));
+    weights = await trained(project);
+    const program =
+      "import { train } from 'lockstep'; console.log((await train({ resume: true, runDir: 'run' }).result).steps);";
+    assert.equal(
+      await run(project, process.execPath, ['--input-type=module', '--eval', program]),
+      '4',
+    );
+
+    // A script for `model.fit`, which has TensorFlow.js as a dependency of its own.
+    await run(project, 'npx', [
+      ...pnpm,
+      'add',
+      '--prefer-offline',
+      '--no-optional',
+      '--ignore-scripts',
+      '@tensorflow/tfjs@4.22.0',
+    ]);
+    const script = await readFile(join(root, 'test/fixtures/fit-script.cjs'), 'utf8');
+    await writeFile(
+      join(project, 'script.cjs'),
+      script.replace('@lockstep/coordinator', 'lockstep'),
+    );
+    assert.match(
+      await run(project, process.execPath, ['script.cjs', '{ "workers": 1 }']),
+      /^hash \w{64}$/m,
+    );
+
+    // An exported page has copies of the recipe's files, and finds them.
+    await run(project, 'npx', [
+      '--no',
+      '--',
+      'coordinator',
+      'export',
+      '--run-dir',
+      'run',
+      '--to',
+      'page',
+    ]);
+    assert.match(
+      await readFile(join(project, 'page/recipe.js'), 'utf8'),
+      /from '\.\/1-recipe\.js'/,
+    );
+    await access(join(project, 'page/1-recipe.js'));
+
+    // With --force, npm does not ask the registry, which refuses a version that is published.
+    await run(project, 'npm', [
+      'publish',
+      `./${tarball}`,
+      '--dry-run',
+      '--force',
+      '--ignore-scripts',
+    ]);
+    const help = await run(project, 'npx', ['--no', '--', 'coordinator', '--help']);
+    const page = /\((\S+data\.md)\)/.exec(help.replaceAll(/\n */g, ''))?.[1];
+    await access(join(project, page!));
+  });
+
+  test(
+    'npm installs a commit of the git repository, which gives the same weights',
+    { skip: longOnly },
+    async () => {
+      const project = await makeProject('npm');
+      const commit = await run(root, 'git', ['rev-parse', 'HEAD']);
+      const flags = [
+        '--allow-git=all',
+        '--prefer-offline',
+        '--no-audit',
+        '--no-fund',
+        '--omit=optional',
+      ];
+      await run(project, 'npm', ['install', ...flags, `git+file://${root}#${commit}`]);
+      assert.deepEqual(await trained(project), weights);
+    },
+  );
+});

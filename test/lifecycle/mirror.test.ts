@@ -1,0 +1,103 @@
+/** Runs that are kept in an S3 store: a real one, moto from PyPI. */
+import assert from 'node:assert/strict';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import {
+  endless,
+  eventually,
+  launch,
+  refusal,
+  startRun,
+  temporaryDirectory,
+} from '../support/harness.ts';
+import { freePort } from '../support/processes.ts';
+import { pythonPrograms } from '../support/python.ts';
+import { eventsNamed, quick, spawnOne, steps, undisturbed } from '../support/scenarios.ts';
+
+/**
+ * Starts an S3 store with one bucket, `runs`, and returns the environment variables that lead to
+ * it; undefined where there is no moto.
+ */
+async function startStore(t: TestContext): Promise<NodeJS.ProcessEnv | undefined> {
+  const programs = await pythonPrograms(t, 'moto');
+  if (programs === undefined) return undefined;
+  const port = await freePort();
+  const store = launch(t, [
+    join(programs, 'python'),
+    join(programs, 'moto_server'),
+    '-H',
+    '127.0.0.1',
+    '-p',
+    String(port),
+  ]);
+  const url = `http://127.0.0.1:${port}`;
+  await eventually(store, 'a bucket', () =>
+    fetch(`${url}/runs`, { method: 'PUT' }).then(
+      ({ ok }) => ok,
+      () => false,
+    ),
+  );
+  return {
+    AWS_ENDPOINT_URL: url,
+    AWS_ACCESS_KEY_ID: 'key',
+    AWS_SECRET_ACCESS_KEY: 'secret',
+    AWS_EC2_METADATA_DISABLED: 'true',
+  };
+}
+
+describe('--mirror-to', { concurrency: false }, () => {
+  test('a run whose machine is gone with its disk is resumed from the store, and ends with the same bits', async (t) => {
+    const environment = await startStore(t);
+    if (environment === undefined) return;
+    const mirror = ['--mirror-to', 's3://runs/some/where'];
+    // An empty object, as S3 consoles make it for a folder.
+    assert.ok(
+      (await fetch(`${environment['AWS_ENDPOINT_URL']}/runs/some/where/`, { method: 'PUT' })).ok,
+    );
+    const first = await startRun(t, {
+      args: [...quick, ...spawnOne, ...mirror, '--checkpoint-every', '10', ...endless],
+      environment,
+    });
+    const names = async (): Promise<string> =>
+      (await fetch(`${environment['AWS_ENDPOINT_URL']}/runs`)).text();
+    await eventually(first, 'a checkpoint in the store', async () =>
+      (await names()).includes('/step-000020/checkpoint.json'),
+    );
+    first.child.kill('SIGKILL');
+    await first.exited;
+    await rm(first.directory, { recursive: true, maxRetries: 10 });
+
+    const args = ['--resume', ...mirror, '--workers', '1', '--spawn', '--steps', String(steps)];
+    const second = await startRun(t, { args, environment });
+    assert.deepEqual(
+      (await second.completed()).weightsSha256,
+      (await undisturbed(t)).weightsSha256,
+    );
+    assert.equal((await eventsNamed(second, 'coordinator-started')).length, 2);
+    assert.match(await names(), /<Key>some\/where\/summary\.json</);
+
+    const other = join(await temporaryDirectory(t), 'run');
+    const refused = await refusal(
+      t,
+      'coordinator',
+      [...mirror, '--metrics-port', '0', '--run-dir', other],
+      environment,
+    );
+    assert.equal(refused.code, 8, refused.output);
+    assert.match(refused.output, /s3:\/\/runs\/some\/where holds another run, tiny-gan-/);
+  });
+
+  test('a bucket that is not there is refused before anything starts', async (t) => {
+    const environment = await startStore(t);
+    if (environment === undefined) return;
+    const run = join(await temporaryDirectory(t), 'run');
+    const args = ['--mirror-to', 's3://nowhere', '--metrics-port', '0', '--run-dir', run];
+    const { code, output } = await refusal(t, 'coordinator', args, environment);
+    assert.equal(code, 10, output);
+    assert.match(
+      output,
+      /s3:\/\/nowhere cannot be used: .*bucket does not exist.* Check the bucket/,
+    );
+  });
+});

@@ -1,0 +1,151 @@
+/**
+ * Tries every case of `cases.ts` on one backend: `node ... try.ts cpu|wasm|tensorflow|cuda` writes
+ * what came out as JSON. A process of its own, since a process holds one TensorFlow, and what one
+ * backend repairs is repaired for all in it. `cuda` computes on the CPU what that backend would ask
+ * of a GPU.
+ */
+import {
+  initialFlat,
+  LockstepError,
+  newestArithmetic,
+  noGpuEnvironment,
+  type Recipe,
+  type Tf,
+} from '@lockstep/shared';
+import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
+import type { Backend } from '../../../packages/tensorflow/src/backends/backend.ts';
+import { tfjsNodeBackend } from '../../../packages/tensorflow/src/backends/compile/backend.ts';
+import { loadNativePackage } from '../../../packages/tensorflow/src/backends/native-library.ts';
+import { referenceTf } from '../../../packages/tensorflow/src/backends/testing/evaluate.ts';
+import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { busyWeights } from '../../support/numerics.ts';
+import { layerCases, type LayerCase, notLayers, type Symbolic } from './cases.ts';
+
+export interface Tried {
+  /** The loss, then the gradient's values; undefined if the layer failed, and `reason` says why. */
+  readonly values?: readonly number[];
+  readonly reason?: string;
+  /** Names of TensorFlow's operations that the layer took. */
+  readonly operations?: readonly string[];
+}
+
+export interface TriedAll {
+  readonly layers: Readonly<Record<string, Tried>>;
+  /** Names of layers in the installed TF.js that no case of `cases.ts` uses. */
+  readonly forgotten: readonly string[];
+}
+
+function recipeOf({ shape, integersBelow, isFirst, apply }: LayerCase): Recipe {
+  return {
+    name: 'one',
+    batchSize: 4,
+    epochs: 1,
+    real: { shape: [2], range: [0, 1] },
+    inputs: { x: { shape, distribution: integersBelow === undefined ? 'normal' : 'uniform' } },
+    networks: {
+      net(tf) {
+        const input = tf.input({ name: 'x', shape: [...shape] });
+        // A layer with weights on both sides, so that gradients pass through.
+        const units = shape.at(-1)!;
+        const before =
+          integersBelow === undefined && !isFirst
+            ? (tf.layers.dense({ name: 'before', units }).apply(input) as Symbolic)
+            : input;
+        const output = apply(tf, before);
+        const made =
+          output.rank === 2
+            ? output
+            : (tf.layers.flatten({ name: 'flat' }).apply(output) as Symbolic);
+        return tf.model({
+          inputs: input,
+          outputs: tf.layers.dense({ name: 'last', units: 2 }).apply(made) as Symbolic,
+        });
+      },
+    },
+    phases: [
+      {
+        name: 'fit',
+        updates: 'net',
+        inputs: ['x'],
+        loss({ tf, networks, x }) {
+          const input = integersBelow === undefined ? x! : tf.floor(tf.mul(x!, integersBelow));
+          return { loss: tf.mean(tf.square(networks['net']!(input))) };
+        },
+      },
+    ],
+    optimizers: { net: { kind: 'sgd', learningRate: 1 } },
+    generate: ({ networks, x }) => networks['net']!(x!),
+  };
+}
+
+async function tryLayer(backend: Backend, layer: LayerCase): Promise<Tried> {
+  try {
+    const compute = await createCompute({
+      backend,
+      recipe: recipeOf(layer),
+      run: { seed: 3, batchSize: 4, shardCount: 1, arithmetic: newestArithmetic },
+    });
+    try {
+      await compute.fingerprint();
+      const { state, ...weights } = compute.manifests['net']!;
+      compute.setWeights('net', 0, busyWeights(weights, 1), state && initialFlat(state, 1, 2));
+      const { flats, outcomes } = await compute.gradient({
+        phase: 0,
+        round: 0,
+        shards: [0],
+        samples: new Uint8Array(),
+      });
+      return { values: [outcomes[0]!.loss, ...flats[0]!] };
+    } finally {
+      compute.dispose();
+    }
+  } catch (error) {
+    if (!(error instanceof LockstepError)) throw error;
+    return { reason: error.message };
+  }
+}
+
+/** Collects the name of each operation that TensorFlow is asked for. */
+function watchOperations(tf: Tf): Set<string> {
+  const operations = new Set<string>();
+  const backend = tf.backend() as unknown as Record<string, unknown>;
+  const watched = Object.getPrototypeOf(backend) as Record<
+    string,
+    (name: string, ...rest: unknown[]) => unknown
+  >;
+  for (const method of ['executeSingleOutput', 'executeMultipleOutputs']) {
+    const execute = watched[method]!;
+    watched[method] = function (this: unknown, operation, ...rest) {
+      operations.add(operation);
+      return execute.call(this, operation, ...rest);
+    };
+  }
+  return operations;
+}
+
+async function load(name: string): Promise<Backend> {
+  if (name === 'cuda')
+    return tfjsNodeBackend(
+      name,
+      '',
+      await loadNativePackage('tensorflow', '@tensorflow/tfjs-node', noGpuEnvironment, 'cuda'),
+    );
+  if (name !== 'cpu') return (await loadBackend(name as 'wasm', undefined)).backend;
+  return { name, device: name, tf: await referenceTf(), compile: (eager) => eager };
+}
+
+const backend = await load(process.argv[2]!);
+const layers: Record<string, Tried> = {};
+const operations = backend.name === 'cuda' ? watchOperations(backend.tf) : undefined;
+for (const [name, layer] of Object.entries(layerCases)) {
+  operations?.clear();
+  const tried = await tryLayer(backend, layer);
+  layers[name] = { ...tried, ...(operations === undefined ? {} : { operations: [...operations] }) };
+}
+const known = new Set([...notLayers, ...Object.keys(layers).map((name) => name.split(',')[0]!)]);
+const all = Object.entries(backend.tf.layers).flatMap(([name, made]) =>
+  typeof made === 'function' ? [name] : [],
+);
+process.stdout.write(
+  JSON.stringify({ layers, forgotten: all.filter((name) => !known.has(name)) } satisfies TriedAll),
+);

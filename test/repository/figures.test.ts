@@ -1,0 +1,151 @@
+/**
+ * The figures and conclusions that the manual quotes agree with the tables that `npm run bench` and
+ * `npm run quality` have written. After a new measurement, UPDATE_GOLDEN=1 copies the figures into
+ * the manual. A conclusion that no longer holds has to be rewritten by hand, here too.
+ */
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { builtInRecipe, defaultRecipes } from '@lockstep/models';
+import { root } from '../support/harness.ts';
+import { findTables, readPage, type Table } from './markdown.ts';
+
+const benchmarks = 'docs/reference/benchmarks.md';
+
+/** Returns the tables between the markers of one benchmark. */
+function readResults(benchmark: string): Table[] {
+  const text = readPage('test/bench/README.md') + readPage('test/quality/README.md');
+  const block = new RegExp(`<!-- bench:${benchmark} -->(.*?)<!-- /bench`, 's').exec(text);
+  return findTables(block?.[1] ?? assert.fail(`there are no results of '${benchmark}'`));
+}
+
+/** Returns the medians of a column, in all rows whose first cell matches, as they are printed. */
+function readFigures(table: Table | undefined, row: RegExp, column: string): string[] {
+  const index = table?.header.indexOf(column) ?? -1;
+  const rows = table?.rows.filter(([first = '']) => row.test(first)) ?? [];
+  assert.ok(index >= 0 && rows.length > 0, `no table has the row ${row} and column '${column}'`);
+  return rows.map((cells) => cells[index]!.split(' ')[0]!);
+}
+
+function readNumber(table: Table | undefined, row: RegExp, column: string): number {
+  return Number(readFigures(table, row, column)[0]!.replaceAll(',', ''));
+}
+
+/** Compares figures with the places in a page that `#` marks in `text`. */
+function checkQuote(page: string, text: string, figures: readonly string[]): void {
+  const parts = text.split('#');
+  assert.equal(parts.length - 1, figures.length, text);
+  const escaped = parts.map((part) => part.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+  const pattern = new RegExp(escaped.join('\\d+(?:[.,]\\d+)*'));
+  const expected = parts.map((part, index) => part + (figures[index] ?? '')).join('');
+  if (process.env['UPDATE_GOLDEN'] === '1')
+    writeFileSync(join(root, page), readPage(page).replace(pattern, expected));
+  assert.equal(pattern.exec(readPage(page))?.[0], expected, page);
+}
+
+/** Checks that a page draws a conclusion, and that the measurements support it. */
+function checkConclusion(page: string, text: string, holds: boolean): void {
+  assert.ok(readPage(page).includes(text), `${page} no longer says '${text}'`);
+  assert.ok(holds, `${page} says '${text}', which the measurements contradict`);
+}
+
+test("the README's images per second are those of the benchmark", () => {
+  const [rates] = readResults('training');
+  const readRow = (row: RegExp): string[] =>
+    ['1 worker', '2 workers', '4 workers'].flatMap((column) => readFigures(rates, row, column));
+  checkQuote('README.md', '`tensorflow` | # | # | # |', readRow(/^Lockstep tensorflow$/));
+  checkQuote('README.md', 'over Gloo | # | # | # |', readRow(/^PyTorch DDP$/));
+});
+
+test('the ratios to PyTorch are those of the benchmarks', () => {
+  const lockstep = /^Lockstep tensorflow$/;
+  const readRatios = (benchmark: string): string[] =>
+    ['1 worker', '2 workers'].flatMap((column) =>
+      readFigures(readResults(benchmark)[1], lockstep, column),
+    );
+  const ratios = {
+    'training-training) | DDP': readRatios('training'),
+    'recipe-dcgan) | DDP': readRatios('training-dcgan'),
+    'recipe-stylegan) | DDP': readRatios('training-stylegan'),
+    '| Opacus': readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
+  };
+  for (const [start, figures] of Object.entries(ratios))
+    checkQuote(benchmarks, `${start} | # | # |`, figures);
+  const lowest = Math.min(...Object.values(ratios).flat().map(Number));
+  checkConclusion(benchmarks, 'about as fast as PyTorch', lowest >= 0.85);
+});
+
+test('the predictions for GPUs are those of the benchmarks', () => {
+  const [, gan] = readResults('gpu-conv-gan');
+  const speedUps = [/4 GPUs, star$/, /4 GPUs$/].flatMap((row) => readFigures(gan, row, 'speed-up'));
+  checkQuote('README.md', 'at # times one, or # with `--topology mesh`', speedUps);
+
+  const { batchSize, epochs } = builtInRecipe(defaultRecipes.mnist).onGpu!;
+  const runMs = ((epochs! * 60_000) / batchSize) * readNumber(gan, /1 GPU$/, 'a step, ms');
+  checkConclusion('README.md', 'three minutes on one A100', Math.round(runMs / 60_000) === 3);
+
+  const [, others] = readResults('gpu');
+  checkQuote(
+    benchmarks,
+    'at # times one for a diffusion model, and at # for GPT-2',
+    [/^pictures.*4 GPUs$/, /^gpt2.*4 GPUs$/].flatMap((row) => readFigures(others, row, 'speed-up')),
+  );
+  const dense = readFigures(others, /^gan,.*4 GPUs/, 'speed-up').map(Number);
+  checkConclusion(benchmarks, '`gan` is slower on four than on one', Math.max(...dense) < 1);
+
+  const [, llama] = readResults('gpu-llama');
+  for (const size of ['1b', '8b']) {
+    const graph = new RegExp(`^${size},`);
+    const xla = new RegExp(`^${size}-xla,`);
+    const stepMs = readNumber(llama, graph, 'a step, ms');
+    checkConclusion(
+      benchmarks,
+      'less time than PEFT, and less again with `--execution xla`',
+      stepMs < readNumber(llama, graph, 'PyTorch, ms') &&
+        readNumber(llama, xla, 'a step, ms') < stepMs,
+    );
+  }
+});
+
+test('the conclusions about links, slow workers and large networks hold', () => {
+  const [steps] = readResults('links-steps-100');
+  const ratios = ['2 workers', '4 workers'].map(
+    (column) => readNumber(steps, /fp8-int8$/, column) / readNumber(steps, /16-bit/, column),
+  );
+  checkQuote(
+    'README.md',
+    "# times as long as DDP's in 16 bits with two workers, and # times",
+    ratios.map((ratio) => ratio.toFixed(2)),
+  );
+  const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
+    readNumber(steps, row, '2 workers'),
+  );
+  checkQuote('README.md', 'float32 takes # times as long', [(own! / peer!).toFixed(2)]);
+
+  // Without one of four workers, a step takes 4 / 3 as long.
+  const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
+  checkConclusion(benchmarks, 'little more than its own share', Math.max(...slowed) < 1.55);
+
+  const [rounds] = readResults('large');
+  for (const size of ['100 MB', '1 GB']) {
+    const readRound = (row: string): number =>
+      readNumber(rounds, new RegExp(`^${size}, ${row}$`), 'a round');
+    checkConclusion(
+      benchmarks,
+      'faster in a star than by DDP',
+      readRound('shm, star') < readRound('PyTorch DDP over Gloo'),
+    );
+  }
+});
+
+test('the default recipe has the best score on digits', () => {
+  const [scores] = readResults('quality');
+  const distances = readFigures(scores, /./, 'Frechet distance').map(Number);
+  const [best] = scores!.rows[distances.indexOf(Math.min(...distances))]!;
+  checkConclusion(
+    benchmarks,
+    `\`${best}\`, the default, comes closest`,
+    best === defaultRecipes.mnist,
+  );
+});

@@ -1,0 +1,12 @@
+/**
+ * Properties get their seed from test/support/seed.ts. This file does not import it, since the files of
+ * other properties do not either.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+
+test('a property runs with the seed of the tests', () => {
+  const { seed } = fc.check(fc.property(fc.nat(), () => true));
+  assert.equal(seed, Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1));
+});

@@ -1,0 +1,172 @@
+/**
+ * The promise, with real processes: the same seed gives the same weights, bit for bit, whatever the
+ * workers, the addresses and the faults.
+ */
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, test, type TestContext } from 'node:test';
+import { largeRecipe } from '../../bench/large-recipe.ts';
+import { longOnly } from '../support/form.ts';
+import {
+  eventually,
+  type Finished,
+  needsSignals,
+  pauseVariable,
+  startRun,
+  startWorker,
+  stopWith,
+  type Summary,
+  temporaryDirectory,
+} from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { eventsNamed, hold, type Outcome, stepsDone, waitForLate } from '../support/scenarios.ts';
+
+const steps = 40;
+const short = ['--grid-every', '0', '--checkpoint-every', '0'];
+const training = [...short, '--batch-size', '16', '--steps', String(steps)];
+const spawned = ['--spawn', '--backend', 'wasm'];
+const threeInMessages = [...spawned, '--workers', '3', '--carrier', 'inline'];
+/** Workers with this environment rest between shards, so that a test can interrupt their run. */
+const paced = { [pauseVariable]: '10' };
+const bits = ({
+  weightsSha256,
+}: Pick<Summary, 'weightsSha256'>): Readonly<Record<string, string>> => weightsSha256;
+
+async function outcomeOf(run: Finished): Promise<Outcome> {
+  const { weightsSha256 } = await run.completed();
+  return { weightsSha256, losses: await run.losses() };
+}
+
+const shardsCommitted = async (run: Finished): Promise<Record<string, number>> =>
+  (await eventsNamed(run, 'coordinator-ended')).at(-1)!['shardsCommitted'] as Record<
+    string,
+    number
+  >;
+
+/**
+ * Checks that each worker of the run's last coordinator used this carrier and had shards committed.
+ * Returns the number of those shards.
+ */
+async function assertAllWorked(run: Finished, workers: number, carrier: string): Promise<number> {
+  const committed = await shardsCommitted(run);
+  assert.equal(Object.keys(committed).length, workers);
+  for (const [worker, count] of Object.entries(committed))
+    assert.ok(count > 0, `${worker} committed nothing`);
+  for (const joined of (await eventsNamed(run, 'worker-joined')).slice(-workers))
+    assert.equal(joined['carrier'], carrier);
+  return Object.values(committed).reduce((sum, count) => sum + count, 0);
+}
+
+describe('same bits', { concurrency: false }, () => {
+  let reference: Promise<Outcome> | undefined;
+  /** Weights and losses of a run with one worker that nothing disturbs; computed once. */
+  const undisturbed = (t: TestContext): Promise<Outcome> =>
+    (reference ??= trainHere(t, { args: training }).then(outcomeOf));
+
+  // Where there are signals, the resumed run of the last test shows the same.
+  test(
+    'with 3 workers over tcp, tensors in messages, as with 1',
+    { skip: !needsSignals && longOnly },
+    async (t) => {
+      const run = await startRun(t, { args: [...training, ...threeInMessages] });
+      assert.deepEqual(await outcomeOf(run), await undisturbed(t));
+      assert.equal(await assertAllWorked(run, 3, 'inline'), steps * 2 * 4);
+    },
+  );
+
+  test('with 6 workers, 6 shards and a batch of 500 (shards of two sizes) as with 1', async (t) => {
+    const args = [...short, '--shards', '6', '--batch-size', '500', '--steps', '2'];
+    const six = await trainHere(t, { args: [...args, '--workers', '6'] });
+    assert.deepEqual(await outcomeOf(six), await outcomeOf(await trainHere(t, { args })));
+    assert.equal(Object.keys(await shardsCommitted(six)).length, 6);
+  });
+
+  test('another seed gives different weights', async (t) => {
+    const other = await outcomeOf(await trainHere(t, { args: [...training, '--seed', '2'] }));
+    for (const [network, hash] of Object.entries(bits(await undisturbed(t))))
+      assert.notEqual(bits(other)[network], hash);
+  });
+
+  test(
+    'when a worker joins half-way, and the first is killed with -9 and its shards are reassigned; three threads add up a long network, as one does',
+    { skip: needsSignals },
+    async (t) => {
+      const recipe = join(await temporaryDirectory(t), 'large.mjs');
+      await writeFile(recipe, largeRecipe(6e6).text);
+      const args = ['--recipe', recipe, '--batch-size', '4', '--steps', '16'];
+      const one = await outcomeOf(
+        await trainHere(t, { args: [...short, ...args, '--threads', '1'] }),
+      );
+      const run = await startRun(t, {
+        args: [
+          ...args,
+          ...short,
+          ...waitForLate,
+          '--workers',
+          '1',
+          '--topology',
+          'star',
+          '--threads',
+          '3',
+        ],
+      });
+      const victim = await startWorker(t, run, ['--recipe', recipe, '--name', 'victim']);
+      const held = { pid: victim.child.pid!, name: 'victim' };
+      await stepsDone(run, 1);
+      // The run stands still until the other one is there, however long it takes to start.
+      await hold(run, held);
+      await startWorker(t, run, ['--recipe', recipe, '--name', 'late']);
+      const joined = await eventually(run, 'the late worker', async () =>
+        (await eventsNamed(run, 'worker-joined')).find((line) => line['worker'] === 'late'),
+      );
+      assert.ok((joined['round'] as number) >= 1, 'it joined after training had begun');
+      victim.child.kill('SIGCONT');
+      const metrics = `${await run.metricsUrl()}/metrics`;
+      await eventually(run, 'work that the late one shares', async () =>
+        /^lockstep_worker_compute_seconds_count\{worker="late"\} [1-9]/m.test(
+          await (await fetch(metrics)).text(),
+        ),
+      );
+      // Held first, so that it certainly has shards when it dies.
+      await hold(run, held);
+      victim.child.kill('SIGKILL');
+      assert.deepEqual(bits(await run.completed()), bits(one));
+      const [reassigned] = await eventsNamed(run, 'shards-reassigned');
+      assert.notDeepEqual(reassigned!['shards'], [], 'at least one shard was reassigned');
+      assert.equal((await eventsNamed(run, 'worker-left'))[0]!['worker'], 'victim');
+      assert.deepEqual(await run.losses(), one.losses);
+      assert.doesNotMatch(run.output(), /thread for arithmetic/);
+    },
+  );
+
+  test(
+    'when the run is stopped and resumed with another number of workers: 2 over ipc, then 3 over tcp with tensors in messages',
+    { skip: needsSignals },
+    async (t) => {
+      const scratch = await temporaryDirectory(t);
+      const directory = join(scratch, 'run');
+      const first = await startRun(t, {
+        directory,
+        args: [...training, ...spawned, '--workers', '2'],
+        bind: `ipc://${join(scratch, 'lockstep.sock')}`,
+        environment: paced,
+      });
+      await stepsDone(first, 5);
+      await stopWith(first, 'SIGTERM', 21);
+      const stoppedAt = (await first.losses()).length;
+      assert.ok(stoppedAt < steps, `stopped in the middle, at ${stoppedAt}`);
+      const before = await assertAllWorked(
+        first,
+        2,
+        process.platform === 'linux' ? 'shm' : 'inline',
+      );
+
+      const second = await startRun(t, { directory, args: ['--resume', ...threeInMessages] });
+      assert.deepEqual(await outcomeOf(second), await undisturbed(t));
+      // The stop may fall between the answers of a round, whose shards are then computed again.
+      const repeated = before + (await assertAllWorked(second, 3, 'inline')) - steps * 2 * 4;
+      assert.ok(repeated >= 0 && repeated < 4, `${repeated} shards were computed twice`);
+    },
+  );
+});

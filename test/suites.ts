@@ -1,0 +1,54 @@
+/**
+ * What scripts/test.mjs knows about the tests. Each folder of test/ with test files is a suite, and
+ * so are packages/, with the unit tests, and bench/.
+ */
+
+/** The folders that are searched for test files. */
+export const testRoots: readonly string[] = ['packages', 'test', 'bench'];
+
+/** The suites of `npm test`. `npm run test:all` runs the others. */
+export const quickSuites: readonly string[] = ['packages', 'repository', 'simulation', 'smoke'];
+
+/** In these suites, files that compute on wasm in their own process share that process. */
+export const sharingSuites: readonly string[] = [
+  'commands',
+  'data',
+  'language-models',
+  'network',
+  'numerics',
+  'privacy',
+  'recipes',
+];
+
+/** Returns the suite of a test file, given its path from the root. */
+export function findSuite(file: string): string {
+  return file.replace(/^test\//, '').split('/')[0]!;
+}
+
+/**
+ * The duration of the slowest files, in seconds, while four run at a time. They start first, and a
+ * test in them counts as hung after four times that duration instead of five minutes.
+ */
+export const slowFiles: Readonly<Record<string, number>> = {
+  'test/native/main-job.test.ts': 280,
+  'test/installation/readme.test.ts': 220,
+  'test/gpu/stand-in/recipes.test.ts': 140,
+  'test/installation/packages.test.ts': 185,
+  'test/installation/tutorial.test.ts': 120,
+  'test/browser/drawing-page.test.ts': 165,
+  'test/gpu/stand-in/machines.test.ts': 160,
+  'test/onnx/recipes.test.ts': 160,
+  'test/systems/life.test.ts': 150,
+  'test/faults/simulated-bugs.test.ts': 80,
+  'test/gpu/stand-in/replicas.test.ts': 300,
+  'test/gpu/stand-in/main-job.test.ts': 250,
+  'test/gpu/stand-in/conformance.test.ts': 120,
+  'test/gpu/stand-in/failures.test.ts': 200,
+  'test/gpu/stand-in/rounds.test.ts': 200,
+  'test/gpu/gpu.test.ts': 330,
+  'test/clusters/hosts.test.ts': 200,
+  'test/installation/one-package.test.ts': 195,
+  'test/onnx/programs.test.ts': 110,
+  'test/commands/bad-input.test.ts': 100,
+  'test/smoke/same-bits.test.ts': 45,
+};

@@ -1,0 +1,178 @@
+/**
+ * Whole runs within the test's own process: the coordinator and its workers as their programs have
+ * them, over a socket, but nothing is started, which takes ten times as long as the few steps of a
+ * test. For what a run writes and computes; whatever ends, stops or starts a process needs a real
+ * one (`harness.ts`).
+ */
+import { randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { connect, type Stop, systemClock } from '@lockstep/shared';
+import { coordinate } from '../../packages/coordinator/src/session/coordinate.ts';
+import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
+import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
+import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
+import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
+import { findOrigin } from '../../packages/coordinator/src/setup/origin.ts';
+import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
+import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
+import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { findRecipe } from '../../packages/worker/src/compute/find-recipe.ts';
+import type { Ballot } from '../../packages/worker/src/mesh/bucket-vote.ts';
+import { createMesh } from '../../packages/worker/src/mesh/mesh.ts';
+import { openListener } from '../../packages/worker/src/mesh/listener.ts';
+import { runWorker } from '../../packages/worker/src/runtime.ts';
+import { createSharing } from '../../packages/worker/src/wire/sharing.ts';
+import { wasm } from './numerics.ts';
+import { silentLog } from '../simulation/coordinator.ts';
+import {
+  filesOf,
+  type Finished,
+  type RunArguments,
+  temporaryDirectory,
+  withRecipe,
+} from './harness.ts';
+import { freePort } from './processes.ts';
+
+interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
+  /**
+   * Whether a run without `--recipe` is left to find its built-in recipe, and does not get the tiny
+   * one.
+   */
+  readonly inherits?: boolean;
+  /** What each worker computes with. Default: wasm. */
+  readonly backendOf?: () => Promise<Backend>;
+  /** Replaces the replicas' votes on buckets, which depend on their speed. */
+  readonly ballot?: Ballot;
+  /** Takes the warnings of the workers' computations. */
+  readonly warn?: (sentence: string) => void;
+}
+
+/**
+ * Trains a whole run in this process and resolves once it has completed. The arguments are those of
+ * `startRun` with `--spawn --backend wasm`, so that a test can go from one to the other.
+ */
+export async function trainHere(
+  t: TestContext,
+  { args, directory, inherits = false, ...workerOptions }: HereArguments,
+): Promise<Finished> {
+  const scratch = await temporaryDirectory(t);
+  const runDirectory = directory ?? join(scratch, 'run');
+  const endpoint =
+    process.platform === 'win32'
+      ? `tcp://127.0.0.1:${await freePort()}`
+      : `ipc://${join(scratch, 'socket')}`;
+  const own = args.filter(
+    (argument, index) =>
+      argument !== '--spawn' && argument !== '--backend' && args[index - 1] !== '--backend',
+  );
+  const locationFlags = ['--run-dir', runDirectory, '--bind', endpoint, '--metrics-port', '0'];
+  const commandLine = await parseCommandLine([
+    ...(inherits ? own : withRecipe(own)),
+    ...locationFlags,
+  ]);
+  const origin = await findOrigin(commandLine);
+  const resolved = { ...resolveOptions(commandLine, origin.base), spawn: false };
+  const logFile = createLogFile();
+  let output = '';
+  const ignore = (): void => {};
+  const stream = {
+    isTTY: false,
+    write: (text: string) => void (output += text),
+    on: ignore,
+    off: ignore,
+  };
+  const console = createConsole(resolved.logLevel, logFile, stream);
+  const never = new Promise<never>(() => {});
+  let endWorkers: (stop: Stop) => void = ignore;
+  const over = new Promise<Stop>((resolve) => (endWorkers = resolve));
+  const names = Array.from({ length: resolved.workers ?? 1 }, (_, index) => `local-${index}`);
+  const computing = Promise.all(
+    names.map((name) =>
+      work(
+        name,
+        workerOptions,
+        endpoint,
+        /[./]/.test(resolved.recipe ?? '') ? resolved.recipe : undefined,
+        over,
+      ),
+    ),
+  );
+  try {
+    // A worker that fails ends the test, since the run would wait for another.
+    await Promise.race([
+      coordinate({ commandLine, origin, resolved, logFile, ...console, stop: never }),
+      computing.then(() => never),
+    ]);
+  } finally {
+    // Those that nobody needed, since nothing was left to train or the run failed, are still
+    // looking for a coordinator.
+    endWorkers({ reason: 'the run is over' });
+  }
+  await computing;
+  logFile.close();
+  const files = filesOf(runDirectory);
+  return { ...files, directory: runDirectory, output: () => output, completed: files.summary };
+}
+
+/**
+ * Sets the directory where this process, and those that the test starts, keep what they know of
+ * data.
+ */
+export function cacheIn(t: TestContext, directory: string): void {
+  const before = process.env['XDG_CACHE_HOME'];
+  process.env['XDG_CACHE_HOME'] = directory;
+  t.after(() => {
+    if (before === undefined) delete process.env['XDG_CACHE_HOME'];
+    else process.env['XDG_CACHE_HOME'] = before;
+  });
+}
+
+/**
+ * Runs a worker in this process, as `worker --backend wasm` does. The backend is loaded once for
+ * all: to start it again ends what others have on it.
+ */
+async function work(
+  name: string,
+  { backendOf = wasm, ballot, warn }: Pick<HereArguments, 'backendOf' | 'ballot' | 'warn'>,
+  endpoint: string,
+  recipeFile: string | undefined,
+  stopRequested: Promise<Stop>,
+): Promise<void> {
+  const backend = await backendOf();
+  const peer = randomBytes(8).toString('hex');
+  const { code, reason } = await runWorker({
+    endpoint,
+    connect: (events) => connect(endpoint, peer, events),
+    identity: {
+      peer,
+      name,
+      host: hostname(),
+      pid: process.pid,
+      backend: backend.name,
+      device: backend.device,
+      startedMs: performance.timeOrigin,
+    },
+    reconnectTimeoutMs: 600_000,
+    stopTimeoutMs: 25_000,
+    sharing: createSharing(),
+    createCompute: async (run) =>
+      createCompute({
+        backend: backendFor(run, backend),
+        recipe: await findRecipe(run.recipe, recipeFile),
+        run,
+        warn,
+      }),
+    openMesh: async () =>
+      createMesh(
+        await openListener(endpoint, peer, undefined),
+        systemClock,
+        ballot && { newBallot: () => ballot },
+      ),
+    clock: systemClock,
+    log: silentLog,
+    stopRequested,
+  });
+  if (code !== undefined) throw new Error(`Worker ${name} ended with ${code}: ${reason}`);
+}
