@@ -1,7 +1,7 @@
 /**
  * What a benchmark hands back, and how it is shown: a table for a terminal and for Markdown.
  *
- * Not responsible for: files (`document.ts`), or what the figures mean (test/bench/README.md).
+ * Not responsible for: files (`document.ts`), or what the figures mean (docs/benchmarks/).
  */
 
 export interface Table {

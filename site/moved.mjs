@@ -26,7 +26,7 @@ export const moved = {
   'own-project': 'docs/guides/own-model.md',
   performance: 'docs/reference/benchmarks.md',
   privacy: 'docs/guides/privacy.md',
-  quality: 'docs/reference/benchmarks.md#quality',
+  quality: 'docs/benchmarks/quality.md',
   recipes: 'docs/reference/recipes.md',
   resume: 'docs/guides/failures.md',
   'run-directory': 'docs/reference/run-directory.md',

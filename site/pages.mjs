@@ -38,7 +38,7 @@ for (const document of documents) {
     },
   );
   // A search finds the manual, and not the accounts of tests and decisions.
-  const isManual = /^(README\.md|docs\/(start|guides|reference)\/)/.test(document);
+  const isManual = /^(README\.md|docs\/(start|guides|reference|benchmarks)\/)/.test(document);
   write(pageOf(document), isManual ? text : `---\nsearch: false\n---\n\n${text}`);
 }
 

@@ -1,8 +1,8 @@
 /**
  * `npm run quality`: trains recipes with several seeds and scores what they draw. Each run's scores
- * go into bench/quality/results.json as soon as they are known, and test/quality/README.md gets the
- * table of all of them. Nothing that is done is done again: it can be stopped and started at any
- * time.
+ * go into bench/quality/results.json as soon as they are known, and docs/benchmarks/quality.md gets
+ * the table of all of them. Nothing that is done is done again: it can be stopped and started at
+ * any time.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -114,13 +114,12 @@ async function score(path: string, recipe: string, seed: number): Promise<Scored
   };
 }
 
-const [data, document] = ['results.json', 'README.md'].map((name) =>
-  join(root, 'bench/quality', name),
-) as [string, string];
+const data = join(root, 'bench/quality/results.json');
+const document = join(root, 'docs/benchmarks/quality.md');
 
 /**
  * Adds scored runs to those in bench/quality/results.json, and writes the table of all into
- * test/quality/README.md.
+ * docs/benchmarks/quality.md.
  */
 async function publish(runs: readonly Scored[]): Promise<void> {
   const all = merge(await readJson<Scored[]>(data), runs, recipeNames);

@@ -1,6 +1,6 @@
 /**
- * What test/quality/README.md says of the runs in bench/quality/results.json: recipe by score, over
- * seeds. Pure: text from figures.
+ * What docs/benchmarks/quality.md says of the runs in bench/quality/results.json: recipe by score,
+ * over seeds. Pure: text from figures.
  */
 
 /** The classifier that told which digit an image shows. */

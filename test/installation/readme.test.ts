@@ -364,7 +364,7 @@ const knownCommands = [...Object.keys(commands), ...Object.keys(coveredElsewhere
 test('every command of the README and the examples is run here, or by a test that exists', async () => {
   const examples = (await readdir(join(root, 'examples'))).map((name) => join('examples', name));
   const texts = await Promise.all(
-    ['README.md', 'docs/reference/cli.md', ...examples].map((name) =>
+    ['README.md', 'docs/guides/gallery.md', 'docs/reference/cli.md', ...examples].map((name) =>
       readFile(join(root, name), 'utf8'),
     ),
   );

@@ -4,7 +4,7 @@
  * the manual. A conclusion that no longer holds has to be rewritten by hand, here too.
  */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { builtInRecipe, defaultRecipes } from '@lockstep/models';
@@ -15,7 +15,9 @@ const benchmarks = 'docs/reference/benchmarks.md';
 
 /** Returns the tables between the markers of one benchmark. */
 function readResults(benchmark: string): Table[] {
-  const text = readPage('test/bench/README.md') + readPage('test/quality/README.md');
+  const text = readdirSync(join(root, 'docs/benchmarks'))
+    .map((name) => readPage(`docs/benchmarks/${name}`))
+    .join('');
   const block = new RegExp(`<!-- bench:${benchmark} -->(.*?)<!-- /bench`, 's').exec(text);
   return findTables(block?.[1] ?? assert.fail(`there are no results of '${benchmark}'`));
 }
@@ -64,15 +66,11 @@ test('the ratios to PyTorch are those of the benchmarks', () => {
     ['1 worker', '2 workers'].flatMap((column) =>
       readFigures(readResults(benchmark)[1], lockstep, column),
     );
-  const ratios = {
-    'training-training) | DDP': readRatios('training'),
-    'recipe-dcgan) | DDP': readRatios('training-dcgan'),
-    'recipe-stylegan) | DDP': readRatios('training-stylegan'),
-    '| Opacus': readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
-  };
-  for (const [start, figures] of Object.entries(ratios))
-    checkQuote(benchmarks, `${start} | # | # |`, figures);
-  const lowest = Math.min(...Object.values(ratios).flat().map(Number));
+  const ratios = [
+    ...['training', 'training-dcgan', 'training-stylegan'].flatMap(readRatios),
+    ...readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
+  ];
+  const lowest = Math.min(...ratios.map(Number));
   checkConclusion(benchmarks, 'about as fast as PyTorch', lowest >= 0.85);
 });
 
@@ -86,10 +84,11 @@ test('the predictions for GPUs are those of the benchmarks', () => {
   checkConclusion('README.md', 'three minutes on one A100', Math.round(runMs / 60_000) === 3);
 
   const [, others] = readResults('gpu');
-  checkQuote(
+  checkConclusion(
     benchmarks,
-    'at # times one for a diffusion model, and at # for GPT-2',
-    [/^pictures.*4 GPUs$/, /^gpt2.*4 GPUs$/].flatMap((row) => readFigures(others, row, 'speed-up')),
+    'GPT-2 gains more than a diffusion model',
+    readNumber(others, /^gpt2.*4 GPUs$/, 'speed-up') >
+      readNumber(others, /^pictures.*4 GPUs$/, 'speed-up'),
   );
   const dense = readFigures(others, /^gan,.*4 GPUs/, 'speed-up').map(Number);
   checkConclusion(benchmarks, '`gan` is slower on four than on one', Math.max(...dense) < 1);

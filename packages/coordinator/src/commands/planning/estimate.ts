@@ -76,8 +76,8 @@ export interface Estimate extends Arrangement {
 }
 
 /**
- * Round trip between the coordinator and a worker of the same host (test/bench/README.md,
- * `scaling`).
+ * Round trip between the coordinator and a worker of the same host
+ * (docs/benchmarks/communication.md, `scaling`).
  */
 const secondsPerTrip = 0.003;
 const programBytes = 0.15e9;
