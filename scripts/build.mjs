@@ -69,7 +69,7 @@ const programs = {
     'lockstep-native': 'installer/main',
     'train-one-step': 'installer/train-one-step',
   },
-  outputs: { index: 'index' },
+  outputs: { index: 'index', export: 'export/index', predict: 'predict/index' },
   coordinator: {
     index: 'index',
     node: 'node',
@@ -123,7 +123,7 @@ for (const part of parts) {
 }
 removeOthers(join(root, 'packages/shared/docs'), parts);
 
-const require = createRequire(join(root, 'packages/coordinator/package.json'));
+const require = createRequire(join(root, 'packages/outputs/package.json'));
 const settings = { bundle: true, minify: true, target: 'es2023', logLevel: 'warning' };
 const folders = (name, folder) => [
   join(root, 'packages', name, 'src', folder),
@@ -145,7 +145,7 @@ copyFileSync(
 
 // What `coordinator export` puts beside a model. Of the other packages it uses what is
 // pure; the rest, and their packages, fall away.
-const [drawing, drawingOut] = folders('coordinator', 'commands/exporting/page');
+const [drawing, drawingOut] = folders('outputs', 'export/page');
 const entryPoints = [
   ...['page.ts', 'page.css'].map((name) => ({ in: join(drawing, name), out: 'page' })),
   // What a recipe file imports as `lockstep`, there as in Node.

@@ -7,7 +7,7 @@ import { silentLogger } from '@lockstep/shared';
 import {
   loadPredictor,
   readTask,
-} from '../../packages/coordinator/src/commands/predicting/predictor.ts';
+} from '../../packages/coordinator/src/commands/predicting/load-predictor.ts';
 import { wasm } from '../support/numerics.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';

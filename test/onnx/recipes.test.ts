@@ -9,9 +9,9 @@ import { test, type TestContext } from 'node:test';
 import { copyOf, recipeNames } from '@lockstep/models';
 import { createLogger, sequence, silentLogger, uniform } from '@lockstep/shared';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
-import { exportForOnnx } from '../../packages/coordinator/src/commands/exporting/onnx/export-onnx.ts';
+import { exportForOnnx } from '../../packages/outputs/src/export/onnx/export-onnx.ts';
+import { toStoredRun } from '../../packages/coordinator/src/commands/trained/stored-run.ts';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
-import { trainedNetworks } from '../../packages/coordinator/src/storage/run/results.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { root, startRun, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
@@ -54,9 +54,11 @@ async function exported(t: TestContext, runDir: string): Promise<string> {
  * all that comes before them.
  */
 async function exportedWithNoise(t: TestContext, runDir: string): Promise<string> {
-  const run = await readTrainedRun({ runDir, step: undefined, recipe: undefined }, silentLogger);
+  const run = toStoredRun(
+    await readTrainedRun({ runDir, step: undefined, recipe: undefined }, silentLogger),
+  );
   const bits = sequence(1, 0, 0, 0);
-  for (const { weights, average } of trainedNetworks(run.checkpoint))
+  for (const { weights, average } of run.networks)
     for (const flat of [weights, average])
       flat?.forEach((value, index) => (flat[index] = value + 0.02 * (uniform(bits) - 0.5)));
   const to = join(await temporaryDirectory(t), 'export');

@@ -9,11 +9,9 @@ import { test, type TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { copyOf, openRecipe } from '@lockstep/models';
+import type { Prediction } from '@lockstep/coordinator';
 import { silentLogger } from '@lockstep/shared';
-import {
-  loadPredictor,
-  type Prediction,
-} from '../../packages/coordinator/src/commands/predicting/predictor.ts';
+import { loadPredictor } from '../../packages/coordinator/src/commands/predicting/load-predictor.ts';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { npy, tokenizerJson, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';

@@ -20,16 +20,28 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'session',
     'reporting',
     'setup',
-    'columns',
     'storage',
     'training',
     'options',
   ],
   worker: ['team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
-  outputs: ['image', 'text', 'table', 'music', 'sound', 'video', 'media', 'scores', 'common'],
+  outputs: [
+    'export',
+    'predict',
+    'image',
+    'text',
+    'table',
+    'music',
+    'sound',
+    'video',
+    'media',
+    'scores',
+    'common',
+  ],
   tensorflow: ['installer', 'onnx', 'backends', 'binding', 'store', 'wasm-kernels'],
   models: ['export', 'recipes', 'bases', 'hub', 'formats', 'families', 'layers', 'inference'],
   data: [
+    'columns',
     'legacy',
     'loading',
     'archives',
@@ -108,6 +120,20 @@ test('no stage of setup/ imports another', () => {
   const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'setup');
   const ofStages = imports.filter(({ to }) => to.startsWith('setup/stages/'));
   assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['setup/plan-run.ts']);
+});
+
+test('training loads no code that exports or predicts', () => {
+  const isForTrained = (file: string): boolean => ['export', 'predict'].includes(roomOf(file));
+  const fromEntries = importsOf('outputs').filter(({ from }) => isEntry(from));
+  assert.equal(shown(fromEntries.filter(({ to }) => isForTrained(to))), '');
+  const importers = programs.flatMap((name) =>
+    sourcesOf(name)
+      .filter((file) =>
+        readFileSync(join(packages, name, 'src', file), 'utf8').includes("'@lockstep/outputs/"),
+      )
+      .map((file) => `${name}/${roomOf(file)}`),
+  );
+  assert.deepEqual(new Set(importers), new Set(['coordinator/commands', 'coordinator/index.ts']));
 });
 
 const isGuess = (file: string): boolean => /(^|\/)infer-[^/]+$/.test(file);

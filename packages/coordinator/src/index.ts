@@ -61,6 +61,7 @@ export {
   resnetFeatures,
   type ResNetOptions,
 } from '@lockstep/models';
+export { loadModel, type Prediction, type Predictor } from '@lockstep/outputs/predict';
 export { loadTensorFlow, type TensorFlowOptions } from '@lockstep/tensorflow';
 export type { StepLine } from './reporting/fact.ts';
 export type { TrainingStep } from './reporting/training-steps.ts';
@@ -69,5 +70,4 @@ export type { Training, TrainingResult, TrainOptions } from './train.ts';
 export { train } from './train.ts';
 export { fit, type FitArgs, fitDataset, type FitDatasetArgs, trainOnBatch } from './fit/fit.ts';
 export type { FitOptions } from './fit/options.ts';
-export { loadModel } from './commands/trained/load-model.ts';
-export { loadPredictor, type Prediction, type Predictor } from './commands/predicting/predictor.ts';
+export { loadPredictor } from './commands/predicting/load-predictor.ts';

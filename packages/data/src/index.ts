@@ -72,6 +72,15 @@ export {
   type RecipeMedium,
 } from './media/recipe-medium.ts';
 
+// The distributions of a table's columns, exact or differentially private.
+export { describeColumns, type DescribedColumns } from './columns/describe-columns.ts';
+export {
+  type DistributionRequest,
+  exactDistributions,
+  noisyDistributions,
+} from './columns/distributions.ts';
+export { describeNoiseDamage, findNoiseDamage } from './columns/noise-damage.ts';
+
 // The formats of media and their codecs, with which the package `outputs` writes samples.
 export { grouped } from './common/file-list.ts';
 export { counted } from './common/wording.ts';

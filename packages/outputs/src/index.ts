@@ -1,4 +1,7 @@
-/** The exports for the coordinator, and for the page beside an exported model. */
+/**
+ * The exports for the coordinator, and for the page beside an exported model. `export/` and
+ * `predict/` are entry points of their own, so that training does not load them.
+ */
 import type * as QualityFeatures from './image/quality-features.ts';
 import type * as QualityScores from './image/quality-scores.ts';
 
@@ -11,13 +14,14 @@ export type {
   RunDescription,
   TrainedModel,
 } from './common/output-kind.ts';
+export type { StoredRun } from './common/stored-run.ts';
 export { findOutputKind, outputKinds } from './kinds.ts';
 export { playableTypes } from './common/playable-types.ts';
 export { refuseCommand } from './common/refuse-command.ts';
 export { renderReport } from './common/report.ts';
 export { type ThroughputUnit, throughputUnit } from './common/throughput-unit.ts';
 
-// `inspect`, `predict` and `export` show data and answers in the formats of samples.
+// The formats of samples, in which `inspect` shows data too.
 export { encodeGrid, imageShape, toPixelByte } from './common/grid.ts';
 export { classNames } from './image/class-names.ts';
 export { type ImageLayout, imageLayout } from './image/layout.ts';

@@ -68,7 +68,8 @@ export {
   type WireFormat,
   wireFormats,
 } from './numbers/wire-format.ts';
-export { largestBatch, type Privacy, privacySchema } from './protocol/privacy.ts';
+export { largestBatch, type Privacy, privacySchema, thresholdShare } from './protocol/privacy.ts';
+export { deriveKey, secureRandom } from './numbers/secure-random.ts';
 export { type Coordinates, type Distribution, normalsOf } from './numbers/kernels/noise.ts';
 export {
   flagOf,

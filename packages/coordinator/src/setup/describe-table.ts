@@ -10,18 +10,22 @@ import {
   type RecipeArguments,
   type Logger,
   type Settings,
+  deriveKey,
 } from '@lockstep/shared';
-import { type Dataset, type Field, givenData } from '@lockstep/data';
+import {
+  type Dataset,
+  describeColumns,
+  type DescribedColumns,
+  describeNoiseDamage,
+  type DistributionRequest,
+  exactDistributions,
+  type Field,
+  findNoiseDamage,
+  givenData,
+  noisyDistributions,
+} from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { noiseMultiplierFor } from '../training/privacy/accountant.ts';
-import { deriveKey } from '../training/privacy/secure-random.ts';
-import { type DescribedColumns, describeColumns } from '../columns/describe-columns.ts';
-import {
-  exactDistributions,
-  noisyDistributions,
-  type DistributionRequest,
-} from '../columns/distributions.ts';
-import { damageOf, sentenceOn } from '../columns/noise-damage.ts';
 import { chooseDelta } from './privacy.ts';
 import type { Secret } from '../storage/run/privacy-secret.ts';
 
@@ -155,8 +159,8 @@ function describePrivately(
   );
   const described = describeColumns(headed, wanted.isDayEnough);
 
-  const damages = wanted.fields.flatMap((field) => damageOf(dataset, field, noisy) ?? []);
-  const sentences = damages.map((damage) => sentenceOn(damage, samples, epsilon));
+  const damages = wanted.fields.flatMap((field) => findNoiseDamage(dataset, field, noisy) ?? []);
+  const sentences = damages.map((damage) => describeNoiseDamage(damage, samples, epsilon));
   if (isUseless(described, wanted.fields)) {
     const worst =
       sentences[

@@ -31,3 +31,9 @@ export type Privacy = z.infer<typeof privacySchema>;
 export function largestBatch(batchSize: number): number {
   return batchSize + Math.ceil(16 * Math.sqrt(batchSize)) + 100;
 }
+
+/**
+ * The fraction of delta that is reserved for the statistics of a table. It covers the chance that
+ * they reveal a category, or a range of numbers, that only one sample has.
+ */
+export const thresholdShare = 0.1;

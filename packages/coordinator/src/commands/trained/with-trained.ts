@@ -23,10 +23,9 @@ import {
   type ValuesOf,
   whole,
 } from '@lockstep/shared';
-import { describeRun } from '../../reporting/describe-run.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
-import { hashesOf, trainedNetworks } from '../../storage/run/results.ts';
 import { createInference, type Inference } from './inference.ts';
+import { toStoredRun } from './stored-run.ts';
 import {
   readTrainedRun,
   type TrainedRun,
@@ -138,16 +137,10 @@ export async function withTrained(
 }
 
 function asModel(run: TrainedRun, inference: Inference): TrainedModel {
-  const { path, options, prepared, checkpoint } = run;
   return {
-    ...describeRun(prepared, path),
-    runId: checkpoint.runId,
-    step: checkpoint.cursor.step,
-    settings: prepared.plan.run,
-    dataDecisions: prepared.plan.dataDecisions,
-    hashWeights: () => hashesOf(trainedNetworks(checkpoint)),
+    ...toStoredRun(run),
     generate: (request) => inference.generate(run, request),
     scoreQuality:
-      (options.qualityImages ?? 0) === 0 ? undefined : () => inference.scoreQuality(run),
+      (run.options.qualityImages ?? 0) === 0 ? undefined : () => inference.scoreQuality(run),
   };
 }

@@ -1,11 +1,10 @@
 /** Makes what a plan needs beside the training split: the key of a private run, held-out data. */
 import { readTokenizerConfig } from '@lockstep/data';
-import { LockstepError, type Recipe, sha256, withScheduleSteps } from '@lockstep/shared';
+import { LockstepError, type Recipe, sha256, withScheduleSteps, deriveKey } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Secret } from '../../storage/run/privacy-secret.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
 import { createPoissonSampler } from '../../training/privacy/mechanism.ts';
-import { deriveKey } from '../../training/privacy/secure-random.ts';
 import type { PlanContext, PreparedRun, PrivacyKey, RunPlan, TrainingData } from '../plan.ts';
 import type { KeyFacts } from '../run-metadata.ts';
 

@@ -3,7 +3,7 @@
  * The privacy accountant: which epsilon a run spends, and which noise keeps its budget.
  * Neighbouring data sets differ by one more sample.
  */
-import { largestBatch, type Privacy } from '@lockstep/shared';
+import { largestBatch, type Privacy, thresholdShare } from '@lockstep/shared';
 import { composeLosses } from './loss-distribution.ts';
 import { composeRenyi, type Composition } from './renyi.ts';
 
@@ -21,11 +21,6 @@ export interface Releases extends Pick<
   readonly rounds: number;
 }
 
-/**
- * The share of delta for the chance that statistics name a category or a range of numbers that one
- * sample alone has.
- */
-export const thresholdShare = 0.1;
 /**
  * Into how many parts a run is cut. The tight epsilon takes milliseconds, so that of a part's end
  * stands for its rounds.

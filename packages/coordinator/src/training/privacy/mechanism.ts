@@ -3,8 +3,14 @@
  * noise in their sums of clipped gradients.
  */
 import { createHash } from 'node:crypto';
-import { inParts, largestBatch, type Chunked, type Privacy } from '@lockstep/shared';
-import { deriveKey, secureRandom } from './secure-random.ts';
+import {
+  inParts,
+  largestBatch,
+  type Chunked,
+  type Privacy,
+  deriveKey,
+  secureRandom,
+} from '@lockstep/shared';
 
 /** A batch in which each sample is with the same probability, independently of the others. */
 export interface PoissonBatch {

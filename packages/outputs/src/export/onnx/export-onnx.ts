@@ -25,21 +25,17 @@ import {
   toOnnx,
   useArithmetic,
 } from '@lockstep/tensorflow';
-import { loadNetworks } from '../../trained/load-networks.ts';
-import type { TrainedRun } from '../../trained/trained-run.ts';
+import { loadNetworks } from '../../predict/load-networks.ts';
+import type { StoredRun } from '../../common/stored-run.ts';
 import { fillDirectory } from '../export-directory.ts';
 import { exampleOf } from './example.ts';
 import { type ExportedFunction, functionsOf } from './functions.ts';
 import { tensorsOf } from './inputs.ts';
 import { programsFor } from './programs.ts';
 
-export async function exportForOnnx(
-  directory: string,
-  run: TrainedRun,
-  log: Logger,
-): Promise<void> {
+export async function exportForOnnx(directory: string, run: StoredRun, log: Logger): Promise<void> {
   const tf = await loadTensorFlow({ backend: 'wasm' });
-  useArithmetic(tf, run.prepared.plan.run.arithmetic ?? 1);
+  useArithmetic(tf, run.settings.arithmetic ?? 1);
   const loaded = await loadNetworks(tf, run);
   try {
     const functions = functionsOf(tf, run, loaded);
@@ -58,7 +54,7 @@ export async function exportForOnnx(
     });
     if (functions.some(({ outputs }) => outputs === undefined))
       log.warn(
-        `The recipe '${run.prepared.recipe.name}' has neither predict nor generate, so its networks are exported alone: they take their inputs as its losses prepare them, not as your data has them.`,
+        `The recipe '${run.recipe.name}' has neither predict nor generate, so its networks are exported alone: they take their inputs as its losses prepare them, not as your data has them.`,
       );
     for (const line of lines) log.info(line);
     const program = shellWord(join(folderOf(directory, functions[0]!), 'run.py'));
@@ -74,7 +70,7 @@ export async function exportForOnnx(
 async function write(
   folder: string,
   tf: Tf,
-  run: TrainedRun,
+  run: StoredRun,
   exported: ExportedFunction,
 ): Promise<OnnxModel> {
   const { model, example } = compute(tf, run, exported);
@@ -94,7 +90,7 @@ async function write(
 
 function compute(
   tf: Tf,
-  run: TrainedRun,
+  run: StoredRun,
   exported: ExportedFunction,
 ): { readonly model: OnnxModel; readonly example: string } {
   try {
@@ -106,7 +102,7 @@ function compute(
     const why = (cause instanceof Error ? cause.message : String(cause))
       .split('\n')[0]!
       .replace(/\.$/, '');
-    const sentence = `Recipe '${run.prepared.recipe.name}' must work for any number of samples to be exported, and '${exported.name}' failed: ${why}.`;
+    const sentence = `Recipe '${run.recipe.name}' must work for any number of samples to be exported, and '${exported.name}' failed: ${why}.`;
     throw new LockstepError('recipe-invalid', sentence, { cause });
   }
 }
@@ -117,10 +113,10 @@ function compute(
  * that each input of the model is read from.
  */
 function metadataOf(
-  { prepared, checkpoint }: TrainedRun,
+  run: StoredRun,
   { inputs, outputs = [], origins = [] }: ExportedFunction,
 ): Record<string, string> {
-  const schema = exportedSchemaOf(knownTableOf(prepared.plan.dataDecisions), prepared.recipe);
+  const schema = exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe);
   const read = Object.values(inputs).flatMap(({ port }, index) => {
     const origin = origins[index];
     return origin !== undefined && 'column' in origin ? [[port.name, origin.column] as const] : [];
@@ -129,9 +125,9 @@ function metadataOf(
     names === undefined ? [] : [[port.name, names] as const],
   );
   return {
-    recipe: prepared.recipe.name,
-    runId: checkpoint.runId,
-    step: String(checkpoint.cursor.step),
+    recipe: run.recipe.name,
+    runId: run.runId,
+    step: String(run.step),
     classes: JSON.stringify(Object.fromEntries(named)),
     ...((schema !== undefined || read.length > 0) && {
       table: JSON.stringify({ ...schema, inputs: Object.fromEntries(read) }),

@@ -2,8 +2,9 @@
  * Says which columns noise has ruined, and what would help. It compares with the real rows, so its
  * sentences are for the log alone.
  */
-import { readColumns, type Field } from '@lockstep/data';
 import { shellWord } from '@lockstep/shared';
+import type { Field } from '../common/dataset.ts';
+import { readColumns } from '../common/reading.ts';
 import { type Categories, type NoisyDistributions, type Table } from './distributions.ts';
 import { type Histogram, totalOf } from './histogram.ts';
 
@@ -30,7 +31,7 @@ const reserve = 1.5;
 
 const percent = (share: number): string => `${Number((100 * share).toPrecision(2))} %`;
 
-export function damageOf(
+export function findNoiseDamage(
   table: Table,
   field: Field,
   { distributions, thresholds, undecided }: NoisyDistributions,
@@ -56,7 +57,7 @@ export function damageOf(
         };
   }
   if (field.names !== undefined)
-    return damageOfCategories(field, filled, found as Categories | undefined, threshold);
+    return findNoiseDamageCategories(field, filled, found as Categories | undefined, threshold);
   const histogram = found !== undefined && 'elements' in found ? found.elements[0] : undefined;
   if (histogram === undefined)
     return {
@@ -79,7 +80,7 @@ export function damageOf(
     : undefined;
 }
 
-function damageOfCategories(
+function findNoiseDamageCategories(
   field: Field,
   filled: Iterable<number>,
   found: Categories | undefined,
@@ -127,7 +128,11 @@ function largestGap(sorted: ArrayLike<number>, { bins }: Histogram): number {
 }
 
 /** The warning for a damaged column. */
-export function sentenceOn({ field, what, factor }: Damage, rows: number, epsilon: number): string {
+export function describeNoiseDamage(
+  { field, what, factor }: Damage,
+  rows: number,
+  epsilon: number,
+): string {
   const sentence = `With --epsilon ${epsilon}, the column '${field.storedName ?? field.name}' ${what}.`;
   if (factor === undefined) return sentence;
   const about = (number: number): number => Number(number.toPrecision(2));

@@ -7,17 +7,15 @@ import {
   dataInputs,
   elementCount,
   LockstepError,
-  type Logger,
   type NumberSpec,
   type Recipe,
-  silentLogger,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
 import { knownTableOf, type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
 import { useArithmetic } from '@lockstep/tensorflow';
-import { readTrainedRun, type TrainedRun, type TrainedRunRequest } from '../trained/trained-run.ts';
-import { loadNetworks } from '../trained/load-networks.ts';
+import type { StoredRun } from '../common/stored-run.ts';
+import { loadNetworks } from './load-networks.ts';
 
 export interface Prediction {
   /** The name of the likeliest class, or the predicted number in the units of its column. */
@@ -43,25 +41,9 @@ export interface Predictor {
   dispose(): void;
 }
 
-/**
- * Loads the model of a run, which answers for new rows or images. They are read and scaled as in
- * training. It takes the newest checkpoint, or that of `step`. `recipe` is where the run's recipe
- * file is, if it has moved. Throws `LockstepError`.
- *
- * @example
- * import { loadPredictor, loadTensorFlow } from 'lockstep';
- *
- * const predictor = await loadPredictor(await loadTensorFlow(), 'runs/trees');
- * for (const { prediction, probability } of await predictor.predict([{ length: 4.9, width: 3.1 }]))
- *   console.log(prediction, probability);
- */
-export async function loadPredictor(
-  tf: Tf,
-  runDir: string,
-  { step, recipe }: { step?: number; recipe?: string } = {},
-): Promise<Predictor> {
-  const task = await readTask({ runDir, step, recipe }, silentLogger);
-  const model = await loadAnswering(tf, task);
+/** Loads a run's networks, to predict for a program's own values in batches. */
+export async function createPredictor(tf: Tf, task: Task): Promise<Predictor> {
+  const model = await loadBatchPredictor(tf, task);
   return {
     async predict(values) {
       const predictions: Prediction[] = [];
@@ -81,7 +63,7 @@ export async function loadPredictor(
 
 /** A run's prediction task: its inputs and its target. */
 export interface Task {
-  readonly run: TrainedRun;
+  readonly run: StoredRun;
   /** The name of what is predicted, as the data has it. */
   readonly name: string;
   readonly target: NumberSpec;
@@ -95,11 +77,9 @@ export interface Task {
 /** The most numbers of all inputs in a batch: some hundred small images. */
 const batchNumbers = 2 ** 17;
 
-/** Reads a run, but not its data. Throws `usage` if its model predicts nothing. */
-export async function readTask(request: TrainedRunRequest, log: Logger): Promise<Task> {
-  const run = await readTrainedRun({ ...request, ignoresData: true }, log);
-  const { recipe } = run.prepared;
-  const { dataDecisions, run: settings } = run.prepared.plan;
+/** Finds what a run predicts, and from which inputs. Throws `usage` if its model predicts nothing. */
+export function findTask(run: StoredRun): Task {
+  const { recipe, dataDecisions, settings } = run;
   const { name, target, inputs: names, output } = predictionOf(recipe);
   const inputs = dataInputs(recipe).filter((input) => names.includes(input.name));
   const numbers = inputs.reduce(
@@ -112,7 +92,7 @@ export async function readTask(request: TrainedRunRequest, log: Logger): Promise
     target,
     inputs,
     output,
-    source: sampleSourceFor(inputs, { ...run.options, known: knownTableOf(dataDecisions) }),
+    source: sampleSourceFor(inputs, { ...run.dataFlags, known: knownTableOf(dataDecisions) }),
     batchSize: Math.min(4096, Math.ceil(batchNumbers / numbers)),
   };
 }
@@ -163,11 +143,11 @@ export interface BatchPredictor {
   readonly dispose: () => void;
 }
 
-export async function loadAnswering(
+export async function loadBatchPredictor(
   tf: Tf,
   { run, target, inputs, output }: Task,
 ): Promise<BatchPredictor> {
-  const { recipe } = run.prepared;
+  const { recipe } = run;
   const { networks, dispose } = await loadNetworks(tf, run);
   const width = target.classes ?? 1;
 
@@ -178,7 +158,7 @@ export async function loadAnswering(
       samples.forEach((sample, row) => values.set(sample.values[index]!, row * length));
       return [name, tf.tensor(values, [samples.length, ...spec.shape])] as const;
     });
-    const before = useArithmetic(tf, run.prepared.plan.run.arithmetic ?? 1);
+    const before = useArithmetic(tf, run.settings.arithmetic ?? 1);
     try {
       const found = tf.reshape(
         output({ tf, networks, ...Object.fromEntries(tensors) } as Parameters<typeof output>[0]),

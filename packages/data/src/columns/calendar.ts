@@ -2,9 +2,9 @@
  * The weekdays and hours of a column of dates. Its bins are weeks or months wide, and cannot tell
  * that nothing happens on Sundays.
  */
-import { dateFeatures } from '@lockstep/data';
 import type { GivenColumn } from '@lockstep/shared';
-import type { Budget, Noise } from '../training/privacy/noisy-counts.ts';
+import { dateFeatures } from '../tables/table-dates.ts';
+import type { Budget, Noise } from './noisy-counts.ts';
 
 export type Calendar = NonNullable<GivenColumn['calendar']>;
 

@@ -3,7 +3,6 @@
  * its networks. Each becomes a model of its own.
  */
 import { type InputOrigin, knownTableOf, originOfInput } from '@lockstep/data';
-import { imageLayout } from '@lockstep/outputs';
 import {
   conditionOf,
   dataInputs,
@@ -19,9 +18,10 @@ import {
   type Tf,
 } from '@lockstep/shared';
 import { tracedSizes } from '@lockstep/tensorflow';
-import { predictionOf } from '../../predicting/predictor.ts';
-import type { LoadedNetworks } from '../../trained/load-networks.ts';
-import type { TrainedRun } from '../../trained/trained-run.ts';
+import { imageLayout } from '../../image/layout.ts';
+import { predictionOf } from '../../predict/predictor.ts';
+import type { LoadedNetworks } from '../../predict/load-networks.ts';
+import type { StoredRun } from '../../common/stored-run.ts';
 import { conditionInput, dataInput, type Input, noiseInput, plainInput } from './inputs.ts';
 import {
   classOutputs,
@@ -49,17 +49,17 @@ export interface ExportedFunction {
 
 interface Source {
   readonly tf: Tf;
-  readonly run: TrainedRun;
+  readonly run: StoredRun;
   /** Calls a function of the recipe with these inputs. */
   readonly call: (recipeFunction: (context: never) => Tensor, inputs: Tensors) => Tensor;
 }
 
 export function functionsOf(
   tf: Tf,
-  run: TrainedRun,
+  run: StoredRun,
   { networks, models }: LoadedNetworks,
 ): ExportedFunction[] {
-  const { recipe } = run.prepared;
+  const { recipe } = run;
   const source: Source = {
     tf,
     run,
@@ -80,11 +80,10 @@ const fieldName = (name: string): string => (name === realName ? 'image' : name)
 const countOf = (inputs: Tensors): number => Object.values(inputs)[0]!.shape[0];
 
 function predictor({ tf, run, call }: Source): ExportedFunction {
-  const { recipe } = run.prepared;
-  const { dataDecisions, run: settings } = run.prepared.plan;
+  const { recipe, dataDecisions, settings } = run;
   const { name, target, inputs: read, output } = predictionOf(recipe);
   const fields = dataInputs(recipe).filter((field) => read.includes(field.name));
-  const training = { ...run.options, known: knownTableOf(dataDecisions) };
+  const training = { ...run.dataFlags, known: knownTableOf(dataDecisions) };
   const origins = fields.map((field) => originOfInput(field, training));
   const column = settings.recipe.given?.target?.column ?? name;
   const isOfImages = origins.length === 1 && origins[0]!.kind === 'image';
@@ -112,8 +111,7 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
 }
 
 function sampler({ tf, run, call }: Source): ExportedFunction {
-  const { recipe } = run.prepared;
-  const { run: settings } = run.prepared.plan;
+  const { recipe, settings } = run;
   const { conditionedOn: condition } = recipe;
   const inputs: Record<string, Input> = Object.fromEntries(
     Object.entries(recipe.inputs).map(([name, spec], index) => [
@@ -130,7 +128,7 @@ function sampler({ tf, run, call }: Source): ExportedFunction {
     return [
       imageInput(recipe) === undefined
         ? plainOutput(name, spec.shape)
-        : imageOutput(fieldName(name), imageLayout(run.prepared, 1)),
+        : imageOutput(fieldName(name), imageLayout(run, 1)),
     ];
   };
   return {
@@ -152,7 +150,7 @@ function languageModel(
   { run, call }: Source,
   { continues, context, logits }: TextSpec,
 ): ExportedFunction {
-  const vocabulary = (run.prepared.recipe.data![continues] as NumberSpec).classes!;
+  const vocabulary = (run.recipe.data![continues] as NumberSpec).classes!;
   // A context that is too short to trace stays fixed.
   const length = tracedSizes.every((sizes) => sizes.length <= context) ? 'length' : context;
   const description = `the tokens of texts, at most ${context} of each`;

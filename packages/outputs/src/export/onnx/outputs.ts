@@ -2,10 +2,12 @@
  * The outputs of an exported model, in the user's own names and units. Each is made of the
  * function's one result twice: by `convert` in the graph, and by `write` as Lockstep does it.
  */
-import { dateFormats, type ImageLayout, toPixelByte } from '@lockstep/outputs';
 import type { NumberSpec, Recipe } from '@lockstep/shared';
 import type { Graph, ModelOutput, Port, Value } from '@lockstep/tensorflow';
-import { answerOf } from '../../predicting/predictor.ts';
+import { toPixelByte } from '../../common/grid.ts';
+import type { ImageLayout } from '../../image/layout.ts';
+import { dateFormats } from '../../table/csv.ts';
+import { answerOf } from '../../predict/predictor.ts';
 import type { Elements } from './inputs.ts';
 
 export interface Output extends ModelOutput {

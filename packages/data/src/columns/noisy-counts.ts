@@ -3,9 +3,7 @@
  * histogram may depend on those before it, and so may its share: all together are then as private
  * as one Gaussian mechanism (Smith & Thakurta 2022, arXiv:2210.17520).
  */
-import { portableLog } from '@lockstep/shared';
-import { thresholdShare } from './accountant.ts';
-import { secureRandom } from './secure-random.ts';
+import { portableLog, secureRandom, thresholdShare } from '@lockstep/shared';
 
 export interface StatisticsPrivacy {
   readonly key: Uint8Array;

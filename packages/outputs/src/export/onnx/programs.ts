@@ -3,7 +3,7 @@
  * model: example.json has the rest.
  */
 import { readFileSync } from 'node:fs';
-import { packageFile } from '../../../storage/disk/package-file.ts';
+import { packageFile } from '../package-file.ts';
 import type { ExportedFunction } from './functions.ts';
 
 const python = `# Runs model.onnx on the inputs of example.json, and compares its outputs with those of Lockstep.
@@ -120,7 +120,7 @@ for path in sys.argv[1:]:
  * test/onnx/tables.test.ts holds the two together.
  */
 export function readTableProgram(): string {
-  return readFileSync(packageFile('src/commands/exporting/onnx/read_table.py'), 'utf8');
+  return readFileSync(packageFile('src/export/onnx/read_table.py'), 'utf8');
 }
 
 /** The programs for a model, by the names of their files. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { dateFeatures } from '@lockstep/data';
-import { Budget } from '../training/privacy/noisy-counts.ts';
+import { dateFeatures } from '../tables/table-dates.ts';
+import { Budget } from './noisy-counts.ts';
 import { noisyCalendar } from './calendar.ts';
 
 /**

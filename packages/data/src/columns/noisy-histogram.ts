@@ -4,7 +4,7 @@
  * then their decimals, and then narrow the bins in a few rounds. If there are no such powers, the
  * rest of the budget goes into a search for rare values.
  */
-import { type Budget, commonValues, type Noise } from '../training/privacy/noisy-counts.ts';
+import { type Budget, commonValues, type Noise } from './noisy-counts.ts';
 import {
   type Bin,
   decimalsOf,

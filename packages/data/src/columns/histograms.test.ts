@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Field } from '@lockstep/data';
-import { Budget } from '../training/privacy/noisy-counts.ts';
-import { secureRandom } from '../training/privacy/secure-random.ts';
+import { secureRandom } from '@lockstep/shared';
+import type { Field } from '../common/dataset.ts';
+import { Budget } from './noisy-counts.ts';
 import { noisyDistributions, type Table } from './distributions.ts';
 import { exactHistogram } from './exact-histogram.ts';
 import { type Histogram, momentsOf, totalOf } from './histogram.ts';
-import { damageOf, sentenceOn } from './noise-damage.ts';
+import { findNoiseDamage, describeNoiseDamage } from './noise-damage.ts';
 import { noisyHistogram } from './noisy-histogram.ts';
 
 const keyOf = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
@@ -195,12 +195,12 @@ test('all histograms together spend the budget once', () => {
 
 test('a column that noise has ruined is named, with a number of rows that does mend it', () => {
   const sentenceAt = (rows: number): string | undefined => {
-    const damage = damageOf(
+    const damage = findNoiseDamage(
       patients(rows),
       illness,
       noisyDistributions(patients(rows), rows, wanted, privacyOf(4.5)),
     );
-    return damage && sentenceOn(damage, rows, 3);
+    return damage && describeNoiseDamage(damage, rows, 3);
   };
   const [, rows] =
     /'illness' has lost the categories of 10 % of its rows\. About (\d+) rows would do/.exec(

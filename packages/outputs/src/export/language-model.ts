@@ -30,8 +30,7 @@ import {
   shellWord,
   writeFileAtomically,
 } from '@lockstep/shared';
-import { type TrainedNetwork, trainedNetworks } from '../../storage/run/results.ts';
-import type { TrainedRun } from '../trained/trained-run.ts';
+import type { StoredNetwork, StoredRun } from '../common/stored-run.ts';
 import { fillDirectory } from './export-directory.ts';
 
 /** For each format, its files, and how its tool opens the directory or the file of weights. */
@@ -71,13 +70,13 @@ export type LanguageModelFormat = keyof typeof formats;
  * The format that holds what a run has trained and no more. Undefined if it has not fine-tuned a
  * language model.
  */
-export function defaultFormatOf(run: TrainedRun): LanguageModelFormat | undefined {
+export function defaultFormatOf(run: StoredRun): LanguageModelFormat | undefined {
   const network = adapterNetworkOf(run);
   return network && (adapterOf(network.manifest)!.lora ? 'peft' : 'safetensors');
 }
 
-function adapterNetworkOf({ checkpoint }: TrainedRun): TrainedNetwork | undefined {
-  return trainedNetworks(checkpoint).find(({ manifest }) => adapterOf(manifest) !== undefined);
+function adapterNetworkOf({ networks }: StoredRun): StoredNetwork | undefined {
+  return networks.find(({ manifest }) => adapterOf(manifest) !== undefined);
 }
 
 interface ExportRequest {
@@ -87,7 +86,7 @@ interface ExportRequest {
 }
 
 export async function exportLanguageModel(
-  run: TrainedRun,
+  run: StoredRun,
   { directory, format, dtype }: ExportRequest,
   log: Logger,
 ): Promise<void> {
@@ -105,9 +104,7 @@ export async function exportLanguageModel(
       weights.tensors.filter(({ shape }) => shape.length > 1).map((tensor) => tensor.dtype),
     ),
   ];
-  log.info(
-    `Model of step ${run.checkpoint.cursor.step}: ${path} (${types.join(' and ')}, ${sizeText(bytes)})`,
-  );
+  log.info(`Model of step ${run.step}: ${path} (${types.join(' and ')}, ${sizeText(bytes)})`);
   const quantized = quantizedBaseOf(model);
   if (quantized !== undefined)
     log.info(
@@ -122,8 +119,7 @@ export async function exportLanguageModel(
     );
 }
 
-async function fineTunedOf(run: TrainedRun, format: string, name: string): Promise<FineTuned> {
-  const { prepared } = run;
+async function fineTunedOf(run: StoredRun, format: string, name: string): Promise<FineTuned> {
   const refuse = (problem: string): never => {
     throw new LockstepError(
       'usage',
@@ -132,12 +128,12 @@ async function fineTunedOf(run: TrainedRun, format: string, name: string): Promi
   };
   const network =
     adapterNetworkOf(run) ??
-    refuse(`has trained the recipe '${prepared.recipe.name}'. Leave out --format`);
-  const [base] = Object.values(prepared.plan.run.bases ?? {});
-  const [spec] = Object.values<BaseSpec>(prepared.recipe.bases ?? {});
-  const { config, quantizedBytes } = prepared.plan.run.recipe.given?.base ?? {};
+    refuse(`has trained the recipe '${run.recipe.name}'. Leave out --format`);
+  const [base] = Object.values(run.settings.bases ?? {});
+  const [spec] = Object.values<BaseSpec>(run.recipe.bases ?? {});
+  const { config, quantizedBytes } = run.settings.recipe.given?.base ?? {};
   const isQuantized = quantizedBytes !== undefined;
-  if (base === undefined || config === undefined || prepared.tokenizer === undefined)
+  if (base === undefined || config === undefined || run.tokenizer === undefined)
     return refuse(
       'did not begin with the config.json and tokenizer.json of one. Train with --init-from and its name or folder',
     );
@@ -151,13 +147,11 @@ async function fineTunedOf(run: TrainedRun, format: string, name: string): Promi
       isQuantized,
     },
     adapter: { manifest: network.manifest, weights: network.average ?? network.weights },
-    systemPrompt: knownChatsOf(prepared.plan.dataDecisions).system,
+    systemPrompt: knownChatsOf(run.dataDecisions).system,
     // What a private run publishes may not tell whether one of its chats had a call or a thought.
     ...(await tokenizerAndChatOf(
-      prepared.tokenizer,
-      prepared.plan.run.privacy === undefined
-        ? knownChatsOf(prepared.plan.dataDecisions)
-        : undefined,
+      run.tokenizer,
+      run.settings.privacy === undefined ? knownChatsOf(run.dataDecisions) : undefined,
     )),
   };
 }

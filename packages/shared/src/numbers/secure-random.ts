@@ -3,7 +3,7 @@
  * that HMAC-SHA-256 derives.
  */
 import { createCipheriv, createHmac } from 'node:crypto';
-import { normalsOf } from '@lockstep/shared';
+import { normalsOf } from './kernels/noise.ts';
 
 /**
  * Derives a key for one purpose. It tells nothing of the key that it comes from, nor of those for

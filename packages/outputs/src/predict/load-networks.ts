@@ -2,13 +2,10 @@
  * The networks and bases of a trained run, in this process, as the functions of its recipe get them
  * outside of training.
  */
-import { basename } from 'node:path';
 import { plainBase, readBaseWeights } from '@lockstep/models';
 import type { Apply, Base, BaseSpec, LayersModel, Tensor, Tf } from '@lockstep/shared';
-import { filesOf } from '../../storage/run/model-export.ts';
-import { exportsOf, trainedNetworks } from '../../storage/run/results.ts';
 import { loadExported } from './load-model.ts';
-import type { TrainedRun } from './trained-run.ts';
+import type { StoredRun } from '../common/stored-run.ts';
 
 export interface LoadedNetworks {
   readonly networks: Readonly<Record<string, Apply | Base>>;
@@ -20,28 +17,16 @@ export interface LoadedNetworks {
 /** Takes averaged weights where a network has them. Throws `recipe-invalid` and `init-invalid`. */
 export async function loadNetworks(
   tf: Tf,
-  {
-    prepared: {
-      recipe,
-      plan: { run },
-    },
-    checkpoint,
-  }: TrainedRun,
+  { recipe, settings, layersModels }: StoredRun,
 ): Promise<LoadedNetworks> {
-  const exported = new Map(
-    exportsOf({ modelPath: '' }, trainedNetworks(checkpoint)).map((each) => [
-      basename(each.directory),
-      each,
-    ]),
-  );
   const models = new Map<string, LayersModel>();
   for (const name of Object.keys(recipe.networks)) {
-    const { manifest, weights, state } = exported.get(`${name}-average`) ?? exported.get(name)!;
-    models.set(name, await loadExported(tf, name, filesOf(manifest, weights, state)));
+    const encode = layersModels.get(`${name}-average`) ?? layersModels.get(name)!;
+    models.set(name, await loadExported(tf, name, encode()));
   }
   const specs: Readonly<Record<string, BaseSpec>> = recipe.bases ?? {};
   const bases = new Map<string, ReturnType<typeof plainBase>>();
-  for (const [name, base] of Object.entries(run.bases ?? {}))
+  for (const [name, base] of Object.entries(settings.bases ?? {}))
     if (specs[name]?.onlyInTraining !== true)
       bases.set(name, plainBase(tf, await readBaseWeights(name, base, specs[name])));
   return {

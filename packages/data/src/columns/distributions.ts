@@ -3,8 +3,9 @@
  * run says of a column comes from here.
  */
 import { elementCount } from '@lockstep/shared';
-import { type Dataset, type Field, readColumns } from '@lockstep/data';
-import { Budget, commonValues, type StatisticsPrivacy } from '../training/privacy/noisy-counts.ts';
+import type { Dataset, Field } from '../common/dataset.ts';
+import { readColumns } from '../common/reading.ts';
+import { Budget, commonValues, type StatisticsPrivacy } from './noisy-counts.ts';
 import {
   type Calendar,
   calendarBudget,

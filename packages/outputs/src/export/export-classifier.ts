@@ -1,7 +1,6 @@
 /** Collects the settings with which the exported page classifies images. */
 import { join } from 'node:path';
 import { readBaseWeights } from '@lockstep/models';
-import { classNames } from '@lockstep/outputs';
 import {
   type BaseSpec,
   dataInputs,
@@ -10,7 +9,8 @@ import {
   makeDirectory,
   writeFileAtomically,
 } from '@lockstep/shared';
-import type { TrainedRun } from '../trained/trained-run.ts';
+import { classNames } from '../image/class-names.ts';
+import type { StoredRun } from '../common/stored-run.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;
 
@@ -26,10 +26,9 @@ const mostBaseBytes = 2 ** 29;
  */
 export async function exportClassifier(
   directory: string,
-  run: TrainedRun,
+  run: StoredRun,
 ): Promise<Pick<ExportedRun, 'classifies'>> {
-  const { recipe } = run.prepared;
-  const { run: settings } = run.prepared.plan;
+  const { recipe, settings } = run;
   const spec = dataInputs(recipe).find(({ name }) => name === recipe.describe?.input)?.spec;
   const isOfImages =
     spec !== undefined &&
@@ -56,7 +55,7 @@ export async function exportClassifier(
       shapes: Object.fromEntries(weights.map(([weight, { shape }]) => [weight, shape])),
     };
   }
-  const isCropped = run.options.pictureSize?.includes('x') !== true;
+  const isCropped = run.dataFlags.pictureSize?.includes('x') !== true;
   return {
     classifies: {
       shape: spec.shape,

@@ -3,7 +3,7 @@
  * can tell nothing that they do not.
  */
 import type { GivenColumn, NumberFormat, NumberSpec, RecipeArguments } from '@lockstep/shared';
-import type { Field } from '@lockstep/data';
+import type { Field } from '../common/dataset.ts';
 import type { Distribution, Numbers } from './distributions.ts';
 import { areWholeIn, type Histogram, momentsOf, shifted } from './histogram.ts';
 
@@ -23,6 +23,15 @@ export type Heading = Pick<
 
 const whole = (count: number): number => Math.max(1, Math.round(count));
 
+function describeCounts(
+  cells: readonly { readonly count: number }[],
+  missing: number,
+  hasCounts: boolean,
+): Pick<GivenColumn, 'hasMissing' | 'counts'> {
+  const counts = [...cells.map(({ count }) => count), ...(missing > 0 ? [missing] : [])];
+  return { hasMissing: missing > 0, ...(hasCounts && { counts: counts.map(whole) }) };
+}
+
 /**
  * Describes the columns of a table to a recipe. `hasCounts`: whether the recipe takes the whole
  * distribution of each column. Others get bounds, means and deviations.
@@ -38,15 +47,6 @@ export function describeColumns(
     { name: field, storedName: name = field, shape, isTarget, isDate, writing },
     distribution,
   ] of distributions) {
-    const countsOf = (
-      cells: readonly { readonly count: number }[],
-      missing: number,
-    ): Pick<GivenColumn, 'hasMissing' | 'counts'> => ({
-      hasMissing: missing > 0,
-      ...(hasCounts && {
-        counts: [...cells.map(({ count }) => count), ...(missing > 0 ? [missing] : [])].map(whole),
-      }),
-    });
     if ('categories' in distribution) {
       const { categories, missing } = distribution;
       specs[field] = {
@@ -56,7 +56,7 @@ export function describeColumns(
         names: categories.map((each) => each.name),
         missing: -1,
       };
-      columns.push({ name, field, ...countsOf(categories, missing) });
+      columns.push({ name, field, ...describeCounts(categories, missing, hasCounts) });
       if (isTarget)
         target = { field, column: name, classCounts: categories.map(({ count }) => whole(count)) };
       continue;
@@ -81,7 +81,7 @@ export function describeColumns(
     columns.push({
       name,
       field,
-      ...countsOf(bins, missing),
+      ...describeCounts(bins, missing, hasCounts),
       ...(hasCounts ? own : { numbers: boundsOf(first) }),
     });
     if (isTarget) target = { field, column: name, least: Math.min(0, bins[0]!.low) };

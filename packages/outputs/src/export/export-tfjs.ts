@@ -1,0 +1,135 @@
+/** Exports a run for TensorFlow.js: the model, and a page that runs it in a browser. */
+import { copyFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { exportedSchemaOf, knownTableOf } from '@lockstep/data';
+import { recipeModules } from '@lockstep/models';
+import {
+  type BaseSpec,
+  exists,
+  type ExportedRun,
+  hashWith,
+  imageInput,
+  LockstepError,
+  type Logger,
+  makeDirectory,
+  onDisk,
+  pictureGenerator,
+  shellWord,
+  system,
+  textGenerator,
+  tokenizerName,
+  writeDirectoryAtomically,
+  writeFileAtomically,
+} from '@lockstep/shared';
+import type { StoredRun } from '../common/stored-run.ts';
+import { imageLayout } from '../image/layout.ts';
+import { checkLoads } from '../predict/load-model.ts';
+import { exportBases } from './export-bases.ts';
+import { exportClassifier } from './export-classifier.ts';
+import { fillDirectory } from './export-directory.ts';
+import { packageFile } from './package-file.ts';
+
+/** Files of the exported page beside index.html. */
+const pageFiles = ['page.js', 'page.css', 'icon.svg', 'tfjs-backend-wasm-simd.wasm'];
+const lockstepModule = 'authoring.js';
+const recipeFile = 'recipe.js';
+
+export async function exportForTfjs(directory: string, run: StoredRun, log: Logger): Promise<void> {
+  for (const [name, encode] of run.layersModels) await checkLoads(name, encode());
+  const { hasPage } = await fillDirectory(directory, (staging) => writeExport(staging, run));
+  for (const name of run.layersModels.keys())
+    log.info(`Model: ${join(directory, 'model', name, 'model.json')}`);
+  log.info(
+    hasPage
+      ? `Page: ${join(directory, 'index.html')}, for a web server: ${system.python} -m http.server --directory ${shellWord(directory)}`
+      : `${join(directory, 'export.json')} says where the bases are. There is no page: browsers cannot load them.`,
+  );
+}
+
+/** Writes a run's networks, and a web page for them if a browser can load all that they need. */
+async function writeExport(
+  directory: string,
+  run: StoredRun,
+): Promise<{ readonly hasPage: boolean }> {
+  await makeDirectory(join(directory, 'model'));
+  for (const [name, encode] of run.layersModels)
+    await writeDirectoryAtomically(join(directory, 'model', name), encode());
+  const { recipeFile: source } = run;
+  const copied = [...pageFiles, ...(source === undefined ? [] : [lockstepModule])];
+  if (source !== undefined) await writeRecipe(directory, source, run);
+  const needsBases = Object.values<BaseSpec>(run.recipe.bases ?? {}).some(
+    ({ onlyInTraining }) => onlyInTraining !== true,
+  );
+  const bases = needsBases ? await exportBases(directory, run.settings) : {};
+  const classifier = await exportClassifier(directory, run);
+  const description = {
+    ...(await describe(run)),
+    ...bases,
+    ...classifier,
+    ...(await textsOf(directory, run)),
+    table: exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe),
+  };
+  await writeFileAtomically(
+    join(directory, 'export.json'),
+    `${JSON.stringify(description, undefined, 2)}\n`,
+  );
+  if (bases.bases !== undefined && classifier.classifies === undefined) return { hasPage: false };
+  const built = packageFile('dist/export/page');
+  for (const name of copied) await copy(join(built, name), join(directory, name));
+  await copy(join(built, 'page.html'), join(directory, 'index.html'));
+  return { hasPage: true };
+}
+
+/**
+ * Copies the tokenizer of a run that writes text, if it has one. Returns its entry for export.json.
+ */
+async function textsOf(
+  directory: string,
+  { path, recipe }: StoredRun,
+): Promise<Pick<ExportedRun, 'texts'>> {
+  if (textGenerator(recipe) === undefined) return {};
+  const source = join(path, tokenizerName);
+  if (!(await exists(source))) return { texts: {} };
+  await copy(source, join(directory, tokenizerName));
+  return { texts: { tokenizer: tokenizerName } };
+}
+
+function copy(source: string, target: string): Promise<void> {
+  return onDisk(target, () => copyFile(source, target));
+}
+
+async function writeRecipe(directory: string, source: string, run: StoredRun): Promise<void> {
+  const { texts, hash } = await recipeModules(source, recipeFile, `./${lockstepModule}`);
+  const { given } = run.settings.recipe;
+  if ((given === undefined ? hash : hashWith(hash, given)) !== run.settings.recipe.hash)
+    throw new LockstepError(
+      'recipe-invalid',
+      `${source} has changed while the export was made: export again.`,
+    );
+  for (const [name, text] of texts) await writeFileAtomically(join(directory, name), text);
+}
+
+async function describe(run: StoredRun): Promise<ExportedRun> {
+  const { recipe } = run;
+  const { given } = run.settings.recipe;
+  const fileOf = (name: string): string =>
+    `model/${run.layersModels.has(`${name}-average`) ? `${name}-average` : name}/model.json`;
+  return {
+    runId: run.runId,
+    recipe: recipe.name,
+    ...(given === undefined ? {} : { given }),
+    ...(run.recipeFile === undefined ? {} : { recipeFile }),
+    step: run.step,
+    seed: run.settings.seed,
+    weightsSha256: (await run.hashWeights()).weightsSha256,
+    networks: Object.fromEntries(run.networks.map(({ name }) => [name, fileOf(name)])),
+    ...imagesOf(run),
+  };
+}
+
+function imagesOf(run: StoredRun): Pick<ExportedRun, 'pictures'> {
+  const { recipe } = run;
+  if (pictureGenerator(recipe) === undefined || imageInput(recipe) === undefined) return {};
+  const { shape, range } = imageLayout(run, 1);
+  return { pictures: { shape, range } };
+}
