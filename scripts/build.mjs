@@ -113,7 +113,7 @@ for (const [name, files] of Object.entries(programs)) {
 
 // The manual, for who has installed the packages: sentences lead there
 // (packages/shared/src/program/manual.ts). Decisions and images stay here.
-const parts = ['start', 'guides', 'reference'];
+const parts = ['start', 'guides', 'reference', 'benchmarks'];
 for (const part of parts) {
   const manual = join(root, 'packages/shared/docs', part);
   mkdirSync(manual, { recursive: true });
