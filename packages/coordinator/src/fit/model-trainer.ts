@@ -41,7 +41,10 @@ const mostCheckedCalls = 8;
 /** A model that changes after so many single steps in a row is warned of. */
 const changesBeforeWarning = 3;
 
-/** Splits batches into orders: those of the usual size go together, and may end with another. */
+/**
+ * Groups batches into requests. Consecutive batches of the full size share one. With
+ * `mayEndWithOther`, it may end with a batch of another size.
+ */
 function inOrders(batches: readonly Rows[], batchSize: number, mayEndWithOther: boolean): Rows[][] {
   const orders: Rows[][] = [];
   const isUsual = (rows: Rows | undefined): boolean => rows?.ids.length === batchSize;

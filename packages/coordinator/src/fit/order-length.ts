@@ -5,13 +5,14 @@ const trainingPerReturn = 50;
 const growth = 8;
 
 /**
- * Decides how many steps an order has. The script's model gets its weights only after each, and a
- * timer or a handler of Ctrl-C may read them at any time. No result depends on the length.
+ * Decides how many steps to request from the pool at a time. The script's model gets its weights
+ * only after each request, and a timer or a handler of Ctrl-C may read them at any time. No result
+ * depends on the length.
  */
 export class OrderLength {
   steps = growth;
 
-  /** Takes note of an order: how long its steps took, and then the return of the model. */
+  /** Records how long a request's steps took, and how long the model took to come back. */
   note(steps: number, trainingMs: number, returnMs: number): void {
     const fitting = (steps * Math.max(typicalMs, trainingPerReturn * returnMs)) / trainingMs;
     this.steps = Math.max(1, Math.min(Math.max(growth * steps, this.steps), Math.floor(fitting)));

@@ -1,7 +1,8 @@
 /**
- * The runtime's view of a `WorkerPool`. A driven run takes its orders from a program in the same
- * process. It has no data and no length of its own: it carries out an order, and rests until the
- * next one. The program keeps the model, so the run writes no checkpoints.
+ * The runtime's view of a `WorkerPool`. A driven run takes requests from a program in the same
+ * process, such as a script that calls `fit`. It has no data set and no length of its own: it
+ * executes a request, and is idle until the next. The program keeps the model, so the run writes no
+ * checkpoints.
  */
 import type { Recipe, RunSettings } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
@@ -14,23 +15,26 @@ import type { HeldOut } from './data/held-out.ts';
 /** A model with the shapes and the batch size for which workers compile it. */
 export interface Variant {
   readonly recipe: Recipe;
-  /** In a pool of several, `run.variant` tells them apart, and the first has the index 0. */
+  /** If a pool has several variants, `run.variant` identifies each. The first has the index 0. */
   readonly run: RunSettings;
 }
 
 export interface Driver {
   /** The variant that was selected last. */
   variant(): Variant;
-  /** The batches that the order under way trains on, by the cursor's step. */
+  /** The batches that the current request trains on, by the cursor's step. */
   readonly batches: Batches;
-  /** The samples that the order under way evaluates. */
+  /** The samples that the current request evaluates. */
   readonly heldOut: Omit<HeldOut, 'counts' | 'close'>;
   /**
-   * Called once the workers are ready, and after each order. The program may read and change the
-   * model until it calls `carryOut`.
+   * Called once the workers are ready, and after each request. The program may read and change the
+   * model until it calls `submit`.
    */
   rest(model: Model, carryOut: (order: Order) => void): void;
-  /** Called with each step, from 0, and again if a loan is written off and it is computed again. */
+  /**
+   * Called after each step, counted from 0. Called again for steps that are recomputed after a lost
+   * loan.
+   */
   trained(step: number, round: CommittedRound): void;
   /** Called with the results of an evaluation. Returns whether the run is to report them. */
   evaluated(line: EvaluationLine): boolean;

@@ -34,8 +34,8 @@ export type TrainingFact =
       readonly bytes: number;
     }
   /**
-   * In a round of a loan, the member with the most traffic has sent so many bytes to the others in
-   * messages.
+   * The bytes that the busiest member of a loan has sent to the others in one round, without shared
+   * memory.
    */
   | { readonly do: 'exchange-bytes'; readonly bytes: number }
   | { readonly do: 'complete-evaluation'; readonly line: EvaluationLine }
@@ -74,15 +74,12 @@ export function withHolding(observer: TrainingObserver): HeldObserver {
 
 /** The timeline of a run, for `--trace`. */
 export interface Trace {
-  /**
-   * Whether the timeline shows the present part of the run: then workers are asked to say when they
-   * did what.
-   */
+  /** Whether this part of the run is being traced. If so, workers are asked for timestamps. */
   readonly isShowing: boolean;
   event(event: Event, atMs: number): void;
   /**
-   * Notes for the timeline that a message is about to leave: when `effect` is called, its receiver
-   * may have read it.
+   * Records the time just before a message is sent. `effect` comes too late for that: by then the
+   * receiver may have read it.
    */
   sending(atMs: number): void;
   /**

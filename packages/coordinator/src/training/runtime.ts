@@ -1,7 +1,7 @@
 /**
- * The loop of a run. It asks the core what follows from each event, and carries that out: the only
- * part of training with side effects. Long work pauses between its parts, so that the process
- * answers requests; events that arrive meanwhile wait.
+ * The event loop of a run. It passes each event to the core, and executes the effects that come
+ * back. This is the only part of training with side effects. Long work yields between chunks, so
+ * that the process stays responsive. Events that arrive meanwhile are queued.
  */
 import {
   type CarrierName,
@@ -73,15 +73,18 @@ export interface Ending extends Omit<Do<'finish'>, 'do'> {
   readonly bug?: unknown;
 }
 
-/** Work that yields to pause until the next turn of the event loop, or a promise to wait for. */
+/**
+ * A coroutine. It yields undefined to pause until the next turn of the event loop, or a promise to
+ * wait for.
+ */
 type Turns<T = void> = Generator<Promise<void> | undefined, T, undefined>;
 
 /** How long the last messages of a run may take to leave, before its connections are closed. */
 const lingerMs = 300;
 
 /**
- * Bytes of one worker's messages that may wait besides its answers: twice an answer that is sent
- * whole (`fetches.ts`).
+ * The bytes that one worker may have in the queue besides its answers: twice the largest answer
+ * that is sent in one message (`fetches.ts`).
  */
 const spareBacklogBytes = 128 * 2 ** 20;
 
@@ -104,12 +107,12 @@ export class Runtime {
   private readonly returns: Returns;
   private readonly basePieces: BasePieces;
   /**
-   * Events that wait to be handled. Messages are read when their turn comes: they are checked
-   * against the state that they will change.
+   * The queued events. A message is decoded only when its turn comes, so that it is validated
+   * against the state that it will change.
    */
   private readonly queue: Chunked<Event | undefined>[] = [];
   private readonly backlog = createBacklog(() => this.backlogBytes());
-  /** Workers that have sent more than may wait, and are about to be refused. */
+  /** Workers that have exceeded their limit of queued bytes, and are about to be refused. */
   private readonly flooding = new Set<PeerId>();
   /** Set when the first worker of this host says HELLO. */
   private shared: { readonly samples: Welcome['samples'] } | undefined;
@@ -170,8 +173,8 @@ export class Runtime {
   }
 
   /**
-   * Most bytes of one worker's messages that may wait. One that leaves sends its last answer
-   * unasked, and whole.
+   * The limit of one worker's queued bytes. It must allow for a leaving worker, which sends its
+   * last answer in one piece, without being asked.
    */
   private backlogBytes(): number {
     const networks = this.trainers.flatMap((trainer) => [...(trainer.model()?.values() ?? [])]);
@@ -230,8 +233,8 @@ export class Runtime {
   }
 
   /**
-   * Has the core decide what follows from an event, and carries it out. Returns the event that
-   * answers an effect, if there is one.
+   * Passes an event to the core, and executes its effects. Returns the event that answers an
+   * effect, if there is one.
    */
   private *handle(event: Event): Turns<Event | undefined> {
     const { clock, trace } = this.options;
@@ -249,8 +252,8 @@ export class Runtime {
   }
 
   /**
-   * Turns an error into the event that ends the run in order. While the run ends, the remaining
-   * effects are carried out all the same.
+   * Turns an error into the event that shuts the run down cleanly. If the run is already ending,
+   * the remaining effects still execute.
    */
   private *orFailure(work: Turns<Event | undefined>): Turns<Event | undefined> {
     try {
@@ -282,7 +285,7 @@ export class Runtime {
     recorder.emit({ do: 'change-state', state });
   }
 
-  /** Waits until the samples are in memory that the core will need after this event. */
+  /** Waits until the samples that the core needs after this event have been loaded. */
   private *withSamples(event: Event): Turns<Event> {
     const { cursor, repeatedRound, evaluation, plan } = this.state;
     const { nowMs } = this.options.clock;
@@ -443,8 +446,8 @@ export class Runtime {
   }
 
   /**
-   * Hands out a round of a loan. This happens beside the members' work, so its time is no part of a
-   * round's.
+   * Hands out a round of a loan. This overlaps with the members' work, so it does not count toward
+   * a round's time.
    */
   private *feed(effect: Do<'feed'>): Turns {
     const { plan, batches, carriers, trace, clock } = this.options;
@@ -501,7 +504,7 @@ export class Runtime {
   }
 
   private commitLent({ cursor, reports }: Do<'commit-lent'>): void {
-    // Members that all had nothing to do waited for their samples.
+    // The time in which even the busiest member was idle counts as waiting for data.
     this.spent('data', 1000 * Math.min(...reports.map(({ seconds }) => seconds.idle)));
     this.recorder.emit({
       do: 'exchange-bytes',

@@ -1,8 +1,8 @@
 /**
- * The entrance to workers for a program that keeps its own loop: `fit`, `sample` and `evaluate`. A
- * pool trains on batches, evaluates and infers, as often as it is asked, with the same processes.
- * Behind it is the one training core (`core/orders.ts`), so a worker may die here as in any run.
- * `session/pool/open-worker-pool.ts` opens one.
+ * Workers for a program that has its own loop: `fit`, `sample` and `evaluate`. A pool trains on
+ * batches, evaluates and infers as often as it is asked, with the same processes. It uses the
+ * ordinary training core (`core/requests.ts`), so it survives the death of a worker as any run
+ * does. `session/pool/open-worker-pool.ts` opens one.
  */
 import type { GenerateRequest } from '@lockstep/outputs';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
@@ -19,7 +19,7 @@ import type { Driver, Variant } from './driver.ts';
 export type PoolHost = (driver: Driver, signal: AbortSignal) => Promise<unknown>;
 
 export interface TrainingRequest {
-  /** All of the run's batch size, or one that is smaller. */
+  /** Either batches of the run's full batch size, or a single smaller batch. */
   readonly batches: readonly Batch[];
   /** The most bytes that a batch takes. */
   readonly bytes: number;
@@ -29,7 +29,7 @@ export interface EvaluationRequest {
   /** The index of the evaluation in the run's plan. */
   readonly evaluation: number;
   readonly samples: number;
-  /** Has the samples. Those of the first batch must be in memory. */
+  /** The source of the samples. Those of the first batch must already be in memory. */
   readonly source: Driver['heldOut'];
   /** Whether the results go to the run's log, files and metrics too. */
   readonly isReported: boolean;
@@ -39,7 +39,7 @@ export interface InferenceRequest extends GenerateRequest {
   readonly onProgress?: ((percent: number) => void) | undefined;
 }
 
-/** What the order under way reads, and who hears its results. */
+/** The inputs of the current request, and the callbacks for its results. */
 interface Underway {
   readonly training?: TrainingRequest;
   readonly source?: EvaluationRequest['source'];
@@ -53,7 +53,7 @@ interface Underway {
 export class WorkerPool {
   /** Resolves when the workers have ended, for whatever reason. */
   readonly ended: Promise<void>;
-  /** The steps of all orders that are done. */
+  /** The total number of steps in completed requests. */
   steps = 0;
   /** The selected variant, and its model once the workers are ready for it. */
   private variant: Variant;
@@ -68,7 +68,7 @@ export class WorkerPool {
   constructor(first: Variant, host: PoolHost) {
     this.variant = first;
     this.ready = this.untilResting();
-    // A host may ask the pool how far it is, so it starts when this has returned.
+    // The host may read the pool's progress, so it starts after the constructor has returned.
     this.ended = Promise.resolve()
       .then(() => host(this.createDriver(), this.stop.signal))
       .then(() => Promise.reject(this.stop.signal.reason))
@@ -83,8 +83,9 @@ export class WorkerPool {
   }
 
   /**
-   * Turns to a variant for the following calls, and resolves with its model, which may be changed
-   * between them. Workers build a variant in its first turn. Later turns take no message.
+   * Selects a variant for the following calls, and resolves with its model, which the caller may
+   * change between them. Workers build a variant when it is first selected. Selecting it again
+   * sends no message.
    */
   select(variant: Variant): Promise<Model> {
     if (variant === this.variant) return this.ready;
@@ -94,8 +95,8 @@ export class WorkerPool {
   }
 
   /**
-   * Trains a step on each batch. `onStep` is called again for a step that a lost loan has computed
-   * again.
+   * Trains one step on each batch. `onStep` is called again for steps that are recomputed after a
+   * lost loan.
    */
   async train(
     training: TrainingRequest,
@@ -149,7 +150,10 @@ export class WorkerPool {
     return new Promise((resolve, reject) => (this.waiting = { resolve, reject }));
   }
 
-  /** Gives a batch the pool's memory to gather samples in, since orders differ in their sizes. */
+  /**
+   * Makes a batch gather its samples in the pool's own buffer, which grows, since requests differ
+   * in size.
+   */
   private inOwnMemory(batch: Batch, bytes: number): Batch {
     if (this.memory.length < bytes) this.memory = new Uint8Array(bytes);
     return { ...batch, gather: (ranges) => batch.gather(ranges, this.memory) };

@@ -1,8 +1,9 @@
 const longestName = 64;
 
 /**
- * Finds names that a misspelt one may stand for, the nearest first: two letters may differ, or two
- * in five, but never all. Case does not count.
+ * Suggests names for a misspelt one, the closest first, ignoring case. A candidate matches if its
+ * edit distance is at most 2, or at most 40 % of its length. A candidate whose distance reaches its
+ * length has nothing in common with the name, and never matches.
  */
 export function closestNames(name: string, names: readonly string[]): string[] {
   if (name.length > longestName) return [];

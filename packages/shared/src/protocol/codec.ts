@@ -96,7 +96,7 @@ export function decode<M>(schema: z.ZodType<M>, pieces: Pieces): Decoded<M> {
   const frames = framesOf(pieces);
   const header = frames[0]?.[0];
   if (header === undefined) return { ok: false, reason: 'no header frame' };
-  // A header is one piece: a longer one is too long in any case.
+  // Only the first piece is read: a header with more pieces would exceed the limit anyway.
   if (header.length > maximumHeaderBytes)
     return { ok: false, reason: `a header of ${header.length} bytes` };
   const envelope = unpacked(header);
@@ -115,8 +115,8 @@ export function decode<M>(schema: z.ZodType<M>, pieces: Pieces): Decoded<M> {
 }
 
 /**
- * Messages after which a schema is compiled. That makes a check three times as fast, and takes as
- * long as some hundred of them.
+ * A schema is compiled after this many messages. Compiling makes validation three times as fast,
+ * but costs as much as a few hundred validations.
  */
 export const messagesBeforeCompiling = 100;
 const uses = new WeakMap<z.ZodType, { count: number; schema: z.ZodType }>();
@@ -133,8 +133,8 @@ function compiledOnceBusy<M>(schema: z.ZodType<M>): z.ZodType<M> {
 }
 
 /**
- * Checks a message against its schema, and catches what Zod itself throws: over bytes where a list
- * is wanted (it cannot freeze them), and over more levels than the stack holds.
+ * Validates a message. Zod can itself throw, which is caught: on bytes in place of a list (it
+ * cannot freeze them), and on nesting that overflows the stack.
  */
 function checked<M>(schema: z.ZodType<M>, message: unknown): { message: M } | { fault: string } {
   try {

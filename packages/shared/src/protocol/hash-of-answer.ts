@@ -4,9 +4,9 @@ import { inParts, type Chunked } from '../numbers/chunked.ts';
 import type { ShardOutcome } from './work-messages.ts';
 
 /**
- * The hash by which answers to the same shards are compared: SHA-256 of the arrays' bytes and of
- * the losses and metrics, in order. Arrays that are not finite count as equal: which bits a NaN has
- * is left to the machine, and nothing is ever committed from one.
+ * The hash by which audits compare answers: SHA-256 of the arrays' bytes, then of the losses and
+ * metrics. All non-finite arrays hash alike, since the bits of a NaN depend on the machine, and
+ * such a gradient is never applied.
  */
 export function* hashOfAnswer(
   flats: readonly Float32Array[],

@@ -22,9 +22,7 @@ import {
 import { maximumShards } from './run-settings.ts';
 import { workTimes } from './work-messages.ts';
 
-/**
- * Number of a loan. Loans and WORKs are numbered together, and a later one ends the loan before it.
- */
+/** The id of a loan. Loans and WORKs share one counter, and any higher id ends the loan. */
 const loanId = count;
 
 /**
@@ -85,7 +83,7 @@ export const model = z.object({
 });
 export type ModelMessage = z.infer<typeof model>;
 
-/** RECEIVED, the answer to each MODEL: so many segments are in their places. */
+/** RECEIVED, which acknowledges each MODEL with the number of segments stored so far. */
 export const received = z.object({
   type: z.literal('received'),
   ...fence,
@@ -97,7 +95,7 @@ export const received = z.object({
 export type Received = z.infer<typeof received>;
 
 /**
- * ROUND, from the coordinator, a few rounds ahead: compute these shards, add up with the others,
+ * ROUND, which the coordinator sends a few rounds ahead: compute these shards, all-reduce, and
  * update. The payload holds the samples.
  */
 export const round = z.object({
@@ -111,7 +109,10 @@ export const round = z.object({
   /** As in WORK. */
   sampleBytes: count,
   samplePosition: count.exactOptional(),
-  /** Further rounds, if the member has their samples. None of them is measured, or the last. */
+  /**
+   * Further rounds, if the member can read their samples itself. `isMeasured` and `isLast` never
+   * apply to them.
+   */
   ahead: roundsAhead.exactOptional(),
   /** Whether REPORT is to have the norms of the weights and of their change. */
   isMeasured: flag,
@@ -123,9 +124,10 @@ export const round = z.object({
 export type RoundMessage = z.infer<typeof round>;
 
 /**
- * RECALL, from the coordinator: begin no further round. Answered by STOPPED, unless that is on its
- * way. A round under way is completed, so that members stop at the same one and can be compared;
- * but not if it is `abandonsFrom` or later, for which another member will send nothing.
+ * RECALL, from the coordinator: begin no further round. The member answers with STOPPED, unless it
+ * has already sent that. It completes its current round, so that all members stop at the same one
+ * and can be compared. Rounds from `abandonsFrom` on are abandoned instead, since another member
+ * will send nothing for them.
  */
 export const recall = z.object({
   type: z.literal('recall'),
@@ -163,8 +165,8 @@ export const report = z.object({
   /** How many shards this member computed. */
   shards: whole.max(maximumShards),
   /**
-   * Its time for the round. `exchange` includes waiting for the others, and `reduce`, the
-   * additions.
+   * The member's timings for the round. `exchange` includes both the wait for others and `reduce`,
+   * the time of the additions.
    */
   seconds: z.object({
     idle: seconds,
@@ -184,11 +186,14 @@ export const report = z.object({
 export type RoundReport = z.infer<typeof report>;
 
 /**
- * Why a member has stopped. `complete`: the last round is done. `recalled`: it was told to, or has
- * had to move its replica. `differs`: the replicas in its own processes do.
- * `not-finite`: the round's loss or gradient. `absent`: others sent nothing usable in time.
- * `damaged`: tensors from the coordinator were, or are no longer there.
- * `no-replica`: it cannot go on with the last loan's, and needs the model.
+ * Why a member has stopped:
+ * - `complete`: the last round is done.
+ * - `recalled`: it was told to stop, or had to move its replica off the GPU.
+ * - `differs`: the replicas in its team's processes differ.
+ * - `not-finite`: the round's loss or gradient is NaN or infinite.
+ * - `absent`: other members sent nothing usable in time.
+ * - `damaged`: tensors from the coordinator were corrupt, or no longer in shared memory.
+ * - `no-replica`: it cannot reuse the last loan's replica, and needs the model again.
  */
 export const stopCauses = [
   'complete',
@@ -211,10 +216,10 @@ export const stopped = z.object({
   loan: loanId,
   cause: z.enum(stopCauses),
   hasReplica: z.boolean(),
-  /** Of all that it would return, if it has trained in this loan. */
+  /** The checksum of all arrays that the member would return, if it has trained in this loan. */
   checksum: z.uint32().exactOptional(),
   absent: listOf(name, maximumMembers).exactOptional(),
-  /** The address at which it tried in vain to connect to the first of `absent`. */
+  /** The address of the first of `absent`, if connecting to it failed. */
   unreachableAt: contact.shape.address.exactOptional(),
 });
 export type Stopped = z.infer<typeof stopped>;

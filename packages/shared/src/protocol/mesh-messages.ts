@@ -10,8 +10,8 @@ export const wildcards = ['0.0.0.0', '[::]'] as const;
 export type Wildcard = (typeof wildcards)[number];
 
 /**
- * Address and public key with which the other workers of a mesh connect to a worker. A wildcard
- * stands for the coordinator's host, by whatever name each of them knows it.
+ * The address and public key with which other workers connect to a worker. A wildcard address means
+ * the coordinator's host, for which each worker substitutes the name that it uses itself.
  */
 export const contact = z.object({
   address: z
@@ -26,7 +26,7 @@ export const contact = z.object({
 });
 export type Contact = Readonly<z.infer<typeof contact>>;
 
-/** Most members of a loan: the contacts of so many fit into a header. */
+/** The most members that a loan can have. All their contacts must fit into one header. */
 export const maximumMembers = 256;
 
 /** A member of a loan. One that is alone needs no contact. */
@@ -34,9 +34,12 @@ export const member = z.object({ peer: name, contact: contact.exactOptional() })
 export type Member = Readonly<z.infer<typeof member>>;
 
 /**
- * The stages of an exchange between members, in order. Once a loan: `offer`, their shared memory,
- * and `accept`, whether they could open the receiver's. In each round, segment by segment:
- * `scatter`, the receiver's slice of their sums, and `gather`, their own slice of the total.
+ * The messages between members, in order. The first two are sent once in a loan, and the others for
+ * each segment of each round:
+ * - `offer`: the sender's shared memory.
+ * - `accept`: whether the sender could open the receiver's.
+ * - `scatter`: the receiver's slice of the sender's sums.
+ * - `gather`: the sender's slice of the total.
  */
 export const exchangeStages = ['offer', 'accept', 'scatter', 'gather'] as const;
 
@@ -51,11 +54,11 @@ export const slices = z.object({
   stage: z.enum(exchangeStages),
   segment: count,
   nodes,
-  /** Of the sender's shards, with the first segment of `scatter`. */
+  /** The losses and metrics of the sender's shards. Sent with the first segment of `scatter`. */
   outcomes: listOf(shardOutcome, maximumShards),
   /**
-   * The phases whose gradients the sender would exchange in buckets, with `offer` and the first
-   * segment of `scatter`. Those that all members name are, from the next round on.
+   * The phases for which the sender votes to use buckets. Sent with `offer`, and with the first
+   * segment of `scatter`. A phase that all members name uses buckets from the next round on.
    */
   bucketVotes: z.array(count).readonly().exactOptional(),
   region: region.exactOptional(),

@@ -7,7 +7,7 @@ import { maximumNetworks } from '../recipe/recipe-rules.ts';
 import { maximumShards } from './run-settings.ts';
 
 export const name = z.string().min(1).max(128);
-/** Most characters of a sentence for people in a message. Its sender cuts it to this length. */
+/** The maximum length of human-readable text in a message. The sender truncates it. */
 export const maximumSentence = 2000;
 export const sentence = z.string().max(maximumSentence);
 export const count = z.int().min(0);

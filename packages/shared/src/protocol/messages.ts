@@ -90,13 +90,13 @@ const ready = z.object({
    * Whether it would keep a replica of the model on its GPU. Others keep one in the host's memory.
    */
   hasDeviceReplica: flag,
-  /** Why it would not, if its GPU should be able to: a warning for people. */
+  /** A warning for the user, if its GPU should be able to keep a replica but cannot. */
   replicaFault: sentence.exactOptional(),
   /** Hash of the data, if the worker reads it itself: the WORKs that it gets carry no samples. */
   dataSha256: sha256.exactOptional(),
-  /** A warning about the recipe, for people. */
+  /** A warning for the user about the recipe. */
   remark: sentence.exactOptional(),
-  /** That warning with its options as data, if it names any. */
+  /** That warning in structured form, if it mentions options. */
   parts: messageParts.exactOptional(),
 });
 
@@ -151,7 +151,7 @@ const leave = z.object({
   ...fence,
   code: name,
   reason: sentence,
-  /** The reason with its options as data, if it names any. */
+  /** The reason in structured form, if it mentions options. */
   parts: messageParts.exactOptional(),
   hasLoan: flag,
 });

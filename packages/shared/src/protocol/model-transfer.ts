@@ -49,8 +49,8 @@ export function modelSegments(
 }
 
 /**
- * Frames a MODEL message. `window` names the shared memory that the segments under way take turns
- * in. `values` may change once this has returned.
+ * Encodes a MODEL message. `window` names the ring of shared-memory slots for the segments in
+ * flight. `values` may change once this has returned.
  */
 export function* frameModelSegment(
   header: Omit<Draft<ModelMessage>, 'payload'>,
@@ -60,7 +60,7 @@ export function* frameModelSegment(
 ): Chunked<{ readonly frames: Frames; readonly payload: ModelMessage['payload'] }> {
   const flat = {
     key: `model segment ${header.segment % modelSegmentsUnderWay} of ${window}`,
-    // It equals no version that shared memory holds.
+    // NaN equals no stored version, so the slot is always rewritten.
     version: NaN,
     room: modelSegmentBytes / Float32Array.BYTES_PER_ELEMENT,
     live: values,
@@ -71,8 +71,8 @@ export function* frameModelSegment(
 }
 
 /**
- * Reads the values of a MODEL message: in shared memory they stay until they are acknowledged.
- * Undefined if they are damaged, no longer there, or not as many as the segment has.
+ * Reads the values of a MODEL message. In shared memory, they are valid until they are
+ * acknowledged. Returns undefined if they are corrupt, overwritten, or of the wrong length.
  */
 export function* readModelSegment(
   { payload }: ModelMessage,
@@ -90,7 +90,7 @@ export function* readModelSegment(
 /** Whether all bits are zero, as those of an optimizer's moments are before its first update. */
 function isZero({ buffer, byteOffset, length }: Float32Array): boolean {
   const words = new Uint32Array(buffer, byteOffset, length);
-  // `every` takes several times as long.
+  // A plain loop, since `every` is several times slower.
   for (let index = 0; index < length; index += 1) if (words[index] !== 0) return false;
   return true;
 }

@@ -31,7 +31,7 @@ export const nonfinitePolicies = ['stop', 'skip'] as const;
 export const precisions = ['float32', 'tf32', 'bf16', 'half'] as const;
 export type Precision = (typeof precisions)[number];
 
-/** Precision of runs that name none, as earlier versions began them. */
+/** The precision of runs whose settings have none, such as those that earlier versions began. */
 export const formerPrecision: Precision = 'float32';
 
 /**
@@ -69,9 +69,9 @@ export const newestArithmetic = 8;
  * The first arithmetic in which a GPU adds its shards itself, and has the kernels that CPUs have.
  */
 export const gpuArithmetic = 5;
-/** The first in which it can also update the weights. */
+/** The first arithmetic in which a GPU can also update the weights. */
 export const replicaArithmetic = 6;
-/** The first in which XLA gets graphs and flags that suit it. */
+/** The first arithmetic in which XLA gets graphs and flags that suit it. */
 export const xlaArithmetic = 6;
 
 /**
@@ -104,19 +104,19 @@ const runSettings = z
     /** The files of the recipe's frozen bases, if it has any. */
     bases: runBasesSchema.exactOptional(),
     /**
-     * The workers only generate, and compute no fingerprint: that takes longer than most samples.
+     * The workers only generate. They skip the fingerprint, which takes longer than most sampling.
      * Never stored.
      */
     generatesOnly: z.literal(true).exactOptional(),
     /**
-     * The workers compute no fingerprint for this batch size: all are processes of one program on
-     * one host, and have had equal ones for another. Never stored.
+     * The workers skip the fingerprint for this batch size. They are processes of one program on
+     * one host, and their fingerprints have matched for another size. Never stored.
      */
     skipsFingerprint: z.literal(true).exactOptional(),
     /**
-     * In a pool that holds several models, or one with several shapes, each is a variant with
-     * settings of its own. No `id` comes twice. A worker keeps a variant compiled until another one
-     * takes its `index`. Never stored.
+     * Identifies a variant in a pool that holds several models, or one model with several shapes.
+     * Each variant has its own settings, and an `id` that is never reused. A worker keeps it
+     * compiled until another variant takes its `index`. Never stored.
      */
     variant: z
       .object({ id: whole, index: z.int().min(0).lt(maximumVariants) })
@@ -138,8 +138,8 @@ const runSettings = z
     /** Precision of matrix products and convolutions. Absent: `formerPrecision`. */
     precision: z.enum(precisions).exactOptional(),
     /**
-     * Steps that the run was begun with, where a schedule of learning rates spans them: a run that
-     * is made longer keeps its bits.
+     * The run's original number of steps, if a learning-rate schedule spans them. Extending the run
+     * then does not change its earlier steps.
      */
     scheduleSteps: whole.exactOptional(),
     /** Steps between evaluations, where learning rates depend on them. */
@@ -171,7 +171,7 @@ export function readRunSettings(
     );
     return { unknown: `${path.join('.')} = ${JSON.stringify(value) ?? 'nothing'}`.slice(0, 200) };
   } catch (error) {
-    // Zod throws over bytes where a list is wanted, and over more levels than the stack holds.
+    // Zod throws on bytes in place of a list, and on nesting that overflows the stack.
     return { unknown: (error as Error).message };
   }
 }

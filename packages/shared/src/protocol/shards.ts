@@ -1,14 +1,14 @@
 /**
- * How a global batch is cut into shards, by its size and their number alone, and how workers share
- * them, which has no influence on the bits.
+ * Splits a global batch into shards, and assigns shards to workers. The split depends only on the
+ * batch size and the number of shards. The assignment has no effect on the bits.
  */
 import { childrenOf, cover, shardsUnder, type TreeNode } from '../numbers/tensor/tree.ts';
 
 /** Samples in a shard, unless the run or the recipe's defaults for GPUs say otherwise. */
 export const defaultShardSamples = 64;
 /**
- * Shards of a small batch, and of a recipe's batch for GPUs: each further one costs a single GPU
- * the launches of all its kernels.
+ * The number of shards for a small batch, and for a recipe's default batch on GPUs. It is low,
+ * since a single GPU launches all kernels again for each shard.
  */
 export const minDefaultShards = 4;
 const maxDefaultShards = 64;

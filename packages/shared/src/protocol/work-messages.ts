@@ -1,6 +1,6 @@
 /**
- * WORK, START and RESULT: the messages of every training step. Evaluations and images are ordered
- * and answered with them, too.
+ * WORK, START and RESULT: the messages of every training step. Evaluation and generation use them
+ * too.
  */
 import { z } from 'zod';
 import { mostWords } from '../recipe/captions.ts';
@@ -82,8 +82,8 @@ export const work = z.object({
   /** In a pool: the id of the variant to compute, for which the worker has said READY. */
   variant: whole.exactOptional(),
   /**
-   * Which phase or evaluation of the recipe to compute: an index into recipe.phases or, for
-   * `evaluate`, recipe.evaluations, after whose last comes `quality`.
+   * An index into recipe.phases or, for `evaluate`, into recipe.evaluations. The index after the
+   * last evaluation means `quality`.
    */
   phase: count,
   shards: listOf(count, maximumShards),
@@ -207,9 +207,11 @@ export const workTimes = z.object({
 export type WorkTimes = Readonly<z.infer<typeof workTimes>>;
 
 /**
- * RESULT, a worker's answer to WORK. The payload of a `gradient` holds one sum of gradients for
- * each of `nodes`; of a `generate`, the images; of an `evaluate`, nothing, or for `quality` the
- * features of each of `outcomes`. That of a `return` is empty: it follows the last MODEL.
+ * RESULT, a worker's answer to WORK. Its payload depends on the task:
+ * - `gradient`: one sum of gradients for each of `nodes`.
+ * - `generate`: the samples.
+ * - `evaluate`: nothing, or for `quality` the features of each of `outcomes`.
+ * - `return`: nothing. The RESULT follows the last MODEL.
  */
 export const result = z.object({
   type: z.literal('result'),

@@ -15,7 +15,7 @@ export interface ComputeOptions {
     'seed' | 'batchSize' | 'shardCount' | 'wire' | 'arithmetic' | 'bases' | 'privacy'
   > &
     Partial<Pick<RunSettings, 'recipe'>>;
-  /** Takes a sentence for people. */
+  /** Logs a warning for the user. */
   readonly warn?: ((sentence: string) => void) | undefined;
 }
 

@@ -48,9 +48,9 @@ export interface Compute {
   /** By phase, the part of its gradient that `--wire` rounds. */
   readonly rounded: readonly Rounded[];
   /**
-   * Replaces a network's weights, and its state, if it has any. A state that ends before its frozen
-   * weights keeps those that were set last. The arrays must not change as long as this version is
-   * used.
+   * Replaces a network's weights, and its state if it has any. If `state` omits the frozen weights
+   * at its end, the previous ones are kept. The arrays must not change while this version is in
+   * use.
    */
   setWeights(network: string, version: number, flat: Float32Array, state?: Float32Array): void;
   /** Whether it needs `setWeights` for a network, although its replica has those weights. */
@@ -76,13 +76,13 @@ export interface Compute {
     options: ReplicaOptions,
   ): Promise<Replica | undefined>;
   /**
-   * Does what it can of a job that may come next, without that job's weights: it draws random
-   * inputs, and a GPU begins to compute. Absent if the implementation does so by itself.
+   * Starts on the likely next job before its weights arrive: draws the random inputs and, on a GPU,
+   * begins to compute. Absent if the implementation does that by itself.
    */
   workAhead?(job: Pick<GradientJob, 'round' | 'shards'>): void;
   /**
-   * Generates images, or tokens of texts. As far as whole grids go, the first ones of a set have
-   * equal bits, however many follow.
+   * Generates images, or tokens of texts. Each full grid of a set has the same bits, however many
+   * samples are requested after it.
    */
   generate(job: GenerateJob): Promise<Float32Array>;
   /**

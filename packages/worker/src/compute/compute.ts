@@ -90,8 +90,8 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   });
   const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
   const device = accelerator && createDevice(backend.tf, accelerator, recipe, arithmetic);
-  // One chat keeps a language model busy, and the gradient of its adapter is smaller than its
-  // activations.
+  // Language models use micro-batches of one: a single chat keeps the device busy, and an adapter's
+  // gradient is smaller than the activations.
   const size =
     textGenerator(recipe)?.decode === undefined ? microBatchSize(batchSize, shardCount) : 1;
   const clipping =

@@ -24,8 +24,8 @@ export interface GradientJob
 }
 
 /**
- * Offers memory for one of an answer's sums, by its index: where the sum is needed next, which
- * saves copying it there. A backend that returns arrays of its own does not ask.
+ * Provides the buffer for the answer's sum at this index, in the place where it is needed next,
+ * which saves a copy. Backends that allocate their own arrays do not call it.
  */
 export type SumMemory = (sum: number, length: number) => Float32Array | undefined;
 
@@ -49,12 +49,12 @@ export interface GradientAnswer {
   readonly copied?: Readonly<CopiedBytes> | undefined;
   /** The time spent on compiling since the last answer, if any. It says nothing of a worker's speed. */
   readonly compileSeconds?: number | undefined;
-  /** What is still to be computed of the sums. The caller closes it. */
+  /** The buckets of the sums that are not computed yet. The caller must close this. */
   readonly pending?: (PendingBuckets & { readonly close: () => void }) | undefined;
   readonly overlap?: Overlap | undefined;
 }
 
-/** The same with sums that stay on the GPU. The caller disposes them. */
+/** A `GradientAnswer` whose sums stay on the GPU. The caller disposes them. */
 export interface KeptAnswer extends Omit<GradientAnswer, 'flats'> {
   readonly tensors: Tensor[];
   readonly rounded: Rounded;

@@ -10,7 +10,7 @@ export type Averages = Readonly<Record<string, Float32Array>>;
 
 export type HeldWeights = ReturnType<typeof createHeldWeights>;
 
-/** What the errors of a computation are worded for. */
+/** The facts that error messages need. */
 interface ErrorContext {
   readonly backend: Backend;
   readonly isFromScript: boolean;
@@ -21,8 +21,8 @@ interface ErrorContext {
 export function createHeldWeights(networks: Networks, errors: ErrorContext) {
   const held = new Map<string, { readonly version: number; readonly changing: Weights }>();
   /**
-   * Weights with `trainable: false`, the last of a state. They outlive versions, so a device gets
-   * them once.
+   * The weights with `trainable: false`, which come last in a state. They are kept across versions,
+   * so they are uploaded only once.
    */
   const frozen = new Map<string, Weights>();
   const tensorsOf = (network: string): Weights => {
@@ -81,7 +81,7 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
         const replaced = Object.entries(averages).map(
           ([network, flat]) => [network, networks[network]!.split(flat)] as const,
         );
-        // A network keeps its state.
+        // Averages replace only the weights. The state, which follows them, stays.
         for (const [network, tensors] of replaced)
           weights[network] = [...tensors, ...weights[network]!.slice(tensors.length)];
         try {
@@ -107,8 +107,8 @@ function dispose(tensors: Weights = []): void {
 const wrongArgument = 'Invalid TF_Status: 3';
 
 /**
- * Tells errors of the recipe's code, which would come again with the same samples, from those of
- * the backend, such as a lost device.
+ * Runs `run`, and classifies its errors: those of the recipe's code would recur with the same
+ * samples, unlike those of the backend, such as a lost device.
  */
 async function failingAs<T>(
   { backend, isFromScript, advisedShards }: ErrorContext,

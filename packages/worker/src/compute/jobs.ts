@@ -1,4 +1,4 @@
-/** Computes what the core orders, one job at a time, in the order of the requests. */
+/** Runs the jobs that the core requests, one at a time and in order. */
 import { setImmediate } from 'node:timers/promises';
 import {
   type Clock,
@@ -31,8 +31,8 @@ export interface JobsOptions {
   readonly beginTransfer: (fence: Fence, number: number) => ModelTransfer;
   readonly dataSha256?: () => string | undefined;
   /**
-   * Offers memory for a sum of an answer in a star. `room`: elements of the longest that the run
-   * has.
+   * Provides the buffer for a sum in a star's answer. `room` is the length of the run's longest
+   * sum.
    */
   readonly answerMemory?: (sum: number, length: number, room: number) => Float32Array | undefined;
   readonly clock: Clock;
@@ -54,7 +54,7 @@ interface PreparedRun {
   readonly replica: KeptReplica;
 }
 
-/** Gets the model, trains it, and says how that has ended. */
+/** Takes part in a loan: receives the model, trains it, and returns the STOPPED message. */
 async function takePart(
   loan: ActiveLoan,
   order: Loan,
@@ -310,7 +310,7 @@ async function computed(
     const rounded = compute.rounded[order.phase]!;
     return { nodes, outcomes, flats, rounded, ...(compileSeconds && { compileSeconds }) };
   }
-  // The model has gone ahead of the answer.
+  // The model has already been sent in MODEL messages, so the answer is empty.
   if (order.task === 'return') return {};
   if (order.task === 'evaluate') {
     const shards = await compute.evaluate({

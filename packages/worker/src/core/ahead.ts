@@ -8,8 +8,8 @@ interface HandingOut {
 }
 
 /**
- * Turns a message into that of the next round that it hands out, with the rest still `ahead`.
- * Undefined if there is none.
+ * Derives the message for the next round from one that lists rounds `ahead`. Returns undefined if
+ * it lists none.
  */
 export function nextRoundOf<Message extends HandingOut>(
   message: Message,

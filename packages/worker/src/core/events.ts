@@ -45,7 +45,7 @@ export interface SampleTable {
 /** A WORK message with its tensors. */
 export interface Order extends Omit<Work, 'payload'> {
   readonly tensors: WorkTensors;
-  /** Whether a START has given the order, whose answer goes into the mailbox. */
+  /** Whether this came as a START, and so is answered through the mailbox. */
   readonly isStarted?: true;
 }
 
@@ -63,7 +63,8 @@ export interface WorkTensors {
   /** Samples of the message's shards as bytes, in ascending shard order (`sampleBlocks`). */
   readonly samples: Uint8Array;
   /**
-   * Where the samples are if the message has a `samplePosition`, unless in the worker's `--data`.
+   * The shared samples that `samplePosition` refers to. Absent if the worker reads its own
+   * `--data`.
    */
   readonly table?: SampleTable | undefined;
 }

@@ -1,4 +1,7 @@
-/** Which messages of a loan count. The rounds themselves are in `compute/replica/loan.ts`. */
+/**
+ * Filters the messages of a loan, and turns the valid ones into effects. The training loop is in
+ * `compute/replica/loan.ts`.
+ */
 import { type Loan, splitFence } from '@lockstep/shared';
 import { nextRoundOf } from './ahead.ts';
 import type { Effect, Event, RoundOrder } from './events.ts';
@@ -23,7 +26,7 @@ export function inLoan(
   if (!isCurrent(state, event)) return [];
   const { loan, newestWorkId } = state;
   if (event.type === 'recall' && event.loan > newestWorkId) {
-    // Its LOAN never came.
+    // The recalled loan's LOAN message never arrived, so report that there is no replica.
     const stopped = {
       type: 'stopped',
       ...splitFence(event).fence,
@@ -33,7 +36,7 @@ export function inLoan(
     } as const;
     return [{ do: 'send', message: stopped }];
   }
-  // After a WORK, the coordinator has no use for the rest of the loan.
+  // A later WORK ends the loan, so the loan's remaining messages are ignored.
   if (event.loan !== loan?.id || loan.id !== newestWorkId) return [];
   switch (event.type) {
     case 'round':

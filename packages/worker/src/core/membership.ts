@@ -44,9 +44,9 @@ export function seekAgain(state: State, reason: string, nowMs: number): Effect[]
 }
 
 /**
- * Looks for the coordinator again. Gives up if connections break for --reconnect-timeout, and no
- * answer gets through. A connection that held that long, or a restarted coordinator, resets the
- * count.
+ * Reconnects after a lost connection. Gives up if connections keep breaking for --reconnect-timeout
+ * without any answer getting through. The count is reset by a connection that lasts that long, or
+ * by a restarted coordinator.
  */
 export function lose(state: State, nowMs: number): Effect[] {
   const { endpoint, reconnectTimeoutMs } = state.options;
@@ -142,8 +142,8 @@ function beReady(state: State, { run, built }: NonNullable<State['prepared']>): 
 }
 
 /**
- * Returns the effects that carry out `job` with the variant of this id. That is built already, so
- * preparing it takes no time, and no READY follows.
+ * Returns the effects that run `job` with the variant of this id. The variant is already built, so
+ * switching to it is instant, and no READY is sent.
  */
 export function withVariant(state: State, id: number | undefined, job: Effect): Effect[] {
   if (id === state.variantId) return [job];

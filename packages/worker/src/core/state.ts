@@ -17,8 +17,8 @@ export interface State {
   stage: 'seeking' | 'preparing' | 'member' | 'ended';
   seekDeadlineMs: number;
   /**
-   * How often the connection was lost, and when first, since this process of the coordinator last
-   * took a result of this worker.
+   * The number of lost connections, and the time of the first, since this coordinator last accepted
+   * a result from this worker.
    */
   losses: { readonly count: number; readonly sinceMs: number } | undefined;
   welcomedMs: number;
@@ -39,13 +39,13 @@ export interface State {
    */
   handedOut: Pick<Order, 'round' | 'phase' | 'shards' | 'ahead'> | undefined;
   /**
-   * The loan that the worker is a member of, until the next WORK but a `return`: the round that its
-   * replica has come to.
+   * The worker's loan, and the round that its replica has reached. Cleared by the next WORK other
+   * than a `return`.
    */
   loan: { readonly id: number; round: number } | undefined;
   /**
-   * Why the worker stops, if it was asked to while it computes or has the model. It sends that
-   * first, if that is ready before the deadline.
+   * Set if the worker was asked to stop while it computes or holds the model. It first sends its
+   * result or the model, unless the deadline passes.
    */
   stopping:
     | { readonly reason: string; readonly code: ErrorCode | undefined; readonly deadlineMs: number }

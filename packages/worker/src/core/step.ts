@@ -72,24 +72,25 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
 
 function takeWork(state: State, order: Order): Effect[] {
   const { workId, versions, sends } = order;
-  // Numbers rise within a term: any other is a repetition, whose answer would overwrite one that
-  // may still be read.
+  // WORK ids increase within a term, so any other id is a duplicate. Answering it would overwrite a
+  // result that the coordinator may still be reading.
   if (!isCurrent(state, order) || workId <= state.newestWorkId) return [];
   state.newestWorkId = workId;
   const { round, phase, shards, ahead } = order;
   state.handedOut = ahead && { round, phase, shards, ahead };
-  // A replica that has come to this round holds its weights, unless `--wire` has rounded them: then
-  // they are sent.
+  // A replica that has reached this round already has the right weights. If `--wire` has rounded
+  // them, the coordinator sends them anyway.
   if (state.loan?.round === order.round)
     for (const network of Object.keys(versions)) state.holds[network] = versions[network]!;
   if (order.task !== 'return') state.loan = undefined;
-  // New work after an answer: the coordinator has that answer, or another worker's.
+  // New work shows that the coordinator got the last answer, or another worker's, so reset the
+  // count of lost connections.
   if (state.answered) state.losses = undefined;
   const networks = Object.keys(versions).filter(
     (network) => state.holds[network] !== versions[network],
   );
-  // Asks for every network that is lacking: weights that came with an order that is not computed
-  // are not kept.
+  // Ask for all outdated networks, including those in this WORK: the weights of a WORK that is not
+  // computed are discarded.
   if (networks.some((network) => !sends.includes(network)))
     return [
       { do: 'send', message: { type: 'need', ...splitFence(order).fence, workId, networks } },
@@ -127,14 +128,15 @@ function respond(state: State, answer: Answer): Effect[] {
   state.computing = undefined;
   state.answered = true;
   const isLast = state.stopping !== undefined && answer.task !== 'return';
-  // The LEAVE that follows a last answer must not overtake it.
+  // The last answer goes over the socket and not through the mailbox, so that the LEAVE after it
+  // cannot overtake it.
   const isPosted = computing.isStarted === true && !isLast;
   return [{ do: 'answer', answer, isLast, ...(isPosted && { isPosted }) }];
 }
 
 /**
- * Ends a worker that is asked to. What it computes or has borrowed is handed over first, so that no
- * other has to compute it again.
+ * Stops the worker gracefully. It first delivers its current result or the lent model, so that no
+ * other worker has to recompute it.
  */
 function stop(
   state: State,

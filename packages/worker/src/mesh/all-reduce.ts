@@ -1,11 +1,12 @@
 /**
- * Gives every member of a loan the sum of all shards' gradients (an all-reduce). Member k gets
- * slice k of all sums, adds them in the fixed tree, and sends its slice of the total to all: the
- * bits are those of a star, which a ring's would not be.
+ * The all-reduce, which gives every member of a loan the sum of all shards' gradients. It is a
+ * reduce-scatter followed by an all-gather: member k receives slice k from everyone, adds in the
+ * order of the fixed tree, and sends its slice of the total to everyone. Unlike a ring, this gives
+ * the same bits as a star.
  *
- * The gradient is cut into segments, and each of those into the members' slices. A segment is added
- * while the next arrives, so links, and a GPU's bus, are busy in both directions at once. If the
- * gradient comes in buckets, a segment leaves as soon as the backward pass has completed it.
+ * The gradient is split into segments, and each segment into one slice for each member. One segment
+ * is added while the next arrives, which keeps links and a GPU's bus busy in both directions. With
+ * buckets, a segment is sent as soon as the backward pass has completed it.
  */
 import {
   type Bounds,
@@ -24,7 +25,7 @@ import { createSlicing, type Slicing } from './slicing.ts';
 import type { Sums } from './sums.ts';
 
 export interface AllReduceResult {
-  /** Of every shard of the batch, in shard order. */
+  /** The losses and metrics of all shards of the batch, in shard order. */
   readonly outcomes: readonly ShardOutcome[];
   /** Time of this member's additions, and the bytes that it sent in messages. */
   readonly reduceMs: number;
@@ -32,7 +33,10 @@ export interface AllReduceResult {
   /** When the member had its first bucket, if it computed in buckets; and when it had all. */
   readonly firstBucketMs: number | undefined;
   readonly computedMs: number;
-  /** By member, how long this one then waited for slices that were on their way. */
+  /**
+   * For each other member, how long this one waited, after computing, for slices in transit from
+   * it.
+   */
   readonly waitedMs: readonly number[];
 }
 
@@ -40,7 +44,7 @@ export interface Round {
   readonly round: number;
   readonly phase: number;
   readonly shardCount: number;
-  /** Of this member's shards. */
+  /** The losses and metrics of this member's shards. */
   readonly outcomes: readonly ShardOutcome[];
   /** When this member began to compute. */
   readonly startMs: number;
@@ -51,10 +55,11 @@ export interface Round {
 }
 
 /**
- * Computes what is pending of `sums`, and makes them hold the total. Rejects with `MissingSlices`.
+ * Computes any pending buckets, and all-reduces `sums` in place. Rejects with `MissingSlices`.
  *
- * Nothing is overwritten too soon: a member has a slice of the total only when its owner has read
- * that of its sums, and the next round's sums only from members that have read all of this total.
+ * Buffers are reused without a barrier. A slice of the total arrives only after its owner has read
+ * the slice that it overwrites. And a member sends the next round's sums only after it has read all
+ * of this total.
  */
 export async function allReduce(group: Group, sums: Sums, round: Round): Promise<AllReduceResult> {
   const { phase, shardCount, startMs, nowMs, timeout } = round;
@@ -63,7 +68,8 @@ export async function allReduce(group: Group, sums: Sums, round: Round): Promise
   const slicing = createSlicing(group, sums, hasBuckets);
   const { stages, tally } = createStages(group, sums, round, { ...slicing, ...buckets });
   const work = group.all([buckets.computed, ...stages]);
-  // Nobody is late while this member computes. If that fails, so does the work.
+  // The timeout starts only when this member has finished computing. If computing fails, `work`
+  // rejects too.
   await Promise.race([buckets.computed, work]).catch(() => work);
   const computedMs = nowMs();
   round.onComputed?.();
@@ -96,7 +102,10 @@ export async function allReduce(group: Group, sums: Sums, round: Round): Promise
 /** When a message left its sender, and when it was here. */
 type Transit = readonly [departedMs: number, arrivedMs: number];
 
-/** The time since `sinceMs` in which any of these messages, in order of arrival, was under way. */
+/**
+ * The total time after `sinceMs` during which at least one of these messages was in transit. They
+ * must be in order of arrival.
+ */
 function measureWait(transits: readonly Transit[], sinceMs: number): number {
   let waitedMs = 0;
   for (const [departedMs, arrivedMs] of transits) {
@@ -106,7 +115,7 @@ function measureWait(transits: readonly Transit[], sinceMs: number): number {
   return waitedMs;
 }
 
-/** Computes the pending buckets one after the other, and serves the exchange between them. */
+/** Computes the pending buckets one by one, and lets the exchange make progress between them. */
 function computeBuckets(group: Group, { pending }: Sums, nowMs: () => number) {
   let computed = Promise.resolve();
   const buckets = (pending?.order ?? []).map((bounds, index) => {
@@ -124,7 +133,10 @@ function computeBuckets(group: Group, { pending }: Sums, nowMs: () => number) {
 
 type Layout = Slicing & ReturnType<typeof computeBuckets>;
 
-/** Begins the stages of every segment. What they find out is in `tally` once all have ended. */
+/**
+ * Starts scatter, reduce and gather for every segment. Once all have finished, `tally` has the
+ * losses, votes and timings.
+ */
 function createStages(
   group: Group,
   sums: Sums,
@@ -151,8 +163,8 @@ function createStages(
     return message;
   };
 
-  // A slice should be on its link before the next piece blocks the thread. On one host the GPU's bus
-  // is the limit instead, and is better kept busy during that piece.
+  // Between hosts, a slice should be sent before the next bucket blocks the thread. On one host the
+  // GPU's bus is the bottleneck, so the copy overlaps with that bucket instead.
   const copied = (): Promise<void> =>
     group.sharesMemory() ? sums.copied() : group.during(sums.copied());
 

@@ -1,15 +1,21 @@
 /**
- * Decides which phases exchange their gradients in buckets, during the backward pass. That changes
- * no bit, but all members must cut their slices alike. So each votes by its own times, and a phase
- * is cut once all have voted for it.
+ * Decides which phases send their gradients in buckets, during the backward pass. This does not
+ * change the result, but all members must slice alike. So each votes by its own timings, and a
+ * phase uses buckets once the vote is unanimous.
  */
 
-/** What cutting a round costs a member: more calls of the backend, and for each further message. */
+/**
+ * The overhead of buckets in a round: a fixed part for the extra backend calls, and a part for each
+ * extra message.
+ */
 const cutMs = 12;
 const messageMs = 0.15;
 /** The backward pass takes about this share of a shard's time. */
 const backwardShare = 2 / 3;
-/** It must have paid in so many rounds in a row: the first of a loan waits for everybody. */
+/**
+ * A member votes for buckets once they would have saved time in this many consecutive rounds. One
+ * is too few, since a loan's first round includes waiting for the others to start.
+ */
 const roundsToVote = 2;
 
 /** A round whose gradient was sent whole. */
@@ -26,7 +32,7 @@ export type Ballot = ReturnType<typeof createBallot>;
 
 /** Creates a member's votes, which hold as long as the members stay the same. */
 export function createBallot() {
-  /** By phase, in how many rounds in a row buckets would have paid. */
+  /** For each phase, the number of consecutive rounds in which buckets would have saved time. */
   const streaks = new Map<number, number>();
   const hasVoted = (phase: number): boolean => (streaks.get(phase) ?? 0) >= roundsToVote;
   return {
@@ -37,8 +43,8 @@ export function createBallot() {
     ): void {
       if (hasVoted(phase)) return;
       const hiddenMs = Math.min(exchangeMs, backwardShare * lastShardMs);
-      // On a GPU, each bucket's sum queues behind the uploads of the one before. If those outlast
-      // the backward pass, they hold it up by as much as it hides of them.
+      // On a GPU, each bucket's sum queues behind the previous bucket's uploads. If the uploads
+      // take longer than the backward pass, they stall it by as much as the overlap saves.
       const stallsGpu = sharesMemory && hiddenMs < exchangeMs;
       const pays = !stallsGpu && hiddenMs > cutMs + messageMs * extraMessages;
       streaks.set(phase, pays ? (streaks.get(phase) ?? 0) + 1 : 0);

@@ -1,7 +1,7 @@
 /**
- * The memory from which a member sends slices, and into which it receives them: the same in every
- * round, and shared memory where there is any. Members of its host read slices where they lie, and
- * a GPU copies to and from there by itself.
+ * The buffers in which a member sends and receives slices. They are reused in every round, and are
+ * in shared memory if possible. Members on the same host then read them in place, and a GPU copies
+ * to and from them directly.
  */
 import {
   atOnce,
@@ -15,8 +15,8 @@ import {
 export type Buffers = ReturnType<typeof createBuffers>;
 
 /**
- * Creates the buffers that slices are sent from, in shared memory if possible. `mayShare`: false
- * where members are no processes of their own.
+ * Creates the buffers that slices are sent from, in shared memory if possible. `mayShare` is false
+ * if the members run within one process.
  */
 export function createBuffers(mayShare: boolean) {
   const region = mayShare ? createRegion() : undefined;
@@ -27,7 +27,7 @@ export function createBuffers(mayShare: boolean) {
   >();
   return {
     region,
-    /** The memory of this name. Its content is that of its last use. */
+    /** Returns the buffer with this name. It is not cleared between uses. */
     buffer(key: string, length: number): Float32Array {
       let buffer = buffers.get(key);
       if (buffer?.length !== length)
@@ -42,7 +42,8 @@ export function createBuffers(mayShare: boolean) {
     open(peer: PeerId, offer: RegionOffer): RegionReader | undefined {
       if (readers.get(peer)?.token !== offer.token) {
         readers.get(peer)?.reader?.close();
-        // To write, since a GPU's driver registers no other memory. Nothing is written there.
+        // Opened for writing only because a GPU's driver cannot pin read-only memory. Nothing is
+        // written there.
         readers.set(peer, { token: offer.token, reader: openRegion(offer, 'write') });
       }
       return readers.get(peer)!.reader;

@@ -1,11 +1,11 @@
 /**
- * How long a member of a loan waits for the others' slices: a frozen one should cost seconds, and a
- * slow link or model no false alarm.
+ * How long a member of a loan waits for the others' slices. A frozen member should be detected
+ * within seconds, but a slow link or model must not cause a false alarm.
  */
 
 /**
- * It waits so many times the longest of the last rounds, and at least so long: a busy machine
- * pauses for seconds.
+ * The timeout is `factor` times the longest recent round, and at least `leastMs`, since a busy
+ * machine can pause for seconds.
  */
 const factor = 4;
 const leastMs = 4000;
@@ -14,16 +14,17 @@ const roundsRemembered = 16;
 export type ExchangeTimeout = ReturnType<typeof createExchangeTimeout>;
 
 /**
- * Creates the timeout of a round's exchange, which follows the durations of recent rounds.
- * `timeoutMs`: the longest wait beyond the member's own computing, and that of the first round.
+ * Creates a timeout that adapts to the durations of recent rounds. Its upper limit, which the first
+ * round gets, is `timeoutMs` plus the member's own computing time.
  */
 export function createExchangeTimeout(timeoutMs: number) {
   const recentMs: number[] = [];
   const cutPhases = new Set<number>();
   return {
     /**
-     * The time to wait in a round for which this member has computed so long. `cutPhase`: its phase,
-     * if that is in buckets. Others may still be compiling them in the first such round.
+     * Returns the timeout for a round that took this member `computeMs`. `cutPhase` is the round's
+     * phase, if it uses buckets. The first such round gets the upper limit, since others may still
+     * be compiling.
      */
     after(computeMs: number, cutPhase?: number): number {
       const mostMs = timeoutMs + computeMs;
@@ -34,8 +35,8 @@ export function createExchangeTimeout(timeoutMs: number) {
         : Math.min(mostMs, Math.max(leastMs, factor * Math.max(computeMs, ...recentMs)));
     },
     /**
-     * Whether a round that has computed so long has the time to cut its phase: the comparison with
-     * the whole computes a shard twice more.
+     * Whether the timeout leaves room to switch a phase to buckets. Checking them against the whole
+     * graph computes a shard two more times.
      */
     allowsCut: (computeMs: number): boolean => computeMs < timeoutMs,
     /** Notes how long a whole round took. */

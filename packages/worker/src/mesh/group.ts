@@ -23,7 +23,7 @@ import { type Inbox, MissingSlices } from './inbox.ts';
 import type { Links } from './links.ts';
 import { createPeerClocks } from './peer-clocks.ts';
 
-/** Which of a round's messages one is. */
+/** Identifies one message of an exchange. */
 export type Turn = Pick<Slices, 'round' | 'stage' | 'segment'>;
 type SliceFields = Partial<
   Pick<Slices, 'nodes' | 'outcomes' | 'bucketVotes' | 'region' | 'isAccepted'>
@@ -39,12 +39,12 @@ export interface Slice {
   readonly rounded: Rounded;
 }
 
-/** Members go by their index in the loan. */
+/** Like a process group in PyTorch. Members are identified by their index in the loan. */
 export interface Group {
   readonly size: number;
   /**
-   * This worker's index, and the others' from its right neighbour on: if all began with the same
-   * one, only that link would be busy.
+   * This worker's index. `others` lists the rest from `rank + 1` on: if all sent to the same member
+   * first, only its link would be busy.
    */
   readonly rank: number;
   readonly others: readonly number[];
@@ -57,7 +57,7 @@ export interface Group {
   hasBuckets(phase: number): boolean;
   /** Takes the votes of all members. They count from the next round on. */
   countVotes(votes: readonly (readonly number[])[]): void;
-  /** Has `serve` wait for work of the exchange that needs no other member, such as a copy. */
+  /** Registers local work of the exchange, such as a copy, for `serve` to wait for. */
   during<T>(work: Promise<T>): Promise<T>;
   /**
    * Lets the exchange do all that it can with what has arrived, before computing blocks the thread
@@ -72,9 +72,9 @@ export interface Group {
     slices: readonly Slice[],
   ): Promise<number>;
   /**
-   * Resolves with a member's message, whose arrays have `length` elements each, and stay until the
-   * next round. Arrays in a message are unpacked `into` this one. Rejects with `MissingSlices`.
-   * `departedMs`: when it was sent, by this worker's clock.
+   * Resolves with a member's message, or rejects with `MissingSlices`. Its arrays have `length`
+   * elements each, and are valid until the next round. Arrays that came over the socket are
+   * unpacked to `into`. `departedMs` is when it was sent, by this worker's clock.
    */
   receive(
     member: number,
@@ -83,8 +83,8 @@ export interface Group {
     into?: Float32Array,
   ): Promise<Slices & { readonly flats: readonly Float32Array[]; readonly departedMs: number }>;
   /**
-   * Waits for all of these. If one fails, the others' waits are ended, and it rejects once none of
-   * them touches any memory any more.
+   * Like `Promise.all`, but a failure cancels the other waits, and it rejects only when none of
+   * them can touch memory any more.
    */
   all(work: readonly Promise<unknown>[]): Promise<void>;
   /**
@@ -103,7 +103,7 @@ interface GroupResources {
 }
 
 /**
- * By member, how tensors travel to it, and from it. In messages, until `greet` has found shared
+ * The carriers to and from each member. Tensors travel in messages unless `greet` finds shared
  * memory.
  */
 type Carriers = Readonly<Record<'outward' | 'inward', Map<number, Carrier>>>;
@@ -197,10 +197,12 @@ async function greet(
   group.countVotes(votes);
 }
 
-/** A message takes up to so many turns of the event loop from its socket to its waiter. */
+/**
+ * The most turns of the event loop that a message needs from the socket to the code that awaits it.
+ */
 const quietTurns = 3;
 
-/** Creates the functions that know whether the exchange still has work of its own. */
+/** Tracks whether the exchange has local work in progress. */
 function createActivity({ inbox, clock }: GroupResources): Pick<Group, 'during' | 'serve'> {
   let begun = 0;
   let ended = 0;
@@ -239,12 +241,12 @@ function createPost(
   const clocks = createPeerClocks();
   const paused = <T>(work: Chunked<T>): Promise<T> =>
     during(inTurns(work, (goOn) => void clock.after(0, goOn)));
-  /** For shared memory, whose arrays are all new: a version of NaN equals no other. */
+  /** The version NaN equals no other, so shared memory treats each slice as new. */
   const keyed = ({ key, flat, rounded }: Slice, carrier: Carrier): KeyedFlat => ({
     key,
     version: NaN,
     rounded,
-    // Checksums are remembered by view, and a buffer has other numbers in each round.
+    // Checksums are cached by typed-array view, so a reused buffer needs a new view in each round.
     live: carrier === inlineCarrier ? flat.subarray() : flat,
     allocate: (length) => buffers.buffer(`packed ${key}`, length),
   });

@@ -11,10 +11,13 @@ import {
   slices as schema,
 } from '@lockstep/shared';
 
-/** These members of a loan sent nothing usable. With none, the wait was ended from this side. */
+/**
+ * Thrown if the `absent` members have sent nothing usable. If the list is empty, this worker ended
+ * the wait itself.
+ */
 export class MissingSlices extends Error {
   readonly absent: readonly PeerId[];
-  /** The address of the first of them, if no connection came about. */
+  /** The address of the first absent member, if connecting to it failed. */
   readonly unreachableAt: string | undefined;
   constructor(absent: readonly PeerId[], unreachableAt?: string) {
     super(`No slices from: ${absent.join()}`);
@@ -32,7 +35,8 @@ export type LoanId = Pick<Slices, 'runId' | 'term' | 'loan'>;
 type Place = Pick<Slices, 'peer' | 'round' | 'stage' | 'segment'>;
 
 /**
- * Most messages that nobody waits for yet: without keys, strangers can send them. The oldest goes.
+ * The most messages that are buffered before they are awaited. The oldest is dropped. The limit
+ * matters because, without keys, anyone can send them.
  */
 const maximumEarly = 8192;
 
@@ -50,8 +54,8 @@ export function createInbox(server: Pick<ServerTransport, 'serve'>) {
     }
   >();
   /**
-   * The loan under way: who has lost its connection since it began, and why nothing is waited for
-   * any more.
+   * The current loan: the members that have disconnected since it began, and the error that has
+   * ended all waits.
    */
   let current:
     | { readonly id: LoanId; readonly lost: Set<PeerId>; failure?: MissingSlices }

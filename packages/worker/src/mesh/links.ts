@@ -11,8 +11,8 @@ interface Link {
 }
 
 /**
- * A member refuses a key until it has heard of the loan too, and ZeroMQ does not try again by
- * itself after that.
+ * A member refuses this worker's key until it has received the LOAN too. ZeroMQ does not retry
+ * after a refusal, so this file does.
  */
 const retryMs = 50;
 
@@ -36,7 +36,7 @@ export function createLinks(connect: MeshListener['connect'], clock: Clock) {
         for (const frames of unsent.splice(0)) transport.send(frames);
       },
       message() {},
-      // Before it was up, the transport tries again by itself.
+      // If the connection was never up, the transport retries by itself.
       down: () => void (link.isUp && isCurrent() && drop(member.peer)),
       refused() {
         if (!isCurrent()) return;

@@ -1,9 +1,7 @@
 /**
- * Connections between the workers of a mesh.
- *
- * In a run with keys these are closed to strangers: each worker makes a key pair for its life,
- * tells the coordinator the public half in READY, over the connection that proved who it is, and
- * lets in those whom the coordinator names.
+ * Connections between the workers of a mesh. In a run with keys they are authenticated. Each worker
+ * generates a key pair at its start, and sends the public key in READY, over its authenticated
+ * connection to the coordinator. It then accepts only the keys that the coordinator lists.
  */
 import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
@@ -44,7 +42,7 @@ export interface MeshListener {
 export interface ListenerOptions {
   /** The messages that the run encrypts, if it has keys. Default: all. */
   readonly encryption?: Encryption | undefined;
-  /** The coordinator's, if it listens on all interfaces. */
+  /** The coordinator's wildcard address, if it listens on all interfaces. */
   readonly wildcard?: Wildcard | undefined;
   /** Values of `--mesh-port` and `--mesh-address`. */
   readonly ports?: string | undefined;

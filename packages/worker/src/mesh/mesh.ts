@@ -1,6 +1,6 @@
 /**
- * A worker's port for other workers, and its connections to them. It outlives loans, and meets the
- * members of each (`group.ts`).
+ * A worker's port for other workers, and its connections to them. They are kept across loans, each
+ * of which forms a group on them (`group.ts`).
  */
 import type { Clock, Loan } from '@lockstep/shared';
 import { type Ballot, createBallot } from './bucket-vote.ts';
@@ -19,7 +19,7 @@ const connectTimeoutMs = 10_000;
 export type Mesh = ReturnType<typeof createMesh>;
 
 export interface MeshOptions {
-  /** False where members are no processes of their own. */
+  /** False if the members run within one process. */
   readonly mayShare?: boolean;
   readonly newBallot?: () => Ballot;
 }
@@ -33,8 +33,8 @@ export function createMesh(
   const links = createLinks(listener.connect, clock);
   const inbox = createInbox(listener.server);
   /**
-   * Slices have other lengths among other members. With the same ones, loan after loan uses the
-   * same memory, and the same votes.
+   * Buffers and votes are reused from loan to loan while the members stay the same. With other
+   * members, slices have other lengths.
    */
   let kept:
     | { readonly members: string; readonly buffers: Buffers; readonly ballot: Ballot }
@@ -53,7 +53,8 @@ export function createMesh(
         kept = { members, buffers: createBuffers(mayShare), ballot: newBallot() };
       }
       const { group, greet } = createGroup(loan, { ...kept, links, inbox, clock });
-      // Sooner than those give up who wait for this worker, and cannot say why.
+      // This fires before the other members time out on this worker, since only this side can
+      // report which address is unreachable.
       const unreachable = clock.after(Math.min(connectTimeoutMs, loan.timeoutMs / 2), () => {
         const missing = others.filter(({ peer }) => !links.reaches(peer));
         const peers = missing.map(({ peer }) => peer);

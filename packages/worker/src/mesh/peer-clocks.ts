@@ -1,10 +1,11 @@
 /**
- * Finds out when other members sent their messages, by this worker's clock. That tells a slow link
- * from a member that began its round late. Pure.
+ * Estimates when other members sent their messages, by this worker's clock. That distinguishes a
+ * slow link from a member that started late. This file is pure.
  *
- * A message's lag is its arrival by the receiver's clock minus its departure by the sender's: the
- * offset between the clocks plus its time on the link. As in NTP, the quickest message of each
- * direction is taken to be equally long on its way, so half the difference of their lags is the offset.
+ * A message's lag is its arrival time by the receiver's clock minus its departure time by the
+ * sender's, which is the clock offset plus the transit time. As in NTP, the fastest messages in
+ * both directions are assumed to have equal transit times, so the offset is half the difference of
+ * their lags.
  */
 import type { Slices } from '@lockstep/shared';
 
@@ -22,7 +23,7 @@ export function createPeerClocks() {
       { sentMs, leastLagMs }: Pick<Slices, 'sentMs' | 'leastLagMs'>,
       nowMs: number,
     ): number {
-      // Workers of earlier releases do not say.
+      // Workers of earlier releases send no timestamp.
       if (sentMs === undefined) return nowMs;
       const lagMs = Math.min(nowMs - sentMs, inward.get(member) ?? Infinity);
       inward.set(member, lagMs);

@@ -11,7 +11,10 @@ import type { Sums } from './sums.ts';
 
 export type Slicing = ReturnType<typeof createSlicing>;
 
-/** The empty slices of a small model have equal bounds, and each needs its own buffer. */
+/**
+ * `index` tells slices apart: a small model has empty slices with equal bounds, and each needs its
+ * own buffer.
+ */
 interface SliceBounds extends Bounds {
   readonly index: number;
 }

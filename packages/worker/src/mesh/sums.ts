@@ -9,7 +9,7 @@ export interface PendingBuckets {
   readonly computeNext: () => Promise<void>;
 }
 
-/** What buckets can hide of a member's exchange. */
+/** How much of a member's exchange could overlap with its backward pass. */
 export interface Overlap {
   /** The last shard's share of the time that the member computes. */
   readonly share: number;
@@ -31,19 +31,19 @@ export interface Sums {
   /** Absent if the member cannot compute this phase in buckets. */
   readonly overlap?: Overlap | undefined;
   /**
-   * Returns a slice of a sum in the host's memory: where it lies, or in the memory that `buffer`
-   * gives.
+   * Returns a slice of a sum in the host's memory: a view if it is there already, or else a copy in
+   * `buffer()`.
    */
   read(index: number, bounds: Bounds, buffer: () => Float32Array): Float32Array;
   /**
-   * Adds the others' slices, which stay as they are, and its own. Keeps that slice of the total,
-   * and copies it to `into`.
+   * Adds the other members' slices to this member's, without changing theirs. Stores that slice of
+   * the total, and copies it to `into`.
    */
   reduce(bounds: Bounds, others: readonly NodeSum[], into: Float32Array): void;
   /** Where `write` keeps a slice, if a message can be unpacked straight to there. */
   placeOf?(bounds: Bounds): Float32Array;
   /** Keeps a slice of the total that another member has added. */
   write(bounds: Bounds, total: Float32Array): void;
-  /** Resolves when the slices that `read` and `reduce` have begun to copy so far are there. */
+  /** Resolves when all copies that `read` and `reduce` have started so far are complete. */
   copied(): Promise<void>;
 }

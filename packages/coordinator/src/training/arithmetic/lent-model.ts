@@ -1,6 +1,6 @@
 /**
- * The model as a loan carries it, there and back: network by network the weights, the optimizer's
- * slots and the state.
+ * The model as it is sent to replicas and back: for each network its weights, the optimizer's
+ * slots, and its state.
  */
 import {
   copyWith,
@@ -37,7 +37,7 @@ export function segmentsOfModel(
 }
 
 interface ReturnedModel {
-  /** As `arraysOf`, without frozen weights. They are freed. */
+  /** The arrays in the order of `arraysOf`, without frozen weights. `takeBack` frees them. */
   readonly flats: readonly Float32Array[];
   /** How often each network was updated during the loan. */
   readonly updates: Readonly<Record<string, number>>;
@@ -45,8 +45,8 @@ interface ReturnedModel {
 }
 
 /**
- * Overwrites the model with a replica's. Its arrays have all arrived: a sender that dies now cannot
- * leave half of it.
+ * Overwrites the model with a replica's. All arrays have already arrived, so a sender that dies now
+ * cannot leave it half written.
  */
 export function* takeBack(
   model: Model,

@@ -14,7 +14,8 @@ export function lowerRates(
   line: EvaluationLine,
 ): { readonly sentences: readonly string[]; readonly refusal?: Failure } {
   const sentences: string[] = [];
-  // The scores of the weights of --init-from change no weight.
+  // The evaluation before the first step, of the weights from --init-from, must not influence
+  // training.
   if (line.step === 0) return { sentences };
   // The evaluation at the end counts only if a longer run would have it too.
   if (evaluateEvery === undefined || line.step % evaluateEvery > 0) return { sentences };

@@ -1,6 +1,6 @@
 /**
- * Manifests as a text that is equal for equal ones: what decides the numbers counts, the topology
- * does not. Pure.
+ * Serializes manifests so that they can be compared as strings. The key has what affects the
+ * numbers, and leaves out the layers' topology.
  */
 import type { Manifests } from '@lockstep/shared';
 

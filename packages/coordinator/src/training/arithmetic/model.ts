@@ -93,7 +93,7 @@ export function* createModel(
     );
     const optimizer = yield* createOptimizer(recipe.optimizers[name]!, weights, learningRate);
     if (before !== undefined) optimizer.restore(before.optimizer);
-    // They are megabytes, and copied by now.
+    // The initial weights have been copied, so free their megabytes now.
     else free(initial);
     model.set(name, { name, manifest, weights, shared, optimizer, state, sent: undefined });
   }

@@ -113,8 +113,8 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
       reduceMs += nowMs() - startMs;
     },
     /**
-     * Copies sums of gradients that lie in the memory of a worker, which may write there once it
-     * has the next WORK.
+     * Copies any partial sums that are still in a worker's shared memory, which it may overwrite
+     * once it gets its next WORK.
      */
     detach: sum.detach,
     /**
@@ -137,7 +137,7 @@ export function beginRound(options: RoundOptions, cursor: Cursor) {
         threads,
         beforeChange,
       };
-      // The loss has no noise, so it may decide nothing in a private run.
+      // A private run must not branch on the loss, which has no privacy noise.
       const updated =
         Number.isFinite(stats.loss) || poisson !== undefined
           ? yield* applyGradients(networks, recipe, gradient, options)

@@ -20,14 +20,14 @@ export function createRoundedWeights(length: number, format: ShortFormat) {
   let packed = emptyFlat(packedLength);
   let usedLength = 0;
   /**
-   * The present version, if it has been rounded. Checksums and packed bytes are remembered by view,
-   * so each version has its own.
+   * The current version, once it is rounded. Checksums and packed bytes are cached by typed-array
+   * view, so each version gets a new view.
    */
   let current: Float32Array | undefined;
 
   /**
-   * Lends memory for the packed weights. What is packed a second time, after a fault, gets new
-   * memory.
+   * Allocates from the buffer for packed weights. If they are packed a second time, after a fault,
+   * they get new memory.
    */
   const allocate = (count: number): Float32Array =>
     usedLength + count > packedLength
@@ -36,8 +36,8 @@ export function createRoundedWeights(length: number, format: ShortFormat) {
 
   return {
     /**
-     * Returns the rounded weights, as a carrier takes them. The next version overwrites them:
-     * carriers copy them.
+     * Returns the rounded weights for a carrier. The carrier must copy them, since the next version
+     * overwrites them.
      */
     *of(
       weights: Float32Array,
@@ -48,8 +48,8 @@ export function createRoundedWeights(length: number, format: ShortFormat) {
       return { live: (current ??= flat.subarray()), rounded, allocate };
     },
     /**
-     * Notes that the weights change. `isBeingSent`: ZeroMQ may still read the packed ones, so their
-     * memory is left to it.
+     * Call this before the weights change. With `isBeingSent`, ZeroMQ may still be reading the
+     * packed weights, so the next version gets a new buffer.
      */
     changes(isBeingSent: boolean): void {
       if (isBeingSent && usedLength > 0) packed = emptyFlat(packedLength);

@@ -1,6 +1,4 @@
-/**
- * The weights as messages carry them, and what keeps those messages whole when the weights change.
- */
+/** Provides the weights for messages, and protects messages in flight from the next update. */
 import {
   copyWith,
   oneThread,
@@ -12,12 +10,12 @@ import type { Network } from './model.ts';
 import { createRoundedWeights, type RoundedWeights } from './rounded-weights.ts';
 
 /**
- * The weights as messages carry them: a copy where memory is shared. Otherwise ZeroMQ reads the
- * weights themselves after `send`.
+ * Returns the weights to put in a message. Weights in shared memory are copied. Others are not, so
+ * ZeroMQ may still read them after `send` returns.
  */
 export function* weightsToSend(network: Network, threads = oneThread): Chunked<Float32Array> {
-  // Checksums are remembered by view (`kernels/checksum.ts`), so each version gets a view of its
-  // own.
+  // Checksums are cached by typed-array view (`kernels/checksum.ts`), so each version gets a new
+  // view.
   network.sent ??=
     network.shared === undefined
       ? network.weights.subarray()

@@ -1,6 +1,6 @@
 /**
- * The numbers of a run: carries out the effects of the core that touch tensors, on the model and on
- * the round under way.
+ * Executes those effects of the core that touch tensors: the model's, and those of the current
+ * round.
  */
 import type { GenerateRequest } from '@lockstep/outputs';
 import {
@@ -46,8 +46,8 @@ export interface TrainerOptions {
 }
 
 /**
- * How often the norm of an update is measured, on one thread, and the greatest share of the time
- * that this takes.
+ * The norm of an update is measured on a single thread, so it is sampled: at most this often, and
+ * for at most this fraction of the time.
  */
 const measureEveryMs = 5000;
 const measureShare = 1 / 50;
@@ -119,8 +119,8 @@ export function createTrainer(options: TrainerOptions) {
     takeBack: ({ payload, ...effect }: Do<'take-back'>): Chunked<void> =>
       takeBack(model!, { ...effect, flats: payload as readonly Float32Array[] }, threads),
     /**
-     * Copies sums that lie in the memory of a worker, which may write there once it has the next
-     * WORK.
+     * Copies any partial sums that are still in a worker's shared memory, which it may overwrite
+     * once it gets its next WORK.
      */
     *detach(): Chunked<void> {
       if (round !== undefined) yield* round.detach();
@@ -188,7 +188,7 @@ function createCommit(clock: Clock) {
   };
 }
 
-/** Resolves when two waits are over. Undefined, like each of them, if there is nothing to wait for. */
+/** Combines two optional promises. Returns undefined if there is nothing to wait for. */
 function untilBoth(
   first: Promise<void> | undefined,
   second: Promise<void> | undefined,
@@ -199,7 +199,7 @@ function untilBoth(
 }
 
 function createSumPool({ run, phases }: Plan, model: Model): FlatPool {
-  // One more than wait in the tree: the next to arrive.
+  // One buffer for each partial sum that can wait in the tree, and one for the next to arrive.
   const count = Math.ceil(run.shardCount / 2) + 1;
   const longest = Math.max(
     ...phases.map(({ updates }) => answerLength(updates.map((name) => model.get(name)!.manifest))),

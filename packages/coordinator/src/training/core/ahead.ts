@@ -1,11 +1,11 @@
 /**
- * Rounds that are handed out ahead: one message tells a worker its shards of many rounds. Replicas
- * go through them by themselves (`loan.ts`). In a star each waits for new weights, which a START in
- * the worker's mailbox announces, and the worker meanwhile does what needs none of them.
+ * Handing out rounds ahead: one message tells a worker its shards for many rounds. Replicas run
+ * those rounds by themselves (`loan.ts`). In a star, each round needs new weights, which a START in
+ * the worker's mailbox announces. While it waits, the worker computes what does not depend on them.
  *
- * In a star this promises nothing. Each round is assigned when it begins, as if none had been
- * handed out, and a worker whose shards turn out otherwise gets a WORK, which replaces what it was
- * told. So workers that die, freeze or join need no rules of their own here.
+ * In a star this is only a forecast. Each round is still assigned when it begins, and if a worker's
+ * shards differ from the forecast, it gets a new WORK that replaces it. So this file needs no
+ * special rules for workers that die, freeze or join.
  */
 import { maximumRoundsAhead, msg, option, type UserMessage } from '@lockstep/shared';
 import {
@@ -49,9 +49,9 @@ function whyNotAhead({ plan }: State, { hasMailbox }: Worker): UserMessage | und
 }
 
 /**
- * Notes that a worker of a star gets these shards of the task under way, and returns how it is
- * told: by a START if it expects just them, or by a WORK, perhaps with rounds `ahead`. `isCopy`:
- * they are another worker's, which it will hardly get again.
+ * Records that a worker of a star gets these shards, and returns how to tell it: by a START if they
+ * are exactly the shards that it expects, or else by a WORK, which may list rounds `ahead`.
+ * `isCopy` means that it repeats another worker's shards, which it is unlikely to get again.
  */
 export function handOut(
   state: State,
@@ -81,7 +81,7 @@ function isExpected(handedOut: HandedOut, { round }: Cursor, shards: readonly nu
   );
 }
 
-/** A sentence for people on how these workers of a star are told of their rounds. */
+/** Describes for the log how the workers of a star learn of their rounds. */
 export function describeHandingOut(state: State, workers: readonly Worker[]): UserMessage | string {
   const why = workers
     .map((worker) => whyNotAhead(state, worker))

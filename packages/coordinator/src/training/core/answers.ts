@@ -104,7 +104,10 @@ export function takeResult(state: State, event: Result): void {
   else state.effects.push({ do: 'accept', nodes, outcomes, payload });
 }
 
-/** A worker has returned another model than it had stopped with. Another member may have that. */
+/**
+ * Rejects a returned model whose checksum is not the one that the worker reported when it stopped.
+ * Another member may still have the intact model.
+ */
 function rejectModel(state: State, worker: Worker): void {
   const { shards } = worker.work!;
   if (!isOwed(state, shards, worker.peer)) unassign(state, shards);
@@ -115,10 +118,13 @@ function rejectModel(state: State, worker: Worker): void {
   state.effects.push({ do: 'record', entry });
 }
 
-/** A segment of the model has come back, so the wait for the rest begins anew. */
+/**
+ * Acknowledges a segment of the model that is being returned, and restarts the worker's timeout.
+ */
 export function takeSegment(state: State, event: Extract<Event, { type: 'model' }>): void {
   const late = lateWorker(state, event);
-  // Without an acknowledgement it sends no more, and its next order ends the return.
+  // Without an acknowledgement the late worker sends no more segments, and its next job cancels the
+  // transfer.
   if (late !== undefined) late.work = undefined;
   const worker = senderOf(state, event);
   if (worker === undefined) return;
@@ -129,8 +135,8 @@ export function takeSegment(state: State, event: Extract<Event, { type: 'model' 
 }
 
 /**
- * The worker whose answer comes too late, since others have completed its WORK: the answer is
- * dropped, but it may be given work again.
+ * Returns the sender of an answer if other workers have already completed its WORK. The answer is
+ * dropped, but its sender is free for new work.
  */
 export function lateWorker(
   state: State,
@@ -152,7 +158,7 @@ function measureAndRelease(
   const counts = shards.length > 0;
   const answerMs = state.nowMs - sinceMs;
   learn(state.pace, worker.pace, { kind, msPerShard: answerMs / size, counts, compileSeconds });
-  // Being late for compiling leads to no quarantine.
+  // A worker that was late because it had to compile is not quarantined for that.
   if (compileSeconds !== undefined && !counts) noteInTime(worker);
   const times = { answerSeconds: answerMs / 1000, computeSeconds };
   state.effects.push({

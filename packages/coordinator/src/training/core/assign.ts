@@ -1,7 +1,4 @@
-/**
- * Which worker computes which shards: the first time, and a second time if the first is late or
- * audited.
- */
+/** Assigns shards to workers, and again to a second worker if the first is late or is audited. */
 import { assignShards, evaluationShards } from '@lockstep/shared';
 import { handOut } from './ahead.ts';
 import { beginAudit, endAuditsOfOne, shardsToAudit } from './audit.ts';
@@ -12,8 +9,8 @@ import { readyWorkers, type ShardState, type State, type Worker } from './state.
 import { versionsOfTask } from './versions.ts';
 
 /**
- * Begins the next task: the next batch of an evaluation, else samples that are due or ordered,
- * else the round of training.
+ * Begins the next task. An evaluation's next batch comes first, then samples that are due or
+ * requested, then the next training round.
  */
 export function beginTask(state: State): void {
   const { evaluation, gridDue, orderedGeneration: request, cursor, plan } = state;
@@ -75,8 +72,8 @@ export function assign(state: State): void {
 }
 
 /**
- * Has shards computed by a second worker, the fastest idle one that may compute them; false if
- * there is none.
+ * Assigns these shards to a second worker too: the fastest idle one that is allowed to compute
+ * them. Returns false if there is none.
  */
 function copy(state: State, shards: readonly number[]): boolean {
   const [fastest] = idleWorkers(state, shards).toSorted(
@@ -111,8 +108,8 @@ function order(state: State, worker: Worker, shards: readonly number[], isCopy: 
 }
 
 /**
- * How many times longer than other answers texts may take: the model runs once for each token, and
- * all texts are one answer.
+ * The timeout for generating text is this many times the usual one, since the model runs once for
+ * each token, and all texts come in one answer.
  */
 const timesForTexts = 10;
 
@@ -124,8 +121,8 @@ function answerTimeoutMs({ plan, task }: State): number {
 }
 
 /**
- * A number for each phase, for images, for each evaluation and for returns, by which the usual
- * times of workers are kept.
+ * Returns the key under which this task's timings are kept. Each phase, each evaluation, generation
+ * and the return of the model have their own.
  */
 function paceKind({ plan, cursor, evaluation, task }: State): number {
   if (task!.kind === 'gradient') return cursor.phase;

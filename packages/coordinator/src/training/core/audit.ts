@@ -1,10 +1,10 @@
 /**
- * Audits: WORKs that a second worker computes too. What follows from their answers is in
- * `verdicts.ts`.
+ * Audits: a second worker recomputes a WORK, to catch faulty hardware. `verdicts.ts` judges the
+ * answers.
  *
- * An answer counts once two workers of different names have given the same, by its hash. Where two
- * differ, a third decides; where there is none, each computes once more. Whole WORKs are audited,
- * since what is compared is what workers send: sums over subtrees.
+ * An answer counts once two workers with different names have sent the same hash. If two disagree,
+ * a third decides. If there is no third, both compute once more. Audits cover whole WORKs and not
+ * single shards, because workers only send sums over subtrees.
  */
 import { sequence, streams, uniform } from '@lockstep/shared';
 import {
@@ -17,14 +17,14 @@ import {
 } from './state.ts';
 
 /**
- * How many times one worker may compute the same audited shards. The second time it can correct an
- * error that was an accident.
+ * How often one worker may compute the same audited shards. The second try can correct a transient
+ * error.
  */
 const maximumAnswers = 2;
 
 /**
- * Whether a second worker checks the result of these shards. The first shard decides: so the
- * audited share is always `auditRate`.
+ * Whether a second worker checks these shards. The random draw depends only on the first shard, so
+ * the audited fraction is `auditRate` however shards are grouped.
  */
 function isChosen(state: State, shards: readonly number[]): boolean {
   const { plan, cursor, task, repeatedRound } = state;
@@ -74,8 +74,8 @@ export function shardsToAudit(state: State): (readonly number[])[] {
 }
 
 /**
- * Takes back shards that no worker computes any more: they wait again, unless an answer to them is
- * waiting to be confirmed.
+ * Puts shards back in the queue when no worker computes them any more, unless they have an answer
+ * that awaits its audit.
  */
 export function unassign(state: State, shards: readonly number[]): void {
   const task = state.task!;
@@ -93,10 +93,7 @@ export function endAuditsOfOne(state: State): void {
   for (const [shard, each] of shards.entries()) if (each === 'answered') shards[shard] = 'waiting';
 }
 
-/**
- * The audit that nobody can decide: no two answers agree, and every worker has given as many as it
- * may.
- */
+/** Finds a deadlocked audit: no two workers agree, and all have used up their tries. */
 export function undecidedAudit(state: State): Audit | undefined {
   const ready = readyWorkers(state);
   return state.task?.audits.find(

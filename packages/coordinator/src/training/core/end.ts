@@ -11,8 +11,8 @@ interface End extends Pick<Do<'finish'>, 'outcome' | 'reason' | 'parts'> {
 }
 
 /**
- * Has a checkpoint of the model written. Before the first worker is ready there is nothing to
- * write, and the program that drives a run keeps the model itself.
+ * Requests a checkpoint. None is written before the first worker is ready, since there is no model
+ * yet, nor in a driven run, whose program keeps the model.
  */
 export function checkpoint(state: State, isLast = true): void {
   const { cursor, fingerprint, skippedRounds } = state;
@@ -61,8 +61,8 @@ export function hasOtherDevices(
 }
 
 /**
- * Ends a run in which nothing has happened yet, without an answer to the worker: it greets the next
- * coordinator at this address.
+ * Ends a run that has not trained yet, so that it can be planned for the worker's device. The
+ * worker gets no answer, and so repeats its HELLO to the next coordinator at this address.
  */
 export function finishToReplan(state: State, { name, backend }: Hello): void {
   const replanFor = deviceKindOf(backend);

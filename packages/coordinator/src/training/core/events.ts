@@ -54,9 +54,9 @@ type From<M> = M & { readonly from: PeerId };
 export interface Verdict {
   /** Whether to keep this step's checkpoint as the best. */
   readonly isBest?: true;
-  /** Whether to end the run with this step. */
+  /** Early stopping: whether the run ends with this step. */
   readonly isEnough?: true;
-  /** The error to end the run with: no evaluation has the metric that is to be judged. */
+  /** The error that ends the run if no evaluation reports the monitored metric. */
   readonly refusal?: Failure;
 }
 
@@ -66,16 +66,16 @@ export type OrderedWork =
   /** `evaluation`: its index in the plan. */
   | { readonly task: 'evaluate'; readonly evaluation: number; readonly samples: number }
   | { readonly task: 'generate'; readonly request: Payload }
-  /** Turn to the variant that has these settings. Done when enough workers have built it. */
+  /** Switch to the variant with these settings. Done when enough workers have built it. */
   | { readonly task: 'select'; readonly run: RunSettings };
 
-/** How a driven run differs from what it was after the order before. */
+/** What the driving program has changed since its previous request. */
 export interface OrderChanges {
   /** The number of the first round, which keys its noise. Default: the run's next. */
   readonly round?: number;
   /**
-   * The part of the model that the program has changed while the run rested. `weights`: perhaps the
-   * optimizer too. Default: nothing.
+   * What the program has changed in the model while the run was idle. With `weights`, the optimizer
+   * may have changed too. Default: nothing.
    */
   readonly changed?: ModelChange;
 }
@@ -89,8 +89,8 @@ export type Event =
   /** READY of a worker. `manifestKey`: a text that is equal for equal manifests. */
   | From<Omit<Ready, 'manifests'> & { readonly manifestKey: string; readonly manifests: Payload }>
   /**
-   * RESULT of a worker. `hash`: of its tensors and losses, if the WORK is audited. `checksum`: of
-   * the model that it has returned.
+   * RESULT of a worker. `hash` covers its tensors and losses, if the WORK is audited. `checksum`
+   * covers the model, if the worker has returned it.
    */
   | From<
       Omit<Result, 'payload'> & {
@@ -99,7 +99,7 @@ export type Event =
         readonly checksum?: number;
       }
     >
-  /** MODEL of a worker that returns the model: so many segments are here now. */
+  /** MODEL of a worker that returns the model. `segments` counts those that have arrived so far. */
   | From<Fence & { readonly type: 'model'; readonly workId: number; readonly segments: number }>
   | From<Received>
   /**
@@ -129,9 +129,12 @@ export type Event =
    * losses and norms, for `skip`.
    */
   | { readonly type: 'diverged'; readonly reason: string; readonly stats: Payload }
-  /** Answers `feed`: the rounds from this one on have left. */
+  /** Answers `feed`: this round, and those handed out with it, have been sent. */
   | { readonly type: 'fed'; readonly round: number }
-  /** Answers `take-back` and `write-off`: the coordinator's copy is the model again. */
+  /**
+   * Answers `take-back` and `write-off`: the coordinator's copy of the model is the current one
+   * again.
+   */
   | { readonly type: 'loan-ended' }
   /** Answers `tally`: the metrics of an evaluation's batch are added up. */
   | ({ readonly type: 'tallied' } & Verdict)
@@ -154,14 +157,14 @@ export type Event =
   | ({ readonly type: 'spawn-gave-up' } & Failure)
   /** One local worker will not be started again, while others still run. */
   | ({ readonly type: 'worker-given-up' } & Failure)
-  /** Answers `rest`, after any time. */
+  /** The driving program's next request. It answers `idle`, and has no deadline. */
   | ({ readonly type: 'order' } & Order)
   | { readonly type: 'tick' };
 
 export type Effect =
   /**
-   * Send a worker away, tell it that it takes part no longer, have it stop training in a loan, or
-   * acknowledge a segment of the model.
+   * Refuse a worker, remove it from the run, stop its training in a loan, or acknowledge a segment
+   * of the model.
    */
   | {
       readonly do: 'send';
@@ -190,7 +193,8 @@ export type Effect =
       /** Whether an earlier WORK has handed these shards out, so that a START suffices. */
       readonly isHandedOut?: true;
       /**
-       * Networks of `sends` of which the worker has an earlier version, and so the frozen weights.
+       * The networks in `sends` of which the worker has an earlier version. Their frozen weights
+       * need not be sent again.
        */
       readonly held: readonly string[];
     } & Pick<Draft<Work>, 'workId' | 'task' | 'shards' | 'versions' | 'sends'>)
@@ -201,7 +205,7 @@ export type Effect =
       readonly round: number;
       readonly message: Omit<Draft<Loan>, 'type' | 'networks' | 'updates' | keyof Fence>;
     }
-  /** Send a member these segments of the model, as far as it has so many. */
+  /** Send a member the model's segments [from, before), or those of them that exist. */
   | {
       readonly do: 'send-model';
       readonly to: PeerId;
@@ -236,8 +240,8 @@ export type Effect =
       readonly reports: readonly RoundReport[];
     }
   /**
-   * Overwrite the model with a replica's arrays, which have seen so many more `updates`. Answered
-   * by `loan-ended` before any other event.
+   * Overwrite the model with a replica's arrays. `updates` counts each network's optimizer steps
+   * during the loan. Answered by `loan-ended` before any other event.
    */
   | {
       readonly do: 'take-back';
@@ -247,8 +251,8 @@ export type Effect =
       readonly isBeingSent: boolean;
     }
   /**
-   * Go back to this cursor, at which the model was lent. `wasWrong`: losses since then may be.
-   * Answered by `loan-ended` before any other event.
+   * Roll back to this cursor, at which the model was lent. With `wasWrong`, the losses reported
+   * since then may be wrong. Answered by `loan-ended` before any other event.
    */
   | { readonly do: 'write-off'; readonly cursor: Cursor; readonly wasWrong: boolean }
   /** Answer a worker's READ with a piece of a base. */
@@ -263,15 +267,15 @@ export type Effect =
    */
   | { readonly do: 'initialise'; readonly manifests: Payload }
   /**
-   * Prepare for a training round, a batch of an evaluation, a grid of images or a return, which
-   * begins. `isLent`: in replicas.
+   * Prepare for a new task: a training round, a batch of an evaluation, generation, or the return
+   * of the model. With `isLent`, replicas compute the round.
    */
   | {
       readonly do: 'begin';
       readonly task: TaskKind;
       readonly cursor: Cursor;
       readonly evaluation?: EvaluationBatch | undefined;
-      /** What an order asks a `generate` task for. Absent: the run's preview. */
+      /** The driving program's request, for a `generate` task. Absent for the run's own preview. */
       readonly request?: Payload;
       readonly isLent?: true;
     }
@@ -306,8 +310,8 @@ export type Effect =
   | { readonly do: 'skip'; readonly stats: Payload }
   | { readonly do: 'complete-step'; readonly cursor: Cursor }
   /**
-   * Add up the metrics of an evaluation's batch; `isLast`: of its last one. Answered by `tallied`
-   * before any other event.
+   * Accumulate the metrics of an evaluation's batch. `isLast` marks its final batch. Answered by
+   * `tallied` before any other event.
    */
   | {
       readonly do: 'tally';
@@ -315,11 +319,13 @@ export type Effect =
       readonly step: number;
       readonly isLast: boolean;
     }
-  /** Hand the model to the program that drives the run, until its next `order`. */
+  /** Let the driving program read and change the model, until its next `request`. */
   | { readonly do: 'rest' }
-  /** Turn to the pool's variant at this index. `isNew`: it replaces the one that was there. */
+  /**
+   * Switch to the pool's variant at this index. With `isNew`, it replaces the one that was there.
+   */
   | { readonly do: 'select'; readonly index: number; readonly isNew: boolean }
-  /** Hand what a worker has generated for an order to the program that gave it. */
+  /** Pass generated samples to the program that requested them. */
   | { readonly do: 'deliver'; readonly generated: Payload }
   | { readonly do: 'save-grid'; readonly step: number; readonly generated: Payload }
   /**
@@ -340,7 +346,7 @@ export type Effect =
    */
   | { readonly do: 'give-up-checkpoint' }
   /**
-   * End the run: after a completed one export the model, after a failed one exit with the error.
+   * End the run: export the model if it is complete, or exit with the error if it has failed.
    * Always the last effect.
    */
   | {

@@ -17,8 +17,8 @@ import { recordOf } from './reports.ts';
 import { expectedWorkers, readyWorkers, type State } from './state.ts';
 
 /**
- * How long a resumed run waits for more workers once it has `minWorkers`. Those that are alive look
- * for it twice a second.
+ * How long a resumed run waits for more workers once it has `minWorkers`. This can be short, since
+ * surviving workers try to reconnect twice a second.
  */
 const regatherMs = 10_000;
 
@@ -65,8 +65,8 @@ function regather(state: State, ready: number): void {
 }
 
 /**
- * Trains with the workers that are ready after `--join-timeout`, or ends the run if they are too
- * few. It waits on for those that are hashing their data, up to `joinTimeoutsForData`.
+ * After `--join-timeout`, starts with the workers that are ready, or ends the run if they are too
+ * few. Workers that are still hashing their data get up to `joinTimeoutsForData` timeouts.
  */
 export function endWaiting(state: State): void {
   const { plan } = state;

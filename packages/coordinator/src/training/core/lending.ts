@@ -16,14 +16,14 @@ import type { Lending } from './plan.ts';
 import { type Choice, isIdle, readyWorkers, type State, type Worker } from './state.ts';
 
 /**
- * Computing time of a round from which one worker on a CPU gains too little by a replica: a stop
- * would wait for that round.
+ * If a single CPU worker computes longer than this for a round, the run stays a star. A replica
+ * would gain little, and a stop would have to wait for the round to end.
  */
 const longRoundMs = 1000;
 
 /**
- * The workers that would borrow the model now: those that are idle or have it, without spares, and
- * in quarantine only if there is no other.
+ * Selects the members for a loan: idle workers and current members, at most one for each shard.
+ * Quarantined workers are used only if there are no others.
  */
 export function wantedMembers(state: State): Worker[] {
   const { loan, nowMs, plan } = state;
@@ -35,17 +35,17 @@ export function wantedMembers(state: State): Worker[] {
 }
 
 /**
- * Whether a loan may begin with the next round. Notes the way that the run takes, whenever that
- * changes.
+ * Whether a loan may begin with the next round. Records the topology whenever the choice changes.
  */
 export function mayLend(state: State): boolean {
   const { plan, cursor, nowMs, effects, starUntil } = state;
   if (plan.lending === undefined || state.evaluation !== undefined) return false;
   if (state.gridDue || state.orderedGeneration !== undefined) return false;
-  // Steps are computed again from where a loan began, and the best step's checkpoint must have the
-  // weights of that step.
+  // A loan begins only between steps, since a lost one is recomputed from there. It also waits for
+  // the best step's checkpoint, which must have that step's weights.
   if (!isStepBoundary(cursor) || state.bestDue) return false;
-  // For a single step of a driven run, a loan moves more than a star. A short batch is such a step.
+  // If only one step is requested, as for a short last batch, a loan transfers more data than a
+  // star.
   if (state.restStep === cursor.step + 1) return false;
   const choice = choose(state, plan.lending);
   if (choice === undefined) return false;
@@ -65,7 +65,7 @@ export function mayLend(state: State): boolean {
   );
 }
 
-/** Undefined while it takes a round in a star to tell. */
+/** Chooses star or replicas. Returns undefined if a round in a star must be timed first. */
 function choose(state: State, { topology, prefersStar }: Lending): Choice | undefined {
   const { run, auditRate } = state.plan;
   const workers = readyWorkers(state).slice(0, run.shardCount);
@@ -101,8 +101,8 @@ function choose(state: State, { topology, prefersStar }: Lending): Choice | unde
   if (workers.length > 1)
     return star('on CPUs, one update for all costs less than one in each worker');
   if (state.computeMs === undefined) return undefined;
-  // Twice the bound once it is lent, so that a time near it does not change the way again and
-  // again.
+  // Hysteresis: the limit doubles while replicas train, so that times near it do not flip the
+  // topology back and forth.
   const isLong = state.computeMs > longRoundMs * (state.choice?.way === 'replicas' ? 2 : 1);
   return isLong
     ? star('computing takes nearly all the time')

@@ -1,7 +1,7 @@
 /**
- * The end of a loan. A round has one possible sum, so every replica is whole, and any of them can
- * return the model. If none is left, or they differ (`replicas.ts`), the loan is written off: the run
- * goes back to the coordinator's copy, and computes the same steps again.
+ * The end of a loan. A round has only one possible sum, so every replica is a valid model, and any
+ * of them can be returned. If no replica is left, or they differ (`replicas.ts`), the loan is
+ * written off: the run rolls back to the coordinator's copy, and recomputes the same steps.
  */
 import { formatsOf, msg, option, type Stopped, type UserMessage } from '@lockstep/shared';
 import { assign, beginReturn } from './assign.ts';
@@ -22,13 +22,13 @@ import { type Difference, type Loan, readyWorkers, type State, type Worker } fro
 import { judgeReplica } from './verdicts.ts';
 
 /**
- * After loans that gained nothing, the run goes on in a star: for 1, 2, 4, ... times what the last
- * one cost, and at most so long.
+ * Exponential backoff after loans that made no progress: the run uses a star for 1, 2, 4, ... times
+ * the duration of the last loan, within these limits.
  */
 const leastPauseMs = 1000;
 const longestPauseMs = 600_000;
 
-/** Takes a loan on after every event: commits and hands out rounds, or has the model returned. */
+/** Advances a loan after every event: commits and hands out rounds, or asks for the model back. */
 export function proceedWithLoan(state: State, loan: Loan): void {
   const { workers, stopping, nowMs } = state;
   const gone = loan.members.filter((worker) => workers.get(worker.peer) !== worker);
@@ -47,7 +47,7 @@ export function proceedWithLoan(state: State, loan: Loan): void {
     if (!isHandedOut(loan) || state.cursor.round < loan.fed.round) return feed(state, loan);
     loan.stage = 'complete';
   }
-  // All checksums together may show who is wrong.
+  // Wait for all checksums before comparing them: a majority may show which replica is wrong.
   const isWaiting = awaitsChecksums(state, loan);
   const mismatch = isWaiting ? undefined : compareStopped(loan);
   if (mismatch !== undefined) return discard(state, loan, mismatch);
@@ -68,8 +68,8 @@ export function proceedWithLoan(state: State, loan: Loan): void {
 }
 
 /**
- * Has the members stop after the round under way. `abandonsFrom`: a round that one of them will not
- * complete, so that the others need not wait for it.
+ * Tells the members to stop after the current round. `abandonsFrom` is the first round that some
+ * member will not complete, so the others need not wait for it.
  */
 function recall(state: State, loan: Loan, abandonsFrom = loan.fed.round): void {
   if (loan.stage === 'complete' || abandonsFrom >= loan.abandonsFrom) return;
@@ -90,7 +90,8 @@ export function takeStopped(state: State, worker: Worker, stopped: Stopped): voi
   const { loan } = state;
   const replica = worker.replica!;
   const isCurrent = loan?.id === replica.loan;
-  // Once a loan has ended, the others write over the sums that a late member may still have read.
+  // A member that trained on after its loan had ended is not trusted: the others may have
+  // overwritten the sums that it read.
   const isSound =
     hasReplica && round === replica.round && (isCurrent || round === replica.firstRound);
   replica.isTraining = false;
@@ -103,7 +104,7 @@ export function takeStopped(state: State, worker: Worker, stopped: Stopped): voi
     loan.comparesUntilMs ??= state.nowMs + checksumWaitMs(state);
   }
   if (cause === 'differs') loan.difference ??= { among: [worker], wrong: [worker] };
-  // The star repeats such a round, and leaves it out or ends the run.
+  // The round is recomputed in a star, which then skips it or ends the run.
   if (cause === 'not-finite') state.starUntil = { ...state.starUntil, round: round + 1 };
   if (cause === 'absent') loan.trouble ??= describeAbsence(state, worker, stopped);
   if (cause === 'damaged') loan.trouble ??= `Tensors for worker ${worker.name} arrived damaged.`;
@@ -113,8 +114,8 @@ export function takeStopped(state: State, worker: Worker, stopped: Stopped): voi
 }
 
 /**
- * How long the other members may take to stop after the first. A frozen one must leave a stop the
- * time to fetch the model.
+ * How long the other members may take to stop after the first. At most half of `--stop-timeout`, so
+ * that there is time left to fetch the model if one is frozen.
  */
 function checksumWaitMs(state: State): number {
   return Math.min(memberTimeoutMs(state) + (state.computeMs ?? 0), state.plan.stopTimeoutMs / 2);
@@ -141,8 +142,8 @@ function discard(state: State, loan: Loan, difference: Difference): void {
 }
 
 /**
- * Takes the model that a replica has returned, with the rounds that it was ahead, unless a
- * checkpoint still reads the coordinator's copy.
+ * Adopts the returned model, and commits the rounds by which its replica was ahead. Waits while a
+ * checkpoint is reading the coordinator's copy.
  */
 function takeBack(state: State, loan: Loan): void {
   if (state.modelHeldUntilMs !== undefined) return;
@@ -161,7 +162,8 @@ function takeBack(state: State, loan: Loan): void {
   const isBeingSent = [...state.workers.values()].some(
     ({ work, replica }) => work !== undefined || replica?.isTraining === true,
   );
-  // Not after a loan to some of the workers: they may be those that can reach each other.
+  // Only a loan to all workers resets the backoff. A smaller one may have had just those workers
+  // that can reach each other.
   if (loan.members.length >= Math.min(readyWorkers(state).length, state.plan.run.shardCount))
     state.fruitlessLoans = 0;
   reportTrouble(state, loan);
@@ -178,14 +180,14 @@ function takeBack(state: State, loan: Loan): void {
 }
 
 function reportTrouble(state: State, { trouble, members }: Loan): void {
-  // A member whose connection is lost is reported as that.
+  // If a member has disconnected, that is already reported, and explains the failure.
   if (trouble !== undefined && members.every(({ peer }) => state.workers.has(peer)))
     state.effects.push(recordOf('loan-recalled', trouble, state.cursor.round));
 }
 
 /**
- * Goes back to where the loan began. `why`: what people are told, if committed rounds are lost or
- * replicas differ.
+ * Rolls back to where the loan began. `why` is the message for the log, if committed rounds are
+ * lost or replicas differ.
  */
 function writeOff(
   state: State,
@@ -214,8 +216,8 @@ function writeOff(
 }
 
 /**
- * Has the run go on in a star for a while, from the second loan in a row that gained nothing:
- * otherwise it might never advance.
+ * Falls back to a star for a while, once two loans in a row have made no progress. Otherwise the
+ * run might never advance.
  */
 function pause(
   state: State,
@@ -238,8 +240,8 @@ export function isMeshPaused({ fruitlessLoans, choice }: State): boolean {
 }
 
 /**
- * The coordinator's copy is the model again. Replicas that equal it serve evaluations and the next
- * loan; the others are forgotten.
+ * Ends a loan, once the coordinator's copy of the model is current again. Replicas that equal it
+ * are kept for evaluations and the next loan.
  */
 export function closeLoan(state: State): void {
   const { cursor, plan, loan } = state;
@@ -253,7 +255,8 @@ export function closeLoan(state: State): void {
       removeWorker(state, worker.peer, 'left', leaving);
     } else if (replica?.isTraining !== false) continue;
     else if (replica.round !== cursor.round) worker.replica = undefined;
-    // Where `--wire` rounds weights, a replica computes with others than an evaluation needs.
+    // If `--wire` rounds weights, a replica computes with the rounded ones, but an evaluation needs
+    // float32.
     else if (replica.loan === loan!.id && formatsOf(plan.run.wire).weight === undefined)
       Object.assign(worker.holds, state.versions);
   }

@@ -21,19 +21,19 @@ import { findDifference } from './replicas.ts';
 import type { Difference, Loan, State, Worker } from './state.ts';
 
 /**
- * More rounds are handed out while fewer than so many are not yet committed: no member should wait
- * for its samples.
+ * Rounds are handed out until this many are uncommitted, so that no member has to wait for its
+ * samples.
  */
 export const roundsAhead = 4;
 /**
- * How long members compute for the rounds of one message, at most. A worker that joins waits as
- * long, and so does a change of shares.
+ * The most computing time that one message hands out. A joining worker, or a rebalancing of shards,
+ * may have to wait this long.
  */
 const longestAheadMs = 250;
 
 /**
- * A loan ends after a minute, which is the most that the death of all members costs; later if
- * returns would take over a 20th of the time.
+ * A loan ends after a minute, which limits the work that is lost if all members die. It lasts
+ * longer if returning the model would otherwise take over 5 % of the time.
  */
 const longestLoanMs = 60_000;
 const loanPerReturn = 20;
@@ -96,7 +96,10 @@ export function beginLoan(state: State): void {
   effects.push({ do: 'begin', task: 'gradient', cursor, isLent: true });
 }
 
-/** Long before the coordinator gives up on members that wait for another, they say for whom. */
+/**
+ * Members time out on each other long before the coordinator times out on them, so that they can
+ * report whom they were waiting for.
+ */
 export function memberTimeoutMs({ plan }: State): number {
   return Math.floor(plan.workerTimeoutMs / 6);
 }
@@ -112,8 +115,9 @@ function sendSegments(state: State, worker: Worker, from: number, before: number
 }
 
 /**
- * A member has more of the model, so the wait for it begins anew. The first round is handed out
- * when all have the whole model: only then do they begin to wait for each other.
+ * Handles a member's acknowledgement of model segments, and restarts its timeout. The first round
+ * is handed out only when all have the whole model, so that none times out on a member that is
+ * still receiving.
  */
 export function takeReceived(
   state: State,
@@ -140,8 +144,8 @@ export function takeReceived(
 }
 
 /**
- * Hands out the next round, unless enough are under way or the loan's last one is out. Shares
- * follow the members' speed.
+ * Hands out the next round, unless enough are in flight or the loan has no more. Faster members get
+ * more shards.
  */
 export function feed(state: State, loan: Loan): void {
   const { plan, nowMs } = state;
@@ -150,7 +154,8 @@ export function feed(state: State, loan: Loan): void {
     return;
   if (isStepBoundary(cursor)) {
     if (isLastStep(state, loan)) loan.stage = 'last-step';
-    // In the last step too: a member may die before it has sent its checksum.
+    // The last step always measures the weights' norms. They let replicas be compared even if a
+    // member dies before it sends its checksum.
     if (loan.stage === 'last-step' || nowMs >= loan.measuredMs + measureEveryMs)
       Object.assign(loan, { measuredMs: nowMs, measuredStep: cursor.step });
   }
@@ -177,7 +182,8 @@ export function feed(state: State, loan: Loan): void {
 }
 
 /**
- * The rounds to hand out with the one at `cursor`. A loan's last step takes messages of its own.
+ * The rounds to hand out in one message with the round at `cursor`. Those of a loan's last step are
+ * sent separately.
  */
 function plainRounds(state: State, cursor: Cursor): Cursor[] {
   const limit = Math.floor(longestAheadMs / (state.computeMs ?? Infinity));
@@ -190,8 +196,8 @@ export function isHandedOut({ stage, fed }: Loan): boolean {
 }
 
 /**
- * Whether the coordinator needs the model after the step that is handed out next, or other workers
- * should have it.
+ * Whether the next step to hand out ends the loan: because the coordinator needs the model, or
+ * because the members should change.
  */
 function isLastStep(state: State, { fed, lentMs, members }: Loan): boolean {
   const { plan, nowMs } = state;
@@ -205,8 +211,8 @@ function isLastStep(state: State, { fed, lentMs, members }: Loan): boolean {
 }
 
 /**
- * A round has left. The wait for a member that had nothing to do begins now: reading the samples
- * may have taken long.
+ * A round has been sent. The timeout of a member that was waiting for it starts only now, since
+ * reading the samples may have taken long.
  */
 export function takeFed({ loan, nowMs, plan }: State, round: number): void {
   loan!.isFeeding = false;
@@ -231,7 +237,10 @@ export function takeReport(
   worker.deadlineMs = isOwing ? nowMs + plan.workerTimeoutMs : Infinity;
 }
 
-/** Commits the rounds that every member has reported, until their reports differ. */
+/**
+ * Commits the rounds that every member has reported. Stops at the first whose reports disagree, and
+ * returns that difference.
+ */
 export function commitReported(state: State, loan: Loan): Difference | undefined {
   const { members } = loan;
   while (members.every(({ replica }) => replica!.reports.length > 0)) {
@@ -259,15 +268,16 @@ export function commitLent(state: State, reports: readonly RoundReport[]): void 
 }
 
 /**
- * A member is late if the others would be done this much sooner without it, and by more than these
- * milliseconds.
+ * A member is late if it computes for longer than `lateFactor` times what the others would need
+ * without it, plus `lateFloorMs`.
  */
 const lateFactor = 1.5;
 const lateFloorMs = 50;
 
 /**
- * How long slices were on a member's link: those that it sent, or those that it was sent. A wait has
- * two ends, so the median over the others counts. Of two members, only the sender is blamed.
+ * Estimates the delay of a member's network link, in sending or in receiving slices. Either end can
+ * cause a wait, so this takes the median over the other members. With only two members, the sender
+ * is blamed.
  */
 function linkSeconds(reports: readonly RoundReport[], member: number): number {
   const others = [...reports.keys()].filter((other) => other !== member);
@@ -278,13 +288,13 @@ function linkSeconds(reports: readonly RoundReport[], member: number): number {
 }
 
 /**
- * Learns how fast each member computes. One that holds the others up again and again goes into
- * quarantine, which ends the loan.
+ * Records how fast each member computes. One that repeatedly delays the others is quarantined,
+ * which ends the loan.
  */
 function measure(state: State, members: readonly Worker[], reports: readonly RoundReport[]): void {
   const { cursor, plan, nowMs } = state;
   const msPerShard = reports.map(({ seconds, shards }) => (1000 * seconds.compute) / shards);
-  // A kind of its own: in a star, the time of an answer includes its tensors' way.
+  // These timings have their own key, since those of a star include the transfer of tensors.
   const kind = -1 - cursor.phase;
   rebalance(state, members, kind);
   for (const [index, worker] of members.entries()) {

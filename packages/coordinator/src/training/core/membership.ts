@@ -34,8 +34,8 @@ const maximumRecordedRefusals = 1000;
 type Hello = Extract<Event, { type: 'hello' }>;
 
 /**
- * Lets a worker join that has said HELLO, for the first time or over a new connection: what it was
- * given before is forgotten.
+ * Registers a worker that has sent HELLO. If it is reconnecting, its earlier work and weights are
+ * forgotten.
  */
 export function greet(state: State, event: Hello): void {
   const { type: _, ...identity } = event;
@@ -108,7 +108,10 @@ function welcome(state: State, worker: Worker): void {
   state.effects.push({ do: 'welcome', message, region });
 }
 
-/** Lets a worker compute the pool's present variant: at once if it has built that, else after. */
+/**
+ * Switches a worker to the pool's current variant. If it has not built that yet, it gets a WELCOME
+ * and is not ready until it has.
+ */
 export function turnToVariant(state: State, worker: Worker): void {
   const { id, index } = state.plan.run.variant!;
   const built = worker.variants.get(index);
@@ -153,8 +156,8 @@ function lowestFreeSeat({ workers }: State): number {
 }
 
 /**
- * Has a piece of a base sent to a worker that is joining. The wait for it begins anew: a large base
- * may take longer than any time-out.
+ * Sends a piece of a frozen base to a joining worker, and restarts its timeout: a large base may
+ * take longer to transfer than any fixed limit.
  */
 export function takeRead(
   state: State,
@@ -182,7 +185,8 @@ export function admit(
   const { round } = state.cursor;
   const { variant } = state.plan.run;
   if (worker.isReady || event.variant !== worker.welcomedVariant) return;
-  // The pool has turned to another variant meanwhile. This one is checked in its next turn.
+  // The pool has switched to another variant meanwhile. This one is checked when it is next
+  // selected.
   if (event.variant !== variant?.id) return turnToVariant(state, worker);
   state.fingerprint ??= fingerprint;
   if (state.manifestKey === undefined) {
@@ -269,7 +273,7 @@ export function refuse(
 }
 
 /**
- * Tells a worker that it takes part no longer. It may say HELLO again, unless the run is over
+ * Removes a worker from the run with BYE. It may send HELLO again, unless the run is over
  * (`ended`).
  */
 export function dismiss(state: State, peer: PeerId, why: string, ended = false): void {
@@ -325,7 +329,7 @@ export function removeLateWorkers(state: State): void {
   }
 }
 
-/** Forgets a worker. Its shards wait again, unless another worker computes them too. */
+/** Forgets a worker. Its shards go back in the queue, unless another worker computes them too. */
 export function removeWorker(
   state: State,
   peer: PeerId,

@@ -37,14 +37,14 @@ export function takeNeed(state: State, event: Extract<Event, { type: 'need' }>):
 }
 
 /**
- * Takes a worker's shards from it: they wait again, unless another worker computes them too.
- * `lacks`: networks to send again.
+ * Puts a worker's shards back in the queue, unless another worker computes them too. `lacks` lists
+ * the networks to send it again.
  */
 function takeBack(state: State, worker: Worker, lacks: readonly string[]): void {
   for (const network of lacks) delete worker.holds[network];
   const { shards } = worker.work!;
   if (!isOwed(state, shards, worker.peer)) unassign(state, shards);
   worker.work = undefined;
-  // The WORK that handed rounds out may be the one that it could not use.
+  // The worker may not know of the rounds ahead, since they may have come in the WORK that failed.
   worker.handedOut = undefined;
 }

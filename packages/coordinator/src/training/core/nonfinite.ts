@@ -5,8 +5,8 @@ import { endRound } from './rounds.ts';
 import type { State } from './state.ts';
 
 /**
- * Has the round computed once more, since a worker may be to blame. The second time,
- * `--on-nonfinite` decides.
+ * Recomputes the round once, since a worker may be to blame. If it fails again, `--on-nonfinite`
+ * decides.
  */
 export function repeatOrSkip(
   state: State,
@@ -29,7 +29,7 @@ export function repeatOrSkip(
     return;
   }
   if (state.plan.run.onNonfinite !== 'skip') {
-    // A checkpoint that is due has not been taken if one was still being written.
+    // A checkpoint may be overdue, because the previous one was still being written.
     if (state.checkpointDue) checkpoint(state);
     return finish(state, { outcome: 'failed', reason, code: 'diverged' });
   }

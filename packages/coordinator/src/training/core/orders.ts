@@ -1,4 +1,7 @@
-/** A run that a program drives (`../worker-pool.ts`): it carries out an order, and then rests. */
+/**
+ * A run that a program drives (`../worker-pool.ts`): it executes one request, and is then idle
+ * until the next.
+ */
 import type { RunSettings } from '@lockstep/shared';
 import { firstBatchOf } from './cursor.ts';
 import type { Order } from './events.ts';
@@ -16,7 +19,7 @@ export function takeOrder(state: State, order: Order): void {
   if (order.task === 'gradient') state.restStep = state.cursor.step + order.steps;
   if (order.task === 'generate') state.orderedGeneration = order.request;
   if (order.task === 'evaluate') {
-    // The ordered one is the plan's last, so that no other follows it.
+    // Make the requested evaluation the last in the plan, so that no other follows it.
     const planned = state.plan.evaluate!.evaluations;
     const evaluations = [
       ...planned.slice(0, order.evaluation),
@@ -35,8 +38,8 @@ export function takeOrder(state: State, order: Order): void {
 }
 
 /**
- * Goes on with another model, whose rounds have numbers of their own. Late answers still cannot
- * count, since each names its WORK.
+ * Sets the round number, for a switch to another model with its own count. Numbers may repeat, but
+ * a late answer still cannot be mistaken for a new one, since it names its WORK.
  */
 function moveTo(state: State, round: number): void {
   state.cursor = { ...state.cursor, round };
@@ -44,14 +47,15 @@ function moveTo(state: State, round: number): void {
   state.starUntil = { ...state.starUntil, round: 0 };
   for (const worker of state.workers.values()) {
     worker.handedOut = undefined;
-    // A replica is known by its round alone, so its worker joins anew.
+    // Replicas are identified only by their round, so a worker that still trains the previous model
+    // must rejoin.
     if (worker.replica?.isTraining !== true) continue;
     dismiss(state, worker.peer, '');
     removeWorker(state, worker.peer, 'timeout', 'it was still training the previous model');
   }
 }
 
-/** Saves the state of the present variant, and turns to the one with these settings. */
+/** Saves the state of the current variant, and switches to the one with these settings. */
 function select(state: State, run: RunSettings): void {
   const { plan, variants, manifestKey, fingerprint, pace, computeMs, returnMs } = state;
   const last = plan.run.variant!;
@@ -78,7 +82,7 @@ function createVariantState(): VariantState {
   };
 }
 
-/** Lets a driven run rest if its order is carried out. Returns whether it rests. */
+/** Makes a driven run idle once its request is done. Returns whether it is idle. */
 export function restIfDone(state: State): boolean {
   const { cursor, restStep, evaluation, orderedGeneration } = state;
   if (cursor.step !== restStep || evaluation !== undefined || orderedGeneration !== undefined)

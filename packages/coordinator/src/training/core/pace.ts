@@ -1,10 +1,10 @@
 /**
- * How long workers take for a shard of each kind of work, and so how many shards each is given, and
- * when its answer is late.
+ * Tracks how long workers take for a shard of each kind of work. That decides how many shards each
+ * gets, and when an answer is late.
  *
- * A late WORK is given to an idle worker too, and the first answer counts: both have the same bits.
- * Such a copy is always of the whole WORK, so an answer counts whole or not at all. The late worker
- * gets work again when it has answered.
+ * A late WORK is also given to an idle worker (speculative execution). The first answer counts,
+ * since both have the same bits. The whole WORK is copied, so no answer ever counts in part. The
+ * late worker gets new work once it has answered.
  */
 import type { PeerId } from '@lockstep/shared';
 import { mayCompute } from './audit.ts';
@@ -23,8 +23,8 @@ import {
 const timesKept = 64;
 const timesNeeded = 4;
 /**
- * How many of a worker's last times its slowness is found from. Few, so that a slow worker gets
- * fewer shards before it is quarantined.
+ * The number of recent timings from which a worker's slowness is estimated. It is small, so that a
+ * slow worker gets fewer shards before it would be quarantined.
  */
 const slownessKept = 5;
 const slownessNeeded = 3;
@@ -35,8 +35,8 @@ const slownessNeeded = 3;
  */
 const floorMs = 50;
 /**
- * An answer is late after twice the usual time or, if times vary, after six median deviations more
- * than usual.
+ * An answer is late after twice the median time, or after the median plus six median absolute
+ * deviations, whichever is longer.
  */
 const minFactor = 2;
 const deviations = 6;
@@ -52,8 +52,8 @@ export function quantile(values: readonly number[], share: number): number {
 }
 
 /**
- * After how long the answer to a WORK of so many shards is late; undefined while too few answers
- * are known.
+ * The time after which a WORK with this many shards is late. Undefined while there are too few
+ * timings.
  */
 export function lateAfterMs(pace: Pace, kind: number, shards: number): number | undefined {
   const times = pace.get(kind) ?? [];
@@ -71,8 +71,8 @@ interface TimedAnswer {
 }
 
 /**
- * Learns from an answer how slow its worker is and, if the answer counts, how long a shard usually
- * takes. One for which the worker has compiled tells neither.
+ * Updates a worker's slowness from an answer and, if the answer counts, the usual time for a shard.
+ * An answer that included compiling is used for neither.
  */
 export function learn(
   pace: Pace,
@@ -95,8 +95,8 @@ function keep(values: number[], value: number, bound: number): void {
 }
 
 /**
- * Workers that may compute these shards now. Those in quarantine only if there is no other: so a
- * run never has too few.
+ * The idle workers that may compute these shards. Quarantined ones are used if there are no others,
+ * so a quarantine never stalls a run.
  */
 export function idleWorkers(state: State, shards: readonly number[] = []): Worker[] {
   const idle = readyWorkers(state).filter(
@@ -120,8 +120,8 @@ export function isOwed(state: State, shards: readonly number[], except?: PeerId)
 }
 
 /**
- * The shards that workers compute now, in the order in which they will be late. None with mixed
- * numerics: nothing is copied there.
+ * The shards in flight, sorted by when they become late. Empty with mixed numerics, where late
+ * shards are never copied.
  */
 function owedShards({
   task,
@@ -149,7 +149,7 @@ export function lateShards(state: State): (readonly number[])[] {
   return owedShards(state).flatMap(({ shards, lateMs }) => (lateMs <= state.nowMs ? [shards] : []));
 }
 
-/** When the next shards will be late that an idle worker could compute as well. */
+/** The next time at which shards become late that an idle worker could take over. */
 export function nextLateMs(state: State): number | undefined {
   const idle = readyWorkers(state).filter(isIdle);
   if (idle.length === 0) return undefined;

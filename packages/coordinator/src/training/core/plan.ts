@@ -23,7 +23,10 @@ export interface Lending {
   readonly segmentBytes: number;
   /** Size of the segments in which the model is lent and returned. */
   readonly modelSegmentBytes: number;
-  /** The host of `--bind`: `wildcard` if that is all interfaces, and whether other hosts reach it. */
+  /**
+   * `wildcard` is set if `--bind` listens on all interfaces, and `isOpen` if other hosts can reach
+   * it.
+   */
   readonly wildcard?: Wildcard | undefined;
   readonly isOpen?: boolean;
 }
@@ -72,8 +75,8 @@ export interface Plan {
   /** Absent where nothing is trained. */
   readonly lending?: Lending | undefined;
   /**
-   * The kind of device whose defaults the run has, if that was a guess: a first worker of the other
-   * kind ends this session.
+   * The kind of device that the run's defaults were chosen for, if that was a guess. If the first
+   * worker has the other kind, the run is planned again.
    */
   readonly guessedDevices?: DeviceKind | undefined;
   readonly allowMixedNumerics: boolean;
@@ -93,8 +96,8 @@ export interface Plan {
 }
 
 /**
- * Whether workers listen for one another, since several may borrow the model. `kind`: of the device
- * of the one that asks.
+ * Whether a worker must listen for other workers, because a loan may have several members. `kind`
+ * is that worker's kind of device.
  */
 export function needsMesh({ lending, run, auditRate }: Plan, kind: DeviceKind): boolean {
   if (lending === undefined || run.privacy !== undefined || auditRate > 0) return false;

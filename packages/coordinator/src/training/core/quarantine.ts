@@ -9,7 +9,10 @@ const latesBeforeQuarantine = 4;
 const lateBeforeQuarantineMs = 5_000;
 const shortestQuarantineMs = 10_000;
 const longestQuarantineMs = 600_000;
-/** After how many answers in time a worker's next quarantine is a short one again. */
+/**
+ * The number of consecutive answers on time that resets a worker's quarantine to the shortest
+ * length.
+ */
 const answersToBeTrusted = 16;
 
 export function noteInTime({ reliability }: Worker): void {
@@ -19,8 +22,8 @@ export function noteInTime({ reliability }: Worker): void {
 }
 
 /**
- * Counts a late answer, and quarantines a worker that is late again and again. `sinceMs`: when the
- * worker began what it was late with. `how`: what came of it, for people.
+ * Counts a late answer, and quarantines a worker that is late repeatedly. `sinceMs` is when the
+ * late work began, and `how` describes the consequence for the log.
  */
 export function noteLate(
   { nowMs, cursor, effects }: State,

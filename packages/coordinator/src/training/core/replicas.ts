@@ -1,7 +1,7 @@
 /**
- * Whether the replicas of a loan agree, and which of them may return the model. All should have the
- * same bits after the same round. One that has not may have spoilt the others through its gradients,
- * so a difference discards the whole loan, also where a majority agrees.
+ * Checks that the replicas of a loan agree, and chooses which may return the model. All should have
+ * the same bits after the same round. A faulty replica may have corrupted the others through its
+ * gradients, so any difference discards the whole loan, even if a majority agrees.
  */
 import type { Difference, Loan, State, Worker } from './state.ts';
 
@@ -47,8 +47,8 @@ export function awaitsChecksums({ workers, nowMs }: State, loan: Loan): boolean 
 }
 
 /**
- * Whether a worker may return the model: no other has a better replica. One that is confirmed is
- * better than one that is not, and then one that is a round ahead.
+ * Whether a worker has one of the best replicas, and so may return the model. Replicas whose
+ * checksum another member confirms come first, and among equals the one that has trained furthest.
  */
 export function canReturn({ loan, workers }: State, worker: Worker): boolean {
   const whole = loan!.stopped.filter(

@@ -13,7 +13,7 @@ import {
 import type { Cursor } from './cursor.ts';
 
 export type Report =
-  /** `parts`: those of the entry's reason, if it names options. */
+  /** `parts` is the entry's reason in structured form, if it mentions options. */
   | { readonly do: 'record'; readonly entry: RecordEntry; readonly parts?: Reason['parts'] }
   | {
       readonly do: 'measure';

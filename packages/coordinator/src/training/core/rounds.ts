@@ -18,7 +18,7 @@ import type { State } from './state.ts';
 const modelHoldMs = 300_000;
 
 /**
- * Has the weights updated, since every shard is done, unless a checkpoint has to read the model
+ * Requests the optimizer step once every shard is done, unless a checkpoint has to read the model
  * first.
  */
 export function commitOrWait(state: State): void {

@@ -27,9 +27,7 @@ export interface Work {
   readonly sinceMs: number;
 }
 
-/**
- * The rounds that a worker of a star was told of, and has not begun: from `round` to `endRound`.
- */
+/** The rounds [round, endRound) that a worker of a star has been told of, and has not begun. */
 export interface HandedOut {
   readonly shards: readonly number[];
   round: number;
@@ -39,13 +37,13 @@ export interface HandedOut {
 export interface Audit {
   readonly shards: readonly number[];
   /**
-   * Hashes of workers' results for these shards so far, by the worker's name: a machine that joins
-   * again is no second opinion.
+   * The hashes of the results so far, by worker name and not by peer: a machine that rejoins must
+   * not confirm its own result.
    */
   readonly answers: Map<string, string[]>;
 }
 
-/** Its `reason` names the way too, in sentences for people. */
+/** The chosen topology. `reason` names and explains it for the log. */
 export interface Choice extends Reason {
   readonly way: 'star' | 'replicas';
 }
@@ -56,7 +54,10 @@ export type Pace = Map<number, number[]>;
 export interface WorkerPace {
   /** How many times longer than usual the worker has lately taken for a shard. */
   measured: number;
-  /** The value of `measured` when shards last moved: the more, the fewer shards the worker is given. */
+  /**
+   * The value of `measured` at the last rebalancing. The higher it is, the fewer shards the worker
+   * gets.
+   */
   slowness: number;
   /** How long the worker has compiled since then. */
   compileMs: number;
@@ -65,11 +66,10 @@ export interface WorkerPace {
 }
 
 export interface Reliability {
-  /** How many of the worker's answers in a row were in time or, below zero, late. */
+  /** The number of consecutive answers on time or, if negative, of consecutive late ones. */
   streak: number;
   /**
-   * When the worker was given the first WORK of those that it was late with in a row; undefined
-   * while there is none.
+   * When the first WORK of the current late streak was assigned. Undefined without such a streak.
    */
   lateSinceMs: number | undefined;
   quarantines: number;
@@ -85,19 +85,19 @@ export interface Replica {
   /** Reports of rounds that are not committed yet. */
   readonly reports: RoundReport[];
   /**
-   * Whether it may still change. The worker gets no other work meanwhile, also if the loan has
-   * ended without it.
+   * Whether the replica may still change. Until it stops, the worker gets no other work, even if
+   * the loan has ended without it.
    */
   isTraining: boolean;
   /** How many segments of the model the worker has; undefined once it has the whole model. */
   receivedSegments: number | undefined;
-  /** Of all that it would return, once it has stopped. */
+  /** The checksum of all arrays that the worker would return. Known once it has stopped. */
   checksum: number | undefined;
 }
 
 /**
- * The model is with workers (`loan.ts`). The core's cursor and versions follow their reports, and
- * the coordinator's copy is that of `start`.
+ * The state while replicas train (`loan.ts`). The core's cursor and versions follow their reports,
+ * while the coordinator's copy of the model stays as it was at `start`.
  */
 export interface Loan {
   readonly id: number;
@@ -115,9 +115,9 @@ export interface Loan {
   abandonsFrom: number;
   /** Members that have stopped with a whole replica, also those that have left since. */
   readonly stopped: StoppedReplica[];
-  /** Members that others have waited for in vain. Their checksums are not waited for. */
+  /** Members on which others have timed out. The coordinator does not wait for their checksums. */
   readonly absent: Set<PeerId>;
-  /** Until when the others' checksums are waited for, once the first member has stopped. */
+  /** The deadline for the other members' checksums, set when the first member stops. */
   comparesUntilMs?: number;
   /** A difference that a team has found among the replicas of its own processes. */
   difference?: Difference;
@@ -128,7 +128,7 @@ export interface Loan {
   /** The last step whose rounds measure the weights, and when it was handed out. */
   measuredStep?: number;
   measuredMs: number;
-  /** A description of a failure between the members, for people. */
+  /** Describes a failure between the members, for the log. */
   trouble?: UserMessage | string;
   /** The arrays of a replica, and the worker that has returned them. */
   returned?: { readonly payload: Payload; readonly worker: Worker; readonly replica: Replica };
@@ -169,12 +169,12 @@ export interface Worker extends Omit<Hello, 'type'> {
   contact: Contact | undefined;
   /** Whether it finds the samples of a round itself: in shared memory, or in its own `--data`. */
   hasData: boolean;
-  /** As READY has them. */
+  /** These three fields are copied from the worker's READY. */
   hasMailbox: boolean;
   hasDeviceReplica: boolean;
   replicaFault: string | undefined;
   replica: Replica | undefined;
-  /** Why it leaves, if it only stays to return the model. */
+  /** The reason in its LEAVE, if it is only staying to return the model. */
   leaving: string | undefined;
   /** When the worker must have answered WELCOME, WORK, ROUND or RECALL. */
   deadlineMs: number;
@@ -205,10 +205,7 @@ export interface Task {
   readonly audits: Audit[];
   /** The most shards of the task that a worker was given at once. */
   largest: number;
-  /**
-   * When every shard was done, if a checkpoint was still reading the model. The update of the
-   * weights has waited since.
-   */
+  /** Since when the optimizer step has waited for a checkpoint to finish reading the model. */
   heldSinceMs: number | undefined;
   /** After how long a worker's answer is late; undefined while that is not known. */
   lateAfterMs: number | undefined;
@@ -234,7 +231,7 @@ export interface Start {
 }
 
 export class State {
-  /** The settings of the run. Its steps become fewer if the run ends early. */
+  /** The settings of the run. Early stopping lowers `totalSteps`. */
   plan: Plan;
   stage: Stage = 'gathering';
   /**
@@ -243,7 +240,7 @@ export class State {
   isPaused = false;
   /** Until when the run waits for workers, in the stages `gathering` and `starved`. */
   joinDeadlineMs: number;
-  /** How often this wait has passed that deadline, for workers that were hashing their data. */
+  /** How often that deadline has passed. It is extended for workers that are hashing their data. */
   joinTimeoutsPassed = 0;
   readonly isResumed: boolean;
   /**
@@ -252,12 +249,15 @@ export class State {
    */
   regatherDeadlineMs: number | undefined;
 
-  /** The step at which a driven run has carried out its order; undefined in other runs. */
+  /**
+   * The step at which a driven run completes its request, and becomes idle. Undefined in other
+   * runs.
+   */
   restStep: number | undefined;
   isResting = false;
-  /** What the order under way asks a worker to generate, if anything. */
+  /** What the current request asks a worker to generate, if anything. */
   orderedGeneration: Payload;
-  /** The variants of a pool as they were at the end of their last turn, by index. */
+  /** The saved state of each variant of a pool, by index, from when it was last selected. */
   readonly variants = new Map<number, { readonly id: number; readonly saved: VariantState }>();
 
   cursor: Cursor;
@@ -274,17 +274,16 @@ export class State {
    */
   repeatedRound: number | undefined;
   /**
-   * How many rounds of the whole run were left out, because their loss or gradient was not finite
-   * the second time either.
+   * How many rounds of the run were skipped, because their loss or gradient was not finite twice.
    */
   skippedRounds: number;
 
   loan: Loan | undefined;
-  /** The way that rounds take, as people were told last. */
+  /** The topology that was logged last. */
   choice: Choice | undefined;
   /** No loan begins before this round and this time. */
   starUntil = { round: 0, ms: -Infinity };
-  /** How many loans in a row have ended where they began. */
+  /** How many loans in a row have made no progress. */
   fruitlessLoans = 0;
   /**
    * How long a worker computed for the latest round, and how long the latest return of the model
@@ -292,9 +291,11 @@ export class State {
    */
   computeMs: number | undefined;
   returnMs = 0;
-  /** The time that better shares would have saved in the latest rounds (`rebalance.ts`). */
+  /**
+   * The time that a better assignment of shards would have saved in recent rounds (`rebalance.ts`).
+   */
   imbalanceMs = 0;
-  /** A request to stop that waits for the model, and until when. */
+  /** A request to stop, with the deadline for a lent model to come back. */
   stopping: (Pick<Stop, 'reason' | 'isPause'> & { readonly deadlineMs: number }) | undefined;
 
   /** Names of workers that an audit has found wrong, in the whole run. */
@@ -302,7 +303,7 @@ export class State {
   /** The step of the checkpoint that this coordinator began at. */
   readonly startStep: number;
   /**
-   * The step of the newest checkpoint and, by a worker's name, what it was when that worker first
+   * The step of the newest checkpoint. `joinedAfterStep` has its value from when each worker first
    * joined.
    */
   checkpointStep: number;
@@ -343,7 +344,10 @@ export class State {
   failure: Failure | undefined;
   /** Why no local worker will be started again; undefined once another worker joins. */
   spawnGaveUp: Failure | undefined;
-  /** Why each local worker that will not come has ended. The run does not wait for them. */
+  /**
+   * The last error of each local worker that will not be restarted. The run does not wait for these
+   * workers.
+   */
   readonly givenUp: Failure[] = [];
 
   /** The time of the event that is being handled, and its effects so far. */

@@ -1,9 +1,11 @@
 /**
- * The coordinator's core: one event in, effects out. What each event does, and then what follows
- * from the new state. Workers join and leave in `membership.ts`, get shards in `assign.ts`
- * (mostly those that `ahead.ts` has told them of) and answer in `answers.ts`; a round ends in
- * `rounds.ts`, and the run in `end.ts`. Where `lending.ts` chooses replicas, rounds run in
- * `loan.ts` until `loan-end.ts`.
+ * The coordinator's state machine: one event in, effects out. `handle` applies the event to the
+ * state, and `proceed` decides what to do next.
+ *
+ * Workers join and leave in `membership.ts`. They get shards in `assign.ts`, usually those that
+ * `ahead.ts` has announced, and their results arrive in `answers.ts`. A round ends in `rounds.ts`,
+ * and the run in `end.ts`. If `lending.ts` chooses replicas, rounds run in `loan.ts`, and
+ * `loan-end.ts` takes the model back.
  */
 import type { Failure } from '@lockstep/shared';
 import { assign, beginTask } from './assign.ts';
@@ -84,7 +86,7 @@ function handle(state: State, event: Event): void {
       return;
     case 'checkpoint-settled':
       state.checkpointUnderway = false;
-      // No round was committed since the best step.
+      // The best step can still be saved, since no round has been committed after it.
       if (state.bestDue) completeBoundary(state);
       return;
     case 'effect-failed':
@@ -164,8 +166,8 @@ function isWaiting({ stage }: State): boolean {
 }
 
 /**
- * Takes the run on after every event: begins the next task, gives waiting shards to workers, and
- * completes a task whose shards are done.
+ * Advances the run after every event: begins the next task, assigns waiting shards, and completes a
+ * task whose shards are done.
  */
 function proceed(state: State): void {
   if (state.stage === 'ended') return;
@@ -174,7 +176,7 @@ function proceed(state: State): void {
     checkpoint(state);
     return finish(state, { outcome: 'stopped', ...state.stopping });
   }
-  // A local process may be known to have ended before its connection is lost.
+  // The exit of a local worker may be noticed before its connection closes, so wait for both.
   if (state.spawnGaveUp !== undefined && state.workers.size === 0)
     return failForWorkers(state, state.spawnGaveUp);
   const ready = readyWorkers(state).length;

@@ -1,13 +1,13 @@
 /**
- * Which workers are late again and again, by how much, and why: for people.
+ * Detects stragglers, for reports only: which workers are repeatedly late, by how much, and why.
  *
- * An answer is late by what its worker computed longer than the median of the round, and by what
- * its link took longer. A worker is a straggler if one of the two stands out in three of four of
- * its last rounds: the greater is the cause.
+ * An answer's computing time and its time on the network are each compared with the round's median.
+ * A worker is a straggler if either stands out in three quarters of its recent rounds, and the
+ * larger excess is the cause.
  *
- * An answer that comes after its round is compared with the last round of its phase, and a round
- * without the worker counts like the smaller of its last two answers. So one long pause makes no
- * straggler.
+ * An answer that arrives after its round is compared with the latest round of the same phase. A
+ * round that the worker missed counts like the better of its last two answers, so one long pause
+ * does not make a straggler.
  */
 import { median, quantile } from './pace.ts';
 
@@ -70,13 +70,13 @@ const floorSeconds = 0.02;
 const floorShare = 0.25;
 const deviations = 5;
 /**
- * A straggler stays one until it is below this share of the threshold, and so well below: no
- * verdict flickers.
+ * Hysteresis: a worker stays a straggler until its excess falls below this fraction of the
+ * threshold, so that the verdict does not flicker.
  */
 const releaseShare = 0.6;
 /**
- * The share of its rounds in which a straggler may be in time. Of two or three workers, one is
- * slower by chance in every round.
+ * The fraction of rounds in which a straggler may be on time. It is low, since among two or three
+ * workers one is always slower by chance.
  */
 const lateShare = 0.25;
 
@@ -107,7 +107,7 @@ export function createStragglers() {
      * compute for it or an earlier one.
      */
     round(phase: number, answers: readonly AnswerTiming[], away: readonly string[] = []): void {
-      // One alone can be compared with nobody.
+      // A single worker has no other to be compared with.
       if (answers.length + away.length < 2) return;
       const usual = usualOf(answers);
       usuals.set(phase, usual);
@@ -148,7 +148,7 @@ function observe(history: History, observation: Observation): void {
   const { rounds } = history;
   rounds.push(observation);
   if (rounds.length > windowRounds) rounds.shift();
-  // Most workers are in time in most rounds, and nobody becomes a straggler by that.
+  // Skip the common case: a round on time cannot turn a worker into a straggler.
   const isLate = Object.values(observation.excess).some((seconds) => seconds > floorSeconds);
   if (rounds.length >= minRounds && (isLate || history.cause !== undefined))
     history.cause = causeOf(rounds, history.cause);

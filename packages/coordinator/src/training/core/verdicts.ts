@@ -27,8 +27,8 @@ export interface BannedWorker {
 }
 
 /**
- * Compares a result for audited shards with earlier ones, by its hash. Undefined until two workers
- * agree; then, who was wrong.
+ * Compares the hash of an audited result with earlier ones. Returns undefined until two workers
+ * agree, and then the workers to ban.
  */
 export function confirm(
   state: State,
@@ -101,8 +101,8 @@ function ban(state: State, name: string, reason: string): BannedWorker[] {
 }
 
 /**
- * A sentence for people: which checkpoint is certainly right, since answers of these workers may be
- * in the weights that nobody checked.
+ * Tells the user which checkpoint is certainly correct. Later weights may contain unaudited
+ * gradients of these workers.
  */
 function doubtAbout(state: State, ...names: readonly string[]): string {
   if (state.plan.auditRate === 1)

@@ -1,7 +1,7 @@
 /**
- * Which weights a WORK is computed with. Where `--wire` rounds weights, each version of a network
- * has two forms, and a worker holds one of them: WORK names the float32 weights after v commits 2v,
- * and their rounded copy 2v + 1.
+ * The versions of the weights that a WORK refers to. If `--wire` rounds weights, each version has
+ * two forms, and a worker holds only one. After v commits, the float32 weights then have the number
+ * 2v, and their rounded copy 2v + 1.
  */
 import { formatsOf, type RunSettings, type ShortFormat } from '@lockstep/shared';
 import type { TaskKind } from './events.ts';

@@ -1,6 +1,6 @@
 /**
- * The samples of rounds: which they are follows from the cursor, and they are in memory before
- * their round begins.
+ * The batches of training rounds. The cursor determines a batch's samples, which are loaded before
+ * its round begins.
  */
 import { createIdStream, type DataInput } from '@lockstep/shared';
 import { batchBytes, createSampleReader, type Dataset, fieldOf, isCaption } from '@lockstep/data';
@@ -15,8 +15,8 @@ export interface Rows {
 
 export interface Batch {
   /**
-   * Its number of samples, if that is not the run's batch size: at least one for each shard. Only a
-   * driven run has such a batch, as an order of its own.
+   * The number of samples, if it is not the run's batch size. It is at least one for each shard.
+   * Only a driven run has such a batch, which it sends as a separate request.
    */
   readonly size?: number | undefined;
   /**

@@ -62,7 +62,7 @@ const opening = loadDataset(request).then((dataset) => ({
   stream: createIdStream(seed, dataset.count),
   readers: inputs.map((ofPhase) => createSampleReader(ofPhase, dataset, flawed)),
 }));
-// An error is the answer to the first request.
+// A failure is reported later, as the answer to the first request.
 opening.catch(() => {});
 
 async function carryOut(asked: ThreadRequest): Promise<string | undefined> {

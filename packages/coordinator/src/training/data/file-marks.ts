@@ -7,8 +7,8 @@ const mostFiles = 16;
 const endBytes = 2 ** 16;
 
 /**
- * A hash of the size, the beginning and the end of each of the first files. What is no readable
- * file gets none.
+ * Hashes the size, the beginning and the end of each of the first files. Paths that are not
+ * readable files are skipped.
  */
 export async function fileMarksOf(paths: readonly string[] = []): Promise<string[]> {
   const marks = await Promise.all(

@@ -44,15 +44,13 @@ import { createReadAhead, slotCount } from './read-ahead.ts';
 export interface OpenData extends DatasetInfo {
   /** SHA-256 of the data's files: workers that read them too have the same. */
   readonly filesSha256: string;
-  /** By these, a private run knows that its `--init-from` has learned the same files. */
+  /** Hashes by which a private run detects that its `--init-from` was trained on the same files. */
   readonly fileMarks?: readonly string[];
   /** The decisions that were made when the data was opened. */
   readonly decisions?: readonly Decision[] | undefined;
   readonly chats?: ChatFacts | undefined;
   readonly hasTestSplit?: boolean | undefined;
-  /**
-   * A sentence that numbers of the data are not finite; undefined until any such have been read.
-   */
+  /** A warning that the data has non-finite values. Undefined until one has been read. */
   flaw(): string | undefined;
   batches(plan: Pick<Plan, 'run' | 'phases'>, sampler?: PoissonSampler): Batches;
   close(): Promise<void>;
@@ -69,7 +67,10 @@ export interface ReadOptions {
   readonly log: Logger;
 }
 
-/** Only the open data tells how many samples it has, and so how large a batch it is enough for. */
+/**
+ * The batch size is a function, since it depends on the number of samples, which is known only once
+ * the data is open.
+ */
 export type OpenDataOptions = Omit<ReadOptions, 'batchSize'> & {
   readonly batchSizeFor: (samples: number) => number;
 };
@@ -148,9 +149,10 @@ export function tableChoicesOf(
 }
 
 /**
- * Batches of this size are read ahead even from data in memory: to gather their samples takes a
- * millisecond for each MB, for which all workers of a star would wait. Smaller ones are not worth a
- * thread's start, and its second copy of the data; nor is data that workers can keep (`tableOf`).
+ * Batches of at least this size are prefetched even from data in memory: gathering samples takes a
+ * millisecond for each MB, during which all workers of a star would wait. Smaller batches do not
+ * justify a thread and its second copy of the data. Nor does data that workers can keep
+ * (`tableOf`).
  */
 const leastReadAheadBytes = 2 ** 20;
 
@@ -298,10 +300,7 @@ export async function readInThread(
   }
 }
 
-/**
- * Passes warnings and other sentences about the data on to people; of flaws, which may be many,
- * only the first.
- */
+/** Logs the data's warnings and notices. There may be many flaws, so only the first is logged. */
 function listener(log: Logger): {
   readonly flaw: () => string | undefined;
   readonly onMessage: DataMessageHandler;
@@ -344,8 +343,7 @@ function infoOf(
 type Thread = ReturnType<typeof startThread>;
 
 /**
- * Called with each sentence for people that the thread has about the data. `kind` is undefined for
- * what takes long.
+ * Called with each log message of the data thread. `kind` is undefined for notices about slow work.
  */
 export type DataMessageHandler = (sentence: string, kind?: 'warning' | 'flaw') => void;
 

@@ -41,8 +41,8 @@ export function createReadAhead(
       const index = slots.findIndex(
         (slot) => !positions.includes(slot.position) && slot.reading === undefined,
       );
-      // Every slot is in use: after a loan, whose rounds were read further ahead than the run has
-      // come.
+      // Every slot is in use. That happens after a loan, whose rounds were prefetched beyond the
+      // run's position.
       if (index < 0) return;
       const slot = slots[index]!;
       slot.position = position;
@@ -50,7 +50,7 @@ export function createReadAhead(
       slot.reading = read(phase, position, index, slot.poisson).then(
         () => void (slot.reading = undefined),
       );
-      // The error is for whoever waits for this batch.
+      // An error is thrown later, to the caller that awaits this batch.
       slot.reading.catch(() => {});
     }
   };

@@ -22,8 +22,8 @@ export interface Releases extends Pick<
 }
 
 /**
- * Into how many parts a run is cut. The tight epsilon takes milliseconds, so that of a part's end
- * stands for its rounds.
+ * Computing the tight epsilon takes milliseconds. So a run is divided into this many parts, and
+ * each round uses the epsilon at the end of its part.
  */
 const parts = 100;
 
@@ -89,9 +89,9 @@ function searchNoiseMultiplier(releases: Omit<Releases, 'noiseMultiplier'>): num
 }
 
 /**
- * Delta without what rare events take: a batch that is cut off at `largestBatch`, and the threshold
- * of statistics. An event of probability p takes (1 + e^epsilon) p (Chua et al. 2024,
- * arXiv:2411.04205).
+ * The delta that remains after paying for two rare events: a batch that is truncated at
+ * `largestBatch`, and a rare value that passes the threshold of the statistics. An event of
+ * probability p costs (1 + e^epsilon) p (Chua et al. 2024, arXiv:2411.04205).
  */
 function remainingDelta(
   { epsilon, delta, batchSize, statisticsNoise }: Releases,

@@ -74,12 +74,12 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
       for (let index = 0; index < points; index += 1) {
         const size = Math.exp(logSizes[index]!) / points;
         if (size < 1e-30) continue;
-        // The conjugate, of which the transform is the inverse one.
+        // Conjugate, so that the forward transform computes the inverse one.
         real[index] = size * Math.cos(-angles[index]!);
         imaginary[index] = size * Math.sin(-angles[index]!);
       }
-      // Sums beyond the grid come out as small ones. Chernoff's bound of their probability counts
-      // as infinite loss, as does rounding.
+      // Sums beyond the grid wrap around to small losses. So a Chernoff bound of their probability
+      // is counted as infinite loss, as is the rounding error.
       const beyond = Math.min(
         ...exponents.map((exponent, at) =>
           Math.exp(total(({ logMoments }) => logMoments[at]!) - exponent * range),

@@ -12,15 +12,17 @@ import {
   secureRandom,
 } from '@lockstep/shared';
 
-/** A batch in which each sample is with the same probability, independently of the others. */
+/**
+ * A batch from Poisson sampling: each sample is included independently, with the same probability.
+ */
 export interface PoissonBatch {
   readonly ids: Uint32Array;
   /** A number for each sample, which chooses among its captions. */
   readonly random: Uint32Array;
   /**
-   * The seed of the round's random inputs, such as dropout's. They belong to positions in the
-   * batch, and one more sample moves the others: with numbers from the run's known seed, it would
-   * change all their gradients in a way that can be foreseen.
+   * A secret seed for the round's random inputs, such as dropout masks. These depend on the
+   * position in the batch, and one extra sample shifts the others. With the run's public seed, that
+   * sample would change all their gradients predictably.
    */
   readonly seed: number;
   /** Turns the batch's sum of clipped gradients into the noisy mean that optimizers get. */
@@ -70,7 +72,8 @@ export function createPoissonSampler(
         for (let start = 0; start < sum.length; start += portion) {
           if (start > 0) yield;
           const normals = noise.normals(Math.min(portion, sum.length - start));
-          // By the expected size of the batch: the true one would tell whether a sample is in it.
+          // Divide by the expected batch size. The actual size would leak whether a sample is in
+          // the batch.
           for (let index = 0; index < normals.length; index += 1)
             sum[start + index] = (sum[start + index]! + deviation * normals[index]!) / batchSize;
         }

@@ -30,7 +30,9 @@ export function createBasePieces(
       base.files.map((file) => [file.sha256, file] as const),
     ),
   );
-  /** The newest request of each worker that is being answered: it waits for no other. */
+  /**
+   * The newest READ of each worker that is being served. The worker no longer waits for older ones.
+   */
   const wanted = new Map<PeerId, Read>();
   let isClosed = false;
 

@@ -1,7 +1,7 @@
 /**
- * Long answers stay with their workers and are fetched in segments, each copied at once to where it
- * will be added up. ZeroMQ hands over whole messages: a gradient of 1 GB would lie here twice, and
- * reading it would block the event loop.
+ * A large answer stays with its worker and is fetched in segments, each copied straight into the
+ * buffer where it will be summed. ZeroMQ delivers only whole messages, so otherwise a gradient of 1
+ * GB would be in memory twice, and reading it would block the event loop.
  */
 import {
   atOnce,

@@ -51,8 +51,8 @@ export interface InboundContext {
 }
 
 /**
- * Turns a worker's message into an event, while the core's state does not change. Undefined while a
- * long answer is being fetched.
+ * Turns a worker's message into an event. The core's state must not change meanwhile. Returns
+ * undefined while a large answer is still being fetched.
  */
 export function* eventOf(
   peer: PeerId,
@@ -181,7 +181,8 @@ function* resultEvent(
     return model === undefined ? damagedEvent(event) : { ...event, ...model };
   }
   const isAudited = auditOf(state.task, state.workers.get(from)!.work!.shards) !== undefined;
-  // The sum of gradients gives its memory back. An audited answer may only be compared.
+  // Only gradients that will be summed use pooled memory, which the sum releases. An audited answer
+  // might only be compared, and never summed.
   const isSummed = task === 'gradient' && !isAudited;
   if (fetched === undefined && payload.carrier === 'inline' && payload.isHeld) {
     const take = isSummed ? memory.take : (length: number) => new Float32Array(length);
@@ -189,8 +190,8 @@ function* resultEvent(
       fetches.begin(from, result, lengthsOf(payload).map(take));
     return undefined;
   }
-  // In shared memory, gradients are summed where they lie. Images are copied, since their grid is
-  // drawn later.
+  // Gradients in shared memory are summed in place. Generated images are copied, since their grid
+  // is drawn later.
   const isCopied = task === 'generate' || (payload.carrier === 'inline' && isSummed);
   const flats = yield* fetched === undefined
     ? carriers.of(from).unpack(payload, frames, isCopied ? memory : undefined)

@@ -58,7 +58,7 @@ export function* modelMessages(
   return messages;
 }
 
-/** The ROUND for one member. `timed`: whether it is to say when it did what. */
+/** Builds the ROUND for one member. With `timed`, it asks for timestamps. */
 export function* roundMessage(
   { loan, cursor, ahead, isMeasured, isLast }: Do<'feed'>,
   { to: peer, seat, shards, hasData }: Do<'feed'>['shares'][number],
@@ -76,8 +76,8 @@ export function* roundMessage(
 ): Chunked<FramedMessage> {
   const { round, step, phase } = cursor;
   const samples = trainer.samplesAt(cursor, hasData ? [] : shards);
-  // A place in shared memory for each round that may be under way. A round that is handed out again
-  // may have other shards.
+  // Each round in flight has its own slot in shared memory. NaN forces a rewrite, since a round
+  // that is handed out again may have other shards.
   const flat = copied(`samples ${round % roundsAhead} of seat ${seat}`, NaN, asFlat(samples));
   const { payload, frames } = yield* carrier.pack(samples.length === 0 ? [] : [flat]);
   const header = {

@@ -119,8 +119,8 @@ function* weightsOf(
 }
 
 /**
- * A network's state for a worker. Frozen weights, at its end, go only to one that has no earlier
- * version; undefined if nothing is left.
+ * Returns the part of a network's state to send, or undefined if there is none. The frozen weights
+ * at its end go only to a worker that has no earlier version.
  */
 function stateToSend(
   { name, manifest, state }: Pick<Network, 'name' | 'manifest' | 'state'>,
@@ -136,7 +136,8 @@ function stateToSend(
 }
 
 /**
- * An array that is copied for its message. A version of NaN equals none that shared memory holds.
+ * Describes an array that is copied for its message. With the version NaN, shared memory is always
+ * rewritten.
  */
 export function copied(
   key: string,
@@ -175,8 +176,8 @@ export function aheadFor(
 }
 
 /**
- * Returns a WORK, or the START that stands for it. `load`: the fields that describe its tensors.
- * `timed`: whether the worker is to say when it did what.
+ * Builds a WORK, or the START that replaces it. `load` has the fields that describe its tensors.
+ * With `timed`, it asks for timestamps.
  */
 export function workMessage(
   effect: Do<'assign'>,

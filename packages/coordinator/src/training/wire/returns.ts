@@ -46,8 +46,8 @@ export function createReturns(trainer: Pick<Trainer, 'model' | 'segments'>) {
 
   return {
     /**
-     * Copies the next segment to its place, and returns how many are here. Undefined for any other
-     * than the next, as a message that was repeated.
+     * Stores the next segment, and returns how many have arrived. Returns undefined for a segment
+     * out of sequence, such as a duplicate.
      */
     *take(
       peer: PeerId,

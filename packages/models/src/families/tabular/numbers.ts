@@ -116,8 +116,8 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
 }
 
 /**
- * The standardized number above which predictions of a target stay that is never negative.
- * Undefined if 0 is too far away to be reached.
+ * Returns a lower bound for predictions, in standardized units, if the target is never negative.
+ * Returns undefined if it can be negative, or if 0 is too far below its mean to be reached.
  */
 function floorOf({ mean, deviation }: NumberSpec, least = -1): number | undefined {
   if (

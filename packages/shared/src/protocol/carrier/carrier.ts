@@ -1,16 +1,22 @@
 /**
  * How the bytes of tensors travel beside a message: in frames (`inline.ts`), or in shared memory
- * that the message refers to (`carriers.ts`).
+ * that the message refers to (`carriers.ts`). These rules say who writes an array, and how long the
+ * other side may read it.
  *
- * Who writes a flat, and until when it stays as it is for the other side:
+ * In shared memory:
+ * - Weights: the coordinator's optimizer updates them in place. Workers read them there until the
+ *   commit that ends the round.
+ * - Samples: each worker has its own buffer, which is valid until its next WORK.
+ * - Gradients: the coordinator sums them in the worker's memory, until that worker's next WORK.
+ *   Partial sums that are still needed then are copied first (`detach`).
  *
- * | flat | shared memory | frames |
- * |---|---|---|
- * | weights | The coordinator's optimizer writes them in place. A worker reads them there until they change: a commit, when the round is over. | ZeroMQ reads them later, so they are a copy, or are left to it by a commit that comes too soon (`weightsToSend`). |
- * | samples of a WORK | In a buffer of the worker's own, until its next WORK. | A copy. |
- * | gradients | The coordinator adds them up in the worker's memory, until the worker gets its next WORK; before that, sums that still wait are copied (`detach`). | The receiver's own memory. |
+ * In frames:
+ * - Weights: ZeroMQ reads them after `send` has returned. So they are either copied, or a commit
+ *   that comes too soon leaves the old array to ZeroMQ (`weightsToSend`).
+ * - Samples are copied.
+ * - Gradients arrive in the receiver's own memory.
  *
- * Whoever reads too late finds out: a slot of shared memory has a sequence number, a frame a
+ * A stale read is detected: a slot of shared memory has a sequence number, and a frame has a
  * checksum.
  */
 import type { Chunked } from '../../numbers/chunked.ts';
@@ -20,7 +26,7 @@ import type { Pieces } from '../transport/transport.ts';
 import type { CarrierName, Payload } from './payload.ts';
 
 /**
- * An array in the other process's memory, readable for as long as the table above says. Only
+ * An array in the other process's memory, readable for as long as the rules above say. Only
  * gradients may be written there.
  */
 export type LentFlat = Readonly<Float32Array>;
@@ -75,9 +81,9 @@ export interface Carrier {
   readonly name: CarrierName;
   pack(flats: readonly KeyedFlat[]): Chunked<Packed>;
   /**
-   * Returns the tensors of a received message: copied to `memory`, or, without it, perhaps only
-   * lent. Undefined if they are not there (any longer), `damaged` if their bits are not those that
-   * were sent. Frees the frames' memory.
+   * Returns the tensors of a received message, and frees its frames. They are copied to `memory` if
+   * that is given, and may otherwise be views of the sender's memory. Returns undefined if they are
+   * missing or overwritten, and `damaged` if they are corrupt.
    */
   unpack(
     payload: Payload,

@@ -1,6 +1,6 @@
 /**
- * Which carrier two processes use, and the coordinator's carriers: one region of shared memory for
- * all workers, and a reader and a mailbox for that of each.
+ * Chooses the carrier between two processes, and manages the coordinator's side: one region of
+ * shared memory that all workers read, and a reader and a mailbox for each worker's region.
  */
 import { type Chunked, ready } from '../../numbers/chunked.ts';
 import type { Frames, PeerId } from '../transport/transport.ts';
@@ -73,7 +73,7 @@ export function createCarriers(choice: CarrierChoice) {
     links.delete(peer);
   };
   const link = (peer: PeerId, offer: RegionOffer): Link | undefined => {
-    // To write, since gradients are added where they lie.
+    // Opened for writing, since gradients are summed in place.
     const reader = openRegion(offer, 'write');
     if (reader === undefined) return undefined;
     const mailbox = openMailbox(reader.mailbox(), 'coordinator', (frames) =>
@@ -117,7 +117,7 @@ export function createCarriers(choice: CarrierChoice) {
      */
     greet(peer: PeerId, offer: RegionOffer | undefined): RegionOffer | undefined {
       const known = links.get(peer);
-      // After two HELLOs in a row, a worker's READY tells what it could open of the first offer.
+      // Repeat the same offer for a repeated HELLO, since the worker's READY refers to the first.
       if (known !== undefined && known.token === offer?.token) return known.answer;
       forget(peer);
       return own && offer && link(peer, offer)?.answer;

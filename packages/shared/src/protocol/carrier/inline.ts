@@ -86,7 +86,7 @@ export const inlineCarrier: Carrier = {
 };
 
 /**
- * An array's bytes as a Buffer, since ZeroMQ would send other views with their own idea of length.
+ * Views an array's bytes as a Buffer, since ZeroMQ may misjudge the length of other typed arrays.
  */
 function bytesOf(flat: Float32Array): Buffer {
   return Buffer.from(flat.buffer, flat.byteOffset, flat.byteLength);

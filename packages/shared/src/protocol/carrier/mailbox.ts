@@ -1,14 +1,14 @@
 /**
- * Short messages between a worker and the coordinator of its host, without ZeroMQ, whose threads
- * each message would have to wake on both sides.
+ * Short messages between a worker and a coordinator on the same host. They bypass ZeroMQ, which
+ * would have to wake its I/O threads on both sides. A message is written to the worker's shared
+ * memory, where the mailbox has one half for each direction. A byte on a pipe, the doorbell, then
+ * wakes the receiver.
  *
- * A message lies in the worker's shared memory, in one half of its mailbox for each direction, and
- * a byte on a pipe, the doorbell, wakes the receiver. A futex would block the thread that waits; a
- * pipe is an event among the others of Node's loop, so timers and sockets are served, and waiting
- * takes no processor time. Its system calls also keep the reader behind the writer where a
- * processor reorders loads and stores.
+ * A futex would block the waiting thread. A pipe is just another event in Node's loop, so timers
+ * and sockets keep working, and waiting takes no processor time. Its system calls also act as
+ * memory barriers on processors that reorder loads and stores.
  *
- * Each half holds one message. That suffices, since START and RESULT take turns.
+ * Each half holds one message. That is enough, since START and RESULT alternate.
  */
 import { closeSync, constants, openSync, statSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
@@ -46,7 +46,7 @@ export function openMailbox(
     Buffer.from(memory.buffer, memory.byteOffset + index * 2 * memory.length, 2 * memory.length);
   const incoming = half(side === 'worker' ? 0 : 1);
   const outgoing = half(side === 'worker' ? 1 : 0);
-  // `onread` hands the bytes over without a stream between.
+  // `onread` delivers the bytes without the overhead of a stream.
   const onread = { buffer: Buffer.alloc(64), callback: (): void => receive(read(incoming)) };
   const options = { fd: pipe.readEnd, readable: true, writable: false, onread };
   const listener = new Socket(options).unref();
@@ -67,7 +67,7 @@ export function openMailbox(
         writeSync(theirs, ring);
         return true;
       } catch {
-        // The other process has ended, which its connection will tell.
+        // The other process has exited. Its ZeroMQ connection will report that.
         return false;
       }
     },
@@ -83,7 +83,7 @@ function openDoorbell({ doorbell, ...region }: RegionOffer): number | undefined 
   const path =
     doorbell === undefined ? undefined : memoryFilePath({ ...region, descriptor: doorbell });
   try {
-    // The number comes from outside: nothing but a pipe is written to.
+    // The descriptor comes from the peer, so make sure that it is a pipe before writing to it.
     if (path === undefined || !statSync(path).isFIFO()) return undefined;
     return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
   } catch {
@@ -105,7 +105,10 @@ function write(half: Buffer, frames: Frames): boolean {
   return true;
 }
 
-/** Copies the frames out. Whatever the other process has written, they lie within the half. */
+/**
+ * Copies the frames out. Reads stay within this half, whatever lengths the other process has
+ * written.
+ */
 function read(half: Buffer): Frames {
   const frames: Buffer[] = [];
   const count = Math.min(maximumFrames, half.readUInt32LE(0));

@@ -21,8 +21,8 @@ export interface Pipe {
 /** A system's calls for files in memory that processes share. */
 export interface MemoryCalls {
   /**
-   * Returns the descriptor of an empty file that ends with its last user. May throw, as node:fs
-   * does.
+   * Creates an empty file that is deleted when its last user closes it, and returns its descriptor.
+   * May throw, as node:fs does.
    */
   readonly create: (token: string) => number | undefined;
   /** Where another process opens that file. */

@@ -57,7 +57,7 @@ export function linuxCalls(ffi: typeof koffi): MemoryCalls {
       // Linux before 6.3 does not know that flag; a later one may insist on it.
       if (descriptor < 0) descriptor = create(0);
       if (descriptor < 0) return undefined;
-      // Linux enforces a seal for good.
+      // A seal cannot be removed, so the file can never shrink.
       if (fcntl(descriptor, F_ADD_SEALS, F_SEAL_SHRINK) === 0) return descriptor;
       closeSync(descriptor);
       return undefined;

@@ -53,7 +53,7 @@ export function windowsCalls(ffi: typeof koffi): MemoryCalls {
       const address = mapView(mapping, isWritable ? FILE_MAP_WRITE : FILE_MAP_READ, 0, 0, bytes) as
         | bigint
         | null;
-      // The view keeps it.
+      // The view keeps the mapping alive.
       closeHandle(mapping);
       return address ?? undefined;
     },

@@ -88,7 +88,10 @@ export function* growMemoryFile(descriptor: number, end: number): Chunked<void> 
   }
 }
 
-/** `pin`: the memory is only read, but mapped writable, since some GPUs can pin no other. */
+/**
+ * With `pin`, the memory is only read, but is mapped writable, since some GPUs cannot pin read-only
+ * memory.
+ */
 export type Access = 'read' | 'write' | 'pin';
 
 /** The mappings of files in memory, and what this process may do with each. */

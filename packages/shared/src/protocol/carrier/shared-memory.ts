@@ -86,7 +86,7 @@ export function createRegion() {
   if (descriptor === undefined || views === undefined) return undefined;
   let sequence = 0;
   const slotFor = createSlotAllocator();
-  /** The file has at least so many bytes. It never shrinks, and asking takes a system call. */
+  /** The file's known minimum size, cached to save a system call. The file never shrinks. */
   let grownBytes = 0;
   const grow = function* ({ offset, capacity }: Slot): Chunked<void> {
     const bytes = offset + guardBytes + capacity;
@@ -164,7 +164,8 @@ function createSlotAllocator(): (key: string, bytes: number, room?: number) => S
   const slots = new Map<string, Slot>();
   return (key, bytes, room = 0) => {
     let slot = slots.get(key);
-    // The slot that a longer flat outgrows stays unused. A run has a handful of lengths.
+    // An outgrown slot is never reused. That wastes little, since a run has only a few array
+    // lengths.
     if (slot === undefined || slot.capacity < bytes) {
       slot = {
         offset: end,
@@ -190,8 +191,8 @@ export function openRegion(offer: RegionOffer, access: Access = 'read'): RegionR
   let descriptor: number | undefined;
   let views: Views | undefined;
   try {
-    // The numbers come from outside: look before opening, since opening a device or a pipe has side
-    // effects.
+    // The pid and the descriptor come from the peer. Check the file's type first, since opening a
+    // device or a pipe has side effects.
     if (path === undefined || !statSync(path).isFile()) return undefined;
     descriptor = openSync(
       path,
@@ -201,7 +202,7 @@ export function openRegion(offer: RegionOffer, access: Access = 'read'): RegionR
     readSync(descriptor, found, 0, tokenBytes, 0);
     if (found.toString('latin1') === offer.token) views = viewMemoryFile(descriptor, access);
   } catch {
-    // As for a file that is not the one that was offered.
+    // Treated like a file with the wrong token.
   }
   if (descriptor !== undefined && views !== undefined) return readerOf(descriptor, views);
   if (descriptor !== undefined) closeSync(descriptor);
@@ -225,7 +226,7 @@ function readerOf(descriptor: number, views: Views) {
       length: number,
       allocate?: (length: number) => Float32Array,
     ): Float32Array | undefined {
-      // The numbers come from outside: no more is allocated than there is to read.
+      // Offset and length come from the peer, so check them against the region before allocating.
       const there = views(reference.offset + guardBytes, length);
       if (there === undefined || !holds(reference)) return undefined;
       if (allocate === undefined) return there;

@@ -6,8 +6,8 @@ import { byteLengthOf } from './pieces.ts';
 import type { Pieces } from './transport.ts';
 
 /**
- * Bytes that each message counts for besides its own. A short one keeps a buffer of ZeroMQ's of 8
- * KiB alive.
+ * The overhead that is counted for each message. Even a short one keeps one of ZeroMQ's 8 KiB
+ * buffers alive.
  */
 export const messageBytes = 16 * 1024;
 
@@ -23,8 +23,8 @@ export function createBacklog(limitBytes: () => number) {
   const waiting = new Map<string, number>();
   return {
     /**
-     * Counts a message in, and returns the function that counts it out. Undefined if too much of
-     * its sender's waits already.
+     * Adds a message to its sender's backlog, and returns the function that removes it. Returns
+     * undefined if that backlog is already over the limit.
      */
     enter(sender: string, pieces: Pieces): (() => void) | undefined {
       const before = waiting.get(sender) ?? 0;

@@ -115,7 +115,7 @@ export async function listenWithKeys(
 ): Promise<ZmqServer> {
   const encrypted = await listen(endpoint, options);
   let password = newSecret();
-  // The port after the encrypted channel's, or any free one if that was left to the system too.
+  // Use the port after the encrypted channel's, or any free port if that one was given as 0.
   const at = endpoint.replace(/:([1-9]\d*)$/, (_, port: string) => `:${Number(port) + 1}`);
   const listening =
     encryption === 'all'
@@ -153,8 +153,8 @@ export async function listenWithKeys(
         },
         down(peer) {
           const session = sessions?.of(peer);
-          // If nothing has come over the second channel, nobody reports that it is lost, and what
-          // was announced would be awaited for ever.
+          // A second channel that never delivered anything is not reported as lost, so stop waiting
+          // for the messages that were announced on it.
           if (session?.isOpen() === false) session.turns.end();
           if (session === undefined) lose(peer);
           else session.turns.take(() => lose(peer));
@@ -211,8 +211,8 @@ function createSessions(second: ZmqServer) {
           if (session === undefined) return;
           if (session.turns.isStuck(backlogBytes?.()) || !session.receive(pieces)) offer(peer!);
         },
-        // The client notices it as well, and asks again. Until then what has arrived keeps its
-        // turn.
+        // The client notices the loss too, and asks for a new channel. Messages that have arrived
+        // are still delivered in order.
         down(name) {
           const session = sessions.get(clients.get(name) ?? '');
           clients.delete(name);

@@ -32,8 +32,8 @@ export interface ClientKeys extends KeyPair {
 }
 
 /**
- * Passwords in place of keys (PLAIN, ZeroMQ RFC 24). They can be read on the way, and keep out only
- * who cannot listen in.
+ * Passwords in place of keys (PLAIN, ZeroMQ RFC 24). They travel in clear text, so they do not keep
+ * out an eavesdropper.
  */
 export interface ServerPassword {
   readonly accepts: (password: string) => boolean;
@@ -80,8 +80,8 @@ const zapVersion = '1.0';
 export type ServerSecurity = Awaited<ReturnType<typeof createServerSecurity>>;
 
 /**
- * Answers ZeroMQ whether a client may connect, in a context of its own: a context has one handler,
- * a process several addresses.
+ * Creates the ZAP handler, which tells ZeroMQ whether a client may connect. It gets its own
+ * context, since a context has only one handler, and a process may listen at several addresses.
  */
 export async function createServerSecurity(who: ServerKeys | ServerPassword) {
   const context = new Context();

@@ -1,14 +1,15 @@
 /**
- * Which connection leads to which client, where ZeroMQ gives every connection a routing id of its
- * own. A client begins every message with its name and the number of its connection. The connection
- * with the highest number leads to it, in whatever order messages are read; what an earlier one
- * still brings is dropped.
+ * Maps clients to connections, each of which has its own routing id in ZeroMQ.
+ *
+ * A client begins every message with its name and the number of its connection. The highest number
+ * identifies its current connection, in whatever order messages are read. Late messages from
+ * earlier connections are dropped.
  */
 import type { PeerId, Pieces } from './transport.ts';
 
 /**
- * How each message of a client begins. A header, which comes first where this is missing, always
- * has bytes beyond ASCII.
+ * The first frame of a client's message. A msgpack header cannot be mistaken for it, since that
+ * always has non-ASCII bytes.
  */
 const nameRule = /^([\x20-\x7e]{1,64}) (\d{1,15})$/;
 const maximumNameBytes = 80;
@@ -42,8 +43,8 @@ export function createRoutes() {
       const route = textOf(routeBytes);
       const name = nameIn(pieces);
       const known = peers.get(route);
-      // A stranger, or a Lockstep of before protocol 7, goes by its routing id, so that it can be
-      // told why it is refused.
+      // A client that sends no name, such as Lockstep before protocol 7, is known by its routing
+      // id, so that it can be told why it is refused.
       const peer = known ?? name?.peer ?? route;
       const isNamed = name?.peer === peer;
       const connection = isNamed ? name.connection : 0;

@@ -11,16 +11,17 @@ import type { ClientEvents, Frames, PeerId, Pieces, ServerEvents } from './trans
 export const disconnectMessage = 'down';
 
 /**
- * Number of received bytes after which the event loop handles other events. While messages wait,
- * zeromq.js hands over one after the other without a turn of the event loop. After so many bytes, a
- * few milliseconds' worth, the loop gets one: before the next message is taken, since Node notices
- * only then that the memory of this one is free. With two of 4.6 MB at a time, V8 sometimes
- * collected all garbage in every round.
+ * Yield to the event loop after receiving this many bytes, a few milliseconds' worth. While
+ * messages are queued, zeromq.js delivers them without ever yielding.
+ *
+ * The yield comes before the next message is taken, since only then does Node notice that this
+ * one's memory is free. With two messages of 4.6 MB alive at once, V8 sometimes ran a full garbage
+ * collection in every round.
  */
 const turnBytes = 4 * 1024 * 1024;
 /**
- * The loop gets a turn after this time too, since a short message can cause long work: that for a
- * segment of a model in shared memory.
+ * Also yield after this much time, since a short message can cause long work, such as copying a
+ * segment of the model from shared memory.
  */
 const turnMs = 10;
 /** A server that has had messages to read for this long without a break has fallen behind. */
@@ -29,8 +30,9 @@ const behindAfterMs = 100;
 const maximumIgnored = 65_536;
 
 /**
- * Sends and receives a server's messages. Nothing is received before `serve`. `flooded` is to
- * replace the socket (`moveTo`). `whenNeeded`: as in `ListenOptions`.
+ * Sends and receives a server's messages. Nothing is received before `serve`. When `flooded` is
+ * called, the caller should replace the socket with `moveTo`. For `whenNeeded`, see
+ * `ListenOptions`.
  */
 export function createServerMessages(
   first: Router,
@@ -48,7 +50,8 @@ export function createServerMessages(
 
   const outbox = createOutbox<{ peer: PeerId; frames: Frames }>(
     ({ peer, frames }) => router.send([routes.to(peer), ...cut(frames)] as Buffer[]),
-    // EHOSTUNREACH: gone. EAGAIN: its queue is full, although it owes an answer.
+    // A send fails if the peer is gone (EHOSTUNREACH), or if its queue is full although it owes an
+    // answer (EAGAIN).
     ({ peer }) => events?.down(peer),
   );
   return {
@@ -156,7 +159,10 @@ async function receive(
   }
 }
 
-/** How long a socket that may pause waits for a message: so much later can the process end. */
+/**
+ * The receive timeout of a socket that may pause. It can delay the exit of the process by this
+ * long.
+ */
 const quietMs = 50;
 
 /** Yields a socket's messages, and awaits `pause` whenever none has come for a while. */
@@ -238,7 +244,8 @@ function createOutbox<T>(
       try {
         await send(item);
       } catch {
-        // A closed socket fails at once, before `writing` is set, which the end of this clears.
+        // A closed socket fails synchronously. Yield, so that `put` has set `writing` before this
+        // function clears it.
         await Promise.resolve();
         failed(item);
       }

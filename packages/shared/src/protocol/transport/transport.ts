@@ -51,8 +51,8 @@ export interface ClientEvents {
   message(pieces: Pieces): void;
   down(): void;
   /**
-   * Called once if connections keep ending before they begin: another program is there, or a server
-   * with another key.
+   * Called once if connections keep breaking during the handshake. Another program is at that
+   * address, or a server with another key.
    */
   cutOff?(): void;
   /** Called when the server does not let this client in, and would not the next time either. */

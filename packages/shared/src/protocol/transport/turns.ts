@@ -1,6 +1,6 @@
 /**
- * Puts the messages of two channels into the order in which they were sent: the first says when it
- * is the second one's turn.
+ * Merges the messages of two channels in the order in which they were sent. The first channel
+ * carries a marker for each message of the second.
  */
 import { byteLengthOf } from './pieces.ts';
 import type { Pieces } from './transport.ts';
@@ -8,7 +8,8 @@ import type { Pieces } from './transport.ts';
 export type Turns = ReturnType<typeof createTurns>;
 
 /**
- * Most messages that may wait for one of the second channel. Of an honest sender, some hundred do.
+ * The most messages that may queue behind one from the second channel. A well-behaved sender causes
+ * a few hundred.
  */
 const maximumWaiting = 4096;
 
@@ -59,7 +60,7 @@ export function createTurns(deliver: (pieces: Pieces) => void) {
       messages.push(pieces);
       goOn();
     },
-    /** Whether so many messages, or bytes of them, wait that the one before them will not come. */
+    /** Whether so much is queued that the awaited message must be taken as lost. */
     isStuck: (maximumBytes = Infinity): boolean =>
       Math.max(waiting.length, messages.length) >= maximumWaiting || waitingBytes > maximumBytes,
     /** Stops waiting for messages of the second channel, which is closed or lost. */

@@ -54,7 +54,7 @@ const commonOptions = {
   // (https://github.com/zeromq/libzmq/issues/4364), and 16 messages of any length are no bound on
   // memory. `backlog.ts` bounds them.
   receiveHighWaterMark: 0,
-  // A frame of ZeroMQ's is a piece here.
+  // ZeroMQ applies this limit to each of its frames, which are our pieces.
   maxMessageSize: longPieceBytes + curveOverheadBytes,
   linger: 1000,
   // Answered by ZeroMQ's own thread, so a worker that computes stays connected, and a frozen or
@@ -69,8 +69,8 @@ const lookUpEveryMs = 1000;
 /** Under a profiler, about one call in a thousand is interrupted. */
 const mostAttempts = 10;
 /**
- * After how many connections that end before they begin something is wrong. A coordinator that is
- * starting or ending may cut one.
+ * This many broken handshakes in a row mean that something is wrong. A single one is normal while a
+ * coordinator starts or exits.
  */
 const suspiciousCuts = 5;
 /**
@@ -88,8 +88,9 @@ export interface ListenOptions {
   /** Called with the reason of every handshake that failed. */
   readonly refused?: (why: HandshakeRefusal) => void;
   /**
-   * For a socket without keys that must not keep the process alive, as a pending `receive` does.
-   * After a pause in the messages, it reads on when this has resolved. `refused` is not called.
+   * For a socket without keys that must not keep the process alive, which a pending `receive`
+   * would. When messages pause, the socket stops reading until this promise resolves. `refused` is
+   * not called.
    */
   readonly whenNeeded?: (() => Promise<void>) | undefined;
 }
@@ -110,7 +111,7 @@ export async function listen(
   const security = keys === undefined ? undefined : await createServerSecurity(keys);
   const open = (at: string): Promise<Router> =>
     openRouter(at, security, whenNeeded === undefined ? refused : undefined);
-  /** Closes what answers for keys, which would keep the process running. */
+  /** Closes the ZAP handler, which would keep the process alive. */
   const giveUp = (error: unknown): never => {
     security?.close();
     throw error;
@@ -146,9 +147,9 @@ export async function listen(
       isClosing = true;
       await dropping.catch(() => {});
       await messages.finish();
-      // Peers leave when they have read the last message. ZeroMQ's own lingering ends the process
-      // if peers still send, which nobody reads then, and their connection breaks:
-      // `Assertion failed: !_io_error` at its next heartbeat.
+      // Wait for the peers, which disconnect once they have read the last message. ZeroMQ's own
+      // linger is unsafe: if a peer still sends and its connection then breaks, the next heartbeat
+      // aborts the process with `Assertion failed: !_io_error`.
       const deadlineMs = performance.now() + lingerMs;
       while (messages.peers().length > 0 && performance.now() < deadlineMs) await sleep(5);
       if (router.closed) return;
@@ -160,9 +161,8 @@ export async function listen(
 }
 
 /**
- * Opens a socket at the address of one that was closed: ZeroMQ lets go of an address in a thread of
- * its own, some time after `close`. Not by `unbind`, which is awaited but makes a `receive` that
- * begins meanwhile fail.
+ * Rebinds the address of a closed socket, with retries: ZeroMQ releases it in its own thread, some
+ * time after `close`. `unbind` could be awaited instead, but it makes a concurrent `receive` fail.
  */
 async function openOnceFree(open: () => Promise<Router>): Promise<Router> {
   const deadline = performance.now() + releaseTimeoutMs;
@@ -196,13 +196,14 @@ async function openRouter(
     }
   })();
   try {
-    // By its other name all of IPv6, IPv4 included, is only IPv4 on a machine that has no other.
+    // Bind `*` in place of `[::]`. Both cover IPv6 and IPv4, but `*` falls back to IPv4 on a
+    // machine without IPv6.
     await router.bind(endpoint.replace(/^tcp:\/\/\[::\](?=:)/, 'tcp://*').replace(/:0$/, ':*'));
     return router;
   } catch (error) {
     router.close();
-    // The event says why. On a busy machine `bind` itself says EAGAIN: libzmq sends the event
-    // before it returns, which may change errno.
+    // Take the cause from the event. On a busy machine `bind` itself reports EAGAIN, since libzmq
+    // sends the event before it returns, which may change errno.
     await watching;
     throw bindError(endpoint, bindFailure ?? error);
   }
@@ -229,7 +230,7 @@ export function connect(
     ...(keys === undefined ? {} : clientOptions(keys)),
   });
   const messages = createClientMessages(dealer, identity, events);
-  /** How many connections in a row have ended before they began. */
+  /** The number of consecutive connections that broke during the handshake. */
   let cutOff = 0;
   const watching = (async () => {
     for await (const event of retryInterrupted(() => dealer.events)) {

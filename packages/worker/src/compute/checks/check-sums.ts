@@ -36,9 +36,9 @@ export const hardNumbers = [
   .flatMap((number) => [number, -number]);
 
 /**
- * Adds every pair of hard numbers on the device, as float32 and in a short format, and returns the
- * sums. Throws `numerics-mismatch` unless the host gets the same bits: the coordinator adds what
- * one worker with more shards adds itself.
+ * Adds every pair of edge cases on the device, in float32 and in a short format, and returns the
+ * sums. Throws `numerics-mismatch` unless the host gets the same bits. They must agree, since the
+ * assignment of shards decides whether a worker or the coordinator does an addition.
  */
 export function checkedSums(
   tf: Tf,

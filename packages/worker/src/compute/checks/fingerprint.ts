@@ -1,13 +1,13 @@
 /**
- * One hash that stands for every bit this worker would compute in a run: equal fingerprints mean
- * equal bits.
+ * The fingerprint: a hash of what this worker computes from fixed inputs. Workers with equal
+ * fingerprints compute equal bits in the run.
  *
- * It covers every function of the recipe at every shard size of the run: between 1 and 2 threads,
- * tiny computations agreed while every real gradient differed. Each runs twice: a recipe or device
- * that does not repeat its bits is refused.
+ * It covers every function of the recipe at every shard size of the run. Small probes are not
+ * enough: with 1 and with 2 threads they agreed, while every real gradient differed. Each function
+ * runs twice, and a recipe or device that is not deterministic is refused.
  *
- * The constants below are part of the definition: changing them makes old checkpoints' fingerprints
- * differ.
+ * The constants below are part of the definition. Changing them invalidates the fingerprints in old
+ * checkpoints.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -311,8 +311,8 @@ function digestOfDevice(tf: Tf, device: Device, wire: WireFormat | undefined): s
 }
 
 /**
- * Moves an array to memory that TensorFlow reads in place. A copy of its own would go back to its
- * pool, and never to the system.
+ * Moves an array to memory that TensorFlow can read in place. Otherwise TensorFlow would make a
+ * copy, whose memory its allocator never returns to the system.
  */
 function aligned(flat: Float32Array): Float32Array {
   const copy = createArenaFor([flat.length])(flat.length);

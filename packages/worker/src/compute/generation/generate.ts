@@ -161,8 +161,8 @@ const smallLogits = 2 ** 18;
 const smallPortion = 8;
 
 /**
- * As many texts as a shard has samples need no more memory than training. On a CPU, a token of a
- * small model costs the calls of its kernels more than their arithmetic, so further texts are
+ * Generating as many texts as a shard has samples needs no more memory than training. For a small
+ * model on a CPU, the overhead of kernel calls outweighs the arithmetic, so further texts are
  * almost free.
  */
 function textsAtOnce({ backend, recipe, run }: ComputeContext): number {
@@ -176,9 +176,9 @@ function textsAtOnce({ backend, recipe, run }: ComputeContext): number {
 }
 
 /**
- * On a GPU, a token of a small model costs the launches of its kernels, whatever their size: one
- * graph for whole texts is then faster than a KV cache that grows. A pretrained base may be a
- * hundred times as large, and keeps the cache.
+ * For a small model on a GPU, the time for a token goes into kernel launches, whatever their size.
+ * One graph over whole texts is then faster than a growing KV cache. A pretrained base may be a
+ * hundred times larger, and still uses the cache.
  */
 function logitsInGraph(
   { backend: { tf }, recipe, evaluator }: ComputeContext,

@@ -1,7 +1,8 @@
 /**
- * Noise that a GPU makes, with the bits of a CPU's: drawing and uploading it would be a fifth of
- * the host's time for a GAN, and most of it for diffusion. Runs before `replicaArithmetic` go on
- * making large normal noise of the host's uniform numbers, with other last bits.
+ * Draws noise on the GPU, with the same bits as a CPU. Drawing and uploading it would take a fifth
+ * of the host's time for a GAN, and most of it for diffusion. Runs from before `replicaArithmetic`
+ * keep their method, whose last bits differ: for large inputs, the host draws uniform numbers and
+ * the GPU makes them normal.
  */
 import {
   type Coordinates,
@@ -16,8 +17,8 @@ import type { Accelerator } from '@lockstep/tensorflow';
 import type { InputMemory } from './input-memory.ts';
 
 /**
- * Fewest numbers in a sample's noise that are worth a launch; and the dozen launches of
- * `boxMuller`.
+ * The smallest noise for one sample that is worth a kernel launch. The older method has a higher
+ * limit, since `boxMuller` takes a dozen launches.
  */
 const shortestRow = 16;
 const shortestFormerRow = 1024;

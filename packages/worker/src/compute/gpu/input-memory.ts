@@ -14,7 +14,7 @@ interface Memory {
   readonly tensor: Tensor;
   /** Pinned memory of the host, to upload from. */
   readonly staging: ReturnType<Gpu['staging']>;
-  /** Fills the memory from a table of samples, once it has been. */
+  /** The kernel that fills this memory from a table of samples. Set on first use. */
   gather?: Gather;
 }
 
@@ -75,8 +75,8 @@ export function createInputMemory(tf: Tf) {
       return tensor;
     },
     /**
-     * Returns a tensor whose elements hold the bytes of these samples, four in each. A table of
-     * samples is uploaded once, and after that only ids are, if its rows are whole elements.
+     * Returns these samples' bytes as a tensor, four bytes to an element. If a table's rows are a
+     * multiple of four bytes, the table is uploaded once, and afterwards only the ids.
      */
     packed(key: string, field: FieldBytes): Tensor {
       const { input, inTable } = field;

@@ -101,8 +101,8 @@ export function withWeight(
 }
 
 /**
- * Gives means weight 0 if none of the samples counted: a recipe that divides by the number of those
- * that count may return NaN.
+ * Sets the weight of the means to 0 if all samples are masked out. A recipe that divides by the
+ * number of unmasked samples may return NaN then.
  */
 export async function weighed(
   stats: Stats,

@@ -14,8 +14,8 @@ import {
 import { type KernelCall, watchKernels } from './watch-kernels.ts';
 
 /**
- * The input with 1 for each sample and 0 for padding. Its name has a space, which those of a
- * recipe's inputs have not.
+ * The name of the input that is 1 for a sample and 0 for padding. The space keeps it from clashing
+ * with a recipe's inputs.
  */
 export const maskName = 'is sample';
 
@@ -28,8 +28,8 @@ interface Use {
 }
 
 /**
- * Returns the phase as a function whose `gradient` is the sum, followed by the norm of each
- * sample's gradient. Only without an obstacle.
+ * Returns the phase as a function whose `gradient` is the clipped sum, followed by each sample's
+ * gradient norm. Valid only if `findObstacle` finds nothing.
  */
 export function clippingPhase(
   model: Model,
@@ -130,7 +130,7 @@ function backpropagate(
   };
 
   const { pass, dispose } = createPhasePass(tf, inputs);
-  // TF.js reads this list after the forward pass, and wants it not to be empty before.
+  // TF.js reads this list after the forward pass, but checks beforehand that it is not empty.
   const targets: Tensor[] = [tf.scalar(0)];
   const forward = (): Tensor => {
     const {
@@ -149,7 +149,7 @@ function backpropagate(
     return loss;
   };
   try {
-    // The loss is the mean of the samples' own.
+    // The loss is the mean of the per-sample losses, so the backward pass starts from `count`.
     const { value: loss, grads } = tf.engine().gradients(forward, targets, tf.scalar(count), true);
     const reached = uses.flatMap((use, index) =>
       grads[index + 1] ? [{ ...use, other: use.other.clone(), dy: grads[index + 1]! }] : [],

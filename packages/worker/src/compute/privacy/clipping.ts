@@ -38,8 +38,8 @@ export interface Clipping {
   /** Whether a phase is private: it reads data. */
   covers(phase: number): boolean;
   /**
-   * Computes the sum for `count` samples. One whose gradient is not finite adds nothing: ending the
-   * run would tell of it.
+   * Computes the sum for `count` samples. A sample with a non-finite gradient is left out, since
+   * ending the run would reveal its presence.
    */
   readonly sum: (
     phase: number,

@@ -58,7 +58,7 @@ export function followSamples(
   samples: readonly Tensor[],
   others: readonly Tensor[],
 ): SampleFlow {
-  // By data, which reshaped tensors may share.
+  // Keyed by `dataId`, which a reshaped tensor may share with its source.
   const flows = new WeakMap<object, Flow>();
   for (const { dataId, size } of others) flows.set(dataId, size === 1 ? 'uniform' : 'shared');
   for (const { dataId } of samples) flows.set(dataId, 'apart');

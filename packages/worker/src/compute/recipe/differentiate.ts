@@ -11,8 +11,8 @@ import { applyAll, callLoss, type Model, whereIs } from './recipe-functions.ts';
 import { weightName, withWeight } from '../inputs/tensors.ts';
 
 /**
- * Least mean number of elements for which a gradient stays in parts: reading one more tensor takes
- * as long as copying so many.
+ * A gradient stays in separate tensors only if they average at least this many elements. Reading
+ * one more tensor takes as long as copying that many.
  */
 const smallestPart = 2 ** 15;
 
@@ -104,7 +104,8 @@ function differentiate(
   try {
     return tf.valueAndGrads(forward)([...parameters], tf.scalar(weight));
   } catch (error) {
-    // TF.js would keep the saved activations for good, which fill a GPU whose memory has run out.
+    // After an error TF.js would leak the saved activations, on a GPU that may just have run out of
+    // memory.
     for (const { saved } of tf.engine().state.activeTape ?? []) tf.dispose(saved);
     if (!(error instanceof Error && error.message.startsWith('Cannot compute gradient of y=f(x)')))
       throw error;

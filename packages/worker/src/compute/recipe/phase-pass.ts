@@ -31,9 +31,7 @@ export type DrawNoise = (spec: InputSpec, index: number) => Float32Array;
  */
 const maximumDraws = 1024;
 
-/**
- * Name under which noise enters a phase. It has a space, which names of declared inputs have not.
- */
+/** The input name of a layer's noise. The space keeps it from clashing with declared inputs. */
 export const noiseName = (index: number): string => `noise ${index}`;
 
 /**

@@ -82,8 +82,8 @@ export function createPhases(
         countNothing(recipe, spec.inputs, count, rows, lossOf(phase, weights), backend);
       const stats = await weighed(statsOf(Object.keys(metrics), values), [value!], isEmpty);
       if (stats.weight !== 0) return { flat, loss: value!, ...stats };
-      // No sample counted: the mean over nothing is NaN, and the gradient is zero. The batch
-      // statistics behind it stay.
+      // All samples are masked out, so the mean is NaN, and the gradient must be zero. The batch
+      // statistics that follow it are kept.
       const length = updatedNetworks(spec).reduce(
         (sum, name) => sum + networks[name]!.manifest.length,
         0,

@@ -27,8 +27,8 @@ export type MeansOf = (count: number, rows: Rows) => Promise<Stats>;
 const dependenceTolerance = 1e-3;
 const roundingTolerance = 1e-5;
 /**
- * Replaces both on a GPU with TF32. It picks kernels by shapes, so one batch may be computed with
- * three decimal digits and its halves with seven.
+ * Replaces both tolerances on a GPU with TF32. Kernels are chosen by shape, so a batch may be
+ * computed with three decimal digits and its halves with seven.
  */
 const tf32Tolerance = 1e-2;
 type Products = Pick<Backend, 'usesTf32'>;

@@ -1,7 +1,7 @@
 /**
- * Tries a GPU's kernels on numbers at which float32 may go wrong, before it is lent a model: a
- * replica has to update with the coordinator's bits. Each kernel's input is read back from the GPU,
- * and the host computes with that.
+ * Tests a GPU's kernels on edge cases of float32 before it is lent a model, since a replica must
+ * update with exactly the coordinator's bits. Each kernel's input is read back from the GPU, and
+ * the host computes the expected result from it.
  */
 import {
   applyGradients,
@@ -22,7 +22,7 @@ import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
 import { hardNumbers } from '../checks/check-sums.ts';
 import { allocateNetwork, changingFlats, updateOnDevice } from './device-model.ts';
 
-/** Between them: every rule, both kinds of clipping, and the average. */
+/** Together these cover every update rule, both kinds of clipping, and the moving average. */
 const optimizers: readonly OptimizerSpec[] = [
   { kind: 'adamw', learningRate: 1e-3, average: { decay: 0.9 } },
   { kind: 'adam', learningRate: 1e-3, clipNorm: 1 },
@@ -35,7 +35,7 @@ const optimizers: readonly OptimizerSpec[] = [
   { kind: 'adadelta', learningRate: 1 },
 ];
 
-/** More than a block of a norm, and no whole number of any kernel's blocks. */
+/** Longer than one block of a norm, and not a multiple of any kernel's block size. */
 const length = normBlockLength + 1003;
 const stateLength = 67;
 const initializer = { kind: 'constant', value: 0 } as const;
@@ -50,8 +50,8 @@ const manifest: Manifest = {
 };
 
 /**
- * Hard numbers at the beginning, in an order that follows from `variant`; then random ones of many
- * sizes, down to denormals.
+ * Returns test values: first edge cases, in an order that depends on `variant`, then random numbers
+ * of many magnitudes, down to denormals.
  */
 function numbersOf(variant: number, count = length): Float32Array {
   const hard = hardNumbers.filter((number) => Math.abs(number) < 1e30);

@@ -11,8 +11,8 @@ import { createHostReplica } from './host-replica.ts';
 import type { Replica, ReplicaOptions } from './replica.ts';
 
 /**
- * Returns a replica that a model can be written to. `last`, the one before, is used again or else
- * disposed.
+ * Returns a replica that a model can be written to. The previous one, `last`, is reused if
+ * possible, and disposed otherwise.
  */
 export async function createReplica(
   compute: Compute,

@@ -16,7 +16,10 @@ import type { LentNetwork, Update, NetworkUpdate } from './replica.ts';
 
 export interface DeviceNetwork {
   readonly name: string;
-  /** An optimizer of no weights: it has the constants of each update, and the scalars. */
+  /**
+   * An optimizer with empty arrays. It only supplies each update's constants, and keeps the scalar
+   * state.
+   */
   readonly optimizer: Optimizer;
   readonly weights: DeviceFlat;
   readonly slots: Readonly<Record<string, DeviceFlat>>;
@@ -39,7 +42,7 @@ export function allocateNetwork(
       shares.fill(1 - momentum, offset, offset + elementCount(shape));
     const state = { values: allocate(shares.length), shares: allocate(shares.length) };
     gpu.upload(state.shares, shares);
-    // Nothing else keeps `shares`.
+    // Finish the upload now, since `shares` may be garbage collected after this function.
     gpu.wait();
     return state;
   };
@@ -60,8 +63,8 @@ export function changingFlats({ weights, slots, state }: DeviceNetwork): DeviceF
 }
 
 /**
- * Updates networks with the total of a round, and overwrites that. Undefined if it is not finite:
- * no network was changed then.
+ * Applies a round's summed gradient, `total`, which is overwritten. If it is not finite, returns
+ * undefined and changes no network.
  */
 export function updateOnDevice(
   gpu: Gpu,

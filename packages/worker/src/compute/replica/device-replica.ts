@@ -1,9 +1,9 @@
 /**
- * A replica in a GPU's memory. With one member, a round moves samples and losses and nothing else.
- * With several, slices go to and from shared memory by the GPU's own copies, and are added there.
+ * A replica in a GPU's memory. With one member, only samples and losses cross the bus. With
+ * several, the GPU copies slices to and from shared memory itself, and adds them on the device.
  *
- * TensorFlow and our kernels take turns: `gpu.flatOf` waits for the one, and `gpu.wait` for the
- * other.
+ * TensorFlow and Lockstep's kernels take turns: `gpu.flatOf` waits for TensorFlow, and `gpu.wait`
+ * for the kernels.
  */
 import {
   type Bounds,
@@ -112,7 +112,8 @@ function createSegmentAccess(
   return {
     async write({ array, start, end }, values) {
       const { network, flat } = arrays[array]!;
-      // Only a state is longer than its array here: it ends with frozen weights.
+      // Only a segment of a state can reach beyond its array on the GPU. The excess is frozen
+      // weights.
       const moved = Math.max(start, Math.min(end, flat.length));
       guarded(() => {
         const pinned = staging(moved - start).subarray(0, moved - start);
@@ -156,7 +157,9 @@ function allocateModel(
   };
   const scratch = createScratch(allocate);
   const networks = new Map<string, DeviceNetwork>();
-  /** By network, what overwrites the tensors of its weights, and of its state. */
+  /**
+   * For each network, the kernels that copy its flat weights and its flat state into their tensors.
+   */
   const scatters = new Map<string, readonly ReturnType<Gpu['scatterTo']>[]>();
 
   /** Finds the tensors that the worker computes with now: an evaluation may have replaced them. */
@@ -194,7 +197,8 @@ function allocateModel(
       networks.set(network.name, allocateNetwork(gpu, network, manifest, allocate));
     }
     findTensors();
-    // Takes the memory for an update's most norms now: an update must not fail once it has begun.
+    // Allocate now for the most norms that an update can need, since an update must not fail
+    // halfway.
     const flats = [...networks.values()].flatMap(({ weights, state }) =>
       state === undefined ? [weights, weights] : [weights, weights, state.values],
     );
@@ -206,13 +210,14 @@ function allocateModel(
   return { networks, scratch, findTensors, publish, dispose };
 }
 
-/** Memory by name, which is used again. */
+/** Returns a reusable buffer by name. */
 type Scratch = (name: string, length: number) => DeviceFlat;
 
 function createScratch(allocate: Allocate): Scratch {
   const flats = new Map<string, DeviceFlat>();
   return (name, length) => {
-    // Segments differ by a block. What is outgrown may be in use, and stays until the replica goes.
+    // The margin allows for segments that differ by a block. A buffer that has become too small may
+    // still be in use, so it is freed only with the replica.
     if ((flats.get(name)?.length ?? -1) < length) flats.set(name, allocate(length + 64));
     return sliceOnDevice(flats.get(name)!, 0, length);
   };
@@ -251,7 +256,7 @@ function sumsOnDevice(
       });
       let additions = own.length + others.length - 1;
       const total = foldSums([...own, ...uploaded], shardCount, (left, right) => {
-        // The last one writes the total where it belongs.
+        // The last addition writes straight into the total's place.
         const sum = (additions -= 1) === 0 ? own[0]!.flat : left;
         gpu.add(sum, left, right);
         gpu.round(sum, sum, roundedInSlice(bounds, rounded));

@@ -14,18 +14,21 @@ export function gpuReplicas(
   gradient: (job: GradientJob) => Promise<KeptAnswer>,
 ): GpuReplicas {
   const { backend, device, networks, run } = context;
-  // Earlier runs add the squares of a norm one after the other, which would take a GPU longer than
-  // the whole step.
+  // Older versions of arithmetic sum a norm's squares sequentially, which would take a GPU longer
+  // than the whole step.
   if (device === undefined || (run.arithmetic ?? 1) < replicaArithmetic) return {};
   const { openGpu } = device.accelerator;
-  // Constraints work on whole columns, in the host's code.
+  // Weight constraints work on whole columns, and are implemented only on the host.
   const isConstrained = Object.values(networks).some(({ manifest }) =>
     manifest.parameters.some(({ constraint }) => constraint !== undefined),
   );
   if (openGpu === undefined || isConstrained || run.privacy !== undefined)
     return { isNormInBlocks: true };
   let gpu: Gpu | undefined;
-  /** Once a replica did not fit, none is tried again: TensorFlow takes seconds to give up. */
+  /**
+   * Set once a replica has not fitted. It is not tried again, since TensorFlow takes seconds to
+   * report that memory is full.
+   */
   let isFull = false;
   return {
     isNormInBlocks: true,

@@ -1,6 +1,6 @@
 /**
- * A replica in the host's memory, updated by the coordinator's own code. It works with whatever
- * computes.
+ * A replica in the host's memory, updated by the same code as the coordinator's model. It works
+ * with every backend.
  */
 import {
   applyGradients,
@@ -24,7 +24,10 @@ import type { LentNetwork, Replica, Update, NetworkUpdate } from './replica.ts';
 interface Network extends TrainedNetwork {
   /** The weights that gradients are computed with: a rounded copy, if `--wire` asks for one. */
   readonly used: Float32Array;
-  /** Whether `state` has the frozen weights. A replica from a GPU leaves them where they are. */
+  /**
+   * Whether `state` includes the frozen weights. A replica that has moved here from a GPU leaves
+   * them there.
+   */
   hasFrozen: boolean;
 }
 

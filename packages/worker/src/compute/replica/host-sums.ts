@@ -5,7 +5,10 @@ import type { GradientAnswer } from '../gradient-job.ts';
 
 type Scratch = (index: number, length: number) => Float32Array;
 
-/** Memory for sums of two slices that are both another member's. */
+/**
+ * Creates scratch buffers, for adding two slices that both belong to other members and must not be
+ * overwritten.
+ */
 export function createScratch(): Scratch {
   const flats: Float32Array[] = [];
   return (index, length) => {
@@ -14,7 +17,7 @@ export function createScratch(): Scratch {
   };
 }
 
-/** The first sum becomes the total. */
+/** Wraps a round's sums for the all-reduce, which writes the total over the first of them. */
 export function sumsOnHost(
   {
     nodes,

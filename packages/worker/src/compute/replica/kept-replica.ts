@@ -21,7 +21,10 @@ export function createKeptReplica(
   clock: Clock,
   warn: (sentence: string) => void,
 ) {
-  /** `loan`: the one that brought the model. `round`: the next to train, NaN until it is whole. */
+  /**
+   * `loan` is the LOAN that brought the model. `round` is the next round to train, or NaN until all
+   * of the model has arrived.
+   */
   let kept: { replica: Replica; readonly loan: Loan; round: number } | undefined;
 
   function segments(direction: 'lend' | 'return'): ModelSegment[] {
@@ -45,7 +48,7 @@ export function createKeptReplica(
     return true;
   }
 
-  /** Runs `work`, and once more if it lacked memory that the replica has then given up. */
+  /** Runs `work`. If the GPU runs out of memory, moves the replica to the host and retries once. */
   const withRoom = <T>(work: () => Promise<T>): Promise<T> =>
     work().catch(async (error: unknown) => {
       if (await makeRoom(error)) return work();
@@ -65,7 +68,10 @@ export function createKeptReplica(
       if (outcome === 'whole') kept.round = loan.round;
       return outcome;
     },
-    /** Begins a loan. Undefined unless the replica is the model that it begins with. */
+    /**
+     * Begins a loan. Returns undefined unless the replica is at the loan's first round, and can
+     * serve it.
+     */
     async resume(loan: Loan): Promise<Replica | undefined> {
       const isFit =
         kept?.round === loan.round && (await withRoom(() => kept!.replica.resume(loan)));

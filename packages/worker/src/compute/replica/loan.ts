@@ -1,6 +1,6 @@
 /**
- * A worker's part in a loan: for each round that it is handed, it computes its shards, adds up with
- * the others, and updates its replica.
+ * A worker's training loop in a loan. In each round it computes its shards' gradients, all-reduces
+ * them with the other members, and updates its replica.
  */
 import {
   batchStats,
@@ -50,7 +50,7 @@ export type Halt = Pick<Stopped, 'round' | 'cause' | 'absent' | 'unreachableAt'>
 
 export type ActiveLoan = ReturnType<typeof createLoan>;
 
-/** Creates a loan, which takes rounds at once, and trains when `train` is called. */
+/** Creates a loan. It queues rounds from the start, and trains on them once `train` is called. */
 export function createLoan(order: Loan, clock: Clock) {
   const rounds = new Map<number, RoundOrder & { readonly receivedMs: number }>();
   let round = order.round;
@@ -58,7 +58,7 @@ export function createLoan(order: Loan, clock: Clock) {
   let wake = (): void => {};
 
   async function nextRound(): Promise<NonNullable<ReturnType<typeof rounds.get>>> {
-    // The report leaves, and messages come in.
+    // Yield to the event loop, so that the report is sent and new messages are read.
     await new Promise<void>((goOn) => clock.after(0, goOn));
     const mayGoOn = (): boolean => ended !== undefined || rounds.has(round);
     while (!mayGoOn()) await new Promise<void>((goOn) => (wake = goOn));
@@ -74,7 +74,7 @@ export function createLoan(order: Loan, clock: Clock) {
     for (let idleSinceMs = clock.nowMs(); ; idleSinceMs = clock.nowMs()) {
       const next = await nextRound();
       const idleMs = clock.nowMs() - idleSinceMs;
-      // Not sooner: a round is handed out when every member has the model.
+      // Connect to the others only now: the first round shows that every member has the model.
       if (order.members.length > 1) group ??= await tools.mesh!.join(order);
       const startMs = clock.nowMs();
       const whole = [...order.updates.keys()].filter((phase) => group?.hasBuckets(phase) === false);
@@ -90,7 +90,10 @@ export function createLoan(order: Loan, clock: Clock) {
     }
   }
 
-  /** Why the loan has ended with this error. Throws one that ends the worker. */
+  /**
+   * Translates an error into the reason why the loan has ended. Rethrows errors that are fatal for
+   * the worker.
+   */
   async function causeOf(error: unknown, { makeRoom }: LoanTools): Promise<Halt> {
     if (error instanceof LoanEnded) return { round, cause: error.why };
     if (error instanceof ReplicasDiffer) return { round, cause: 'differs' };
@@ -113,7 +116,9 @@ export function createLoan(order: Loan, clock: Clock) {
       wake();
       return round;
     },
-    /** Trains until the loan ends, and says why it has. `replica` has resumed. */
+    /**
+     * Trains until the loan ends, and returns why it did. `replica.resume` must have been called.
+     */
     train: (replica: Replica, tools: LoanTools): Promise<Halt> =>
       trainUntilEnded(replica, tools).catch((error: unknown) => causeOf(error, tools)),
   };
@@ -127,7 +132,7 @@ interface RoundTools extends LoanTools {
   readonly idleMs: number;
 }
 
-/** Throws `LoanEnded` or `MissingSlices`: the replica is as before then. */
+/** Trains one round. If it throws `LoanEnded` or `MissingSlices`, the replica is unchanged. */
 async function trainRound(
   next: RoundOrder & { readonly receivedMs: number },
   tools: RoundTools,
@@ -226,7 +231,7 @@ function secondsOf(
   };
 }
 
-/** The exchange of a loan's only member. */
+/** Stands in for the all-reduce when a loan has only one member. */
 function alone({ outcomes, nowMs, onComputed }: Round): AllReduceResult {
   onComputed?.();
   return {

@@ -13,7 +13,7 @@ import type {
 import type { Sums } from '../../mesh/sums.ts';
 import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
 
-/** A network as it is lent: its optimizer, and the names of that one's arrays. */
+/** Describes a lent network: its optimizer, and the names of the optimizer's slots. */
 export type LentNetwork = Omit<Loan['networks'][number], 'scalars'>;
 
 /** A model on its way to this worker, or back. */
@@ -39,14 +39,17 @@ export interface Update extends ApplyOptions {
 }
 
 /**
- * `weightNorm`: of the new weights, in an update that is measured. Replicas that differ show it
- * there.
+ * `weightNorm` is the norm of the new weights, if the update is measured. It reveals replicas that
+ * have diverged.
  */
 export type NetworkUpdate = UpdatedNetwork & { readonly weightNorm?: number | undefined };
 
 export interface ReplicaRound extends Pick<GradientAnswer, 'compileSeconds'> {
   readonly outcomes: readonly ShardOutcome[];
-  /** Absent only for the one member of a loan, if its processes have added up among themselves. */
+  /**
+   * Absent only if a team is the loan's sole member, and its processes have already all-reduced
+   * among themselves.
+   */
   readonly sums?: Sums;
   readonly copiedBytes: GradientAnswer['copied'];
   /**
@@ -61,13 +64,15 @@ export interface ReplicaRound extends Pick<GradientAnswer, 'compileSeconds'> {
 /** Whether a worker can keep a replica on its GPU, as READY says it. */
 export type ReplicaCheck = Pick<Ready, 'hasDeviceReplica' | 'replicaFault'>;
 
-/** The options of a new replica. `warn` takes a sentence for people. */
+/** The options of a new replica. `warn` logs a warning for the user. */
 export interface ReplicaOptions extends Pick<Loan, 'isNormInBlocks'> {
   readonly warn: (sentence: string) => void;
 }
 
 export interface Replica {
-  /** Overwrites a segment of the model. `values` may be the coordinator's own. */
+  /**
+   * Overwrites a segment of the model. `values` may be a view of the coordinator's shared memory.
+   */
   readonly write: (segment: ModelSegment, values: Float32Array) => Promise<void>;
   /** The values of a segment, which stay as they are until the next call of any method. */
   readonly read: (segment: ModelSegment) => Promise<Float32Array>;
@@ -77,7 +82,7 @@ export interface Replica {
    */
   resume(loan: Loan): Promise<boolean>;
   gradient(job: GradientJob): Promise<ReplicaRound>;
-  /** Whether a model of these networks can be written over its own. */
+  /** Whether this replica's memory can be reused for a model with these networks. */
   canHold?(networks: readonly LentNetwork[]): boolean;
   /** For a team: `checksumOfReplica` of every process. */
   checksum?(segments: readonly ModelSegment[]): Promise<number | undefined>;

@@ -32,7 +32,10 @@ export function createLookahead(context: ComputeContext, stages: StageCache) {
 
   return {
     drop,
-    /** Returns this round on the GPU: as it was begun, or newly opened. */
+    /**
+     * Returns the GPU's state for this round: the one that was begun early if it matches, or else a
+     * new one.
+     */
     take(round: Round): GpuRound {
       let gpu = begun !== undefined && isSame(begun.round, round) ? begun.gpu : undefined;
       if (gpu === undefined) {

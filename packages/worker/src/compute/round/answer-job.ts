@@ -1,6 +1,6 @@
 /**
- * What surrounds every round: it gets the current weights, its errors become those for people, and
- * its answer says what was copied and compiled for it.
+ * Wraps the computation of a round: supplies the current weights, translates errors for the user,
+ * and adds the copied bytes and the compile time to the answer.
  */
 import type { ComputeContext } from '../compute-context.ts';
 import type { GradientAnswer, GradientJob } from '../gradient-job.ts';
@@ -11,7 +11,7 @@ import type { StageCache } from './stage-cache.ts';
 interface Computed<Sums> {
   readonly sums: Sums;
   readonly pending?: Buckets<unknown> | undefined;
-  /** Whether a round could be computed in buckets where this one was computed. */
+  /** Whether the device that computed this round supports buckets. */
   readonly hasBuckets?: boolean;
 }
 

@@ -1,8 +1,7 @@
 /**
- * Finds out whether a phase has the same bits in stages as whole. Both have the same operations, but
- * TensorFlow prepares each stage by itself, and promises nothing.
- *
- * Gradients are compared by a checksum of each bucket, so that no copy of a whole one is kept.
+ * Checks that a phase gives the same bits in stages as in one graph. The operations are the same,
+ * but TensorFlow prepares each stage separately, and does not guarantee equal results. Gradients
+ * are compared by a checksum of each bucket, which avoids keeping a full copy.
  */
 import {
   type Bounds,
@@ -27,9 +26,10 @@ export interface Reference {
 const noiseRange = 2 ** -8;
 
 /**
- * Adds noise to those weights whose elements are all alike: a layer that starts at zero would hide
- * every difference in the gradients before it. The others are not copied, to save memory. The noise
- * is positive, as variances must stay. Call it inside `tf.tidy`.
+ * Makes the inputs for the comparison. Nearly constant weights get noise, since a layer that starts
+ * at zero would hide any difference in the gradients of earlier layers. The noise is positive, so
+ * that variances stay valid. Other weights are not copied, to save memory. Call this inside
+ * `tf.tidy`.
  */
 export function createProbe(tf: Tf, { weights, inputs }: PhaseInputs): PhaseInputs {
   const vary = (tensor: Tensor, index: number): Tensor =>
@@ -50,8 +50,8 @@ export function createProbe(tf: Tf, { weights, inputs }: PhaseInputs): PhaseInpu
 }
 
 /**
- * Computes the whole phase. Undefined if no sample of the shard counts: a gradient of zeros or NaN
- * is the same however it is computed.
+ * Computes the phase as one graph. Returns undefined if all samples of the shard are masked out,
+ * since a gradient of zeros or NaN would make the comparison meaningless.
  */
 export function takeReference(tf: Tf, computeWhole: () => PhaseOutputs): Reference | undefined {
   let reference: Reference | undefined;

@@ -18,7 +18,7 @@ export interface RoundMemory {
   readonly arrays: Float32Array[];
 }
 
-/** Its images are packed bytes. */
+/** A shard on the GPU, whose images are still packed as bytes. */
 export interface GpuShard extends PreparedShard {
   /** Computes the phase, and leaves its gradient for `Accelerator.sum` to round. */
   readonly computeUnrounded: (inputs: PhaseInputs) => PhaseOutputs;

@@ -17,8 +17,9 @@ export interface Losses {
 type Results = Pick<GradientAnswer, 'flats' | 'outcomes'>;
 
 /**
- * Where `memory` offers shared memory for the sums, the GPU copies straight to there. Otherwise
- * TensorFlow downloads everything together, since the host waits for each of its transfers.
+ * Downloads sums and losses. If `memory` provides shared memory, the GPU copies straight into it.
+ * Otherwise TensorFlow downloads everything in one call, since each of its transfers blocks the
+ * host.
  */
 export function downloadResults(
   { accelerator, memory: inputMemory }: Device,
@@ -49,7 +50,10 @@ export function downloadResults(
 
 const join = (arrays: readonly Float32Array[]): number[] => arrays.flatMap((each) => [...each]);
 
-/** Returns the pinned memory that will have these tensors in a row, each of `count` elements. */
+/**
+ * Queues downloads of these tensors, each of `count` elements, and returns the pinned buffer that
+ * will hold them one after the other.
+ */
 function queueDownloads(gpu: Gpu, tensors: readonly Tensor[], count: number): Float32Array {
   const pinned = gpu.staging('losses')(tensors.length * count);
   tensors
@@ -58,7 +62,7 @@ function queueDownloads(gpu: Gpu, tensors: readonly Tensor[], count: number): Fl
   return pinned;
 }
 
-/** Whether a shard may have had no sample that counts, and its gradient of NaN is in a sum. */
+/** Whether a sum may contain the NaN gradient of a shard whose samples are all masked out. */
 export const isSpoilt = ({ flats, outcomes }: Results): boolean =>
   outcomes.some(
     ({ loss, weight }) =>

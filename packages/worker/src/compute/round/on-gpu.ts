@@ -1,6 +1,6 @@
 /**
- * A round whose sums are made on a GPU. Its functions only launch work, and the host waits when it
- * reads the losses.
+ * A round whose gradients are summed on a GPU. Its functions only launch kernels: the host does not
+ * wait until it reads the losses.
  */
 import { free, type Rounded, roundedInSlice, type Tensor } from '@lockstep/shared';
 import {
@@ -20,11 +20,14 @@ import type { StageCache } from './stage-cache.ts';
 
 export interface GpuRound extends RoundDevice<Terms> {
   /**
-   * Launches all of the first shard that needs no weights of these networks. Further shards wait,
-   * since the GPU would have to hold the activations of them all.
+   * Launches the part of the first shard that does not depend on the `late` networks. Other shards
+   * are not begun, since the GPU would have to hold all their activations.
    */
   readonly beginEarly: (late: readonly string[]) => void;
-  /** Downloads the sums and the losses. Undefined if a shard without samples may have spoilt a sum. */
+  /**
+   * Downloads the sums and the losses. Returns undefined if a fully masked shard may have put NaN
+   * into a sum.
+   */
   readonly download: (
     sums: readonly Terms[],
     memory?: SumMemory,
@@ -35,9 +38,9 @@ export interface GpuRound extends RoundDevice<Terms> {
 }
 
 /**
- * Weights and gradients up to this size are small: the host takes about as long for a call as the
- * GPU for its work. So a small model's shard is compiled into one call, and small gradients wait to
- * be added in one.
+ * Up to this size of weights or gradients, the host's overhead for a call is about as long as the
+ * GPU's work. So a small model's shard is compiled into one call, and small gradients are collected
+ * and added in one call.
  */
 const smallBytes = 2 ** 25;
 
@@ -100,7 +103,7 @@ export function openOnGpu(context: ComputeContext, stages: StageCache, round: Ro
       const { order } = begin(shard, { cut: 'buckets' }) ?? {};
       if (order === undefined) return undefined;
       const targets = siblings.map(settle);
-      // Zeros, to which adding changes no bit: a shard's gradient has no negative zero.
+      // Start from zeros. Adding to them is exact, since a shard's gradient has no negative zeros.
       if (targets.length === 0)
         targets.push(collect([gpu!.allocate(Math.max(...order.map(({ end }) => end))).tensor]));
       const computeNext = addBuckets(gpu!, { order, rounded, targets }, () =>
@@ -150,7 +153,7 @@ function createAdder(accelerator: Accelerator, rounded: Rounded, owned: Set<Tens
     'left' in terms
       ? listLeaves(terms.left).concat(listLeaves(terms.right))
       : ['sum' in terms ? terms.sum : terms.gradient];
-  /** Launches the additions that have waited. */
+  /** Launches the deferred additions. */
   function settle(terms: Terms): Tensor {
     if ('sum' in terms) return terms.sum;
     const sum = accelerator.sum(terms, rounded);
@@ -166,9 +169,9 @@ function createAdder(accelerator: Accelerator, rounded: Rounded, owned: Set<Tens
 }
 
 /**
- * Launches the first bucket, and returns the function that adds one to `targets`, from the last to
- * the first. That launches the next bucket before it returns, so the GPU computes while this one is
- * copied.
+ * Launches the first bucket, and returns a function that accumulates one bucket through `targets`,
+ * from the last to the first. Each call launches the next bucket before it returns, so the GPU
+ * computes that while this one is copied.
  */
 function addBuckets(
   gpu: Gpu,

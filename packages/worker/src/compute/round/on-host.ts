@@ -23,7 +23,7 @@ import type { Round, RoundDevice } from './round-device.ts';
 import type { StageCache } from './stage-cache.ts';
 
 export interface HostRound extends RoundDevice<Float32Array> {
-  /** Of the shards that have been computed. */
+  /** The losses and metrics of the shards computed so far. */
   readonly outcomes: ShardOutcome[];
 }
 
@@ -52,7 +52,7 @@ export function openOnHost(
     return { rows, drawn: Object.values(declared) };
   }
 
-  /** A sum is made in the memory of its first shard's gradient. */
+  /** Each sum is accumulated in the buffer of its first shard's gradient. */
   const offerFor =
     (shard: number): Offer =>
     (length) => {
@@ -117,8 +117,8 @@ export function openOnHost(
 }
 
 /**
- * Computes a shard up to the first bucket of its gradient. Undefined if its phase has no buckets, or
- * none of its samples may count: `Evaluator.phase` finds that out.
+ * Computes a shard up to the first bucket of its gradient. Returns undefined if the phase has no
+ * buckets, or if all samples may be masked out, a case that `Evaluator.phase` handles.
  */
 function beginBackward(
   { backend, recipe, evaluator }: ComputeContext,

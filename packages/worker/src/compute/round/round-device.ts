@@ -15,7 +15,9 @@ export interface Round extends Pick<
   readonly nodes: TreeNode[];
   /** Samples in each shard of the batch. */
   readonly sizes: readonly number[];
-  /** Whether the batch has the run's size. A short one has not, nor one of a private run. */
+  /**
+   * Whether the batch has the run's batch size. False for a short batch, and with Poisson sampling.
+   */
   readonly isRegular: boolean;
   /** The part of each gradient and sum that is rounded. */
   readonly rounded: Rounded;
@@ -30,7 +32,7 @@ export interface Round extends Pick<
 export interface RoundDevice<Flat> {
   /** Computes a shard's gradient, rounded for `--wire`. The device keeps the loss and the metrics. */
   readonly gradient: (shard: number) => Flat | Promise<Flat>;
-  /** Adds and rounds with the bits of `sumInto`. Both terms are used up. */
+  /** Adds and rounds exactly as `sumInto` does. Neither argument may be used afterwards. */
   readonly add: (left: Flat, right: Flat) => Flat;
   /**
    * Computes a shard up to the first bucket of its gradient, which is to be added to `siblings` from
@@ -39,7 +41,7 @@ export interface RoundDevice<Flat> {
   readonly beginBuckets: (shard: number, siblings: readonly Flat[]) => Buckets<Flat> | undefined;
 }
 
-/** A sum that is completed bucket by bucket. To be closed in any case. */
+/** A sum that is completed bucket by bucket. It must be closed, also after an error. */
 export interface Buckets<Flat> {
   readonly sum: Flat;
   readonly order: readonly Bounds[];

@@ -1,10 +1,11 @@
 /**
- * A round in a worker, on any device: the gradient of each shard that it was given, summed as far as
- * it has whole subtrees of the summation tree.
+ * A worker's part of a round, on any device. It computes the gradient of each of its shards, and
+ * adds those that form complete subtrees of the summation tree.
  *
- * `sumShards` is the round. What differs between a CPU and a GPU is behind `RoundDevice`, in
- * `on-host.ts` and `on-gpu.ts`. A star then reads the sums (`gradient`), and a replica on a GPU keeps
- * them there for the all-reduce (`keptGradient`). A GPU may have begun the round early (`ahead.ts`).
+ * Start with `sumShards`. The differences between a CPU and a GPU are behind `RoundDevice`, in
+ * `on-host.ts` and `on-gpu.ts`. A star then reads the sums (`gradient`), while a replica on a GPU
+ * keeps them there for the all-reduce (`keptGradient`). A GPU may have begun the round early
+ * (`ahead.ts`).
  */
 import { childrenOf, foldTree, type Rounded, type TreeNode } from '@lockstep/shared';
 import type { ComputeContext } from '../compute-context.ts';
@@ -49,7 +50,10 @@ async function sumShards<Flat>(
   return { sums, pending };
 }
 
-/** The subtrees that the last shard under a node is added to, the nearest last. */
+/**
+ * Returns the left siblings on the path from a node down to its last shard, from the top. That
+ * shard's gradient is added to them in reverse order.
+ */
 function findLeftSiblings(node: TreeNode, shardCount: number): TreeNode[] {
   if (node.level === 0) return [];
   const children = childrenOf(node, shardCount);
@@ -89,12 +93,13 @@ export function createRounds(context: ComputeContext, roundedIn: readonly Rounde
         } finally {
           gpu.close();
         }
-        // A shard in which no sample counts has a gradient of NaN, which the host leaves out.
+        // A shard whose samples are all masked out has a NaN gradient. Recompute with sums on the
+        // host, which leaves such shards out.
         return sumOnHost({ ...round, shardDone: undefined });
       }),
     /**
-     * Computes a round, and leaves its sums on the GPU. If no sample of a shard counts, they may not
-     * be finite, and the coordinator has the star compute that round.
+     * Computes a round, and leaves its sums on the GPU. A fully masked shard may make them NaN, and
+     * the coordinator then recomputes the round in a star.
      */
     keptGradient: (job: GradientJob): Promise<KeptAnswer> =>
       answer(job, async (round) => {

@@ -1,10 +1,10 @@
 /**
- * The phases that a worker has compiled in stages. Each is compiled for one shard, and serves any
- * shard of that size: so a worker compiles nothing when it gets other shards. A batch has at most two
- * sizes of shards, which bounds the cache.
+ * Caches the phases that are compiled in stages. An entry serves every shard of the same size, so
+ * getting other shards needs no recompiling. A batch has at most two shard sizes, which bounds the
+ * cache.
  *
- * Stages are used only once they have shown the bits of the whole phase. If they do not, or cannot be
- * compiled, there is one fall-back: the worker warns, and computes that phase whole.
+ * Stages are used only after they have given the same bits as the whole graph. If they do not, or
+ * cannot be compiled, the worker warns and runs that phase as one graph.
  */
 import { systemClock } from '@lockstep/shared';
 import {
@@ -23,7 +23,7 @@ import type { Round } from './round-device.ts';
 export interface PreparedShard {
   readonly count: number;
   readonly inputs: PhaseInputs;
-  /** Computes without stages what they are to compute. */
+  /** Computes the same result as one graph, for comparison with the stages. */
   readonly computeWhole: (inputs: PhaseInputs) => PhaseOutputs;
   readonly compile: (options: StageOptions) => Stages;
 }
@@ -55,7 +55,7 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
   function compile(phase: number, shard: PreparedShard, options: StageOptions): void {
     const probe = createProbe(tf, shard.inputs);
     const reference = takeReference(tf, () => shard.computeWhole(probe));
-    // The next shard is tried instead.
+    // This shard cannot serve as a reference, so try again with the next.
     if (reference === undefined) return;
     let stages: Stages | undefined;
     let reason = 'that would change last bits; please report it';
@@ -81,7 +81,7 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
   }
 
   return {
-    /** Whether this round's phase may be cut there, as far as is known. */
+    /** Whether this round's phase can be split in this way. False once an attempt has failed. */
     allows,
     /** Whether stages are compiled for a shard of so many samples. */
     has: ({ phase }: Round, count: number, options: StageOptions): boolean =>
