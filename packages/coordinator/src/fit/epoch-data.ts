@@ -150,7 +150,7 @@ export async function datasetEpochs(
   };
 }
 
-/** Most bytes and most batches of a dataset that are read ahead for one order. */
+/** Most bytes and most batches of a dataset that are read ahead for one request. */
 const groupBytes = 2 ** 26;
 const groupBatches = 256;
 

@@ -10,7 +10,7 @@ import { describeModel, type Description, firstChange, modelKey } from './model-
 import { findSharding, findSource, type ModelSource } from './model-source.ts';
 import { warnOnce } from './notices.ts';
 import type { FitOptions } from './options.ts';
-import { OrderLength } from './order-length.ts';
+import { RequestLength } from './request-length.ts';
 import { refuseOwnState } from './own-state.ts';
 import { acquirePool, type SharedPool } from './pool/shared-pool.ts';
 import { evaluateBatches, type Results, trainBatches, type Turn } from './pool/turn.ts';
@@ -45,14 +45,18 @@ const changesBeforeWarning = 3;
  * Groups batches into requests. Consecutive batches of the full size share one. With
  * `mayEndWithOther`, it may end with a batch of another size.
  */
-function inOrders(batches: readonly Rows[], batchSize: number, mayEndWithOther: boolean): Rows[][] {
-  const orders: Rows[][] = [];
+function groupIntoRequests(
+  batches: readonly Rows[],
+  batchSize: number,
+  mayEndWithOther: boolean,
+): Rows[][] {
+  const requests: Rows[][] = [];
   const isUsual = (rows: Rows | undefined): boolean => rows?.ids.length === batchSize;
   for (const [index, rows] of batches.entries())
     if (isUsual(batches[index - 1]) && (isUsual(rows) || mayEndWithOther))
-      orders.at(-1)!.push(rows);
-    else orders.push([rows]);
-  return orders;
+      requests.at(-1)!.push(rows);
+    else requests.push([rows]);
+  return requests;
 }
 
 export class ModelTrainer {
@@ -70,7 +74,7 @@ export class ModelTrainer {
   /** Its `modelKey` before that, and how often in a row it has become another after one step. */
   private formerKey: string | undefined;
   private changesInARow = 0;
-  private orderLength = new OrderLength();
+  private requestLength = new RequestLength();
   private checkedCalls = 0;
 
   constructor(tf: Tf, steps: number) {
@@ -106,22 +110,22 @@ export class ModelTrainer {
       );
       unwatched(() => checkRealTargets(tf, call.model, batches[0]!, sharding));
     }
-    const { orderLength } = this;
+    const { requestLength } = this;
     const all: Results[][] = [];
-    for (const alike of inOrders(batches, call.batchSize, false))
+    for (const alike of groupIntoRequests(batches, call.batchSize, false))
       for (let start = 0; start < alike.length;) {
         if (all.length > 0 && call.model.stopTraining) return all.flat();
-        const order = alike.slice(start, (start += orderLength.steps));
+        const requested = alike.slice(start, (start += requestLength.steps));
         await this.takeTurn(call, sharding, async (turn) => {
           const startMs = performance.now();
           let trainedMs = startMs;
-          const results = await trainBatches(turn, order, (each) => {
+          const results = await trainBatches(turn, requested, (each) => {
             trainedMs = performance.now();
             onStep(each);
           });
           all.push(results);
-          this.steps += order.length;
-          orderLength.note(order.length, trainedMs - startMs, performance.now() - trainedMs);
+          this.steps += requested.length;
+          requestLength.note(requested.length, trainedMs - startMs, performance.now() - trainedMs);
         });
       }
     return all.flat();
@@ -136,9 +140,9 @@ export class ModelTrainer {
         `Validation runs in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
       );
     const all: [Results, number][] = [];
-    for (const order of inOrders(batches, call.batchSize, true)) {
-      const samples = order.reduce((sum, { ids }) => sum + ids.length, 0);
-      const evaluate = (turn: Turn): Promise<Results> => evaluateBatches(turn, order, true);
+    for (const requested of groupIntoRequests(batches, call.batchSize, true)) {
+      const samples = requested.reduce((sum, { ids }) => sum + ids.length, 0);
+      const evaluate = (turn: Turn): Promise<Results> => evaluateBatches(turn, requested, true);
       all.push([await this.takeTurn(call, sharding, evaluate), samples]);
     }
     return all;
@@ -205,7 +209,7 @@ export class ModelTrainer {
       );
     this.formerKey = known?.key;
     this.known = { description, key, steps };
-    this.orderLength = new OrderLength();
+    this.requestLength = new RequestLength();
     this.checkedCalls = Math.min(this.checkedCalls, mostCheckedCalls - 1);
   }
 

@@ -1,4 +1,4 @@
-/** Keeps the script's model and optimizer equal to those of a run, while the run rests. */
+/** Keeps the script's model and optimizer equal to those of a run, while the run is idle. */
 import { type Weight, weightsInOrder } from '@lockstep/models';
 import { atOnce, elementCount, type LayersModel, oneThread, type Tf } from '@lockstep/shared';
 import type { Network } from '../training/arithmetic/model.ts';

@@ -214,9 +214,9 @@ async function trainOrFinish(
   const { qualityImages, totalSteps } = wanted.plan;
   const scores = qualityImages > 0 ? 'on' : canScoreQuality(wanted.recipe) ? 'off' : 'never';
   const watch = await openCollapseWatch(directory.path, step, { scores, totalSteps });
-  const isEnough = step < wanted.plan.totalSteps && best?.endedWith(step) === true;
-  const prepared = isEnough ? { ...wanted, plan: { ...wanted.plan, totalSteps: step } } : wanted;
-  if (isEnough)
+  const stopsEarly = step < wanted.plan.totalSteps && best?.endedWith(step) === true;
+  const prepared = stopsEarly ? { ...wanted, plan: { ...wanted.plan, totalSteps: step } } : wanted;
+  if (stopsEarly)
     log.info(
       `--patience ${resolved.patience} has ended this run before step ${wanted.plan.totalSteps}: with a higher one it trains on.`,
     );

@@ -8,7 +8,7 @@ import type { Recipe, RunSettings } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
-import type { Order } from './core/events.ts';
+import type { PoolRequest } from './core/events.ts';
 import type { Batches } from './data/batches.ts';
 import type { HeldOut } from './data/held-out.ts';
 
@@ -30,7 +30,7 @@ export interface Driver {
    * Called once the workers are ready, and after each request. The program may read and change the
    * model until it calls `submit`.
    */
-  rest(model: Model, carryOut: (order: Order) => void): void;
+  onIdle(model: Model, submit: (request: PoolRequest) => void): void;
   /**
    * Called after each step, counted from 0. Called again for steps that are recomputed after a lost
    * loan.

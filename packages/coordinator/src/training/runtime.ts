@@ -358,9 +358,9 @@ export class Runtime {
           networks: savedModel(trainer.model()!),
         });
         break;
-      case 'rest':
-        this.options.driver!.rest(trainer.model()!, (order) =>
-          this.emit({ type: 'order', ...order }),
+      case 'idle':
+        this.options.driver!.onIdle(trainer.model()!, (request) =>
+          this.emit({ type: 'request', ...request }),
         );
         break;
       case 'select':

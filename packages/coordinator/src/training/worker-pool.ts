@@ -8,7 +8,7 @@ import type { GenerateRequest } from '@lockstep/outputs';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
-import type { Order, OrderChanges } from './core/events.ts';
+import type { PoolRequest, PoolChanges } from './core/events.ts';
 import type { Batch } from './data/batches.ts';
 import type { Driver, Variant } from './driver.ts';
 
@@ -61,13 +61,13 @@ export class WorkerPool {
   private readonly stop = new AbortController();
   private failure: { readonly error: unknown } | undefined;
   private waiting!: { resolve(model: Model): void; reject(error: unknown): void };
-  private carryOut!: (order: Order) => void;
+  private submit!: (request: PoolRequest) => void;
   private underway: Underway = {};
   private memory = new Uint8Array(0);
 
   constructor(first: Variant, host: PoolHost) {
     this.variant = first;
-    this.ready = this.untilResting();
+    this.ready = this.untilIdle();
     // The host may read the pool's progress, so it starts after the constructor has returned.
     this.ended = Promise.resolve()
       .then(() => host(this.createDriver(), this.stop.signal))
@@ -90,7 +90,7 @@ export class WorkerPool {
   select(variant: Variant): Promise<Model> {
     if (variant === this.variant) return this.ready;
     this.variant = variant;
-    this.ready = this.order({ task: 'select', run: variant.run }, {});
+    this.ready = this.execute({ task: 'select', run: variant.run }, {});
     return this.ready;
   }
 
@@ -101,23 +101,26 @@ export class WorkerPool {
   async train(
     training: TrainingRequest,
     onStep: (round: CommittedRound, index: number) => void,
-    changes: OrderChanges = {},
+    changes: PoolChanges = {},
   ): Promise<void> {
     const steps = training.batches.length;
-    await this.order({ task: 'gradient', steps, ...changes }, { training, trained: onStep });
+    await this.execute({ task: 'gradient', steps, ...changes }, { training, trained: onStep });
     this.steps += steps;
   }
 
   async evaluate(
     { evaluation, samples, source, isReported }: EvaluationRequest,
-    changes: OrderChanges = {},
+    changes: PoolChanges = {},
   ): Promise<EvaluationLine> {
     let found!: EvaluationLine;
     const evaluated = (line: EvaluationLine): boolean => {
       found = line;
       return isReported;
     };
-    await this.order({ task: 'evaluate', evaluation, samples, ...changes }, { source, evaluated });
+    await this.execute(
+      { task: 'evaluate', evaluation, samples, ...changes },
+      { source, evaluated },
+    );
     return found;
   }
 
@@ -125,7 +128,7 @@ export class WorkerPool {
   async infer(request: InferenceRequest): Promise<Float32Array> {
     let found!: Float32Array;
     const generated = (values: Float32Array): void => void (found = values);
-    await this.order({ task: 'generate', request }, { request, generated });
+    await this.execute({ task: 'generate', generation: request }, { request, generated });
     return found;
   }
 
@@ -135,17 +138,17 @@ export class WorkerPool {
     return this.ended;
   }
 
-  private async order(order: Order, underway: Underway): Promise<Model> {
+  private async execute(request: PoolRequest, underway: Underway): Promise<Model> {
     await this.ready;
-    const done = this.untilResting();
+    const done = this.untilIdle();
     this.underway = underway;
-    if (this.failure === undefined) this.carryOut(order);
+    if (this.failure === undefined) this.submit(request);
     const model = await done;
     this.underway = {};
     return model;
   }
 
-  private untilResting(): Promise<Model> {
+  private untilIdle(): Promise<Model> {
     if (this.failure !== undefined) return Promise.reject(this.failure.error);
     return new Promise((resolve, reject) => (this.waiting = { resolve, reject }));
   }
@@ -178,8 +181,8 @@ export class WorkerPool {
         at: (batch) => this.inOwnMemory(source().at(batch), source().bytes),
         scoreQuality: (real, generated) => source().scoreQuality!(real, generated),
       },
-      rest: (model, carryOut) => {
-        this.carryOut = carryOut;
+      onIdle: (model, submit) => {
+        this.submit = submit;
         this.waiting.resolve(model);
       },
       trained: (step, round) => this.underway.trained!(round, step - this.steps),

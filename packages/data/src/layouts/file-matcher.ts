@@ -17,7 +17,8 @@ export type MatchFile = (cell: string, table: string) => ListedFile | undefined;
  * The path as Windows, macOS and Linux agree on it: with '/', and without a difference between
  * upper and lower case.
  */
-const plain = (path: string): string => path.replaceAll('\\', '/').normalize('NFC').toLowerCase();
+const normalizePath = (path: string): string =>
+  path.replaceAll('\\', '/').normalize('NFC').toLowerCase();
 const endingOf = (path: string): string => path.slice(withoutEnding(path).length);
 const lastTwo = (path: string): string => path.split('/').slice(-2).join('/');
 
@@ -47,7 +48,7 @@ export function createMatcher(
       ? withoutEnding(path)
       : path;
   const exact = new Map(samples.map((file) => [file.name, file]));
-  const stems = new Map(samples.map((file) => [file, stemOf(plain(file.name))]));
+  const stems = new Map(samples.map((file) => [file, stemOf(normalizePath(file.name))]));
   const index = (keyOf: (stem: string) => string): Map<string, ListedFile[]> =>
     grouped(samples, (file) => keyOf(stems.get(file)!));
   const byPath = index((stem) => stem);
@@ -57,7 +58,7 @@ export function createMatcher(
   for (const file of matchesMediaNames ? samples : [])
     for (const id of idsOf(baseOf(stems.get(file)!))) byId.set(id, byId.has(id) ? [] : [file]);
   const folders = [...new Set(samples.map(({ name }) => folderOf(name)))];
-  const lastFolders = new Set(folders.map((folder) => baseOf(plain(folder).slice(0, -1))));
+  const lastFolders = new Set(folders.map((folder) => baseOf(normalizePath(folder).slice(0, -1))));
   const holding = new Set(
     folders.flatMap((folder) =>
       [...folder.matchAll(/\//g)].map(({ index: end }) => folder.slice(0, end + 1)),
@@ -68,12 +69,12 @@ export function createMatcher(
     const known = exact.get(home + cell);
     if (known !== undefined || cell === '' || cell.length > 1024) return known;
     // Flickr8k numbers the captions of an image: 1.jpg#0.
-    const path = posix.normalize(plain(cell).replace(/#\d+$/, ''));
+    const path = posix.normalize(normalizePath(cell).replace(/#\d+$/, ''));
     const stem = stemOf(path);
     // `cats/1.jpg` is not `dogs/1.jpg`, but may be `1.jpg` if there is no folder `cats`.
     const isPlaced = stem.includes('/') && lastFolders.has(lastTwo(stem).split('/')[0]!);
     const all =
-      byPath.get(posix.join(plain(home), stem)) ??
+      byPath.get(posix.join(normalizePath(home), stem)) ??
       (isPlaced ? byLastTwo.get(lastTwo(stem)) : byBase.get(baseOf(stem))) ??
       byId.get(stem) ??
       [];
@@ -84,10 +85,10 @@ export function createMatcher(
         ? all.filter(({ name }) => name.startsWith(home))
         : all;
     return onlyPreferred(near, [
-      (name: string) => `/${stemOf(plain(name))}`.endsWith(`/${stem}`),
+      (name: string) => `/${stemOf(normalizePath(name))}`.endsWith(`/${stem}`),
       (name: string) =>
         partIn(folderOf(name)) === (partIn(folderOf(path)) ?? partIn(table) ?? 'train'),
-      (name: string) => baseOf(plain(name)) === baseOf(path),
+      (name: string) => baseOf(normalizePath(name)) === baseOf(path),
     ]);
   };
 }

@@ -120,11 +120,11 @@ export function composeAttention(tf: Tf, layer: Layer): void {
     tf.engine().runKernel(name, inputs, { heads, start });
   const attend = tf.customGrad((...inputs) => {
     const [input, save] = inputs as unknown as [Tensor, (tensors: Tensor[]) => void];
-    const [value, shares] = run('CausalAttention', { input }) as [Tensor, Tensor];
-    save([input, shares]);
+    const [value, attentionWeights] = run('CausalAttention', { input }) as [Tensor, Tensor];
+    save([input, attentionWeights]);
     const gradFunc = (dy: Tensor, saved: Tensor[]): Tensor => {
-      const [input, shares] = saved as [Tensor, Tensor];
-      return run('CausalAttentionGradient', { dy, shares, input }) as Tensor;
+      const [input, attentionWeights] = saved as [Tensor, Tensor];
+      return run('CausalAttentionGradient', { dy, attentionWeights, input }) as Tensor;
     };
     return { value, gradFunc };
   });

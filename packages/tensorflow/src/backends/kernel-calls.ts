@@ -21,12 +21,12 @@ export function kernelCalls(tf: Tf): Recorder<KernelCall> {
   return {
     backend: backend as unknown as Recorder<KernelCall>['backend'],
     isOptional: true,
-    watch: (ran) => watchKernels(tf, ran),
+    watch: (ran) => recordWasmKernels(tf, ran),
     open: (recording) => openCalls(tf, backend, recording),
   };
 }
 
-function watchKernels(
+function recordWasmKernels(
   tf: Tf,
   ran: Parameters<Recorder<KernelCall>['watch']>[0],
 ): ReturnType<Recorder<KernelCall>['watch']> {

@@ -32,26 +32,34 @@ export function addAttention(tf: Tf): void {
         host.allocate([samples, heads, length - start, columns]),
       ];
       const scratch = host.allocate([size, columns]);
-      const [target, shares, source, free] = [...results, input, scratch].map(host.address) as [
-        number,
-        number,
-        number,
-        number,
-      ];
-      host.kernels.attend(target, shares, source, free, samples, length, heads, size, scale, start);
+      const [target, attentionWeights, source, free] = [...results, input, scratch].map(
+        host.address,
+      ) as [number, number, number, number];
+      host.kernels.attend(
+        target,
+        attentionWeights,
+        source,
+        free,
+        samples,
+        length,
+        heads,
+        size,
+        scale,
+        start,
+      );
       host.free(scratch);
       return results;
     },
   );
-  type GradientInputs = Inputs<'dy' | 'shares' | 'input'>;
+  type GradientInputs = Inputs<'dy' | 'attentionWeights' | 'input'>;
   replaceKernel(
     tf,
     'CausalAttentionGradient',
-    (host, { dy, shares, input }: GradientInputs, attributes: Attributes) => {
+    (host, { dy, attentionWeights, input }: GradientInputs, attributes: Attributes) => {
       const { samples, length, size, columns, scale } = sizesOf(input, attributes);
       const result = host.allocate(input.shape);
       const scratch = host.allocate([size + length, columns]);
-      const addresses = [result, dy, shares, input, scratch].map(host.address) as [
+      const addresses = [result, dy, attentionWeights, input, scratch].map(host.address) as [
         number,
         number,
         number,

@@ -12,7 +12,7 @@ export function takeLoan(state: State, order: Loan): Effect[] {
   if (!isCurrent(state, order) || order.loan <= state.newestWorkId) return [];
   state.newestWorkId = order.loan;
   state.loan = { id: order.loan, round: order.round };
-  if (state.answered) state.losses = undefined;
+  if (state.answered) state.disconnects = undefined;
   state.computing = undefined;
   state.handedOut = undefined;
   state.holds = {};

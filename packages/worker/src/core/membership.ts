@@ -17,7 +17,7 @@ function seconds(state: State): number {
 
 /**
  * Starts looking for a coordinator, or goes on. The time limit counts from the first loss of one:
- * later losses do not extend it.
+ * later disconnects do not extend it.
  */
 export function seek(state: State, nowMs: number, effects: Effect[]): Effect[] {
   if (state.stage !== 'seeking') state.seekDeadlineMs = nowMs + state.options.reconnectTimeoutMs;
@@ -51,8 +51,11 @@ export function seekAgain(state: State, reason: string, nowMs: number): Effect[]
 export function lose(state: State, nowMs: number): Effect[] {
   const { endpoint, reconnectTimeoutMs } = state.options;
   const lasting = nowMs - state.welcomedMs >= reconnectTimeoutMs;
-  const { count, sinceMs } = (lasting ? undefined : state.losses) ?? { count: 0, sinceMs: nowMs };
-  state.losses = { count: count + 1, sinceMs };
+  const { count, sinceMs } = (lasting ? undefined : state.disconnects) ?? {
+    count: 0,
+    sinceMs: nowMs,
+  };
+  state.disconnects = { count: count + 1, sinceMs };
   const sentence = `Lost the coordinator at ${endpoint}; looking for it again for ${seconds(state)} s.`;
   const effects = seek(state, nowMs, [{ do: 'log', sentence }]);
   if (nowMs - sinceMs < reconnectTimeoutMs) return effects;
@@ -81,7 +84,7 @@ export function join(
     ...(dataSpec && { dataSpec }),
   };
   if (state.fence?.term !== fence.term || state.fence.runId !== fence.runId) {
-    state.losses = undefined;
+    state.disconnects = undefined;
     state.newestWorkId = 0;
     state.variants.clear();
   }

@@ -20,7 +20,7 @@ export interface State {
    * The number of lost connections, and the time of the first, since this coordinator last accepted
    * a result from this worker.
    */
-  losses: { readonly count: number; readonly sinceMs: number } | undefined;
+  disconnects: { readonly count: number; readonly sinceMs: number } | undefined;
   welcomedMs: number;
   /** Whether the worker has sent a result over the current connection. */
   answered: boolean;
@@ -65,7 +65,7 @@ export function createState(
     options: { endpoint, reconnectTimeoutMs, stopTimeoutMs },
     stage: 'seeking',
     seekDeadlineMs: nowMs + reconnectTimeoutMs,
-    losses: undefined,
+    disconnects: undefined,
     welcomedMs: nowMs,
     answered: false,
     fence: undefined,

@@ -85,7 +85,7 @@ function takeWork(state: State, order: Order): Effect[] {
   if (order.task !== 'return') state.loan = undefined;
   // New work shows that the coordinator got the last answer, or another worker's, so reset the
   // count of lost connections.
-  if (state.answered) state.losses = undefined;
+  if (state.answered) state.disconnects = undefined;
   const networks = Object.keys(versions).filter(
     (network) => state.holds[network] !== versions[network],
   );

@@ -39,7 +39,7 @@ import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rule
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
 import { mayCallRandom, withNoiseOf, withSeededRandom } from './seeded-random.ts';
-import { divided, kernelsOf, vectorOf } from './spectral-normalization.ts';
+import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { sourceLineOf, subjectOf } from './subjects.ts';
 import { exportedFields, topologyOf } from './topology.ts';
 import { forgetSettings, notingSettings, settingsOf } from './weight-settings.ts';
@@ -146,7 +146,7 @@ async function buildNetwork(
     splitState: (flat, start = 0) =>
       splitFlat(tf, partOf(manifest.state, start, flat.length), flat),
     withWeights(weights, pass = plainPass) {
-      const used = divided(tf, manifest, kernels, weights, pass);
+      const used = normalizeKernels(tf, manifest, kernels, weights, pass);
       const call = (...inputs: Tensor[]): Tensor | Tensor[] => {
         checkInputs(tf, model, name, inputs);
         current = pass;

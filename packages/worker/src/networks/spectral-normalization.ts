@@ -44,7 +44,7 @@ export function vectorOf({ name, shape }: Parameter, offset: number): StateParam
  * Divides the kernels among `weights` by their largest singular values. The result lacks the
  * vectors u, which come last.
  */
-export function divided(
+export function normalizeKernels(
   tf: Tf,
   { parameters }: Manifest,
   kernels: readonly Parameter[],

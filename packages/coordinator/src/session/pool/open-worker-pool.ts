@@ -1,4 +1,4 @@
-/** Opens a `WorkerPool`: an address, workers, and a runtime that waits for orders. */
+/** Opens a `WorkerPool`: an address, workers, and a runtime that waits for requests. */
 import {
   atOnce,
   backgroundClock,
@@ -169,7 +169,7 @@ async function chooseDevices({ options, first, recipeFile, log }: PoolSetup): Pr
 function planPool(setup: PoolSetup, driver: Driver, { workers }: Devices, endpoint: string): Plan {
   const { options, runId, first, recipeFile, expectedSteps } = setup;
   const { recipe } = first;
-  // An order says how many samples its evaluation has. Only `quality` needs memory for them before.
+  // Each request gives the size of its evaluation. Only `quality` must allocate for it in advance.
   const quality = qualityIndex(recipe);
   const evaluations = Array.from({ length: quality + 1 }, (_, index) => ({
     name: evaluationName(recipe, index),

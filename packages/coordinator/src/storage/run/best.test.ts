@@ -58,13 +58,13 @@ test('patience counts evaluations in a row, and a resumed run knows all of it ag
     [0.5, 0.4, 0.6, 0.5, 0.6],
     2,
   );
-  assert.deepEqual(verdicts, ['isBest', '', 'isBest', '', 'isEnough']);
+  assert.deepEqual(verdicts, ['isBest', '', 'isBest', '', 'stopsEarly']);
   assert.match(logged.at(-1)!, /2 evaluations in a row were no better than that of step 3/);
   for (const known of [best, createBest(options, lines)]) {
     assert.equal(known.found()?.step, 3);
     assert.deepEqual([known.endedWith(5), known.endedWith(6)], [true, false]);
   }
-  assert.deepEqual(createBest(options, lines.slice(0, 4)).take(lines[4]!), { isEnough: true });
+  assert.deepEqual(createBest(options, lines.slice(0, 4)).take(lines[4]!), { stopsEarly: true });
   assert.equal(
     createBest({ ...options, patience: 3 }, lines).endedWith(5),
     false,

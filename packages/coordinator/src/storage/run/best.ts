@@ -62,7 +62,7 @@ export function createBest(
     const isRecord = findBestEvaluations(metric, rivals)[0]?.step === step;
     if (isRecord) records.set(line.samples, line);
     worse = isRecord ? 0 : worse + 1;
-    return worse >= patience ? { isEnough: true } : {};
+    return worse >= patience ? { stopsEarly: true } : {};
   };
   for (const line of history) judge(line);
 
@@ -93,7 +93,7 @@ export function createBest(
         );
         better(best);
       }
-      if (verdict?.isEnough) {
+      if (verdict?.stopsEarly) {
         const since = worse === 1 ? 'The evaluation was' : `${worse} evaluations in a row were`;
         log.info(
           `${since} no better than that of step ${best?.step ?? 0}: the run ends here (--patience).`,

@@ -19,10 +19,10 @@ import {
 import type { HandedOut, State, Worker } from './state.ts';
 
 /** Whether training pauses after the step of this cursor, since the coordinator needs the model. */
-export function pausesAfterStep({ plan, restStep }: State, cursor: Cursor): boolean {
+export function pausesAfterStep({ plan, idleAtStep }: State, cursor: Cursor): boolean {
   const after: Cursor = { ...cursor, step: cursor.step + 1, phase: 0, repetition: 0 };
   return (
-    after.step === restStep ||
+    after.step === idleAtStep ||
     isDue(plan, after, plan.checkpointEverySteps) ||
     isGridDue(plan, after) ||
     firstEvaluation(plan, after) !== undefined

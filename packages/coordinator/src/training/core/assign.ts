@@ -13,7 +13,7 @@ import { versionsOfTask } from './versions.ts';
  * requested, then the next training round.
  */
 export function beginTask(state: State): void {
-  const { evaluation, gridDue, orderedGeneration: request, cursor, plan } = state;
+  const { evaluation, gridDue, requestedGeneration: request, cursor, plan } = state;
   const { shardCount } = plan.run;
   if (evaluation !== undefined)
     createTask(state, 'evaluate', evaluationShards(evaluation.count, shardCount));

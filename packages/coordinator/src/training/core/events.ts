@@ -55,22 +55,22 @@ export interface Verdict {
   /** Whether to keep this step's checkpoint as the best. */
   readonly isBest?: true;
   /** Early stopping: whether the run ends with this step. */
-  readonly isEnough?: true;
+  readonly stopsEarly?: true;
   /** The error that ends the run if no evaluation reports the monitored metric. */
   readonly refusal?: Failure;
 }
 
 /** What a program can ask of the run that it drives. */
-export type OrderedWork =
+export type RequestedWork =
   | { readonly task: 'gradient'; readonly steps: number }
   /** `evaluation`: its index in the plan. */
   | { readonly task: 'evaluate'; readonly evaluation: number; readonly samples: number }
-  | { readonly task: 'generate'; readonly request: Payload }
+  | { readonly task: 'generate'; readonly generation: Payload }
   /** Switch to the variant with these settings. Done when enough workers have built it. */
   | { readonly task: 'select'; readonly run: RunSettings };
 
 /** What the driving program has changed since its previous request. */
-export interface OrderChanges {
+export interface PoolChanges {
   /** The number of the first round, which keys its noise. Default: the run's next. */
   readonly round?: number;
   /**
@@ -82,7 +82,7 @@ export interface OrderChanges {
 
 export type ModelChange = 'nothing' | 'optimizer' | 'weights';
 
-export type Order = OrderedWork & OrderChanges;
+export type PoolRequest = RequestedWork & PoolChanges;
 
 export type Event =
   | Hello
@@ -158,7 +158,7 @@ export type Event =
   /** One local worker will not be started again, while others still run. */
   | ({ readonly type: 'worker-given-up' } & Failure)
   /** The driving program's next request. It answers `idle`, and has no deadline. */
-  | ({ readonly type: 'order' } & Order)
+  | ({ readonly type: 'request' } & PoolRequest)
   | { readonly type: 'tick' };
 
 export type Effect =
@@ -320,7 +320,7 @@ export type Effect =
       readonly isLast: boolean;
     }
   /** Let the driving program read and change the model, until its next `request`. */
-  | { readonly do: 'rest' }
+  | { readonly do: 'idle' }
   /**
    * Switch to the pool's variant at this index. With `isNew`, it replaces the one that was there.
    */

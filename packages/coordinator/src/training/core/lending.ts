@@ -40,13 +40,13 @@ export function wantedMembers(state: State): Worker[] {
 export function mayLend(state: State): boolean {
   const { plan, cursor, nowMs, effects, starUntil } = state;
   if (plan.lending === undefined || state.evaluation !== undefined) return false;
-  if (state.gridDue || state.orderedGeneration !== undefined) return false;
+  if (state.gridDue || state.requestedGeneration !== undefined) return false;
   // A loan begins only between steps, since a lost one is recomputed from there. It also waits for
   // the best step's checkpoint, which must have that step's weights.
   if (!isStepBoundary(cursor) || state.bestDue) return false;
   // If only one step is requested, as for a short last batch, a loan transfers more data than a
   // star.
-  if (state.restStep === cursor.step + 1) return false;
+  if (state.idleAtStep === cursor.step + 1) return false;
   const choice = choose(state, plan.lending);
   if (choice === undefined) return false;
   const { way, reason, ...parts } = choice;

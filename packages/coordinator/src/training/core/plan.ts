@@ -91,7 +91,7 @@ export interface Plan {
    * for the next coordinator.
    */
   readonly isOneJob?: boolean;
-  /** Whether a program drives the run (`orders.ts`). Then `totalSteps` is only an estimate. */
+  /** Whether a program drives the run (`requests.ts`). Then `totalSteps` is only an estimate. */
   readonly isDriven?: boolean;
 }
 

@@ -413,7 +413,7 @@ test('the best step is checkpointed before anything is committed, also while ano
 test('a run that is good enough ends with its step, as if it had been its last', () => {
   const state = evaluated();
   assert.deepEqual(
-    kinds(step(state, { type: 'tallied', isEnough: true }, 0)),
+    kinds(step(state, { type: 'tallied', stopsEarly: true }, 0)),
     ['begin', 'assign'],
     'the last grid',
   );

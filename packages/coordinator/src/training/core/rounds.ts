@@ -75,14 +75,14 @@ export function reachBoundary(state: State): void {
  */
 export function continueEvaluation(
   state: State,
-  { isBest, isEnough, refusal }: Extract<Event, { type: 'tallied' }>,
+  { isBest, stopsEarly, refusal }: Extract<Event, { type: 'tallied' }>,
 ): void {
   if (refusal !== undefined) {
     checkpoint(state);
     return finish(state, { outcome: 'failed', ...refusal });
   }
   if (isBest === true) state.bestDue = true;
-  if (isEnough === true) {
+  if (stopsEarly === true) {
     state.plan = { ...state.plan, totalSteps: state.cursor.step };
     state.gridDue = isGridDue(state.plan, state.cursor);
   }

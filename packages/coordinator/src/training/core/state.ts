@@ -253,10 +253,10 @@ export class State {
    * The step at which a driven run completes its request, and becomes idle. Undefined in other
    * runs.
    */
-  restStep: number | undefined;
-  isResting = false;
+  idleAtStep: number | undefined;
+  awaitsRequest = false;
   /** What the current request asks a worker to generate, if anything. */
-  orderedGeneration: Payload;
+  requestedGeneration: Payload;
   /** The saved state of each variant of a pool, by index, from when it was last selected. */
   readonly variants = new Map<number, { readonly id: number; readonly saved: VariantState }>();
 
@@ -356,7 +356,7 @@ export class State {
 
   constructor(plan: Plan, start: Start, nowMs: number) {
     this.plan = plan.isDriven === true ? { ...plan, totalSteps: Infinity } : plan;
-    this.restStep = plan.isDriven === true ? start.cursor.step : undefined;
+    this.idleAtStep = plan.isDriven === true ? start.cursor.step : undefined;
     this.joinDeadlineMs = nowMs + plan.joinTimeoutMs;
     this.isResumed = start.fingerprint !== undefined;
     this.cursor = start.cursor;

@@ -30,7 +30,7 @@ import {
 } from './membership.ts';
 import { takeNeed } from './needs.ts';
 import { repeatOrSkip } from './nonfinite.ts';
-import { restIfDone, takeOrder } from './orders.ts';
+import { idleIfDone, takeRequest } from './requests.ts';
 import { nextLateMs } from './pace.ts';
 import { commitOrWait, commitRound, completeBoundary, continueEvaluation } from './rounds.ts';
 import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
@@ -101,8 +101,8 @@ function handle(state: State, event: Event): void {
     case 'worker-given-up':
       state.givenUp.push(failureIn(event));
       return;
-    case 'order':
-      return takeOrder(state, event);
+    case 'request':
+      return takeRequest(state, event);
     case 'tick':
       return expire(state);
   }
@@ -182,7 +182,7 @@ function proceed(state: State): void {
   const ready = readyWorkers(state).length;
   if (!isWaiting(state) && ready < state.plan.minWorkers) waitForWorkers(state);
   if (isWaiting(state)) startIfComplete(state, ready);
-  if (state.stage !== 'training' || restIfDone(state)) return;
+  if (state.stage !== 'training' || idleIfDone(state)) return;
   if (state.task === undefined && mayLend(state)) {
     beginLoan(state);
     return proceed(state);
@@ -222,12 +222,12 @@ function completeTask(state: State): void {
       return;
     case 'generate':
       state.effects.push(
-        state.orderedGeneration === undefined
+        state.requestedGeneration === undefined
           ? { do: 'save-grid', step: cursor.step, generated: task!.generated }
           : { do: 'deliver', generated: task!.generated },
       );
       state.task = undefined;
-      state.orderedGeneration = undefined;
+      state.requestedGeneration = undefined;
       state.gridDue = false;
       completeBoundary(state);
       proceed(state);

@@ -189,25 +189,27 @@ function attention(
       const query = byHead(turn(pass, 'query', q));
       const key = useCache(byHead(turn(pass, 'key', k)));
       const value = useCache(byHead(v));
-      const shares = tf.softmax(add(matMul(query, key, false, true), pass.saved['mask']!));
-      const attended = matMul(shares, value);
-      Object.assign(pass.saved, { query, key, value, shares, attended });
+      const attentionWeights = tf.softmax(
+        add(matMul(query, key, false, true), pass.saved['mask']!),
+      );
+      const attended = matMul(attentionWeights, value);
+      Object.assign(pass.saved, { query, key, value, attentionWeights, attended });
       return linear(pass, output, byToken(attended, x.shape[0]))[0]!;
     },
     backward(pass, dy) {
-      const { query, key, value, shares, attended } = pass.saved as Record<
-        'query' | 'key' | 'value' | 'shares' | 'attended',
+      const { query, key, value, attentionWeights, attended } = pass.saved as Record<
+        'query' | 'key' | 'value' | 'attentionWeights' | 'attended',
         Tensor
       >;
       const dAttended = byHead(linearBack(pass, output, [dy]));
       const dScores = mul(
         sub(matMul(dAttended, value, false, true), tf.sum(mul(dAttended, attended), 2, true)),
-        shares,
+        attentionWeights,
       );
       const [dq, dk, dv] = [
         matMul(dScores, key),
         matMul(dScores, query, true),
-        matMul(shares, dAttended, true),
+        matMul(attentionWeights, dAttended, true),
       ].map((each) => byToken(each, dy.shape[0]));
       return inputs.backward(pass, [
         turn(pass, 'query', dq!, true),

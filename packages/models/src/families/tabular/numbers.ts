@@ -55,7 +55,7 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
   const read = [...inputs.map(([input]) => input), name];
   const length = inputs.reduce((sum, [, spec]) => sum + widthOf(spec), 0);
   const width = Number(settings['width']);
-  const floor = settings['positive'] === true ? floorOf(target, ofTable?.least) : undefined;
+  const floor = settings['positive'] === true ? findFloor(target, ofTable?.least) : undefined;
   // Metrics are part of a worker's fingerprint: runs that were not given a target keep theirs.
   const counts = ofTable?.classCounts;
   // A class that only the test split has is missing, and so counts as a wrong answer.
@@ -71,7 +71,7 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
     inputs: {},
     networks: {
       predictor: (tf) =>
-        above(
+        addSoftFloor(
           tf,
           floor,
           denseNetwork(tf, 'predictor', [length, width, width, target.classes ?? 1], {
@@ -119,7 +119,7 @@ function recipeFor({ data, samples, settings, target: ofTable }: RecipeArguments
  * Returns a lower bound for predictions, in standardized units, if the target is never negative.
  * Returns undefined if it can be negative, or if 0 is too far below its mean to be reached.
  */
-function floorOf({ mean, deviation }: NumberSpec, least = -1): number | undefined {
+function findFloor({ mean, deviation }: NumberSpec, least = -1): number | undefined {
   if (
     least < 0 ||
     typeof mean !== 'number' ||
@@ -135,7 +135,7 @@ function floorOf({ mean, deviation }: NumberSpec, least = -1): number | undefine
  * Bends the outputs of a network softly where they near the floor, and leaves the others as they
  * are. It is part of the exported model.
  */
-function above(tf: Tf, floor: number | undefined, network: LayersModel): LayersModel {
+function addSoftFloor(tf: Tf, floor: number | undefined, network: LayersModel): LayersModel {
   if (floor === undefined) return network;
   const sharpness = 4;
   const bend = [

@@ -4,29 +4,29 @@
  */
 import type { RunSettings } from '@lockstep/shared';
 import { firstBatchOf } from './cursor.ts';
-import type { Order } from './events.ts';
+import type { PoolRequest } from './events.ts';
 import { dismiss, removeWorker, turnToVariant } from './membership.ts';
 import { countUpdate } from './rounds.ts';
 import { readyWorkers, type State, type VariantState } from './state.ts';
 
-export function takeOrder(state: State, order: Order): void {
-  const { round = state.cursor.round } = order;
-  const isMoved = round !== state.cursor.round || order.task === 'select';
-  const changed = isMoved ? 'weights' : (order.changed ?? 'nothing');
+export function takeRequest(state: State, request: PoolRequest): void {
+  const { round = state.cursor.round } = request;
+  const isMoved = round !== state.cursor.round || request.task === 'select';
+  const changed = isMoved ? 'weights' : (request.changed ?? 'nothing');
   if (isMoved) moveTo(state, round);
-  if (order.task === 'select') select(state, order.run);
-  state.isResting = false;
-  if (order.task === 'gradient') state.restStep = state.cursor.step + order.steps;
-  if (order.task === 'generate') state.orderedGeneration = order.request;
-  if (order.task === 'evaluate') {
+  if (request.task === 'select') select(state, request.run);
+  state.awaitsRequest = false;
+  if (request.task === 'gradient') state.idleAtStep = state.cursor.step + request.steps;
+  if (request.task === 'generate') state.requestedGeneration = request.generation;
+  if (request.task === 'evaluate') {
     // Make the requested evaluation the last in the plan, so that no other follows it.
     const planned = state.plan.evaluate!.evaluations;
     const evaluations = [
-      ...planned.slice(0, order.evaluation),
-      { ...planned[order.evaluation]!, samples: order.samples },
+      ...planned.slice(0, request.evaluation),
+      { ...planned[request.evaluation]!, samples: request.samples },
     ];
     state.plan = { ...state.plan, evaluate: { everySteps: 0, evaluations } };
-    state.evaluation = firstBatchOf(state.plan, order.evaluation);
+    state.evaluation = firstBatchOf(state.plan, request.evaluation);
   }
   if (changed === 'nothing') return;
   countUpdate(state);
@@ -83,11 +83,11 @@ function createVariantState(): VariantState {
 }
 
 /** Makes a driven run idle once its request is done. Returns whether it is idle. */
-export function restIfDone(state: State): boolean {
-  const { cursor, restStep, evaluation, orderedGeneration } = state;
-  if (cursor.step !== restStep || evaluation !== undefined || orderedGeneration !== undefined)
+export function idleIfDone(state: State): boolean {
+  const { cursor, idleAtStep, evaluation, requestedGeneration } = state;
+  if (cursor.step !== idleAtStep || evaluation !== undefined || requestedGeneration !== undefined)
     return false;
-  if (!state.isResting) state.effects.push({ do: 'rest' });
-  state.isResting = true;
+  if (!state.awaitsRequest) state.effects.push({ do: 'idle' });
+  state.awaitsRequest = true;
   return true;
 }

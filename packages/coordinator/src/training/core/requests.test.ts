@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Effect, ModelChange, Order } from './events.ts';
+import type { Effect, ModelChange, PoolRequest } from './events.ts';
 import type { State } from './state.ts';
 import { step } from './step.ts';
 import {
@@ -25,35 +25,35 @@ function driven(): State {
     gridSamples: 0,
     evaluate: { everySteps: 0, evaluations: [{ name: 'validation', samples: 8 }] },
   });
-  assert.equal(kinds(join(state, 'a')).at(-1), 'rest');
+  assert.equal(kinds(join(state, 'a')).at(-1), 'idle');
   return state;
 }
 
-const order = (state: State, wanted: Order): Effect[] =>
-  step(state, { type: 'order', ...wanted }, 0);
+const submit = (state: State, wanted: PoolRequest): Effect[] =>
+  step(state, { type: 'request', ...wanted }, 0);
 
 function completeStep(state: State): Effect[] {
   step(state, result(state, 'a', [0, 1, 2, 3]), 0);
   return step(state, { type: 'committed' }, 0);
 }
 
-test('a driven run rests once after the steps of an order, whatever its planned length', () => {
+test('a driven run becomes idle once, after the requested steps, whatever its planned length', () => {
   const state = driven();
   assert.deepEqual(step(state, { type: 'tick' }, 0), []);
-  order(state, { task: 'gradient', steps: 2 });
+  submit(state, { task: 'gradient', steps: 2 });
   assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'begin', 'assign']);
-  assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'rest']);
+  assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'idle']);
   assert.deepEqual(kinds(step(state, { type: 'stop', reason: 'done' }, 0)), ['bye', 'finish']);
 });
 
 test('workers get the weights again, the frozen ones too, only if the program has changed them', () => {
   const state = driven();
   const evaluate = (changed: ModelChange) => {
-    const assign = order(state, { task: 'evaluate', evaluation: 0, samples: 3, changed }).find(
+    const assign = submit(state, { task: 'evaluate', evaluation: 0, samples: 3, changed }).find(
       (each) => each.do === 'assign',
     )!;
     step(state, result(state, 'a', [0, 1, 2], {}, 'evaluate'), 0);
-    assert.deepEqual(kinds(step(state, { type: 'tallied' }, 0)), ['rest']);
+    assert.deepEqual(kinds(step(state, { type: 'tallied' }, 0)), ['idle']);
     return assign.sends.filter((name) => !assign.held.includes(name));
   };
   evaluate('nothing');
@@ -64,15 +64,15 @@ test('workers get the weights again, the frozen ones too, only if the program ha
 
 test('at another round, workers stay and get all weights, and earlier answers do not count', () => {
   const state = driven();
-  order(state, { task: 'gradient', steps: 1, round: 0 });
+  submit(state, { task: 'gradient', steps: 1, round: 0 });
   const late = result(state, 'a', [0, 1, 2, 3]);
   completeStep(state);
-  const effects = order(state, { task: 'gradient', steps: 1, round: 0 });
+  const effects = submit(state, { task: 'gradient', steps: 1, round: 0 });
   assert.deepEqual(kinds(effects), ['begin', 'assign']);
   const { sends, held } = effects.find((each) => each.do === 'assign')!;
   assert.deepEqual([sends, held], [plan.networks, []]);
   assert.deepEqual(kinds(step(state, late, 0)), ['count-dropped']);
-  assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'rest']);
+  assert.deepEqual(kinds(completeStep(state)), ['complete-step', 'idle']);
 });
 
 /** A pool whose workers `a` and `b` have built the variant 1. A variant has `2 * id` shards. */
@@ -86,7 +86,7 @@ function createPool() {
   const build = (peer: string, variant: number, fingerprint = `f${variant}`): Effect[] =>
     step(state, ready(state, peer, { variant, manifestKey: `m${variant}`, fingerprint }), 0);
   const select = (id: number, index: number): string[] =>
-    kinds(order(state, { task: 'select', run: settings(id, index) }));
+    kinds(submit(state, { task: 'select', run: settings(id, index) }));
   for (const peer of ['a', 'b']) {
     step(state, hello(peer), 0);
     build(peer, 1);
@@ -97,10 +97,10 @@ function createPool() {
 test('workers build a variant once, until another takes its index', () => {
   const { state, build, select } = createPool();
   assert.deepEqual(select(2, 1), ['select', 'welcome', 'welcome']);
-  assert.deepEqual(kinds(build('a', 2)), ['initialise', 'training', 'rest']);
+  assert.deepEqual(kinds(build('a', 2)), ['initialise', 'training', 'idle']);
   assert.deepEqual(build('b', 2), []);
-  assert.deepEqual(select(1, 0), ['select', 'rest']);
-  assert.deepEqual(select(2, 1), ['select', 'rest']);
+  assert.deepEqual(select(1, 0), ['select', 'idle']);
+  assert.deepEqual(select(2, 1), ['select', 'idle']);
   assert.deepEqual(select(3, 1), ['select', 'welcome', 'welcome']);
   assert.deepEqual(build('a', 2), [], 'a READY that was repeated');
   assert.equal(kinds(build('a', 3))[0], 'initialise');
@@ -115,10 +115,10 @@ test('a slow worker goes on with the present variant, and each fingerprint of it
     select(1, 0);
     build('b', 2, fingerprint);
     assert.equal(state.workers.get('b')!.isReady, true);
-    assert.deepEqual(select(2, 1), ['select', 'welcome', 'rest']);
+    assert.deepEqual(select(2, 1), ['select', 'welcome', 'idle']);
     const codes = refusals(build('b', 2, fingerprint)).map(({ code }) => code);
     assert.deepEqual(
-      [codes, assignedIn(order(state, { task: 'gradient', steps: 1 }))],
+      [codes, assignedIn(submit(state, { task: 'gradient', steps: 1 }))],
       fingerprint === 'f2'
         ? [[], { a: [0, 1], b: [2, 3] }]
         : [['numerics-mismatch'], { a: [0, 1, 2, 3] }],
@@ -126,17 +126,19 @@ test('a slow worker goes on with the present variant, and each fingerprint of it
   }
 });
 
-test('generated samples go to the program that ordered them, also after their worker has died', () => {
+test('generated samples go to the program that requested them, also after their worker has died', () => {
   const state = driven();
   const request = { count: 3 };
-  const begun = order(state, { task: 'generate', request }).find((each) => each.do === 'begin')!;
+  const begun = submit(state, { task: 'generate', generation: request }).find(
+    (each) => each.do === 'begin',
+  )!;
   assert.deepEqual([begun.task, begun.request], ['generate', request]);
   step(state, { type: 'down', peer: 'a' }, 0);
   assert.ok(kinds(join(state, 'b')).includes('assign'));
   assert.deepEqual(kinds(step(state, result(state, 'b', [0], {}, 'generate'), 0)), [
     'measure',
     'deliver',
-    'rest',
+    'idle',
   ]);
   assert.equal(state.cursor.step, 0);
 });

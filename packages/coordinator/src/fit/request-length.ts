@@ -9,7 +9,7 @@ const growth = 8;
  * only after each request, and a timer or a handler of Ctrl-C may read them at any time. No result
  * depends on the length.
  */
-export class OrderLength {
+export class RequestLength {
   steps = growth;
 
   /** Records how long a request's steps took, and how long the model took to come back. */

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { OrderLength } from './order-length.ts';
+import { RequestLength } from './request-length.ts';
 
 function settled(stepMs: number, returnMs: number): number {
-  const length = new OrderLength();
-  for (let order = 0; order < 6; order += 1)
+  const length = new RequestLength();
+  for (let request = 0; request < 6; request += 1)
     length.note(length.steps, length.steps * stepMs, returnMs);
   return length.steps;
 }
 
-test('an order takes two seconds, or one step, or fifty times the return of a large model', () => {
+test('a request takes two seconds, or one step, or fifty times the return of a large model', () => {
   assert.equal(settled(2, 1), 1000);
   assert.equal(settled(30_000, 1), 1);
   assert.equal(settled(100, 1000), 500);
