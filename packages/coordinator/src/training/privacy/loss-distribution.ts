@@ -32,12 +32,6 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
   const directions = [0, 1].map((direction) =>
     pairs.map((pair) => {
       const { masses, infinite } = pair[direction]!;
-      const moment = (exponent: number): number =>
-        masses.reduce(
-          (sum, mass, index) =>
-            mass > 0 ? sum + mass * Math.exp(exponent * signed(index) * step) : sum,
-          0,
-        );
       const [real, imaginary] = transform(masses.slice(), new Float64Array(points));
       const logSizes = new Float64Array(points);
       const angles = new Float64Array(points);
@@ -51,7 +45,7 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
         infinite,
         logSizes,
         angles,
-        logMoments: exponents.map((exponent) => Math.log(moment(exponent))),
+        logMoments: exponents.map((exponent) => Math.log(computeMoment(masses, exponent, step))),
       };
     }),
   );
@@ -92,6 +86,14 @@ export function composeLosses(mechanisms: readonly Gaussian[], range: number): C
   };
 }
 
+/** Computes E[e^(exponent * loss)] over the finite losses. */
+function computeMoment(masses: Float64Array, exponent: number, step: number): number {
+  let sum = 0;
+  for (let index = 0; index < points; index += 1)
+    if (masses[index]! > 0) sum += masses[index]! * Math.exp(exponent * signed(index) * step);
+  return sum;
+}
+
 function addMultiple(sums: Float64Array, factor: number, values: Float64Array): void {
   for (let index = 0; index < points; index += 1) sums[index]! += factor * values[index]!;
 }
@@ -130,43 +132,62 @@ function distributionsOf(
     const drawn = Math.expm1(point * step) + rate;
     return drawn > 0 ? noise * noise * Math.log(drawn / rate) + 0.5 : -Infinity;
   };
+  const standardize = (output: number): OutputBound => ({
+    absent: createBound(output / noise),
+    drawn: createBound((output - 1) / noise),
+  });
   /** The probabilities of outputs from `low` to `high`, with the sample and without. */
-  const between = (low: number, high: number): [number, number] => {
-    const without = normalBetween(low / noise, high / noise);
-    return [
-      (1 - rate) * without + rate * normalBetween((low - 1) / noise, (high - 1) / noise),
-      without,
-    ];
+  const between = (low: OutputBound, high: OutputBound): [number, number] => {
+    const without = normalBetween(low.absent, high.absent);
+    return [(1 - rate) * without + rate * normalBetween(low.drawn, high.drawn), without];
   };
+  const lowest = standardize(outputAt(-last));
+  let low = lowest;
   for (let point = -last; point < last; point += 1) {
-    const [withSample, without] = between(outputAt(point), outputAt(point + 1));
+    const high = standardize(outputAt(point + 1));
+    const [withSample, without] = between(low, high);
     const upper = Math.min(
       withSample,
       Math.max(0, (withSample - without * Math.exp(point * step)) / -Math.expm1(-step)),
     );
     put(point, withSample - upper);
     put(point + 1, upper);
+    low = high;
   }
   // Outputs beyond the grid count as giving everything away.
-  const below = between(-Infinity, outputAt(-last));
-  const above = between(outputAt(last), Infinity);
+  const below = between(standardize(-Infinity), lowest);
+  const above = between(low, standardize(Infinity));
   return [
     { masses: removed, infinite: below[0] + above[0] },
     { masses: added, infinite: below[1] + above[1] },
   ];
 }
 
+/** An end of an interval of a standard normal. Neighbouring intervals share its costly tail. */
+interface Bound {
+  readonly x: number;
+  /** The probability above |x|. */
+  readonly tail: number;
+}
+
+/** An output, standardized for a batch without the sample and for one with it. */
+type OutputBound = Readonly<Record<'absent' | 'drawn', Bound>>;
+
+function createBound(x: number): Bound {
+  return { x, tail: normalAbove(Math.abs(x)) };
+}
+
 /** The probability that a standard normal is between two numbers. */
-function normalBetween(low: number, high: number): number {
-  return low >= 0 ? normalAbove(low) - normalAbove(high) : normalAbove(-high) - normalAbove(-low);
+function normalBetween(low: Bound, high: Bound): number {
+  if (low.x >= 0) return low.tail - high.tail;
+  return (high.x > 0 ? 1 - high.tail : high.tail) - low.tail;
 }
 
 /**
- * The probability that a standard normal is above x: by Taylor's series near 0, and by Laplace's
- * continued fraction in the tails.
+ * The probability that a standard normal is above x >= 0: by Taylor's series near 0, and by
+ * Laplace's continued fraction in the tail.
  */
 function normalAbove(x: number): number {
-  if (x < 0) return 1 - normalAbove(-x);
   if (x > 38) return 0;
   const density = Math.exp((-x * x) / 2) / Math.sqrt(2 * Math.PI);
   let rest = 0;
