@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { encryptionChoices } from '@lockstep/shared';
+import { parseOptions } from './options.ts';
 import { carrierFault, carriers } from './carriers.ts';
 import { isLong, longOnly } from '../test/support/form.ts';
 
@@ -129,7 +130,6 @@ test(
 
 test('a mistake on the command line gives one sentence and exit code 2', async () => {
   for (const [args, sentence] of [
-    [['speed'], /There is no benchmark 'speed'\. Benchmarks are training, /],
     [['--repeats', '0'], /--repeats takes whole numbers from 1 to 100, not '0'/],
     [
       ['--recipe', 'vae'],
@@ -139,8 +139,9 @@ test('a mistake on the command line gives one sentence and exit code 2', async (
     [['--carriers', 'pigeon'], /--carriers takes shm, inline-ipc, inline-tcp/],
     [['--fast'], /--fast/],
   ] as const) {
-    const { code, output } = await bench(args);
-    assert.equal(code, 2, output);
-    assert.match(output, sentence);
+    assert.throws(() => parseOptions(args, []), { exitCode: 2, message: sentence });
   }
+  const { code, output } = await bench(['speed']);
+  assert.equal(code, 2, output);
+  assert.match(output, /There is no benchmark 'speed'\. Benchmarks are training, /);
 });

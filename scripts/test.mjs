@@ -1,5 +1,6 @@
 // Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long]
-// [--suite NAME]... [FILE-OR-DIR...]`. Without suites and files it runs:
+// [--suite NAME]... [--test-name-pattern REGEXP]... [FILE-OR-DIR...]`.
+// Without suites and files it runs:
 // - `npm test`: the quick suites of test/suites.ts;
 // - `npm run test:all` (--others): all other suites;
 // - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that
@@ -41,6 +42,7 @@ const { values, positionals } = parseArgs({
   options: {
     others: { type: 'boolean', default: false },
     long: { type: 'boolean', default: false },
+    'test-name-pattern': { type: 'string', multiple: true, default: [] },
     suite: { type: 'string', multiple: true, default: [] },
   },
 });
@@ -58,6 +60,8 @@ mkdirSync(cache, { recursive: true });
 const own = mkdtempSync(join(cache, 'tests-'));
 /** Of files that train in their own process. */
 const longestGroup = 6;
+/** A longer process of unit tests would still run when all others have ended. */
+const longestUnitGroup = 70;
 /** A file that is not among the slow ones is assumed to take this long. Unit tests are quick. */
 const usualSeconds = (file) => (file.startsWith('packages/') ? 1 : 20);
 /** Most start a coordinator and a worker or two, and wait a good part of their time. */
@@ -84,6 +88,7 @@ const { status } = spawnSync(
     ...reporters,
     `--test-concurrency=${filesAtATime}`,
     ...bound,
+    ...values['test-name-pattern'].map((pattern) => `--test-name-pattern=${pattern}`),
     ...(await bundleTests(processes(files), own, { withCompanions: true })),
   ],
   {
@@ -113,7 +118,7 @@ function listSuite(name) {
   const all = testFiles(testRoots);
   const members = all.filter((file) => findSuite(file) === name);
   if (members.length > 0) return members;
-  const names = [...new Set(all.map(findSuite))].sort().join(', ');
+  const names = [...new Set(all.map(findSuite))].join(', ');
   console.error(`There is no suite '${name}'. The suites are ${names}.`);
   return process.exit(1);
 }
@@ -145,7 +150,9 @@ function processes(files) {
     groups.set(group, [...(groups.get(group) ?? []), file]);
   }
   const parts = [...groups].flatMap(([group, all]) => {
-    const count = all[0].startsWith('packages/') ? 1 : Math.ceil(all.length / longestGroup);
+    const count = Math.ceil(
+      all.length / (all[0].startsWith('packages/') ? longestUnitGroup : longestGroup),
+    );
     return Array.from({ length: count }, (_, part) => {
       const members = all.filter((_, index) => index % count === part);
       const name =

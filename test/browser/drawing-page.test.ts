@@ -11,6 +11,7 @@ import { framesPerLeg, inputRows, splitRows, streams } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import type { Browser, Page } from 'playwright-core';
 import { PNG } from 'pngjs';
+import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { writeTinyResNet } from '../../packages/models/src/families/resnet/testing.ts';
 import { root, start, temporaryDirectory } from '../support/harness.ts';
@@ -26,7 +27,7 @@ import {
   startBrowser,
   violations,
 } from '../support/browser.ts';
-import { longOnly } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 
 const training = '--steps 4 --batch-size 16 --grid-every 0'.split(' ');
 const fixture = (name: string): string => join(root, 'test/fixtures', name);
@@ -44,14 +45,7 @@ async function trainAndExport(t: TestContext, args: readonly string[]): Promise<
   const run = await trainHere(t, { args: [...training, ...args] });
   await run.completed();
   const directory = join(await temporaryDirectory(t), 'export');
-  const exporting = start(t, 'coordinator', [
-    'export',
-    '--run-dir',
-    run.directory,
-    '--to',
-    directory,
-  ]);
-  assert.deepEqual(await exporting.exited, { code: 0, signal: null }, exporting.output());
+  await exportModel(['--run-dir', run.directory, '--to', directory, '--log-level', 'error']);
   return { runDirectory: run.directory, directory, url: await serve(t, directory) };
 }
 
@@ -150,7 +144,7 @@ describe(
       const exported = await trainAndExport(t, [
         ...(await tinyStylegan(t)),
         '--steps',
-        '12',
+        isLong ? '12' : '4',
         '--picture-size',
         '32',
       ]);

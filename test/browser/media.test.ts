@@ -7,8 +7,10 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
 import { describeData } from '@lockstep/data';
+import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { media } from '../../packages/data/src/media/kinds.ts';
 import { mediaOutputs } from '../../packages/outputs/src/media-outputs.ts';
+import { longOnly } from '../support/form.ts';
 import { eventually, start } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { writeRecipeData } from '../support/recipe-data.ts';
@@ -49,7 +51,8 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
   after(() => browser?.close());
 
   for (const { kind, defaultRecipe, previewEnding, nouns } of allMedia)
-    test(kind, async (t) => {
+    // The pages play music as they play sound.
+    test(kind, { skip: kind === 'music' && longOnly }, async (t) => {
       const args = [
         '--recipe',
         defaultRecipe,
@@ -76,14 +79,7 @@ describe('media in a browser', { skip: noChromium, concurrency: false, timeout: 
       assert.deepEqual([await violations(live.page), live.errors], [[], []]);
 
       const directory = join(run.directory, 'export');
-      const exporting = start(t, 'coordinator', [
-        'export',
-        '--run-dir',
-        run.directory,
-        '--to',
-        directory,
-      ]);
-      assert.equal((await exporting.exited).code, 0, exporting.output());
+      await exportModel(['--run-dir', run.directory, '--to', directory, '--log-level', 'error']);
       const { page, errors } = await openPage(t, browser, await serve(t, directory));
       await page
         .locator('#state', { hasText: `The ${nouns.sample} with the seed 0` })

@@ -82,10 +82,11 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
       args: [...short, '--workers', '1', '--spawn', '--backend', 'wasm'],
     }).then(outcomeOf));
 
+  // The test of buckets has a team and a kill too, and wide-area.test.ts four hosts.
   for (const topology of ['star', 'mesh']) {
     test(
       `give the bits of one in a ${topology}, with workers placed unevenly, one that is killed and a team`,
-      { skip: topology === 'star' && longOnly },
+      { skip: longOnly },
       async (t) => {
         const hosts = await startHosts(t, 3, gigabit);
         const run = await startOn(t, hosts[0]!, ['--workers', '5', '--topology', topology]);

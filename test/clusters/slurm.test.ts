@@ -134,7 +134,8 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
     assert.deepEqual((await files.summary()).weightsSha256, await undisturbed(t));
   });
 
-  test('makes one worker of a task that sees several GPUs', async (t) => {
+  // The next test has such tasks too.
+  test('makes one worker of a task that sees several GPUs', { skip: longOnly }, async (t) => {
     const { environment } = await startSlurm(t);
     const { PATH, ...others } = await machine(t, gpus(2));
     const files = await runFiles(t);
@@ -235,6 +236,10 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
     const cancelled = submit(2, files, '--topology', 'mesh', '--steps', '100000');
     await eventually(cancelled, 'ten steps', async () => (await steps()) >= 10);
     const finished = await steps();
+    assert.deepEqual(
+      (await files.named('worker-joined')).map(({ device }) => String(device).slice(0, 12)),
+      ['2 x Fake GPU', '2 x Fake GPU'],
+    );
     await run('scancel', await run('squeue', '-h', '-o', '%i'));
     await within(cancelled, 'the end of the job', cancelled.exited);
     assert.deepEqual(

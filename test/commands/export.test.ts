@@ -8,6 +8,7 @@ import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { root, start, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { pythonPrograms } from '../support/python.ts';
@@ -72,13 +73,11 @@ describe('coordinator export', { concurrency: 1 }, () => {
         /holds no run: give the directory of one with --run-dir/,
       ],
     ] as const) {
-      const refused = await exported(t, ...args);
-      assert.equal(refused.code, code, refused.output);
-      assert.match(refused.output, sentence);
+      await assert.rejects(exportModel(args), { exitCode: code, message: sentence });
     }
     await writeFile(join(scratch, 'file'), '');
-    assert.match(
-      (await exported(t, '--run-dir', run.directory, '--to', join(scratch, 'file'))).output,
+    await assert.rejects(
+      exportModel(['--run-dir', run.directory, '--to', join(scratch, 'file')]),
       /a file where a directory is needed/,
     );
     await rm(join(run.directory, 'checkpoints'), { recursive: true });

@@ -30,13 +30,16 @@ const tolerance = 1e-5;
  * Declares the tests that compare a backend with TF.js's own; it must load if `required`. A process
  * holds one TensorFlow, so one call per test file.
  */
-export async function conformance(name: BackendName, { required = false } = {}): Promise<void> {
-  const references = await referenceOutcomes();
+export async function conformance(
+  name: BackendName,
+  { required = false, tried = computations } = {},
+): Promise<void> {
+  const references = await referenceOutcomes(tried);
   const backend = await load(name);
   if (backend instanceof LockstepError && required) throw backend;
   const skip = backend instanceof LockstepError ? backend.message : false;
   describe(`backend ${name}`, { skip }, () => {
-    if (!(backend instanceof LockstepError)) declareTests(backend, references);
+    if (!(backend instanceof LockstepError)) declareTests(backend, tried, references);
   });
 }
 
@@ -44,10 +47,10 @@ export async function conformance(name: BackendName, { required = false } = {}):
  * Values and gradients by TF.js's `cpu` backend, before any other backend is loaded: a repaired
  * gradient replaces TF.js's on every backend, and would otherwise check itself.
  */
-async function referenceOutcomes(): Promise<Outcome[]> {
+async function referenceOutcomes(tried: typeof computations): Promise<Outcome[]> {
   const tf = await referenceTf();
   const outcomes: Outcome[] = [];
-  for (const computation of computations) outcomes.push(await evaluate(tf, computation));
+  for (const computation of tried) outcomes.push(await evaluate(tf, computation));
   return outcomes;
 }
 
@@ -60,8 +63,12 @@ async function load(name: BackendName): Promise<Backend | LockstepError> {
   }
 }
 
-function declareTests({ tf }: Backend, references: readonly Outcome[]): void {
-  for (const [index, computation] of computations.entries()) {
+function declareTests(
+  { tf }: Backend,
+  tried: typeof computations,
+  references: readonly Outcome[],
+): void {
+  for (const [index, computation] of tried.entries()) {
     it(`${computation.name}: value and gradients as on cpu, the same bits twice, nothing left`, async () => {
       const outcome = await evaluate(tf, computation);
       const difference = outcomeDifference(outcome, references[index]!);

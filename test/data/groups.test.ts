@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { oddPairs, rankingsOf, spreadsheet, visitsOf } from '../fixtures/grouped-data.ts';
+import { longOnly } from '../support/form.ts';
 import { type Finished, root, start, startRun, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 
@@ -35,7 +36,8 @@ test('the rows of a patient give no label away, and the run says that it overfit
   assert.doesNotMatch(single.output(), /overfits/);
 });
 
-test('the pairs of a prompt give no preference away', async (t) => {
+// The test above shows the same for a table, and pairs.test.ts that a prompt's pairs are a group.
+test('the pairs of a prompt give no preference away', { skip: longOnly }, async (t) => {
   const { folder, data } = await setUp(t, 'pairs.jsonl', rankingsOf(60));
   const flags =
     '--recipe dpo --hold-out 0.3 --epochs 8 --learning-rate 0.006 --evaluate-every 0 --shards 1 --grid-every 0';

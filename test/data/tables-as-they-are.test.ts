@@ -8,6 +8,7 @@ import {
   loadPredictor,
   readTask,
 } from '../../packages/coordinator/src/commands/predicting/load-predictor.ts';
+import { isLong } from '../support/form.ts';
 import { wasm } from '../support/numerics.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
@@ -158,9 +159,11 @@ test('a target stays positive whatever its scale, also in a private run, unless 
     Record<string, readonly [cell: (age: number) => string | number, ...args: string[]]>
   > = {
     'a long tail': [(age) => Math.exp(12 - age / 4).toFixed(2)],
-    'mostly 0': [(age) => Math.max(0, 10.5 - age)],
-    tiny: [(age) => (40 - age) * 1e-9],
-    'a unit, and empty cells': [(age) => (age % 7 === 0 ? '' : `$${4000 - 99 * age}`)],
+    ...(isLong && {
+      'mostly 0': [(age) => Math.max(0, 10.5 - age)],
+      tiny: [(age) => (40 - age) * 1e-9],
+      'a unit, and empty cells': [(age) => (age % 7 === 0 ? '' : `$${4000 - 99 * age}`)],
+    }),
     private: [(age) => 4000 - 99 * age, '--epsilon', '8', '--batch-size', '100'],
     losses: [(age) => 2000 - 99 * age],
   };

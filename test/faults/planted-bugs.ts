@@ -133,7 +133,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     find: "thread: 'numbers/threads/thread',",
     replace: '',
     shownBy: inSuite(
-      'smoke/same-bits',
+      'lifecycle/late-worker',
       'when a worker joins half-way, and the first is killed with -9',
     ),
   },

@@ -35,6 +35,8 @@ test('the hunt finds no bug where none is planted', async () => {
   assert.equal(await huntPlantedBugs({ bugs: [nothing], worlds: 3, logLine: () => {} }), 0);
 });
 
-test('worlds 21 to 100 keep their rules, as the first 20 do in npm test', async () => {
-  for (let seed = 21; seed <= 100; seed += 1) await simulate(seed);
+const lastWorld = isLong ? 100 : 50;
+
+test(`worlds 21 to ${lastWorld} keep their rules, as the first 20 do in npm test`, async () => {
+  for (let seed = 21; seed <= lastWorld; seed += 1) await simulate(seed);
 });

@@ -96,7 +96,10 @@ export const faults: readonly Fault[] = [
       },
     },
     tests: [
-      inSuite('smoke/same-bits', 'when a worker joins half-way, and the first is killed with -9'),
+      inSuite(
+        'lifecycle/late-worker',
+        'when a worker joins half-way, and the first is killed with -9',
+      ),
     ],
   },
   {
@@ -422,6 +425,7 @@ export const faults: readonly Fault[] = [
         ],
       },
     },
+    tests: [inSuite('network/damaged-link', 'now and then costs a repetition each time')],
     untested: 'In shared memory nothing is sent.',
   },
   {
@@ -754,7 +758,10 @@ export const faults: readonly Fault[] = [
       },
     },
     tests: [
-      inSuite('smoke/same-bits', 'when a worker joins half-way, and the first is killed with -9'),
+      inSuite(
+        'lifecycle/late-worker',
+        'when a worker joins half-way, and the first is killed with -9',
+      ),
     ],
   },
   {

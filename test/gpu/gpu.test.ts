@@ -1,6 +1,6 @@
 /**
- * `npm run test:gpu` itself, with its smallest sizes: on the stand-in, on the CPU beside a backend
- * that cannot work, and in the long form on WebGPU.
+ * `npm run test:gpu` itself, with its smallest sizes: on the stand-in beside a backend that cannot
+ * work, and in the long form on WebGPU.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -11,10 +11,10 @@ import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '../support/harness.ts';
-import { isLong, longOnly } from '../support/form.ts';
+import { longOnly } from '../support/form.ts';
 import { webgpu } from '../webgpu/adapter.ts';
 import { writeArchive } from './archive.ts';
-import { standIn, withoutCuda } from './stand-in/stand-in.ts';
+import { type Machine, standIn, withoutCuda } from './stand-in/stand-in.ts';
 
 const program = fileURLToPath(new URL('main.ts', import.meta.url));
 /** The second has state: moving averages. */
@@ -48,28 +48,48 @@ async function testGpu(
   return { code, report: await readFile(file, 'utf8') };
 }
 
+/** A machine without WebGPU, and with the stand-in's GPUs if TensorFlow for CUDA is installed. */
+async function createEnvironment(
+  t: TestContext,
+  differences: Partial<Machine>,
+): Promise<NodeJS.ProcessEnv> {
+  const directory = await temporaryDirectory(t);
+  const machine = withoutCuda
+    ? {}
+    : await standIn(directory, { ...differences, hasTensorCores: true });
+  return { ...machine, ...withoutVulkan, XDG_CACHE_HOME: join(directory, 'cache') };
+}
+
 test('a report begins with what doctor found, and a backend that fails does not stop the others', async (t) => {
-  const none = {
-    CUDA_VISIBLE_DEVICES: '-1',
-    ...withoutVulkan,
-  };
+  const backend = withoutCuda ? 'wasm' : 'cuda';
   const { code, report } = await testGpu(
     t,
-    ['--recipes', 'gan', '--backends', 'cuda,wasm', '--checks', 'gradients,recipes'],
-    none,
+    [
+      '--recipes',
+      'classifier,resnet-classifier',
+      '--backends',
+      `webgpu,${backend}`,
+      '--checks',
+      'gradients,recipes',
+    ],
+    await createEnvironment(t, { computes: true }),
   );
   assert.equal(code, 1, report);
   assert.match(report, /^```text\nfine +versions +Lockstep /);
   assert.match(
     report,
-    /^\| cuda \| gradients of gan \| FAILS \| cuda computed no gradients: .+ \|$/m,
+    /^\| webgpu \| gradients of classifier \| FAILS \| webgpu computed no gradients: .+ \|$/m,
   );
   assert.match(
     report,
-    /^\| wasm \| gradients of gan \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m,
+    /^\| (cuda|wasm) \| gradients of classifier \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m,
   );
-  assert.match(report, /^\| cuda \| training gan \| FAILS \| .+ \|$/m);
-  assert.match(report, /^\| wasm \| training gan \| holds \| Trained 2 steps\. \|$/m);
+  assert.match(report, /^\| webgpu \| training classifier \| FAILS \| .+ \|$/m);
+  for (const recipe of ['classifier', 'resnet-classifier'])
+    assert.ok(
+      report.includes(`| ${backend} | training ${recipe} | holds | Trained 2 steps. |`),
+      report,
+    );
 });
 
 test(
@@ -116,27 +136,21 @@ test('gradients on WebGPU repeat and agree with the CPU', { skip: longOnly }, as
 });
 
 /**
- * The stand-in interprets every kernel, so the short form compares the gradients of recipes that
- * have the common layers between them, and trains one that needs data and a base. Speed is measured
- * on GPUs that only count. A report begins with doctor, which trains on each GPU, so only the checks
- * with several workers get four.
+ * The stand-in interprets every kernel, so all recipes take long. Speed is measured on GPUs that
+ * only count. A report begins with doctor, which trains on each GPU, so only the checks with several
+ * workers get four.
  */
-const representatives = 'conv-gan,dcgan,vae,classifier,table,gpt';
 const onStandIn = [
-  { flags: `--checks gradients${isLong ? '' : ` --recipes ${representatives}`}`, computes: true },
-  { flags: '--checks recipes --recipes resnet-classifier', computes: true, fewestRows: 1 },
-  { flags: '--checks workers,recipes', computes: true, gpus: 4, skip: longOnly },
-  { flags: '--checks card', computes: true, fewestRows: 4, skip: longOnly },
-  { flags: '--checks speed', computes: false, gpus: 4, skip: longOnly },
+  { flags: '--checks gradients', computes: true },
+  { flags: '--checks workers,recipes', computes: true, gpus: 4 },
+  { flags: '--checks card', computes: true, fewestRows: 4 },
+  { flags: '--checks speed', computes: false, gpus: 4 },
 ];
 
-for (const { flags, computes, gpus = 1, fewestRows = 5, skip = false } of onStandIn)
-  test(`${flags} holds on the stand-in`, { skip: withoutCuda || skip }, async (t) => {
-    const directory = await temporaryDirectory(t);
-    const machine = await standIn(directory, { gpus, computes, hasTensorCores: true });
+for (const { flags, computes, gpus = 1, fewestRows = 5 } of onStandIn)
+  test(`${flags} holds on the stand-in`, { skip: withoutCuda || longOnly }, async (t) => {
     const args = ['--backends', 'cuda', ...flags.split(' ')];
-    const environment = { ...machine, ...withoutVulkan, XDG_CACHE_HOME: join(directory, 'cache') };
-    const { code, report } = await testGpu(t, args, environment);
+    const { code, report } = await testGpu(t, args, await createEnvironment(t, { gpus, computes }));
     assert.equal(code, 0, report);
     assert.ok(report.match(/^\| cuda \| /gm)!.length >= fewestRows, report);
   });

@@ -14,7 +14,7 @@ import { after, before, describe, test } from 'node:test';
 import { recipeNames } from '@lockstep/models';
 import { version } from '@lockstep/shared';
 import { copyOf } from '../../packages/models/src/recipes/built-in-copy.ts';
-import { isLong } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { startRun, root, type Summary } from '../support/harness.ts';
 import { lockedVersions } from './locked-versions.ts';
 
@@ -128,8 +128,9 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     });
   }
 
-  test('npm would publish them all', async () => {
-    await succeeded('npm', ['publish', '--workspaces', '--dry-run'], root);
+  test(`npm would publish ${isLong ? 'them all' : 'the worker'}`, async () => {
+    const chosen = isLong ? '--workspaces' : '--workspace=packages/worker';
+    await succeeded('npm', ['publish', chosen, '--dry-run'], root);
   });
 
   /** Hashes of the weights after four steps, trained by the installed `coordinator`. */
@@ -157,7 +158,8 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     assert.ok(existsSync(join(project, 'run/model/generator/model.json')));
   });
 
-  test('classifies a folder of JPEGs with the example, decoded and read ahead by a thread', async () => {
+  /** Writes a folder of JPEGs into the project. */
+  async function writePets(): Promise<void> {
     for (const name of ['cats/a.jpg', 'cats/b.jpg', 'dogs/a.jpg']) {
       await mkdir(join(project, 'pets', name, '..'), { recursive: true });
       await cp(
@@ -169,23 +171,33 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
         join(project, 'pets', name),
       );
     }
-    await cp(join(root, 'examples/picture-classifier.mjs'), join(project, 'classifier.mjs'));
-    const data = ['--data', './pets', '--batch-size', '4', '--run-dir', 'pets-run'];
-    await succeeded('npx', [
-      '--no',
-      '--',
-      'coordinator',
-      ...workers,
-      ...length,
-      ...anyPorts,
-      '--recipe',
-      './classifier.mjs',
-      ...data,
-    ]);
-    assert.ok(existsSync(join(project, 'pets-run/model/classifier/model.json')));
-  });
+  }
+
+  // The next test trains on the same folder.
+  test(
+    'classifies a folder of JPEGs with the example, decoded and read ahead by a thread',
+    { skip: longOnly },
+    async () => {
+      await writePets();
+      await cp(join(root, 'examples/picture-classifier.mjs'), join(project, 'classifier.mjs'));
+      const data = ['--data', './pets', '--batch-size', '4', '--run-dir', 'pets-run'];
+      await succeeded('npx', [
+        '--no',
+        '--',
+        'coordinator',
+        ...workers,
+        ...length,
+        ...anyPorts,
+        '--recipe',
+        './classifier.mjs',
+        ...data,
+      ]);
+      assert.ok(existsSync(join(project, 'pets-run/model/classifier/model.json')));
+    },
+  );
 
   test('docs/guides/own-model.md: its recipe trains on folders of JPEGs, and its program uses what was trained', async () => {
+    await writePets();
     const page = await documentOf('guides/own-model.md');
     const block = (language: string): string =>
       new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, 'm').exec(page)![1]!;

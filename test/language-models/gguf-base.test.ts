@@ -6,7 +6,8 @@ import { test, type TestContext } from 'node:test';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { families, writeFamily } from './export-families.ts';
-import { refusal, temporaryDirectory } from '../support/harness.ts';
+import { longOnly } from '../support/form.ts';
+import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 
 async function setUp(t: TestContext) {
@@ -27,7 +28,7 @@ async function setUp(t: TestContext) {
       '--data',
       data,
       '--steps',
-      '2',
+      rate.length > 0 ? '1' : '2',
       '--grid-every',
       '0',
       ...rate,
@@ -61,28 +62,35 @@ async function setUp(t: TestContext) {
     ]);
     return format === 'gguf' ? join(to, 'model.gguf') : to;
   };
-  return { folder, data, train, exportAs };
+  return { folder, train, exportAs };
 }
 
 const assertNear = (found: number, wanted: number, most = 1e-4): void =>
   assert.ok(Math.abs(found - wanted) < most, `${found}, not ${wanted}`);
 
+/** Families that only the long form has, since another one has their architecture in GGUF. */
+const variations = ['smollm2', 'mistral-nemo, all weights', 'phi3', 'gemma3, which reads images'];
+
 for (const [name, family] of Object.entries(families))
-  test(`${name}: its GGUF file alone gives the held-out loss of the published model`, async (t) => {
-    const { folder, train, exportAs } = await setUp(t);
-    const { rope_scaling: rope } = family.config as { rope_scaling?: { rope_type?: string } };
-    // The file does not say this, so it has to be what all published models have.
-    const published =
-      rope?.rope_type === 'llama3'
-        ? { rope_scaling: { ...rope, original_max_position_embeddings: 8192 } }
-        : {};
-    await writeFamily(join(folder, 'model'), {
-      ...family,
-      config: { ...family.config, ...published },
-    });
-    const first = await train(join(folder, 'model'));
-    assertNear((await train(await exportAs(first.run, 'gguf'))).loss, first.loss);
-  });
+  test(
+    `${name}: its GGUF file alone gives the held-out loss of the published model`,
+    { skip: variations.includes(name) && longOnly },
+    async (t) => {
+      const { folder, train, exportAs } = await setUp(t);
+      const { rope_scaling: rope } = family.config as { rope_scaling?: { rope_type?: string } };
+      // The file does not say this, so it has to be what all published models have.
+      const published =
+        rope?.rope_type === 'llama3'
+          ? { rope_scaling: { ...rope, original_max_position_embeddings: 8192 } }
+          : {};
+      await writeFamily(join(folder, 'model'), {
+        ...family,
+        config: { ...family.config, ...published },
+      });
+      const first = await train(join(folder, 'model'));
+      assertNear((await train(await exportAs(first.run, 'gguf'))).loss, first.loss);
+    },
+  );
 
 test('what was trained on a quantized base is exported with that base, and goes on after its files have moved', async (t) => {
   const { folder, train, exportAs } = await setUp(t);
@@ -116,7 +124,7 @@ test('what was trained on a quantized base is exported with that base, and goes 
 });
 
 test('a GGUF file with what is not implemented is refused by that name', async (t) => {
-  const { folder, data, train, exportAs } = await setUp(t);
+  const { folder, train, exportAs } = await setUp(t);
   const file = await exportAs(
     (await train(await writeTinyLlama(join(folder, 'model')))).run,
     'gguf',
@@ -134,42 +142,19 @@ test('a GGUF file with what is not implemented is refused by that name', async (
   ];
   for (const [from, to, sentence] of changes) {
     await writeFile(file, whole.replace(from, to), 'latin1');
-    assert.match(
-      (
-        await refusal(t, 'coordinator', [
-          '--init-from',
-          file,
-          '--data',
-          data,
-          '--run-dir',
-          join(folder, 'no'),
-        ])
-      ).output,
-      sentence,
-    );
+    await assert.rejects(train(file), sentence);
   }
   await train(file, '--tokenizer', join(folder, 'model'));
 });
 
 test('the folder of an export stands for its GGUF file; a folder with two, and a failed download, are refused', async (t) => {
-  const { folder, data, train, exportAs } = await setUp(t);
+  const { folder, train, exportAs } = await setUp(t);
   const published = await train(await writeTinyLlama(join(folder, 'model')));
   const exported = dirname(await exportAs(published.run, 'gguf'));
   assertNear((await train(exported)).loss, published.loss);
-  const refused = async (nameOrPath: string) =>
-    (
-      await refusal(t, 'coordinator', [
-        '--init-from',
-        nameOrPath,
-        '--data',
-        data,
-        '--run-dir',
-        join(folder, 'no'),
-      ])
-    ).output;
   for (const nameOrPath of [exported, join(folder, 'model')])
     await writeFile(join(nameOrPath, 'other.gguf'), '<html>');
-  assert.match(await refused(exported), /has 2 GGUF files: name one, such as .*model\.gguf/);
-  assert.match(await refused(join(exported, 'other.gguf')), /does not begin as a GGUF file does/);
+  await assert.rejects(train(exported), /has 2 GGUF files: name one, such as .*model\.gguf/);
+  await assert.rejects(train(join(exported, 'other.gguf')), /does not begin as a GGUF file does/);
   assert.equal((await train(join(folder, 'model'))).loss, published.loss, 'safetensors come first');
 });

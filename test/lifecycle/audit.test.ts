@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
+import { longOnly } from '../support/form.ts';
 import { type Program, type Run, start, startRun, within } from '../support/harness.ts';
 import { eventsNamed, quick, recipeFile, steps, undisturbed } from '../support/scenarios.ts';
 
@@ -103,7 +104,8 @@ describe('audits', { concurrency: 2 }, () => {
     );
   });
 
-  test('audits that find nothing change nothing', async (t) => {
+  // test/network/wire.test.ts audits honest workers too.
+  test('audits that find nothing change nothing', { skip: longOnly }, async (t) => {
     const { run } = await audited(t, 0.5, [honest, honest]);
     assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
     assert.deepEqual(await eventsNamed(run, 'audit-differs'), []);

@@ -25,7 +25,7 @@ import { needsProc, until, workerPid } from '../support/processes.ts';
 import {
   eventsNamed,
   quick,
-  spawnTwo,
+  spawnOne,
   steps,
   stepsDone,
   undisturbed,
@@ -35,7 +35,7 @@ import { longOnly } from '../support/form.ts';
 const coordinator = [process.execPath, bins.coordinator];
 const trains = [
   ...quick,
-  ...spawnTwo,
+  ...spawnOne,
   '--steps',
   String(steps),
   '--recipe',
@@ -45,6 +45,8 @@ const trains = [
   '--metrics-port',
   '0',
 ];
+
+const trainsWithTwo = trains.with(trains.indexOf('--workers') + 1, '2');
 
 /** Runs a shell line in which "$@" is the coordinator with its flags. */
 function inShell(
@@ -185,7 +187,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
       { skip: before !== '' && longOnly },
       async (t) => {
         const directory = await runDirectory(t);
-        const program = inShell(t, `exec ${before} "$@"`, directory);
+        const program = inShell(t, `exec ${before} "$@"`, directory, trainsWithTwo);
         const run = { ...program, directory };
         const losses = async (): Promise<number> =>
           (await readFile(join(directory, 'losses.jsonl'), 'utf8').catch(() => '')).split('\n')
@@ -228,7 +230,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     await mkdir(join(directory, 'workers', 'local-1.log'), { recursive: true });
     await symlink('/dev/full', join(directory, 'coordinator.log'));
     await symlink('/dev/full', join(directory, 'workers', 'local-0.log'));
-    const program = inShell(t, '"$@"', directory);
+    const program = inShell(t, '"$@"', directory, trainsWithTwo);
     assert.deepEqual(
       await within(program, 'its end', program.exited),
       { code: 0, signal: null },
@@ -277,7 +279,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
 
   test('a resumed run continues the log of the run', async (t) => {
     const directory = await runDirectory(t);
-    const first = await startRun(t, { directory, args: [...quick, ...spawnTwo, ...endless] });
+    const first = await startRun(t, { directory, args: [...quick, ...spawnOne, ...endless] });
     await stepsDone(first, 3);
     first.child.kill('SIGTERM');
     await within(first, 'its end', first.exited);
@@ -296,7 +298,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     await eventually(
       second,
       'workers',
-      async () => (await workerPid(second, 'local-1')) !== undefined,
+      async () => (await workerPid(second, 'local-0')) !== undefined,
     );
     second.child.kill('SIGTERM');
     await within(second, 'its end', second.exited);

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { errorTable } from '@lockstep/shared';
+import { isLong } from '../support/form.ts';
 import {
   endless,
   eventually,
@@ -56,7 +57,10 @@ describe('rounds that are handed out ahead', { skip: needsProc }, () => {
 
     const steps = ['--steps', String((await run.losses()).length + 5)];
     const [resumed, inline] = await Promise.all([
-      startRun(t, { args: [...args, ...spawn(4), ...steps, '--resume'], directory: run.directory }),
+      startRun(t, {
+        args: [...args, ...spawn(isLong ? 4 : 2), ...steps, '--resume'],
+        directory: run.directory,
+      }),
       startRun(t, { args: [...args, ...spawn(1), ...steps, '--carrier', 'inline'] }),
     ]);
     const [ours, theirs] = await Promise.all([resumed.completed(), inline.completed()]);

@@ -7,6 +7,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import type { Status } from '../../packages/coordinator/src/reporting/status.ts';
+import { longOnly } from '../support/form.ts';
 import {
   endless,
   eventually,
@@ -62,7 +63,8 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     assert.deepEqual(await unfinishedIn(run.directory), []);
   });
 
-  test('after Ctrl-C', async (t) => {
+  // The last test ends with Ctrl-C too.
+  test('after Ctrl-C', { skip: longOnly }, async (t) => {
     const { run, traces } = await watchedRun(t, [...spawned, ...endless]);
     const found = await traces();
     await stepsDone(run, 3);
@@ -95,7 +97,7 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
       await writeFile(join(run.directory, scratch, '.tmp-unfinished', 'weights.bin'), 'part');
       await writeFile(join(run.directory, scratch, '.tmp-file'), 'part');
     }
-    const resumed = await watchedRun(t, ['--resume'], undefined, run.directory);
+    const resumed = await watchedRun(t, ['--resume', '--workers', '1'], undefined, run.directory);
     const foundAgain = await resumed.traces();
     // The resumed run may be writing files of its own.
     const planted = (await unfinishedIn(run.directory)).filter((name) =>

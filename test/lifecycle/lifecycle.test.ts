@@ -7,6 +7,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
+import { trainHere } from '../support/here.ts';
 import {
   endless,
   eventually,
@@ -171,9 +172,9 @@ describe('lives', { concurrency: 2, skip: needsProc }, () => {
     for (const worker of [a, b])
       assert.deepEqual(await within(worker, 'its end', worker.exited), { code: 0, signal: null });
 
-    const resumed = await startRun(t, {
+    const resumed = await trainHere(t, {
       directory: run.directory,
-      args: ['--resume', '--workers', '1', '--spawn'],
+      args: ['--resume', '--workers', '1'],
     });
     assert.deepEqual(
       (await resumed.completed()).weightsSha256,

@@ -86,14 +86,11 @@ describe('--mirror-to', { concurrency: false }, () => {
     );
     assert.equal(refused.code, 8, refused.output);
     assert.match(refused.output, /s3:\/\/runs\/some\/where holds another run, tiny-gan-/);
-  });
 
-  test('a bucket that is not there is refused before anything starts', async (t) => {
-    const environment = await startStore(t);
-    if (environment === undefined) return;
+    // A bucket that is not there is refused before anything starts.
     const run = join(await temporaryDirectory(t), 'run');
-    const args = ['--mirror-to', 's3://nowhere', '--metrics-port', '0', '--run-dir', run];
-    const { code, output } = await refusal(t, 'coordinator', args, environment);
+    const nowhere = ['--mirror-to', 's3://nowhere', '--metrics-port', '0', '--run-dir', run];
+    const { code, output } = await refusal(t, 'coordinator', nowhere, environment);
     assert.equal(code, 10, output);
     assert.match(
       output,

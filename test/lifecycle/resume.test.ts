@@ -93,8 +93,7 @@ describe('a run whose steps are all done', { concurrency: 2 }, () => {
 describe('--resume --step', () => {
   test('goes back to the checkpoint of a step, removes those after it, and ends with the same weights', async (t) => {
     const shape = [...quick, ...spawnOne, '--checkpoint-every', '20', '--keep', '9'];
-    const run = await startRun(t, { args: [...shape, ...length] });
-    await run.completed();
+    const run = await trainHere(t, { args: [...shape, ...length] });
     const checkpoints = (): Promise<string[]> => readdir(join(run.directory, 'checkpoints'));
     // On a busy disk, a checkpoint comes later or not at all while the one before is being written.
     const before = await checkpoints();

@@ -23,6 +23,7 @@ import {
 } from '../../packages/tensorflow/src/backends/compile/backend.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
+import { isLong } from '../support/form.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn } from '../support/here.ts';
 import { relativeDistance } from '../support/numerics.ts';
@@ -105,6 +106,8 @@ for (const settings of [{ bits: 16 }, { bits: 4, recompute: 'true' }])
       [{ xla: true, mixed: 'bf16 activations' }, 1e-3, 0.08],
     ];
     for (const [options, least, most] of bounds) {
+      // XLA takes long to compile, and test/gpu/stand-in/llama.test.ts has it in float32 on 4 bits.
+      if (options.xla && !isLong && (settings.bits === 4 || options.mixed === undefined)) continue;
       const distance = relativeDistance(await gradientOf(options), exact);
       t.diagnostic(`${JSON.stringify(options)}: ${distance.toPrecision(2)}`);
       assert.ok(distance >= least && distance < most, `${JSON.stringify(options)}: ${distance}`);

@@ -6,9 +6,10 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
-import { startRun, temporaryDirectory } from '../support/harness.ts';
-import { cacheIn } from '../support/here.ts';
+import { temporaryDirectory } from '../support/harness.ts';
+import { cacheIn, trainHere } from '../support/here.ts';
 import { isLong } from '../support/form.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
@@ -31,16 +32,10 @@ test('in graphs, two workers that compute activations again give the adapter of 
     '4',
   ];
   const train = async (workers: number, recompute: boolean) => {
-    const own = [
-      '--spawn',
-      '--backend',
-      'tensorflow',
-      '--workers',
-      String(workers),
-      '--set',
-      `recompute=${recompute}`,
-    ];
-    return (await (await startRun(t, { args: [...args, ...own] })).completed()).weightsSha256;
+    const own = ['--workers', String(workers), '--set', `recompute=${recompute}`];
+    return (
+      await (await trainHere(t, { args: [...args, ...own], backendOf: loadTensorflow })).completed()
+    ).weightsSha256;
   };
   assert.deepEqual(await train(2, true), await train(1, false));
 });
@@ -56,7 +51,7 @@ test('a base in 4 bits, and half precision, give one adapter for any number of w
     '--data',
     join(folder, 'chats.jsonl'),
   ];
-  const common = ['--recipe', 'llama', '--spawn', '--backend', 'tensorflow', '--grid-every', '0'];
+  const common = ['--recipe', 'llama', '--grid-every', '0'];
   const args = [
     ...common,
     ...sources,
@@ -68,8 +63,11 @@ test('a base in 4 bits, and half precision, give one adapter for any number of w
     '4',
   ];
   const train = async (name: string, ...own: string[]) =>
-    (await (await startRun(t, { directory: join(folder, name), args: own })).completed())
-      .weightsSha256;
+    (
+      await (
+        await trainHere(t, { directory: join(folder, name), args: own, backendOf: loadTensorflow })
+      ).completed()
+    ).weightsSha256;
   await train('resumed', ...args, '--workers', isLong ? '3' : '2', '--steps', '2');
   assert.deepEqual(
     await train('resumed', ...common, '--resume', '--workers', isLong ? '3' : '1', '--steps', '4'),

@@ -12,19 +12,20 @@ import {
   sampleBlocks,
   sampleBytes,
 } from '@lockstep/shared';
+import { trainHere } from '../support/here.ts';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { allowTf32 } from '../../packages/tensorflow/src/backends/tf32.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-job.ts';
-import { startRun } from '../support/harness.ts';
+import { isLong } from '../support/form.ts';
 import { busyWeights, randomPixels, relativeDistance } from '../support/numerics.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
 const run = { seed: 5, batchSize: 12, shardCount: 3 };
 
-for (const name of ['gan', 'vae', 'classifier']) {
+for (const name of isLong ? ['gan', 'vae', 'classifier'] : ['classifier']) {
   test(`${name}: with products in bfloat16 a gradient moves by less than a tenth, and repeats its bits`, async (t) => {
     if (!requireBuild(t)) return;
     const backend = await loadTensorflow();
@@ -74,19 +75,9 @@ test('TensorFlow is told about TF32 while it runs', async (t) => {
 
 test('a run in bfloat16 has the same weights with one and two workers, others than in float32, and keeps its precision', async (t) => {
   if (!requireBuild(t)) return;
-  const common = [
-    '--recipe',
-    'classifier',
-    '--batch-size',
-    '32',
-    '--steps',
-    '4',
-    '--backend',
-    'tensorflow',
-    '--spawn',
-  ];
+  const common = ['--recipe', 'classifier', '--batch-size', '32', '--steps', '4'];
   const weightsOf = async (...args: string[]): Promise<unknown> => {
-    const training = await startRun(t, { args: [...common, ...args] });
+    const training = await trainHere(t, { args: [...common, ...args], backendOf: loadTensorflow });
     return (await training.completed()).weightsSha256;
   };
   const alone = await weightsOf('--workers', '1', '--precision', 'bf16');

@@ -137,7 +137,7 @@ for (const title of trained) {
       (await recipes[title]!.load()).evaluations === undefined ? [] : ['--evaluate-every', '0'];
     const made = async (workers: number): Promise<object> => {
       const training = await startRun(t, {
-        args: [...argumentsOf(title, 8), ...evaluating, '--workers', String(workers)],
+        args: [...argumentsOf(title, isLong ? 8 : 2), ...evaluating, '--workers', String(workers)],
       });
       const { weightsSha256 } = await training.completed();
       return { weightsSha256, evaluations: await training.evaluations() };

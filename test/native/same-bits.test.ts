@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { startRun, type Summary } from '../support/harness.ts';
-import { longOnly } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
 const common = [
@@ -17,7 +17,7 @@ const common = [
   '--batch-size',
   '64',
   '--steps',
-  '12',
+  isLong ? '12' : '4',
   '--grid-every',
   '0',
   '--checkpoint-every',
@@ -79,7 +79,7 @@ test(
   },
 );
 
-test('dcgan, whose convolutions and batch normalization are compiled: 1 and 3 workers give the same weights and state', async (t) => {
+test('dcgan, whose convolutions and batch normalization are compiled: 1 and several workers give the same weights and state', async (t) => {
   if (!requireBuild(t)) return;
   const small = [
     '--recipe',
@@ -100,5 +100,5 @@ test('dcgan, whose convolutions and batch normalization are compiled: 1 and 3 wo
     ).completed()) as Summary & { readonly stateSha256: object };
     return { weightsSha256, stateSha256 };
   };
-  assert.deepEqual(await hashes(3), await hashes(1));
+  assert.deepEqual(await hashes(isLong ? 3 : 2), await hashes(1));
 });

@@ -10,6 +10,7 @@ import { once } from 'node:events';
 import { test } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { bundledFile } from '../support/bundled-program.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
 test('a flood of signals during products of matrices does no harm', async (t) => {
@@ -17,7 +18,7 @@ test('a flood of signals during products of matrices does no harm', async (t) =>
   const program = fileURLToPath(new URL('products.ts', import.meta.url));
   // Processors with AVX-512 have other products, so they are asked to do without.
   const environment = { ...process.env, ONEDNN_MAX_CPU_ISA: 'AVX2' };
-  const child = spawn(process.execPath, ['--conditions=source', '--import', 'tsx', program], {
+  const child = spawn(process.execPath, await bundledFile(program), {
     env: environment,
   });
   let output = '';

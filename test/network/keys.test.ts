@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { copyFile, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { makeKeys as keysCommand } from '../../packages/coordinator/src/session/keys/make-keys.ts';
 import {
   endless,
   eventually,
@@ -22,6 +23,7 @@ import {
   eventsNamed,
   makeKeys,
   quick,
+  spawnOne,
   spawnTwo,
   steps,
   stepsDone,
@@ -82,25 +84,14 @@ describe('keys', { concurrency: false }, () => {
       await readFile(join(directory, 'authorized-workers'), 'utf8'),
       /^first \S{40}\nsecond \S{40}\n$/m,
     );
-    const again = await refusal(t, 'coordinator', [
-      'keys',
-      '--keys',
-      directory,
-      '--worker',
-      'first',
-    ]);
-    assert.equal(again.code, 2);
-    assert.match(again.output, /has a worker 'first' already/);
+    const again = ['--keys', directory, '--worker', 'first'];
+    await assert.rejects(keysCommand(again), {
+      code: 'usage',
+      message: /has a worker 'first' already/,
+    });
     await writeFile(join(directory, 'authorized-workers'), '');
-    const revoked = await refusal(t, 'coordinator', [
-      'keys',
-      '--keys',
-      directory,
-      '--worker',
-      'first',
-    ]);
-    assert.match(
-      revoked.output,
+    await assert.rejects(
+      keysCommand(again),
       /first\.key is there already, with a key that is not on the list: remove that file first\./,
     );
   });
@@ -110,7 +101,7 @@ describe('keys', { concurrency: false }, () => {
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const filler = join(disk, 'filler');
     const directory = join(disk, 'keys');
-    const make = () => refusal(t, 'coordinator', ['keys', '--keys', directory]);
+    const args = ['--keys', directory];
     const sizes = async () =>
       Promise.all(
         (await readdir(directory)).map(async (name) => (await stat(join(directory, name))).size),
@@ -119,11 +110,11 @@ describe('keys', { concurrency: false }, () => {
     // Each attempt has room for one file more than the last.
     for (const files of [0, 1, 2, 3]) {
       await writeFile(filler, Buffer.alloc(2 ** 20 - files * blksize));
-      assert.match((await make()).output, /the disk is full/);
+      await assert.rejects(keysCommand(args), /the disk is full/);
       assert.deepEqual((await sizes()).map(Boolean), Array(files).fill(true));
     }
     await rm(filler);
-    assert.equal((await make()).code, 0);
+    assert.equal((await refusal(t, 'coordinator', ['keys', ...args])).code, 0);
     assert.deepEqual((await sizes()).map(Boolean), Array(4).fill(true));
   });
 
@@ -196,7 +187,7 @@ describe('keys', { concurrency: false }, () => {
     { skip: needsProc },
     async (t) => {
       const keys = await makeKeys(t, 'unused');
-      const run = await startRun(t, { args: [...quick, ...spawnTwo, '--keys', keys, ...endless] });
+      const run = await startRun(t, { args: [...quick, ...spawnOne, '--keys', keys, ...endless] });
       await stepsDone(run, 2);
       const secret = await secretIn(join(keys, 'coordinator.key'));
       const [command = ''] = await processesNaming([`--connect ${await run.endpoint()}`]);

@@ -82,7 +82,7 @@ async function withWorkers(
 
 describe('replicas', { concurrency: false }, () => {
   // wire.test.ts has replicas in bfloat16 too.
-  for (const wire of ['float32', 'fp8-int8', 'int8-both', ...(isLong ? ['bf16', 'bf16-both'] : [])])
+  for (const wire of ['float32', 'fp8-int8', ...(isLong ? ['int8-both', 'bf16', 'bf16-both'] : [])])
     test(`give the weights, losses and evaluations of a star with --wire ${wire}, through shared memory and in messages`, async (t) => {
       const args = [...(await everyUpdateRun(t)), '--wire', wire];
       const expected = await resultOf(await trainHere(t, { args: [...args, ...star] }));

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { describe, test, type TestContext } from 'node:test';
+import { isLong } from '../support/form.ts';
 import {
   endless,
   eventually,
@@ -58,7 +59,7 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
   // In messages and in a mesh: test/clusters/hosts.test.ts.
   test('beside an ordinary one, gives the same weights and losses', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '2'] });
-    await Promise.all([team(t, run, 3), startWorker(t, run, ['--name', 'alone'])]);
+    await Promise.all([team(t, run, isLong ? 3 : 2), startWorker(t, run, ['--name', 'alone'])]);
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
     const { shardsCommitted } = (await eventsNamed(run, 'coordinator-ended'))[0] as unknown as {
       shardsCommitted: Record<string, number>;
@@ -116,9 +117,9 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
   });
 
-  test('puts as many bytes on its link with 4 processes as with 1', async (t) => {
+  test('puts as many bytes on its link with several processes as with 1', async (t) => {
     const bytes: number[] = [];
-    for (const processes of [1, 4]) {
+    for (const processes of [1, isLong ? 4 : 2]) {
       const run = await startRun(t, {
         args: [
           ...short,
@@ -137,7 +138,7 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
       bytes.push(await bytesPerStep(run));
       run.child.kill('SIGKILL');
     }
-    t.diagnostic(`bytes a step with 1 and 4 processes: ${bytes.map(Math.round).join(', ')}`);
+    t.diagnostic(`bytes a step with 1 and several processes: ${bytes.map(Math.round).join(', ')}`);
     assert.ok(Math.abs(bytes[1]! / bytes[0]! - 1) < 0.1, bytes.join(', '));
   });
 

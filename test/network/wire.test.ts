@@ -4,6 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
+import { writeFewDigits } from '../support/few-digits.ts';
+import { isLong } from '../support/form.ts';
 import { endless, eventually, type Finished, refusal, startRun } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { eventsNamed, type Outcome, recipeFile } from '../support/scenarios.ts';
@@ -37,7 +39,11 @@ const eightBits = ['--wire', 'fp8-int8'];
 const recipeOf = async (t: TestContext): Promise<string[]> => {
   const output = "tf.layers.dense({ name: 'generator_pixels'";
   const normalized = `tf.layers.batchNormalization({ name: 'normal' }), ${output}`;
-  return ['--recipe', await recipeFile(t, (tiny) => tiny.replace(output, normalized))];
+  return [
+    '--recipe',
+    await recipeFile(t, (tiny) => tiny.replace(output, normalized)),
+    ...(await writeFewDigits(t)),
+  ];
 };
 
 async function outcomeOf(run: Finished): Promise<Outcome> {
@@ -144,29 +150,25 @@ describe('--wire bf16', { concurrency: false }, () => {
         sent: (to.sent - from.sent) / steps,
       };
     };
-    const rounded = await perStep(bf16);
-    const both = await perStep(bf16Both);
-    const quarter = await perStep(eightBits);
     const plain = await perStep([]);
-    for (const [name, { received, sent }] of Object.entries({
-      bf16: rounded,
-      'bf16-both': both,
-      'fp8-int8': quarter,
-      float32: plain,
-    }))
-      t.diagnostic(
-        `${name}: the coordinator receives ${Math.round(received)} bytes a step, and sends ${Math.round(sent)}`,
-      );
-    assert.ok(Math.abs(rounded.received / plain.received - 0.5) < 0.03);
-    // Weights are as long as gradients; the samples stay as they are.
-    assert.ok(Math.abs((plain.sent - both.sent) / plain.received - 0.5) < 0.03);
-    assert.ok(Math.abs(quarter.received / plain.received - 0.26) < 0.03);
-    assert.ok(Math.abs((plain.sent - quarter.sent) / plain.received - 0.74) < 0.03);
+    // The share of a gradient's bytes that is left, and the share of the weights' that is saved.
+    const formats = [
+      [bf16Both, 0.5, 0.5],
+      [eightBits, 0.26, 0.74],
+      [bf16, 0.5, 0],
+    ] as const;
+    for (const [flags, left, saved] of isLong ? formats : formats.slice(0, 2)) {
+      const { received, sent } = await perStep(flags);
+      const found = `${flags.join(' ')}: ${received} bytes a step received, and ${sent} sent`;
+      assert.ok(Math.abs(received / plain.received - left) < 0.03, found);
+      // Weights are as long as gradients; the samples stay as they are.
+      assert.ok(Math.abs((plain.sent - sent) / plain.received - saved) < 0.03, found);
+    }
   });
 });
 
 describe('rounded weights', { concurrency: false }, () => {
-  for (const both of [bf16Both, eightBits])
+  for (const both of isLong ? [bf16Both, eightBits] : [eightBits])
     test(`${both.join(' ')} gives the bits of one worker in shared memory, and in a mesh that is resumed`, async (t) => {
       // Grids are computed with the float32 weights, so workers change between both forms.
       const shape = [...short, ...(await recipeOf(t)), '--grid-every', '3'];

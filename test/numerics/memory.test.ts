@@ -1,12 +1,15 @@
 /**
- * Two hundred steps of the real networks leave the worker's tensors and their bytes as they were.
+ * Steps of the real networks leave the worker's tensors and their bytes as they were.
  */
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
+import { isLong } from '../support/form.ts';
 import { busyWeights, randomPixels, readyCompute, wasm } from '../support/numerics.ts';
 
-test('numTensors and numBytes are constant over 200 steps on wasm, and return to where they were', async () => {
+const steps = isLong ? 200 : 20;
+
+test(`numTensors and numBytes are constant over ${steps} steps on wasm, and return to where they were`, async () => {
   const { tf } = await wasm();
   const before = tf.memory();
   const compute = await readyCompute(builtInRecipe('gan'), 4, 2);
@@ -16,7 +19,7 @@ test('numTensors and numBytes are constant over 200 steps on wasm, and return to
     flat: busyWeights(manifest, index),
   }));
   const seen = new Set<string>();
-  for (let step = 0; step < 200; step += 1) {
+  for (let step = 0; step < steps; step += 1) {
     await compute.gradient({ phase: 0, round: 2 * step, shards: [1], samples: pixels });
     await compute.gradient({
       phase: 1,

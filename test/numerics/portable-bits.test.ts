@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { loadBuiltInRecipe, recipeNames } from '@lockstep/models';
+import { longOnly } from '../support/form.ts';
 import { largeRecipes, readyCompute, wasm } from '../support/numerics.ts';
 
 /** All that ECMAScript calls "implementation-approximated". */
@@ -33,15 +34,22 @@ test('a call of such a function is found', async () => {
   assert.match((await callersIn(async () => Math.cos(1))).join(), /^Math\.cos at /);
 });
 
+/** Recipes that only the long form has, since others have their layers and losses. */
+const variations = ['gan-seed', 'dense-gan', 'aae', 'diffusion', 'music', 'video'];
+
 for (const name of recipeNames.filter((each) => !largeRecipes.includes(each))) {
-  test(`initial weights, gradients and evaluations of ${name} call no approximated function of Math`, async () => {
-    await wasm();
-    const callers = await callersIn(async () => {
-      const { generate: _, ...recipe } = loadBuiltInRecipe(name).recipe;
-      const compute = await readyCompute(recipe, 2, 1);
-      await compute.fingerprint();
-      compute.dispose();
-    });
-    assert.deepEqual(callers, []);
-  });
+  test(
+    `initial weights, gradients and evaluations of ${name} call no approximated function of Math`,
+    { skip: variations.includes(name) && longOnly },
+    async () => {
+      await wasm();
+      const callers = await callersIn(async () => {
+        const { generate: _, ...recipe } = loadBuiltInRecipe(name).recipe;
+        const compute = await readyCompute(recipe, 2, 1);
+        await compute.fingerprint();
+        compute.dispose();
+      });
+      assert.deepEqual(callers, []);
+    },
+  );
 }

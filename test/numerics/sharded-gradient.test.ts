@@ -27,7 +27,7 @@ for (const recipe of [builtInRecipe('gan'), builtInRecipe('gan-seed'), example.r
     for (const [phase, { name, inputs }] of recipe.phases.entries()) {
       const samples = inputs.includes('real') ? pixels : new Uint8Array();
       const expected = await whole.gradient({ phase, round: 2, shards: [0], samples });
-      for (const shardCount of [2, 3, 4, 8]) {
+      for (const shardCount of isLong ? [2, 3, 4, 8] : [3]) {
         const sharded = await readyCompute(recipe, batchSize, shardCount);
         const shards = Array.from({ length: shardCount }, (_, shard) => shard);
         const { flats, outcomes } = await sharded.gradient({ phase, round: 2, shards, samples });

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
+import { isLong, longOnly } from '../support/form.ts';
 import { randomPixels, readyCompute, relativeDistance } from '../support/numerics.ts';
 
 const batchSize = 64;
@@ -15,32 +16,36 @@ const cases = [
 ] as const;
 
 for (const [name, wire, percent] of cases) {
-  test(`${name}: rounded for --wire ${wire}, a gradient moves by less than ${percent} %`, async (t) => {
-    const recipe = builtInRecipe(name);
-    for (const shardCount of [1, 4, 16]) {
-      const exact = await readyCompute(recipe, batchSize, shardCount);
-      const rounded = await readyCompute(recipe, batchSize, shardCount, wire);
-      const shards = Array.from({ length: shardCount }, (_, shard) => shard);
-      for (const [phase, { inputs, name: phaseName }] of recipe.phases.entries()) {
-        const job = {
-          phase,
-          round: 2,
-          shards,
-          samples: inputs.includes('real') ? pixels : new Uint8Array(),
-        };
-        const expected = await exact.gradient(job);
-        const { flats } = await rounded.gradient(job);
-        const distance = relativeDistance(flats[0]!, expected.flats[0]!);
-        t.diagnostic(
-          `${name}, ${phaseName}, ${shardCount} shards: relative error ${(100 * distance).toFixed(2)} %`,
-        );
-        assert.ok(
-          distance > 0 && 100 * distance < percent,
-          `${phaseName}, ${shardCount} shards: ${distance}`,
-        );
+  test(
+    `${name}: rounded for --wire ${wire}, a gradient moves by less than ${percent} %`,
+    { skip: name !== 'gan' && longOnly },
+    async (t) => {
+      const recipe = builtInRecipe(name);
+      for (const shardCount of isLong ? [1, 4, 16] : [4]) {
+        const exact = await readyCompute(recipe, batchSize, shardCount);
+        const rounded = await readyCompute(recipe, batchSize, shardCount, wire);
+        const shards = Array.from({ length: shardCount }, (_, shard) => shard);
+        for (const [phase, { inputs, name: phaseName }] of recipe.phases.entries()) {
+          const job = {
+            phase,
+            round: 2,
+            shards,
+            samples: inputs.includes('real') ? pixels : new Uint8Array(),
+          };
+          const expected = await exact.gradient(job);
+          const { flats } = await rounded.gradient(job);
+          const distance = relativeDistance(flats[0]!, expected.flats[0]!);
+          t.diagnostic(
+            `${name}, ${phaseName}, ${shardCount} shards: relative error ${(100 * distance).toFixed(2)} %`,
+          );
+          assert.ok(
+            distance > 0 && 100 * distance < percent,
+            `${phaseName}, ${shardCount} shards: ${distance}`,
+          );
+        }
+        exact.dispose();
+        rounded.dispose();
       }
-      exact.dispose();
-      rounded.dispose();
-    }
-  });
+    },
+  );
 }

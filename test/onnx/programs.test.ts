@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../packages/data/src/testing.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { noChromium, openPage, serve, startBrowser } from '../support/browser.ts';
 import { bins, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
@@ -40,18 +41,22 @@ async function exportOf(
   return { folder, to, log, ofRun: ['--run-dir', directory, '--backend', 'wasm'] };
 }
 
-/** Runs the three programs of an export. Each must say of `count` outputs that they agree. */
+/**
+ * Runs the three programs of an export. Each must say of `count` outputs that they agree. The short
+ * form starts a browser for one export.
+ */
 async function assertProgramsAgree(
   t: TestContext,
   directory: string,
   count: number,
+  { inBrowser = isLong } = {},
 ): Promise<void> {
   const assertAgrees = (output: string): void =>
     assert.equal(output.match(/ agrees with Lockstep$/gm)?.length, count, output);
   await symlink(runtimeModules, join(directory, 'node_modules'));
   assertAgrees(await outputOf(python, join(directory, 'run.py')));
   assertAgrees(await outputOf(process.execPath, join(directory, 'run.mjs')));
-  await t.test('in a browser', { skip: noChromium }, async (inner) => {
+  await t.test('in a browser', { skip: noChromium || (!inBrowser && longOnly) }, async (inner) => {
     const browser = await startBrowser();
     try {
       const { page } = await openPage(inner, browser, await serve(inner, directory));
@@ -163,7 +168,7 @@ test("a table's generated rows are those of coordinator sample", { skip: noRunti
       data.map((each) => (type === 'float32' ? Math.fround(Number(each)) : each)),
       rows.map((row) => valueOf(row[column]!, type)),
     );
-  await assertProgramsAgree(t, to, names!.length);
+  await assertProgramsAgree(t, to, names!.length, { inBrowser: true });
 });
 
 interface Example {
@@ -214,7 +219,8 @@ for (const [size, how] of [
 ] as const) {
   test(
     `classes of images of any size, ${how}, are those of coordinator predict`,
-    { skip: noRuntime },
+    // preparing.test.ts stretches images too.
+    { skip: noRuntime || (how === 'stretched' && longOnly) },
     async (t) => {
       const flags = `--recipe classifier --picture-size ${size} --steps 4 --batch-size 4`;
       const { folder, to, ofRun } = await exportOf(t, { ...photos, ...newPhotos }, 'photos', flags);

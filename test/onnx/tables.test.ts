@@ -20,12 +20,13 @@ import type { DataInput, GeneratedColumn } from '@lockstep/shared';
 import { readTableProgram } from '../../packages/outputs/src/export/onnx/programs.ts';
 import { loadAsRun, said, valuesOf } from '../../packages/data/src/testing.ts';
 import { encodeCsv } from '../../packages/outputs/src/table/csv.ts';
+import { isLong } from '../support/form.ts';
 import { bins, root, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { randomTable } from '../fixtures/random-tables.ts';
 import { noRuntime, outputOf, python } from './runtimes.ts';
 
-const seeds = Array.from({ length: 100 }, (_, seed) => seed);
+const seeds = Array.from({ length: isLong ? 100 : 25 }, (_, seed) => seed);
 const coordinator = (...args: string[]): Promise<string> =>
   outputOf(process.execPath, bins.coordinator, ...args);
 
@@ -186,7 +187,7 @@ test('rows that are written by a schema are read back by it as they were', async
   }
 });
 
-for (const seed of [1, 2]) {
+for (const seed of isLong ? [1, 2] : [1]) {
   test(`predict.py answers as predict does for table ${seed}`, { skip: noRuntime }, async (t) => {
     const folder = await folderFor(t);
     const data = await writeTable(folder, seed);

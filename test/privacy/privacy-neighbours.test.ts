@@ -16,6 +16,7 @@ import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
 import type { PreparedRun } from '../../packages/coordinator/src/setup/plan.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
+import { isLong } from '../support/form.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 
@@ -109,18 +110,21 @@ const withoutCount = (published: object): object => ({
 
 /**
  * Puts each odd sample in at another place: in place of one, at the end while one is removed, or
- * beside the others. Each fourth only removes one.
+ * beside the others. Each fourth only removes one. The short form only replaces samples unless
+ * `changesCount` is set, since each other number of samples needs a search for its noise.
  */
 async function checkNeighbours<Sample>(
   samples: readonly Sample[],
   odd: readonly Sample[],
   see: (all: readonly Sample[]) => Promise<Seen>,
+  { changesCount = isLong } = {},
 ) {
   const before = await see(samples);
   for (const [index, sample] of odd.entries()) {
     const at = (index * 389) % samples.length;
     const added = Number(index % 4 !== 3);
     const removed = Number(index % 4 !== 2);
+    if (added !== removed && !changesCount) continue;
     const others = samples.toSpliced(at, removed);
     const after = await see(
       added ? others.toSpliced(index % 2 === 0 ? at : others.length, 0, sample) : others,
@@ -189,6 +193,7 @@ for (const [name, args] of Object.entries({
           '1',
         ]);
       },
+      { changesCount: isLong || name !== 'a predictor' },
     );
   });
 
@@ -275,6 +280,7 @@ for (const context of [[], ['--set', 'context=96']])
           ...context,
         ]);
       },
+      { changesCount: true },
     );
   });
 

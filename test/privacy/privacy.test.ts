@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import type { Privacy } from '@lockstep/shared';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
+import { isLong } from '../support/form.ts';
 import {
   eventually,
   type Finished,
@@ -30,20 +31,21 @@ async function folderOf(t: TestContext): Promise<string> {
 
 test('with its secret, a run has the same bits for any workers, after kill -9 and a resume; the secret is in its file alone', async (t) => {
   const directory = join(await folderOf(t), 'run');
+  const steps = isLong ? 60 : 30;
   // Batches of three leave shards empty, and some are empty themselves.
-  const args = [...gan, '--steps', '60', '--batch-size', '3'];
+  const args = [...gan, '--steps', String(steps), '--batch-size', '3'];
   const killed = await startRun(t, {
     directory,
     args: [...args, '--spawn', '--backend', 'wasm', '--workers', '2', '--checkpoint-every', '2'],
   });
+  const metrics = `${await killed.metricsUrl()}/metrics`;
+  await eventually(killed, 'the budget in the metrics', async () =>
+    (await (await fetch(metrics)).text()).includes('lockstep_privacy_epsilon{kind="budget"} 3\n'),
+  );
   const checkpoints = (): Promise<string[]> =>
     readdir(join(directory, 'checkpoints')).catch(() => []);
   await eventually(killed, 'a checkpoint', async () =>
     (await checkpoints()).some((name) => /^step-0*[1-9]\d*$/.test(name)),
-  );
-  assert.match(
-    await (await fetch(`${await killed.metricsUrl()}/metrics`)).text(),
-    /lockstep_privacy_epsilon{kind="budget"} 3\n/,
   );
   killed.child.kill('SIGKILL');
   await within(killed, 'its end', killed.exited);
@@ -63,8 +65,9 @@ test('with its secret, a run has the same bits for any workers, after kill -9 an
   );
 
   const spent = (await alone.losses()).map((line) => (line['privacy'] as Privacy).epsilon);
-  assert.ok(spent[0]! < spent[59]! && spent[59]! <= 3 && spent[59]! > 2.9);
-  assert.equal((await privacyOf(alone)).epsilon, spent[59]);
+  const last = spent[steps - 1]!;
+  assert.ok(spent[0]! < last && last <= 3 && last > 2.9);
+  assert.equal((await privacyOf(alone)).epsilon, last);
   assert.match(
     alone.output(),
     /Differential privacy: epsilon 2\.9.*\n.*Not covered by epsilon: .*losses, metrics and evaluations/,

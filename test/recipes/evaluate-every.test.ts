@@ -8,6 +8,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
+import { fewDigits, writeFewDigits } from '../support/few-digits.ts';
 import {
   eventually,
   type Finished,
@@ -126,10 +127,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     await eventually(first, 'a line', async () => (await first.evaluations()).length > 0);
     first.child.kill('SIGKILL');
     await first.exited;
-    const second = await startRun(t, {
-      directory,
-      args: ['--resume', '--workers', '3', '--spawn'],
-    });
+    const second = await trainHere(t, { directory, args: ['--resume', '--workers', '3'] });
     assert.deepEqual(await madeBy(second), (await undisturbed(t)).made);
   });
 
@@ -147,7 +145,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
 
   test('--keep-best with an unknown evaluation is refused; with an unknown metric the run ends at the first one, and can be put right', async (t) => {
     const directory = join(await temporaryDirectory(t), 'run');
-    const args = [...common, '--steps', '3', '--evaluate-every', '1'];
+    const args = [...common, ...(await writeFewDigits(t)), '--steps', '3', '--evaluate-every', '1'];
     await assert.rejects(
       trainHere(t, { directory, args: [...args, '--keep-best', 'tset/accuracy'] }),
       {
@@ -171,9 +169,11 @@ describe('--evaluate-every', { concurrency: false }, () => {
   });
 
   test('the best model is exported beside the last one, and both are named; a resume brings it back', async (t) => {
+    const data = await writeFewDigits(t);
     // The loss falls, so with :max the first evaluation is the best.
     const args = [
       ...common,
+      ...data,
       '--steps',
       '3',
       '--evaluate-every',
@@ -188,7 +188,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
       best: Record<string, unknown>;
     };
     const { weightsSha256: first } = await (
-      await trainHere(t, { args: [...common, '--steps', '1'] })
+      await trainHere(t, { args: [...common, ...data, '--steps', '1'] })
     ).completed();
     assert.deepEqual(
       [best['step'], best['evaluation'], best['metric'], best['weightsSha256'], best['value']],
@@ -221,7 +221,8 @@ describe('--evaluate-every', { concurrency: false }, () => {
       '--steps',
       '4',
       '--batch-size',
-      '30000',
+      String(fewDigits / 2),
+      ...(await writeFewDigits(t)),
       '--grid-every',
       '0',
     ];

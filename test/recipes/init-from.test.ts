@@ -107,23 +107,12 @@ describe('a run from the weights of another', { concurrency: false }, () => {
     );
     const moved = `${from}-moved`;
     await rename(from, moved);
-    const gone = await startRun(t, { directory, args: ['--resume'] });
-    assert.equal(
-      (await within(gone, 'a refusal', gone.exited)).code,
-      errorTable['init-invalid'].exitCode,
-    );
-    const other = await startRun(t, {
-      directory,
-      args: ['--resume', '--init-from', `generator=${join(moved, 'model/generator')}`],
+    await assert.rejects(trainHere(t, { directory, args: ['--resume'] }), { code: 'init-invalid' });
+    const other = ['--resume', '--init-from', `generator=${join(moved, 'model/generator')}`];
+    await assert.rejects(trainHere(t, { directory, args: other }), {
+      code: 'resume-invalid',
+      message: /run cannot be resumed: it began with other weights than those of \S+: restore them/,
     });
-    assert.equal(
-      (await within(other, 'a refusal', other.exited)).code,
-      errorTable['resume-invalid'].exitCode,
-    );
-    assert.match(
-      other.output(),
-      /run cannot be resumed: it began with other weights than those of \S+: restore them/,
-    );
     const hasCheckpoint = async (run: Run): Promise<void> =>
       void (await eventually(
         run,
@@ -132,7 +121,7 @@ describe('a run from the weights of another', { concurrency: false }, () => {
       ));
     await killed(['--resume', '--init-from', moved, '--checkpoint-every', '3'], hasCheckpoint);
     await rm(moved, { recursive: true });
-    const last = await startRun(t, { directory, args: ['--resume', '--workers', '2', '--spawn'] });
+    const last = await trainHere(t, { directory, args: ['--resume', '--workers', '2'] });
     assert.deepEqual(await hashesOf(last), await undisturbed(t));
   });
 });

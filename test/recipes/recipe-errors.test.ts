@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { longOnly } from '../support/form.ts';
 import { root, startRun, temporaryDirectory } from '../support/harness.ts';
 
 /**
@@ -48,11 +49,15 @@ const cases: Readonly<Record<string, readonly [line: string, wrong: string]>> = 
 };
 
 for (const [what, [line, wrong]] of Object.entries(cases)) {
-  test(`an error in ${what} ends the run with its file and line, and no worker is started again`, async (t) => {
-    const { args, location } = await recipeWith(t, line, wrong);
-    const run = await startRun(t, { args });
-    assert.deepEqual(await run.exited, { code: 5, signal: null }, run.output());
-    assert.match(run.output().trimEnd().split('\n').at(-1)!, location);
-    assert.doesNotMatch(run.output(), /starting it again/);
-  });
+  test(
+    `an error in ${what} ends the run with its file and line, and no worker is started again`,
+    { skip: what === 'a loss' && longOnly },
+    async (t) => {
+      const { args, location } = await recipeWith(t, line, wrong);
+      const run = await startRun(t, { args });
+      assert.deepEqual(await run.exited, { code: 5, signal: null }, run.output());
+      assert.match(run.output().trimEnd().split('\n').at(-1)!, location);
+      assert.doesNotMatch(run.output(), /starting it again/);
+    },
+  );
 }

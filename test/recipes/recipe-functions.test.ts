@@ -40,13 +40,14 @@ const small =
     ' ',
   );
 
-for (const [what, write, own, ofWorkers, skip] of [
-  ['whose images are changed at random', writeImages, recipe, recipe, false],
-  ['on images with captions', writeCaptioned, small, small.slice(0, 2), longOnly],
+// The test above has several workers and a resume, without the kill.
+for (const [what, write, own, ofWorkers] of [
+  ['whose images are changed at random', writeImages, recipe, recipe],
+  ['on images with captions', writeCaptioned, small, small.slice(0, 2)],
 ] as const)
   test(
     `a worker killed with -9 changes no bit of a run ${what}, and neither does a resume`,
-    { skip },
+    { skip: longOnly },
     async (t) => {
       const data = join(await temporaryDirectory(t), 'data');
       await write(data);

@@ -48,9 +48,9 @@ const counts = isLong ? [2, 3] : [2];
 const disturbed = ['layers'];
 /**
  * Recipes that the short form trains with whole programs. That two workers give the bits of one is
- * shown for other built-in recipes by `test/numerics/sharded-gradient.test.ts`.
+ * shown for built-in recipes by `test/numerics/sharded-gradient.test.ts` and in `test/native`.
  */
-const inShort = ['conditional', 'layers', 'frozen layers', 'dcgan', 'gpt'];
+const inShort = ['conditional', 'layers', 'frozen layers'];
 
 interface Made {
   /** All hashes in summary.json. */
@@ -121,10 +121,7 @@ for (const [name, args, workerArgs, length = short] of [
         );
         first.child.kill('SIGKILL');
         await first.exited;
-        const second = await startRun(t, {
-          directory,
-          args: ['--resume', '--workers', '3', '--spawn'],
-        });
+        const second = await trainHere(t, { directory, args: ['--resume', '--workers', '3'] });
         assert.deepEqual(await madeBy(second), await undisturbed(t));
       },
     );

@@ -3,24 +3,21 @@
  * workers, the addresses and the faults.
  */
 import assert from 'node:assert/strict';
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { largeRecipe } from '../../bench/large-recipe.ts';
+import { writeFewDigits } from '../support/few-digits.ts';
 import { longOnly } from '../support/form.ts';
 import {
-  eventually,
   type Finished,
   needsSignals,
   pauseVariable,
   startRun,
-  startWorker,
   stopWith,
   type Summary,
   temporaryDirectory,
 } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
-import { eventsNamed, hold, type Outcome, stepsDone, waitForLate } from '../support/scenarios.ts';
+import { eventsNamed, type Outcome, stepsDone } from '../support/scenarios.ts';
 
 const steps = 40;
 const short = ['--grid-every', '0', '--checkpoint-every', '0'];
@@ -76,69 +73,33 @@ describe('same bits', { concurrency: false }, () => {
   );
 
   test('with 6 workers, 6 shards and a batch of 500 (shards of two sizes) as with 1', async (t) => {
-    const args = [...short, '--shards', '6', '--batch-size', '500', '--steps', '2'];
+    const args = [
+      ...short,
+      ...(await writeFewDigits(t)),
+      '--shards',
+      '6',
+      '--batch-size',
+      '500',
+      '--steps',
+      '2',
+    ];
     const six = await trainHere(t, { args: [...args, '--workers', '6'] });
     assert.deepEqual(await outcomeOf(six), await outcomeOf(await trainHere(t, { args })));
     assert.equal(Object.keys(await shardsCommitted(six)).length, 6);
   });
 
   test('another seed gives different weights', async (t) => {
-    const other = await outcomeOf(await trainHere(t, { args: [...training, '--seed', '2'] }));
-    for (const [network, hash] of Object.entries(bits(await undisturbed(t))))
-      assert.notEqual(bits(other)[network], hash);
+    const data = await writeFewDigits(t);
+    const train = async (seed: string) =>
+      bits(
+        await (
+          await trainHere(t, { args: [...short, ...data, '--steps', '1', '--seed', seed] })
+        ).completed(),
+      );
+    const other = await train('2');
+    for (const [network, hash] of Object.entries(await train('1')))
+      assert.notEqual(other[network], hash);
   });
-
-  test(
-    'when a worker joins half-way, and the first is killed with -9 and its shards are reassigned; three threads add up a long network, as one does',
-    { skip: needsSignals },
-    async (t) => {
-      const recipe = join(await temporaryDirectory(t), 'large.mjs');
-      await writeFile(recipe, largeRecipe(6e6).text);
-      const args = ['--recipe', recipe, '--batch-size', '4', '--steps', '16'];
-      const one = await outcomeOf(
-        await trainHere(t, { args: [...short, ...args, '--threads', '1'] }),
-      );
-      const run = await startRun(t, {
-        args: [
-          ...args,
-          ...short,
-          ...waitForLate,
-          '--workers',
-          '1',
-          '--topology',
-          'star',
-          '--threads',
-          '3',
-        ],
-      });
-      const victim = await startWorker(t, run, ['--recipe', recipe, '--name', 'victim']);
-      const held = { pid: victim.child.pid!, name: 'victim' };
-      await stepsDone(run, 1);
-      // The run stands still until the other one is there, however long it takes to start.
-      await hold(run, held);
-      await startWorker(t, run, ['--recipe', recipe, '--name', 'late']);
-      const joined = await eventually(run, 'the late worker', async () =>
-        (await eventsNamed(run, 'worker-joined')).find((line) => line['worker'] === 'late'),
-      );
-      assert.ok((joined['round'] as number) >= 1, 'it joined after training had begun');
-      victim.child.kill('SIGCONT');
-      const metrics = `${await run.metricsUrl()}/metrics`;
-      await eventually(run, 'work that the late one shares', async () =>
-        /^lockstep_worker_compute_seconds_count\{worker="late"\} [1-9]/m.test(
-          await (await fetch(metrics)).text(),
-        ),
-      );
-      // Held first, so that it certainly has shards when it dies.
-      await hold(run, held);
-      victim.child.kill('SIGKILL');
-      assert.deepEqual(bits(await run.completed()), bits(one));
-      const [reassigned] = await eventsNamed(run, 'shards-reassigned');
-      assert.notDeepEqual(reassigned!['shards'], [], 'at least one shard was reassigned');
-      assert.equal((await eventsNamed(run, 'worker-left'))[0]!['worker'], 'victim');
-      assert.deepEqual(await run.losses(), one.losses);
-      assert.doesNotMatch(run.output(), /thread for arithmetic/);
-    },
-  );
 
   test(
     'when the run is stopped and resumed with another number of workers: 2 over ipc, then 3 over tcp with tensors in messages',

@@ -111,7 +111,8 @@ export async function bytesPerStep(run: Run): Promise<number> {
       return now >= step && { bytes: sum('lockstep_transferred_bytes_total'), step: now };
     });
   const first = await look(2);
-  const last = await look(first.step + 10);
+  // The bytes may be read between the phases of a step, which must count for little.
+  const last = await look(first.step + 20);
   return (last.bytes - first.bytes) / (last.step - first.step);
 }
 

@@ -8,6 +8,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
+import { isLong } from '../support/form.ts';
 import {
   bins,
   filesOf,
@@ -123,6 +124,8 @@ for (const [name, system] of Object.entries(systems)) {
         (await undisturbed.summary()).weightsSha256,
       );
 
+      // A faked macOS has the paths of Linux.
+      if (system === macos && !isLong) return;
       await outputOf(await coordinator(['sample', ...here, '--count', '4']));
       assert.ok(
         (await readdir(join(cwd, 'le run/samples'), { recursive: true })).some((file) =>

@@ -17,8 +17,9 @@ async function hashesOn(t: TestContext, system: PlayedSystem): Promise<string[]>
 }
 
 for (const [name, system, form] of [
-  ['arm64', arm64, false],
-  ['Windows', windows, longOnly],
+  ['Windows', windows, false],
+  // The emulated processor takes a minute.
+  ['arm64', arm64, longOnly],
 ] as const)
   test(
     `on ${name}, media have the bits that they have here`,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
 import { start, startRun, temporaryDirectory } from '../../support/harness.ts';
-import { longOnly } from '../../support/form.ts';
+import { isLong, longOnly } from '../../support/form.ts';
 import { assertPassesOnStandIn } from './run-test-file.ts';
 import { countsOf, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
@@ -49,7 +49,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         const { run, code, output, counts } = await train(
           t,
           machine,
-          `--steps 4 --evaluate-every 2 --topology ${topology}`,
+          `--steps ${isLong ? 4 : 2} --evaluate-every 2 --topology ${topology}`,
         );
         assert.deepEqual([code, counts.fallbackConvolutions], [0, 0], output);
         assert.doesNotMatch(output, /WARN/);
@@ -68,7 +68,11 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         const { code, output, counts } = await train(t, machine, '--steps 2');
         assert.deepEqual([code, counts.fallbackConvolutions], [12, 0], output);
         assert.match(output, sentence);
-        const advised = await train(t, machine, `--steps 2 ${/--shards \d+/.exec(output)![0]}`);
+        const advised = await train(
+          t,
+          machine,
+          `--steps ${isLong ? 2 : 1} ${/--shards \d+/.exec(output)![0]}`,
+        );
         assert.equal(advised.code, 0, advised.output);
       },
     );

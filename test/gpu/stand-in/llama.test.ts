@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
+import { longOnly } from '../../support/form.ts';
 import { startRun, temporaryDirectory } from '../../support/harness.ts';
 import { writeRecipeFiles } from '../../support/recipe-files.ts';
 import { requireBuild } from '../../support/tensorflow.ts';
@@ -30,16 +31,32 @@ async function train(t: TestContext, flags: string) {
 
 /** The CPU computes in float32. A bfloat16 has 8 bits of precision, which are 0.4 %. */
 const ways = [
-  { title: 'in 16 bits', both: '', gpu: '--precision half', tolerance: 3e-2 },
-  { title: 'on a base in 4 bits', both: '--set bits=4 ', gpu: '--precision float32' },
-  { title: 'under XLA', both: '', gpu: '--precision float32 --execution xla' },
+  { title: 'in 16 bits', both: '', gpu: '--precision half', tolerance: 3e-2, skip: longOnly },
+  {
+    title: 'on a base in 4 bits',
+    both: '--set bits=4 ',
+    gpu: '--precision float32',
+    skip: longOnly,
+  },
+  { title: 'under XLA', both: '', gpu: '--precision float32 --execution xla', skip: longOnly },
+  {
+    title: 'in 16 bits on a base in 4 bits',
+    both: '--set bits=4 ',
+    gpu: '--precision half',
+    tolerance: 3e-2,
+  },
+  {
+    title: 'under XLA on a base in 4 bits',
+    both: '--set bits=4 ',
+    gpu: '--precision float32 --execution xla',
+  },
 ];
 
 /** The runs on the CPU, by their flags. */
 const references = new Map<string, ReturnType<typeof train>>();
 
-for (const { title, both, gpu, tolerance = 1e-4 } of ways)
-  test(`llama ${title} agrees with the CPU`, { skip: withoutCuda }, async (t) => {
+for (const { title, both, gpu, tolerance = 1e-4, skip = false } of ways)
+  test(`llama ${title} agrees with the CPU`, { skip: withoutCuda || skip }, async (t) => {
     if (!requireBuild(t)) return;
     const onCpu = `${both}--backend tensorflow --precision float32`;
     if (!references.has(onCpu)) references.set(onCpu, train(t, onCpu));

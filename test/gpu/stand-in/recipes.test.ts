@@ -74,10 +74,10 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
 }
 
 /**
- * Between them they have dense layers, convolutions, batch normalization, attention, a gradient
- * penalty, augmentation, and the sampling of images, also step by step, and of text.
+ * Between them they have dense layers, convolutions, batch normalization, augmentation and the
+ * sampling of images. The test of LoRA has attention and the sampling of text.
  */
-const representatives = ['conv-gan', 'dcgan', 'classifier', 'pictures', 'gpt'];
+const representatives = ['conv-gan', 'dcgan', 'classifier'];
 
 test(
   'phases, evaluations and samples run on the GPU, and each downloads its result once',

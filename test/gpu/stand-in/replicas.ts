@@ -57,7 +57,7 @@ async function gpuBackend({ wrap = (accelerator) => accelerator, ...faults }: Fa
 
 async function train(t: TestContext, args: readonly string[], faults?: Faults) {
   return trainHere(t, {
-    args: [...(await everyUpdateRun(t, 7)), ...args],
+    args: [...(await everyUpdateRun(t, isLong ? 7 : 4)), ...args],
     backendOf: () => gpuBackend(faults),
   });
 }
@@ -82,11 +82,12 @@ function starResult(t: TestContext, wire = 'float32'): ReturnType<typeof resultO
   return stars.get(wire)!;
 }
 
-for (const [wire, workerCounts] of [
-  ['float32', isLong ? [1, 2, 3] : [1, 3]],
-  ['bf16-both', [2]],
-  ['fp8-int8', [3]],
-] as const)
+/** rounds.ts has a single replica. The check of a GPU, below, tries the kernels of every format. */
+const workersByWire: Record<string, number[]> = isLong
+  ? { float32: [1, 2, 3], 'bf16-both': [2], 'fp8-int8': [3] }
+  : { float32: [3], 'fp8-int8': [2] };
+
+for (const [wire, workerCounts] of Object.entries(workersByWire))
   test(`--wire ${wire}: ${workerCounts.join(', ')} replicas on GPUs give the weights, losses and evaluations of a star`, async (t) => {
     for (const workers of workerCounts) {
       const results: number[] = [];
@@ -216,11 +217,13 @@ test('neither pinned memory nor tensors grow from one run and its replica to the
   assert.equal(held.size, 1, [...held].join('; '));
 });
 
-for (const [name, way] of [
+const staged = [
   ['dcgan', { wire: 'bf16' }],
   ['gpt', {}],
   ['gan', { precision: 'bf16' }],
-] as const)
+] as const;
+
+for (const [name, way] of isLong ? staged : staged.slice(0, 1))
   test(`${name}: stages pass their comparison, and a replica's sums are a star's, round after round`, async () => {
     const recipe = builtInRecipe(name);
     const run = {
@@ -236,7 +239,7 @@ for (const [name, way] of [
     const replica = await replicaOf(compute, recipe);
     const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[0]!), run.batchSize);
     const tensorCounts = new Set<number>();
-    for (const round of [0, 2, 4]) {
+    for (const round of isLong ? [0, 2, 4] : [0, 2]) {
       const samples = new Uint8Array(sampleBytes(blocks));
       samples.set(fixedSamples(blocks[0]!.input, run.batchSize + round).subarray(-samples.length));
       const job = { phase: 0, round, shards: [0, 1, 2], samples };

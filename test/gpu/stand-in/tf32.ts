@@ -77,9 +77,7 @@ test('this GPU rounds as TF32 does', async () => {
   assert.ok(distance > 1e-4 && distance < 3e-2, String(distance));
 });
 
-const names = isLong
-  ? recipeNames.filter((name) => !largeRecipes.includes(name))
-  : ['conv-gan', 'wgan-gp'];
+const names = isLong ? recipeNames.filter((name) => !largeRecipes.includes(name)) : ['conv-gan'];
 for (const name of names)
   test(`the losses of ${name} are found to be the means of their shards`, async () => {
     const [recipe, device] = [builtInRecipe(name), inPrecision('tf32')];

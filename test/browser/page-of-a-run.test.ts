@@ -14,15 +14,7 @@ import {
 } from '../support/harness.ts';
 import { spawnOne, spawnTwo } from '../support/scenarios.ts';
 import { noChromium, openPage, startBrowser } from '../support/browser.ts';
-import {
-  hasImage,
-  isDrawn,
-  length,
-  timeLimit,
-  shows,
-  stepOf,
-  until,
-} from '../browser/live-page.ts';
+import { hasImage, isDrawn, length, timeLimit, shows, stepOf, until } from './live-page.ts';
 
 /** Workers rest between shards, which leaves the cores to the browser. */
 const slowly = { [pauseVariable]: '30' };
