@@ -9,3 +9,8 @@ export const isLong = process.env['LOCKSTEP_LONG'] === '1';
  * Why a test that only the long form has is skipped, for its `skip` option; false in the long form.
  */
 export const longOnly = isLong ? false : 'only in npm run test:long';
+
+/** Returns how often a costly property is tried: the short form has a quarter of the runs. */
+export function scaleRuns(runsInLongForm: number): number {
+  return isLong ? runsInLongForm : Math.ceil(runsInLongForm / 4);
+}

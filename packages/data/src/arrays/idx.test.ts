@@ -7,6 +7,7 @@ import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { elementCount, LockstepError } from '@lockstep/shared';
 import fc from 'fast-check';
+import { scaleRuns } from '../../../../test/support/form.ts';
 import {
   type DataFile,
   gunzipBounded,
@@ -238,5 +239,5 @@ test('any bytes are either one whole array or refused with a sentence', () => {
       }
     },
   );
-  fc.assert(property, { numRuns: 2000 });
+  fc.assert(property, { numRuns: scaleRuns(2000) });
 });

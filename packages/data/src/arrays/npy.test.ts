@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/shared';
+import { scaleRuns } from '../../../../test/support/form.ts';
 import { residentFile } from '../common/data-file.ts';
 import type { Dataset } from '../common/dataset.ts';
 import { loadDataset } from '../plan-data.ts';
@@ -126,5 +127,5 @@ test('any bytes after the magic are a header or are refused with a sentence', ()
       }
     },
   );
-  fc.assert(property, { numRuns: 2000 });
+  fc.assert(property, { numRuns: scaleRuns(2000) });
 });

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { Packr } from 'msgpackr';
+import { scaleRuns } from '../../../../test/support/form.ts';
 import {
   decode,
   encode,
@@ -354,7 +355,7 @@ describe('codec', () => {
         for (const schema of [toCoordinator, toWorker])
           assert.equal(typeof decode(schema as never, [header, header]).ok, 'boolean');
       }),
-      { numRuns: 2000 },
+      { numRuns: scaleRuns(2000) },
     );
   });
 });

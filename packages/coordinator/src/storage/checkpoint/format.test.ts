@@ -3,6 +3,7 @@ import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import { executions } from '@lockstep/shared';
 import fc from 'fast-check';
+import { scaleRuns } from '../../../../../test/support/form.ts';
 import { decodeCheckpoint } from './format.ts';
 import { type Checkpoint, decodeHeader, headerFileName } from './header.ts';
 import { exampleCheckpoint, filesOf } from './testing.ts';
@@ -102,7 +103,7 @@ describe('the format of a checkpoint', () => {
           checkpoint.networks.map(({ name }) => name),
         );
       }),
-      { numRuns: 200 },
+      { numRuns: scaleRuns(200) },
     );
   });
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { scaleRuns } from '../../../../../test/support/form.ts';
 import { blockLength, createArenaFor } from './workspace.ts';
 import { createResidentFlats, type Update } from './resident.ts';
 import { anyFloat, anyLength, bitsOf, finiteFloat, flatsOf } from './testing/bits.ts';
@@ -184,7 +185,7 @@ for (const [name, { update, reference }] of Object.entries(cases)) {
         }
       },
     );
-    fc.assert(property, { numRuns: 200 });
+    fc.assert(property, { numRuns: scaleRuns(200) });
   });
 }
 
@@ -240,7 +241,7 @@ test('a limit clips each element of the gradient on its way, and leaves the grad
       assert.deepEqual(bitsOf(own), bitsOf(weights));
     },
   );
-  fc.assert(property, { numRuns: 200 });
+  fc.assert(property, { numRuns: scaleRuns(200) });
 });
 
 test('flats begin as zeros, do not overlap, are where their addresses say, and their padding stays zero', () => {

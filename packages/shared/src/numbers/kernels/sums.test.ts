@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { scaleRuns } from '../../../../../test/support/form.ts';
 import { partLength } from '../chunked.ts';
 import { sumInto } from '../tensor/sum.ts';
 import { createArena } from './workspace.ts';
@@ -35,7 +36,7 @@ test('a sum has the bits of the plain loop, writes nothing but the target, and l
       sources.forEach((source, index) => assert.deepEqual(whole(source), whole(same[index]!)));
     },
   );
-  fc.assert(property, { numRuns: 1000 });
+  fc.assert(property, { numRuns: scaleRuns(1000) });
 });
 
 /**
@@ -82,7 +83,7 @@ test('the same in place, in an arena, whichever sources lie elsewhere, and into 
         );
     },
   );
-  fc.assert(property, { numRuns: 300 });
+  fc.assert(property, { numRuns: scaleRuns(300) });
 });
 
 test('the sums of the first elements are rounded one by one, those of the others are not, in an arena and outside', () => {
@@ -107,7 +108,7 @@ test('the sums of the first elements are rounded one by one, those of the others
       }
     },
   );
-  fc.assert(property, { numRuns: 500 });
+  fc.assert(property, { numRuns: scaleRuns(500) });
 });
 
 test('a squared norm is the same in place', () => {
@@ -120,7 +121,7 @@ test('a squared norm is the same in place', () => {
       assert.equal(squaredNorm(inArena([flat], room)[0]!), squaredNormReference(flat));
     },
   );
-  fc.assert(property, { numRuns: 300 });
+  fc.assert(property, { numRuns: scaleRuns(300) });
 });
 
 test('an arena that is full gives other memory, and flats of both can be added', () => {
@@ -144,7 +145,7 @@ test('the squared difference of two flats is the squared norm of their differenc
       );
     },
   );
-  fc.assert(property, { numRuns: 200 });
+  fc.assert(property, { numRuns: scaleRuns(200) });
 });
 
 test('a squared norm has the bits of the plain loop in eight lanes', () => {
@@ -157,7 +158,7 @@ test('a squared norm has the bits of the plain loop in eight lanes', () => {
       assert.equal(squaredNorm(flat), squaredNormReference(flat));
     },
   );
-  fc.assert(property, { numRuns: 1000 });
+  fc.assert(property, { numRuns: scaleRuns(1000) });
 });
 
 test('flats of more than one part have the same sums and norms, in an arena and outside', () => {
@@ -205,7 +206,7 @@ test('a squared norm is finite exactly if every element is, wherever the odd one
       assert.equal(squaredNorm(Float32Array.of(3, -4)), 25);
     },
   );
-  fc.assert(property, { numRuns: 500 });
+  fc.assert(property, { numRuns: scaleRuns(500) });
   assert.ok(!Number.isFinite(squaredNorm(Float32Array.of(Infinity, -Infinity))));
 });
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { scaleRuns } from '../../../../../test/support/form.ts';
 import { sumInto } from './sum.ts';
 
 /** A finite float32 as a whole number of 2^-149, the smallest denormal: exact. */
@@ -44,7 +45,7 @@ test('an element is the IEEE 754 float32 sum, denormals and overflow included', 
     sumInto(target, [target, Float32Array.of(right)]);
     assert.equal(target[0]! + 0, fromUnits(toUnits(left) + toUnits(right)) + 0);
   });
-  fc.assert(property, { numRuns: 5000 });
+  fc.assert(property, { numRuns: scaleRuns(5000) });
 });
 
 test('denormals are not flushed to zero', () => {

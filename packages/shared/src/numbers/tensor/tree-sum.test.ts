@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
+import { scaleRuns } from '../../../../../test/support/form.ts';
 import { roundedReference } from '../kernels/testing/reference.ts';
 import { type Rounded, shortFormats } from '../wire-format.ts';
 import { atOnce } from '../chunked.ts';
@@ -109,7 +110,7 @@ test('the same bits for any assignment, grouping and order of arrival, even if t
     });
     assert.deepEqual(bitsOf(sum.total()), bitsOf(pairwise(flats, rounded)));
   });
-  fc.assert(property, { numRuns: 1000 });
+  fc.assert(property, { numRuns: scaleRuns(1000) });
 });
 
 test('the tree is not a running sum: these numbers show the difference', () => {
