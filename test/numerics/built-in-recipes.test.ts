@@ -60,3 +60,15 @@ test('stored runs of conv-gan, which lack the setting decay, keep their hash and
   const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
   assert.equal(fingerprint, '7f432b6fd1bcd3c37c27772b4020f42ec40635d9646cd978ea6f3057b0549280');
 });
+
+test('so do those that lack the setting classes, whose numbers classes=false gives too', async () => {
+  const settings = { width: 16, depth: 1, decay: true };
+  const stored = loadBuiltInRecipe('conv-gan', mnistArguments(settings));
+  assert.equal(stored.hash, '12cebd1593ae1764433f35d039d8aabd0074d798617e5b03a42c88e2002dad54');
+  const without = loadBuiltInRecipe('conv-gan', mnistArguments({ ...settings, classes: false }));
+  for (const { recipe } of [stored, without])
+    assert.equal(
+      await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint(),
+      '262d08fc5d24358ed1f770f1804c98aa357b820ac520583f31e51ac073358e1d',
+    );
+});

@@ -39,7 +39,14 @@ async function plan(args: string[], devices: DeviceKind, base?: Base) {
   };
 }
 
-const small = { recipe: 'conv-gan', batchSize: 128, width: 16, depth: 1, decay: true };
+const small = {
+  recipe: 'conv-gan',
+  batchSize: 128,
+  width: 16,
+  depth: 1,
+  decay: true,
+  classes: true,
+};
 const large = { ...small, batchSize: 8192, width: 32 };
 
 test('GPUs get the larger size, as far as no flag says otherwise', async () => {
@@ -78,7 +85,7 @@ test('weights of either default go on with their own recipe, from a run or from 
 });
 
 test('the flags in the manual give the weights of the default of 0.9.0', async (t) => {
-  const flags = '--set depth=0 decay=false';
+  const flags = '--set depth=0 decay=false classes=false';
   assert.ok((await readFile(join(root, 'docs/reference/upgrading.md'), 'utf8')).includes(flags));
   const run = await trainHere(t, {
     args: [...flags.split(' '), '--steps', '4', '--batch-size', '8', '--shards', '2'],

@@ -17,6 +17,7 @@ export type {
   GenerateContext,
   Given,
   GivenColumn,
+  ImageStatistics,
   InputSpec,
   LayersModel,
   LoopState,

@@ -8,6 +8,7 @@ export type { Dataset, DatasetInfo, Field, Split } from './common/dataset.ts';
 export { fieldBytes, sha256ToCompare } from './common/dataset.ts';
 export { type DataDescription, describeData } from './loading/infer-kind.ts';
 export { classesOfRows, givenData } from './loading/field-specs.ts';
+export { measureImages } from './loading/image-statistics.ts';
 export { fileDataset } from './common/file-dataset.ts';
 export { openIdx } from './arrays/idx-dataset.ts';
 export type { DataRequest, TableChoices } from './common/data-request.ts';

@@ -304,6 +304,7 @@ export type {
   RecipeArguments,
   GeneratedColumn,
   GivenColumn,
+  ImageStatistics,
   NumberFormat,
   GivenData,
   EditSource,
@@ -350,7 +351,13 @@ export {
   unblended,
 } from './recipe/styles.ts';
 export { iterate, type LoopState, watchLoops } from './recipe/iterate.ts';
-export { pictureGenerator, stepName, textGenerator, updatedNetworks } from './recipe/recipe.ts';
+export {
+  mostCountedClasses,
+  pictureGenerator,
+  stepName,
+  textGenerator,
+  updatedNetworks,
+} from './recipe/recipe.ts';
 export { defineRecipe, type RecipeFunction } from './recipe/define-recipe.ts';
 export { modulatedConv2d } from './recipe/modulated-conv2d.ts';
 export { causalAttention, registerLayers } from './recipe/causal-attention.ts';
@@ -425,6 +432,7 @@ export {
 export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';
 export {
   conditionOf,
+  defaultCondition,
   conditionRows,
   gridColumns,
   gridPictures,
@@ -482,6 +490,7 @@ export type {
 } from './numbers/tensor/manifest.ts';
 export {
   answerLength,
+  mostGivenValues,
   movedLength,
   manifestFault,
   manifestSchema,

@@ -34,7 +34,7 @@ const readBack: Record<string, { step?: number; evaluation?: number }> = {
  * Recipes without whole numbers among their inputs. Those stay on the host, and each operation that
  * reads some uploads them.
  */
-const onlyFloats = ['gan', 'conv-gan', 'gan-seed', 'dcgan', 'wgan-gp', 'vae'];
+const onlyFloats = ['gan', 'gan-seed', 'dcgan', 'wgan-gp', 'vae'];
 
 /** Returns a line of JSON for each recipe, with what it asked of the GPU. */
 async function countCalls(t: TestContext, recipes: readonly string[]): Promise<string[]> {

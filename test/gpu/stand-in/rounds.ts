@@ -65,7 +65,12 @@ const runs: [name: string, recipe: string, flags: string, ways: Way[]][] = [
   ['every update', everyUpdate, '--arithmetic 7', Object.keys(ways) as Way[]],
   ['rounded gradients', everyUpdate, '--arithmetic 7 --wire fp8-int8', staged],
   ['shards in which no sample counts', mostlyEmpty, '--arithmetic 7', staged],
-  ['convolutions', 'conv-gan', '--arithmetic 7 --set width=2 --quality-images 16', staged],
+  [
+    'convolutions',
+    'conv-gan',
+    '--arithmetic 7 --set width=2 classes=false --quality-images 16',
+    staged,
+  ],
   ['normal noise of arithmetic 5', everyUpdate, '--arithmetic 5', star],
   ['sums on the host', everyUpdate, '--arithmetic 4', star],
 ];

@@ -3,7 +3,16 @@
  * no line.
  */
 import { defaultRecipes } from '@lockstep/models';
-import { leavesHost, type Logger, msg, option } from '@lockstep/shared';
+import {
+  leavesHost,
+  type Logger,
+  msg,
+  option,
+  conditionOf,
+  type ImageStatistics,
+  mostCountedClasses,
+  type Recipe,
+} from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import type { OpenRun } from '../setup/open-run.ts';
@@ -42,11 +51,25 @@ export function announce(announcement: Announcement): void {
   log.info(`Recipe ${recipe.name}: ${length}${rate}${settings}, seed ${run.seed}.${resuming}`);
   if (data !== undefined)
     log.info(`Data: ${describeData(dataset, prepared.plan.recipeFile !== undefined)}`);
+  if (
+    run.recipe?.given?.statistics !== undefined &&
+    dataset.fields.some(({ name }) => name === 'label')
+  )
+    log.info(describeClasses(recipe, run.recipe.given.statistics));
   if (checkpoint === undefined && run.privacy === undefined && hasFewImages(prepared))
     log.info(
       `With only ${dataset.count} images, --recipe ${defaultRecipes.fewImages} is likely to give cleaner and larger ones, and sooner (docs/guides/images.md).`,
     );
   announceAddresses(announcement);
+}
+
+/** Says what has become of the labels, for a recipe that uses them if they are classes. */
+function describeClasses(recipe: Recipe, { classCounts }: ImageStatistics): string {
+  const { classes } = conditionOf(recipe);
+  if (classes !== undefined) return `It learns ${classes.classes} classes, from the labels.`;
+  return classCounts === undefined
+    ? `The labels are not used: they do not give each image one of at most ${mostCountedClasses} classes.`
+    : 'The labels are not used.';
 }
 
 /** Says where workers and people can connect, and warns if strangers can too. */

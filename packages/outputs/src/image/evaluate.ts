@@ -3,6 +3,7 @@ import { type Dataset, type Field, fieldOf, loadDataset, readAs } from '@lockste
 import {
   type BackendChoice,
   type DataInput,
+  defaultCondition,
   gridColumns,
   littleEndianBytes,
   LockstepError,
@@ -76,7 +77,11 @@ export async function evaluateImages(context: CommandContext, flags: Flags): Pro
   log.info(
     `Generating ${count} images with ${model.recipe.name} after step ${model.step}, seed ${seed}.`,
   );
-  const generated = await model.generate({ count, sampleSeed: seed });
+  const generated = await model.generate({
+    count,
+    sampleSeed: seed,
+    pictureClass: defaultCondition(model.recipe),
+  });
   const sets: ImageSets = { ...real, samples: normalizePixels(layout, generated), shape };
   const classified =
     classifier && (await classifierScores(classifier, { ...sets, test: real.test! }, log));

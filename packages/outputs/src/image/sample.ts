@@ -1,4 +1,5 @@
 /** `coordinator sample` for images. */
+import { defaultCondition, LockstepError } from '@lockstep/shared';
 import { readCondition } from '../common/condition.ts';
 import { joinSuffix, slugify } from '../common/file-names.ts';
 import { checkSampleFlags } from '../common/flags.ts';
@@ -17,9 +18,16 @@ export async function planImages(
   const styles = planStyles(recipe, flags);
   const { count = styles?.count ?? 64 } = flags;
   const layout = imageLayout(model, count);
-  const pictureClass = readCondition(recipe, flags, log);
+  const named = readCondition(recipe, flags, log);
   checkSampleFlags(flags, Object.keys(sampleFlags), recipe, 'images');
   const editing = await planEditing(model, flags);
+  if (styles !== undefined && editing !== undefined)
+    throw new LockstepError(
+      'usage',
+      '--from cannot be combined with --path, --mix or --truncation: drop one of them.',
+    );
+  const isPlain = styles === undefined && editing === undefined;
+  const pictureClass = named ?? (isPlain ? defaultCondition(recipe) : undefined);
   return {
     noun: 'images',
     request: { count, pictureClass, styling: styles?.styling, ...editing?.request },

@@ -1,6 +1,6 @@
 /**
- * The flags of `coordinator sample` for a recipe with `styles`: truncation, a table of mixed
- * styles, and a path as an animation.
+ * The flags of `coordinator sample` for a path as an animation and, for a recipe with `styles`,
+ * truncation and a table of mixed styles.
  */
 import {
   type Arrangement,
@@ -25,16 +25,16 @@ export const styleFlags = {
   truncation: {
     defaultDescription: '1',
     describe:
-      'For stylegan: below 1, images are more typical and less varied; 0 gives the mean image',
+      'For stylegan, and conv-gan with classes: below 1, images are more typical and less varied; 0 gives the mean image',
     check: real(-2, 2),
   },
   mix: {
     describe:
-      'For stylegan: write mix.png, with the shapes of this many images (rows) in the colours of as many others (columns)',
+      'For stylegan: write mix.png, with the shapes of this many images (rows) in the colours of as many others (columns). For conv-gan, rows are classes',
     check: whole(1, maximumSources),
   },
   path: {
-    describe: 'For stylegan: write path.png, an animation that loops through this many images',
+    describe: 'For images: write path.png, an animation that loops through this many images',
     check: whole(2, maximumSources),
   },
 } as const satisfies OptionTable;
@@ -57,10 +57,11 @@ export function planStyles(
     (name) => flags[name] !== undefined,
   );
   if (typed.length === 0) return undefined;
-  if (recipe.styles === undefined)
+  const needsStyles = typed.find((name) => name !== 'path');
+  if (recipe.styles === undefined && needsStyles !== undefined)
     throw new LockstepError(
       'usage',
-      `${flagOf(typed[0]!)} is for recipes with styles, such as stylegan, and '${recipe.name}' has none. Drop it.`,
+      `${flagOf(needsStyles)} is for recipes with styles, such as stylegan, and '${recipe.name}' has none. Drop it.`,
     );
   const { truncation = 1 } = flags;
   const suffix = typed.map((name) => `${name}-${flags[name]}`).join('-');

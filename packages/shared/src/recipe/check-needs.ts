@@ -17,16 +17,19 @@ export function checkNeeds(
         `no setting of the type ${type} has this name`,
       );
   const method = z.custom((value) => typeof value === 'function', 'it must be a function');
+  const someSettings = z
+    .record(z.string(), z.unknown())
+    .refine(
+      (values) =>
+        Object.entries(values).every(([name, value]) => typeof value === typeof settings[name]),
+      'each must have the name and the type of a setting',
+    );
   const schema = z.strictObject({
     halfPrecision: z.boolean(),
-    settingsOnGpu: z
-      .record(z.string(), z.unknown())
-      .refine(
-        (values) =>
-          Object.entries(values).every(([name, value]) => typeof value === typeof settings[name]),
-        'each must have the name and the type of a setting',
-      ),
+    settingsOnGpu: someSettings,
+    formerSettings: someSettings,
     classes: z.boolean(),
+    statistics: z.boolean(),
     target: z.union([z.boolean(), setting('string')]),
     columns: z.union([z.boolean(), z.literal('counts')]),
     medium: z.string(),

@@ -8,10 +8,21 @@ const defaultRows = 8;
 /** The most rows that a grid has by default, for models with many classes. */
 const mostRows = 16;
 
-type ConditionedRecipe = Pick<Recipe, 'gridRows' | 'conditionedOn' | 'data'>;
+type ConditionedRecipe = Pick<Recipe, 'gridRows' | 'conditionedOn' | 'isClassOptional' | 'data'>;
 
-/** The condition of an image: a class, or the tokens of a caption. */
+/**
+ * The condition of an image: a class, or the tokens of a caption. An empty list asks for nothing in
+ * particular.
+ */
 export type Wanted = number | readonly number[];
+
+/**
+ * The condition of samples for which nobody has named one. A model that can draw its classes does
+ * so. For others it is undefined: each row of a grid then has its own.
+ */
+export function defaultCondition({ isClassOptional }: ConditionedRecipe): Wanted | undefined {
+  return isClassOptional === true ? [] : undefined;
+}
 
 interface Condition {
   readonly classes?: ClassSpec;
@@ -61,8 +72,8 @@ export function conditionRows(
   count: number,
   wanted?: Wanted,
 ): Readonly<Record<string, Int32Array>> {
-  const { conditionedOn, data } = recipe;
-  if (conditionedOn === undefined) return {};
+  const { conditionedOn, isClassOptional = false, data } = recipe;
+  if (conditionedOn === undefined || (isClassOptional && [wanted].flat().length === 0)) return {};
   const length = data![conditionedOn]!.shape[0] ?? 1;
   const values = new Int32Array(count * length);
   for (let index = 0; index < count; index += 1) {

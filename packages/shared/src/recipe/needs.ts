@@ -15,6 +15,8 @@ export interface Needs<S extends Settings = Settings> {
    * single class is refused.
    */
   readonly classes?: boolean;
+  /** The recipe gets the mean pixel of the images and the sizes of the classes, `args.statistics`. */
+  readonly statistics?: boolean;
   /**
    * The recipe predicts a column of a table, `args.target`. A setting of this name chooses the
    * column, and then holds its field.
@@ -54,6 +56,11 @@ export interface Needs<S extends Settings = Settings> {
    * `--init-from` gives the model its size.
    */
   readonly settingsOnGpu?: Partial<S>;
+  /**
+   * The values that `--init-from` assumes for an earlier run of this recipe that did not have these
+   * settings yet, so that its weights go on in the same networks.
+   */
+  readonly formerSettings?: Partial<S>;
   /**
    * The memory of a worker. A run that would not fit is refused before any weights are downloaded.
    */

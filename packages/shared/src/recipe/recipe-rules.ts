@@ -165,6 +165,9 @@ export const argumentsSchema = z
         least: z.number().exactOptional(),
       })
       .exactOptional(),
+    statistics: z
+      .object({ meanPixel: z.number(), classCounts: z.array(z.int().min(0)).exactOptional() })
+      .exactOptional(),
     epsilon: z.number().positive().exactOptional(),
     columns: z
       .array(
@@ -262,6 +265,7 @@ const fields = z.strictObject({
   describe: describe.optional(),
   predict: predict.optional(),
   conditionedOn: z.string().optional(),
+  isClassOptional: z.boolean().optional(),
   columns: z
     .array(
       z.strictObject({

@@ -437,6 +437,11 @@ export interface Recipe<
    * to generate, by the field's name.
    */
   readonly conditionedOn?: C;
+  /**
+   * Whether `generate` also works without the class of `conditionedOn`, and then draws classes by
+   * itself. `sample` without `--class`, `evaluate` and the ONNX export call it that way.
+   */
+  readonly isClassOptional?: boolean;
   readonly styles?: StylesSpec<NoInfer<N>, NoInfer<I>, NoInfer<C>, NoInfer<B>>;
   /**
    * Whether each grid is compared with the training images, for a warning when the model begins to
@@ -557,6 +562,17 @@ export interface NumberFormat {
   readonly date?: 'day' | 'hour' | 'minute' | 'time' | 'seconds';
 }
 
+/** Statistics of the training split, for a recipe that needs `statistics`. */
+export interface ImageStatistics {
+  /** The mean of the pixels, from 0 to 1, estimated from some of the images. */
+  readonly meanPixel: number;
+  /** The samples of each class. Absent if the labels are no classes, or more than 1,000. */
+  readonly classCounts?: readonly number[];
+}
+
+/** The most classes that `ImageStatistics` counts, since it travels in the header of a message. */
+export const mostCountedClasses = 1000;
+
 /**
  * The arguments of a recipe function: a description of the data, and settings. They are stored with
  * the run, so that workers and resumed runs make the same recipe.
@@ -577,6 +593,8 @@ export interface RecipeArguments<S extends Settings = Settings> {
     /** The least of its numbers. In a private run it is at most 0. */
     readonly least?: number;
   };
+  /** Absent in a private run, where they would reveal the data. */
+  readonly statistics?: ImageStatistics;
   /** The budget of a private run on a table. */
   readonly epsilon?: number;
   /** The columns of a table, in a private run and for a recipe that needs `columns`. */

@@ -15,7 +15,7 @@ import type {
   Tensor,
   Tf,
 } from '@lockstep/shared';
-import { elementCount, LockstepError, newestArithmetic } from '@lockstep/shared';
+import { elementCount, LockstepError, mostGivenValues, newestArithmetic } from '@lockstep/shared';
 import {
   composeAttention,
   composeConvolution,
@@ -42,7 +42,7 @@ import { mayCallRandom, withNoiseOf, withSeededRandom } from './seeded-random.ts
 import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { sourceLineOf, subjectOf } from './subjects.ts';
 import { exportedFields, topologyOf } from './topology.ts';
-import { forgetSettings, notingSettings, settingsOf } from './weight-settings.ts';
+import { forgetSettings, isSetByRecipe, notingSettings, settingsOf } from './weight-settings.ts';
 
 /** The first arithmetic in which the losses that layers declare with `addLoss` count. */
 const layerLossArithmetic = 7;
@@ -292,13 +292,15 @@ async function callBuilder(
 
 /**
  * Refuses weights that a builder sets, by loading them or by an option of a layer: they would be
- * replaced silently.
+ * replaced silently. Only small frozen weights may be set, which the manifest then holds.
  */
 function checkWeights(model: LayersModel, where: string): void {
+  const trained = new Set<unknown>(model.trainableWeights);
   for (const variable of model.weights as unknown as LayerVariable[]) {
     const found = settingsOf(variable);
     if (found?.problem !== undefined) refuse(`${where},`, found.problem);
-    if (found !== undefined && found.zeros !== variable.val.dataId)
+    const isConstant = !trained.has(variable) && variable.val.size <= mostGivenValues;
+    if (isSetByRecipe(variable) && !isConstant)
       refuse(
         where,
         `sets the weight '${variable.originalName}' itself, and weights come from the coordinator: ${loadingAdvice}`,
@@ -351,12 +353,16 @@ function readLayout(variables: readonly LayerVariable[], where: string): Layout 
       );
     if (variable.dtype !== 'float32')
       refuse(where, `has a parameter '${name}' of type ${variable.dtype}: parameters are float32`);
+    // JSON, in which checkpoints hold the manifest, has no -0.
+    const values = isSetByRecipe(variable)
+      ? Array.from(variable.val.dataSync(), (value) => value + 0)
+      : undefined;
     forgetSettings(variable);
     parameters.push({
       name,
       shape,
       offset: length,
-      initializer,
+      initializer: values === undefined ? initializer : { kind: 'values', values },
       ...(constraint === undefined ? {} : { constraint }),
     });
     length += elementCount(shape);

@@ -51,6 +51,12 @@ export function settingsOf(variable: LayerVariable): WeightSettings | undefined 
   return noted.get(variable);
 }
 
+/** Whether a recipe has given values to a weight after creating it. */
+export function isSetByRecipe(variable: LayerVariable): boolean {
+  const settings = noted.get(variable);
+  return settings !== undefined && settings.zeros !== variable.val.dataId;
+}
+
 /**
  * Deletes the recorded settings of a weight, so that a model that a recipe returns a second time is
  * not taken for a new one.

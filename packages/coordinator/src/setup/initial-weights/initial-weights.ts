@@ -49,14 +49,14 @@ export function takeWeights(
     throw new LockstepError('init-invalid', `--init-from ${nameOrPath}: ${problem}`);
   };
   const pairs = Object.entries(manifests).map(([network, manifest]) => {
-    const weights = networks.get(network) ?? [];
-    return {
-      network,
-      manifest,
-      weights,
-      matches: matchNames(weights, manifest),
-      wanted: parametersOf(manifest),
-    };
+    // Constants that the recipe sets may depend on the data, so they are never taken over.
+    const all = parametersOf(manifest);
+    const constants = all.filter(({ initializer }) => initializer.kind === 'values');
+    const isTaken = ({ name }: { readonly name: string }): boolean =>
+      constants.every((constant) => constant.name !== name);
+    const weights = (networks.get(network) ?? []).filter(isTaken);
+    const matches = matchNames(weights, manifest);
+    return { network, manifest, weights, matches, wanted: all.filter(isTaken) };
   });
   const pairOf = (network: string) => pairs.find((pair) => pair.network === network)!;
   for (const { network, manifest, matches, wanted } of pairs) {

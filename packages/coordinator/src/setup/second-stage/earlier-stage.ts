@@ -177,12 +177,16 @@ export function inheritSettings(
     needs.memory?.recompute,
     earlier.run?.about.given?.target && needs.target,
   ];
-  const others = Object.entries(earlier.settings).filter(
+  const former = recipe === options.recipe || isSameBuiltIn ? needs.formerSettings : undefined;
+  const others = Object.entries({ ...former, ...earlier.settings } as Settings).filter(
     ([name, value]) =>
       typeof defaults[name] === typeof value && defaults[name] !== value && !decided.includes(name),
   );
   const isTaken = ([name]: readonly [string, unknown]): boolean =>
-    isSameBuiltIn || earlier.chosen.includes(name) || name === needs.untrainedTokens;
+    isSameBuiltIn ||
+    earlier.chosen.includes(name) ||
+    !(name in earlier.settings) ||
+    name === needs.untrainedTokens;
   return {
     settings: Object.fromEntries(others.filter(isTaken)),
     differing: others.filter((each) => !isTaken(each)).map(([name]) => name),

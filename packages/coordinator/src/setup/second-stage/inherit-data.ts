@@ -87,11 +87,17 @@ export function inheritData(earlier: RecipeArguments, now: RecipeArguments): Inh
   ) as RecipeArguments['data'];
   const columns =
     now.columns && order.flatMap((field) => columnOf(field, earlier, now, specs[field]) ?? []);
+  const target =
+    now.target &&
+    reorderCounts(now.target, now.data[now.target.field]!, classOrder[now.target.field]);
+  const statistics =
+    now.statistics && reorderCounts(now.statistics, now.data.label, classOrder['label']);
   return {
     given: {
       ...now,
       data,
-      ...(now.target && { target: withLeastOf(earlier, targetOf(now, classOrder)) }),
+      ...(target && { target: withLeastOf(earlier, target) }),
+      ...(statistics && { statistics }),
       ...(columns && { columns }),
     },
     classOrder,
@@ -164,16 +170,17 @@ function changedColumns(
   ];
 }
 
-/** The target, with the counts of its classes in their new order. */
-function targetOf(
-  { data, target }: RecipeArguments,
-  order: ClassOrder,
-): NonNullable<RecipeArguments['target']> {
-  const { field, classCounts } = target!;
-  const [own = [], names] = [(data[field] as NumberSpec).names, order[field]];
+/** Puts the counts of a field's classes, in a target or in statistics, into their new order. */
+function reorderCounts<Counted extends { readonly classCounts?: readonly number[] }>(
+  counted: Counted,
+  spec: DataSpec,
+  names: readonly string[] | undefined,
+): Counted {
+  const { classCounts } = counted;
+  const { names: own = [] } = spec as NumberSpec;
   return classCounts === undefined || names === undefined
-    ? target!
-    : { ...target!, classCounts: names.map((name) => classCounts[own.indexOf(name)] ?? 0) };
+    ? counted
+    : { ...counted, classCounts: names.map((name) => classCounts[own.indexOf(name)] ?? 0) };
 }
 
 /**

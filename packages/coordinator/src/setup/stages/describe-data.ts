@@ -7,6 +7,7 @@ import {
   givenData,
   isCaption,
   loadDataset,
+  measureImages,
   planData,
 } from '@lockstep/data';
 import {
@@ -102,9 +103,7 @@ async function describeSamples(
     const { epsilon, delta } = flags;
     const options = { epsilon, delta, needs, settings, heldOut, secret, log };
     const { given: described, statisticsNoise } = describeTable(dataset, options);
-    const label = needs.classes === true ? classesOfRows(dataset) : undefined;
-    const args =
-      label === undefined ? described : { ...described, data: { ...described.data, label } };
+    const args = describeLabels(dataset, described, request);
     if (needs.classes === true && args.data.label.classes === 1) refuseOneClass(dataset);
     const target = args.target?.field ?? flags.target;
     const targetSetting = typeof needs.target === 'string' &&
@@ -119,6 +118,22 @@ async function describeSamples(
   } finally {
     heldOut?.close();
   }
+}
+
+/** Reads labels as classes and adds the statistics of images, for a recipe that needs them. */
+function describeLabels(
+  dataset: Dataset,
+  args: Omit<RecipeArguments, 'settings'>,
+  { needs, flags }: DescriptionRequest,
+): Omit<RecipeArguments, 'settings'> {
+  const isMeasured = needs.statistics === true && flags.epsilon === undefined;
+  const measured = isMeasured ? measureImages(dataset, args.data.label) : undefined;
+  const label = needs.classes === true ? classesOfRows(dataset) : measured?.label;
+  return {
+    ...args,
+    ...(label && { data: { ...args.data, label } }),
+    ...(measured && { statistics: measured.statistics }),
+  };
 }
 
 /** Describes chats or texts that are packed into rows for the pretrained model `base`. */

@@ -50,12 +50,11 @@ export function filesOf(
   const groups = [
     {
       file: 'weights.bin',
-      layout: manifest as Layout,
-      flat: effectiveWeights(manifest, weights, state),
+      ...appendConstants(manifest, effectiveWeights(manifest, weights, state), state),
     },
   ];
   const averages = averagesOf(manifest);
-  if (averages.length > 0)
+  if (averages.length > 0 && !hasOnlyConstants(manifest))
     groups.push({
       file: 'state.bin',
       layout: averages,
@@ -77,6 +76,35 @@ export function filesOf(
     ...groups.map(({ file, flat }) => [file, littleEndianBytes(flat)] as const),
     ['model.json', Buffer.from(`${JSON.stringify(model, undefined, 2)}\n`)],
   ]);
+}
+
+/** Whether all of a network's state is frozen weights whose values its recipe gives. */
+function hasOnlyConstants({ state }: Manifest): boolean {
+  return state?.parameters.every(({ initializer }) => initializer.kind === 'values') ?? false;
+}
+
+/**
+ * The content of weights.bin. Constants follow the trained weights there, if the network has no
+ * other state: programs load the default GAN's generator from that one file.
+ */
+export function appendConstants(
+  manifest: Manifest,
+  weights: Float32Array,
+  state: Float32Array | undefined,
+): { readonly layout: Layout; readonly flat: Float32Array } {
+  if (state === undefined || !hasOnlyConstants(manifest))
+    return { layout: manifest, flat: weights };
+  const flat = new Float32Array(weights.length + state.length);
+  flat.set(weights);
+  flat.set(state, weights.length);
+  const constants = manifest.state!.parameters.map((each) => ({
+    ...each,
+    offset: manifest.length + each.offset,
+  }));
+  return {
+    layout: { parameters: [...manifest.parameters, ...constants], length: flat.length },
+    flat,
+  };
 }
 
 /**

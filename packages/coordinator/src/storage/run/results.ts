@@ -9,7 +9,7 @@ import { checkpointNames, readCheckpoint } from '../checkpoint/read.ts';
 import { findBestCheckpoints } from './best-checkpoints.ts';
 import type { Best } from './best.ts';
 import type { CollapseWatch } from './collapse.ts';
-import { exportNetwork, isExported } from './model-export.ts';
+import { appendConstants, exportNetwork, isExported } from './model-export.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { flatSha256, type Summary, type WeightHashes } from './summary.ts';
 
@@ -144,8 +144,11 @@ export async function areExported(exports: readonly Export[]): Promise<boolean> 
 export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<WeightHashes> {
   const hashes = async (part: 'weights' | 'state' | 'average'): Promise<Record<string, string>> => {
     const found: Record<string, string> = {};
-    for (const { name, [part]: flat } of networks)
-      if (flat !== undefined) found[name] = await flatSha256(flat);
+    for (const { name, manifest, state, [part]: flat } of networks) {
+      if (flat === undefined) continue;
+      const whole = part === 'state' ? flat : appendConstants(manifest, flat, state).flat;
+      found[name] = await flatSha256(whole);
+    }
     return found;
   };
   const weightsSha256 = await hashes('weights');

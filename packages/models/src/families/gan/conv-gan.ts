@@ -2,6 +2,9 @@
  * A small convolutional GAN, the default for MNIST. It has the interface of `gan`: 100 numbers of
  * noise in, a row of pixels out.
  *
+ * - It is conditional if the data has classes. The generator reads the class from its noise
+ *   (`class-codes.ts`), and a projection discriminator (Miyato & Koyama, ICLR 2018) judges each
+ *   image as one of its class.
  * - The discriminator has the R1 gradient penalty (Mescheder, Geiger & Nowozin, ICML 2018), which
  *   keeps training stable without batch normalization. So no sample depends on another, and the
  *   model does not depend on `--shards`.
@@ -12,6 +15,7 @@
  * Settings: `width` is the number of channels at half of the image's resolution. `depth` adds so
  * many convolutions at a quarter of it to each network, and as many hidden layers to the generator.
  * With `decay`, the learning rate warms up and then falls to a tenth; without, it is constant.
+ * Without `classes`, the labels of the data are ignored.
  */
 import {
   defineRecipe,
@@ -23,13 +27,20 @@ import {
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
+import {
+  type ClassCodes,
+  createClassCodes,
+  maximumClasses,
+  type SymbolicTensor,
+} from './class-codes.ts';
 
 type Shape = readonly [height: number, width: number, channels: number];
 type Size = Readonly<Record<'width' | 'depth', number>>;
-/** Stored runs may lack `decay`, and then have none. */
-type Settings = Size & { readonly decay?: boolean };
+/** Stored runs may lack `decay` and `classes`, and then have none. */
+type Settings = Size & { readonly decay?: boolean; readonly classes?: boolean };
+type Gan = Recipe<'generator' | 'discriminator', 'z', 'label', 'label'>;
+type LossContext = Parameters<Gan['phases'][number]['loss']>[0];
 type Layer = LayersModel['layers'][number];
-type SymbolicTensor = ReturnType<Tf['input']>;
 
 const noiseLength = 100;
 const hiddenUnits = 128;
@@ -42,6 +53,8 @@ const decayingRate = {
   learningRate: 3.5e-3,
   schedule: { kind: 'linear', warmupSteps: 100, to: 0.1 },
 } as const;
+/** Images with a higher mean pixel, from 0 to 1, are taken to have a white background. */
+const whiteBackground = 2 / 3;
 const kernelInitializer = 'heNormal';
 /**
  * Filters are 4 x 4, since sizes that the stride does not divide give checkerboard patterns (Odena,
@@ -52,19 +65,22 @@ const unstrided = { kernelSize: 3, padding: 'same', kernelInitializer } as const
 
 export const convGan = defineRecipe<Settings>(
   recipeFor,
-  { width: 16, depth: 1, decay: true },
-  { settingsOnGpu: { width: 32 } },
+  { width: 16, depth: 1, decay: true, classes: true },
+  { statistics: true, settingsOnGpu: { width: 32 }, formerSettings: { classes: false } },
 );
 
-function recipeFor({ real, samples, settings }: RecipeArguments<Settings>): Recipe {
+function recipeFor(args: RecipeArguments<Settings>): Recipe {
+  const { data, real, samples, settings, statistics } = args;
   checkSize(settings);
+  const codes = chooseCodes(args);
   const optimizer = settings.decay === true ? decayingRate : constantRate;
+  const background = (statistics?.meanPixel ?? 0) > whiteBackground ? 1 : -1;
   const shape = imageShape(real.shape);
   // At least as many steps as on the 60,000 images of MNIST.
   const epochs = 5 * Math.max(1, 60_000 / samples);
   // A batch larger than the data would hold the same images twice.
   const gpuBatchSize = Math.min(8192, Math.max(128, samples));
-  return defineRecipe({
+  const recipe: Gan = {
     name: 'conv-gan',
     batchSize: 128,
     topology: 'star',
@@ -73,49 +89,111 @@ function recipeFor({ real, samples, settings }: RecipeArguments<Settings>): Reci
     real: { shape: [elementCount(shape)], range: [-1, 1] },
     inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
     networks: {
-      generator: (tf) => generator(tf, settings, shape),
-      discriminator: (tf) => discriminator(tf, settings, shape),
+      generator: (tf) => generator(tf, settings, shape, background, codes),
+      discriminator: (tf) => discriminator(tf, settings, shape, codes),
     },
-    phases: [
-      {
-        name: 'discriminator',
-        updates: 'discriminator',
-        inputs: ['real', 'z'],
-        loss({ tf, networks, real, z }) {
-          const { value: realLogits, grad } = tf.valueAndGrad((images: Tensor): Tensor =>
-            networks.discriminator(images),
-          )(real);
-          const fakeLogits = networks.discriminator(networks.generator(z));
-          const adversarial = tf.add<Scalar>(
-            tf.mean(tf.softplus(tf.neg(realLogits))),
-            tf.mean(tf.softplus(fakeLogits)),
-          );
-          const penalty = tf.mean(tf.sum(tf.square(grad), 1));
-          return {
-            loss: tf.add(adversarial, tf.mul(penalty, penaltyWeight)),
-            metrics: {
-              realScore: tf.mean(tf.sigmoid(realLogits)),
-              fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
-            },
-          };
-        },
-      },
-      {
-        name: 'generator',
-        updates: 'generator',
-        inputs: ['z'],
-        loss: ({ tf, networks, z }) => ({
-          loss: tf.mean(tf.softplus(tf.neg(networks.discriminator(networks.generator(z))))),
-        }),
-      },
-    ],
+    phases: phases(codes),
     optimizers: {
       generator: { ...optimizer, average: { decay: 0.999, warmup: true } },
       discriminator: optimizer,
     },
     qualityImages: 2048,
     generate: ({ networks, z }) => networks.generator(z),
-  });
+    ...(codes && { data: { label: data.label }, ...conditionalSampling(codes) }),
+  };
+  return defineRecipe(recipe);
+}
+
+/** Undefined if the model is unconditional. A private run has no statistics, and even classes. */
+function chooseCodes({
+  data,
+  settings,
+  statistics,
+}: RecipeArguments<Settings>): ClassCodes | undefined {
+  if (settings.classes !== true) return undefined;
+  const { shape, classes } = data.label;
+  if (!(shape.length === 0 && classes > 1 && classes <= maximumClasses)) return undefined;
+  const counts = statistics === undefined ? Array<number>(classes).fill(1) : statistics.classCounts;
+  return counts && createClassCodes(counts, noiseLength);
+}
+
+function phases(codes: ClassCodes | undefined): Gan['phases'] {
+  const judgeFakes = ({ tf, networks, z }: LossContext): Tensor =>
+    project(
+      tf,
+      networks.discriminator(networks.generator(z)),
+      codes?.selectedClass(tf, networks.generator, z),
+    );
+  return [
+    {
+      name: 'discriminator',
+      updates: 'discriminator',
+      inputs: codes === undefined ? ['real', 'z'] : ['real', 'label', 'z'],
+      loss(context) {
+        const { tf, networks, real } = context;
+        const oneHot = codes && tf.cast(tf.oneHot(context.label, codes.classes), 'float32');
+        const { value: realLogits, grad } = tf.valueAndGrad((images: Tensor): Tensor =>
+          project(tf, networks.discriminator(images), oneHot),
+        )(real);
+        const fakeLogits = judgeFakes(context);
+        const adversarial = tf.add<Scalar>(
+          tf.mean(tf.softplus(tf.neg(realLogits))),
+          tf.mean(tf.softplus(fakeLogits)),
+        );
+        const penalty = tf.mean(tf.sum(tf.square(grad), 1));
+        return {
+          loss: tf.add(adversarial, tf.mul(penalty, penaltyWeight)),
+          metrics: {
+            realScore: tf.mean(tf.sigmoid(realLogits)),
+            fakeScore: tf.mean(tf.sigmoid(fakeLogits)),
+          },
+        };
+      },
+    },
+    {
+      name: 'generator',
+      updates: 'generator',
+      inputs: ['z'],
+      loss(context) {
+        const { tf } = context;
+        return { loss: tf.mean(tf.softplus(tf.neg(judgeFakes(context)))) };
+      },
+    },
+  ];
+}
+
+/** Adds the logit of each image's class to the first logit, which all classes share. */
+function project(tf: Tf, logits: Tensor, oneHot: Tensor | undefined): Tensor {
+  if (oneHot === undefined) return logits;
+  const shared = tf.ones([oneHot.shape[0], 1]);
+  return tf.sum(tf.mul(logits, tf.concat([shared, oneHot], 1)), 1, true);
+}
+
+/**
+ * Generates images of a requested class. For `--path` and `--mix`, the coarse style of an image is
+ * its class, and the fine style its noise.
+ */
+function conditionalSampling(
+  codes: ClassCodes,
+): Pick<Gan, 'conditionedOn' | 'isClassOptional' | 'generate' | 'styles'> {
+  return {
+    conditionedOn: 'label',
+    isClassOptional: true,
+    generate({ tf, networks, z, label }) {
+      if (label === undefined) return networks.generator(z);
+      const center = codes.center(tf, label);
+      return networks.generator(codes.steer(tf, networks.generator, z, center));
+    },
+    styles: {
+      inputs: ['z'],
+      map: ({ tf, z, label }) => tf.concat([codes.center(tf, label), z], 1),
+      synthesize({ tf, networks, coarse, fine }) {
+        const center = tf.slice(coarse, [0, 0], [-1, noiseLength]);
+        const noise = tf.slice(fine, [0, noiseLength]);
+        return networks.generator(codes.steer(tf, networks.generator, noise, center));
+      },
+    },
+  };
 }
 
 function checkSize({ width, depth }: Size): void {
@@ -145,26 +223,33 @@ const gridChannels = ({ width, depth }: Size): number => (depth === 0 ? 2 * widt
  * Turns noise into images. Its usual sizes for MNIST are 100 -> 128 -> 128 + 100 -> 7 x 7 x 16 -> 7
  * x 7 x 32 -> 14 x 14 x 16 -> 28 x 28 x 1.
  */
-function generator(tf: Tf, size: Size, [rows, columns, channels]: Shape): LayersModel {
+function generator(
+  tf: Tf,
+  size: Size,
+  [rows, columns, channels]: Shape,
+  background: number,
+  codes: ClassCodes | undefined,
+): LayersModel {
   const { layers } = tf;
   const grid = [Math.ceil(rows / 4), Math.ceil(columns / 4), gridChannels(size)] as const;
   const spareRows = 4 * grid[0] - rows;
   const spareColumns = 4 * grid[1] - columns;
-  // A bias of -1 makes the first images dark, so that the background becomes black and not grey.
+  // The bias gives the first images the colour of the background, which would otherwise stay grey.
   const pixels = {
     activation: 'tanh',
     kernelInitializer: 'glorotNormal',
-    biasInitializer: tf.initializers.constant({ value: -1 }),
+    biasInitializer: tf.initializers.constant({ value: background }),
   } as const;
   const z = tf.input({ name: 'z', shape: [noiseLength] });
+  const latent = codes?.addCode(tf, z) ?? z;
   const hidden = applyAll(
-    z,
+    latent,
     numbered(1 + size.depth).flatMap((number) =>
       leaky(tf, layers.dense({ name: `mapping${number}`, units: hiddenUnits, kernelInitializer })),
     ),
   );
   const outputs = applyAll(
-    layers.concatenate({ name: 'skip' }).apply([hidden, z]) as SymbolicTensor,
+    layers.concatenate({ name: 'skip' }).apply([hidden, latent]) as SymbolicTensor,
     [
       ...leaky(tf, layers.dense({ name: 'seed', units: elementCount(grid), kernelInitializer })),
       layers.reshape({ name: 'grid', targetShape: [...grid] }),
@@ -193,7 +278,12 @@ function generator(tf: Tf, size: Size, [rows, columns, channels]: Shape): Layers
   return tf.model({ name: 'generator', inputs: z, outputs });
 }
 
-function discriminator(tf: Tf, size: Size, shape: Shape): LayersModel {
+function discriminator(
+  tf: Tf,
+  size: Size,
+  shape: Shape,
+  codes: ClassCodes | undefined,
+): LayersModel {
   const { layers } = tf;
   const filtersOf = (number: number): number =>
     number === size.depth ? gridChannels(size) : 2 * size.width;
@@ -213,7 +303,10 @@ function discriminator(tf: Tf, size: Size, shape: Shape): LayersModel {
       ...numbered(2).flatMap((number) =>
         leaky(tf, layers.dense({ name: `head${number}`, units: hiddenUnits, kernelInitializer })),
       ),
-      layers.dense({ name: 'logit', units: 1 }),
+      // With another name, this layer starts anew when a fine-tuning adds or drops the classes.
+      codes === undefined
+        ? layers.dense({ name: 'logit', units: 1 })
+        : layers.dense({ name: 'logits', units: 1 + codes.classes }),
     ],
   });
 }

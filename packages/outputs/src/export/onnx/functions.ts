@@ -112,7 +112,7 @@ function predictor({ tf, run, call }: Source): ExportedFunction {
 
 function sampler({ tf, run, call }: Source): ExportedFunction {
   const { recipe, settings } = run;
-  const { conditionedOn: condition } = recipe;
+  const condition = recipe.isClassOptional === true ? undefined : recipe.conditionedOn;
   const inputs: Record<string, Input> = Object.fromEntries(
     Object.entries(recipe.inputs).map(([name, spec], index) => [
       name,

@@ -58,6 +58,8 @@ function* fill(
       return;
     case 'orthogonal':
       return fillOrthogonal(values, shape, initializer.gain, oneByOne(next));
+    case 'values':
+      return values.set(initializer.values);
     case 'parts': {
       let offset = 0;
       for (const part of initializer.parts)

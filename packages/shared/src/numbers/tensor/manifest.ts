@@ -12,6 +12,8 @@ type Immutable<T> = T extends object ? { readonly [Key in keyof T]: Immutable<T[
 
 /** Most parameters (tensors of weights) of one network. */
 export const maximumParameters = 4096;
+/** Most elements of a frozen weight that a recipe sets itself. They travel in the manifest. */
+export const mostGivenValues = 2 ** 17;
 const name = z.string().min(1).max(128);
 const count = z.int().min(0);
 
@@ -31,6 +33,8 @@ const initializer = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('identity'), gain: z.number() }),
   // `gain` times a matrix with orthonormal columns, or rows if there are fewer of these.
   z.object({ kind: z.literal('orthogonal'), gain: z.number() }),
+  // The values that a recipe gives to a frozen layer, like a buffer in PyTorch.
+  z.object({ kind: z.literal('values'), values: z.array(z.number()).max(mostGivenValues) }),
   // A vector in parts, such as the bias of an LSTM.
   z.object({
     kind: z.literal('parts'),

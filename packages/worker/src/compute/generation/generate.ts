@@ -29,6 +29,7 @@ import type { Compute } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import { applyAll, type WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { dataRows, drawInputs } from '../inputs/rows.ts';
+import { blendNoise } from './noise-path.ts';
 
 /**
  * Creates the function that generates images. The recipe's `generate` gets whole grids, one at a
@@ -83,11 +84,7 @@ export function createGenerate({
     });
 }
 
-/**
- * Makes each row of a grid go from its first image to its last in equal steps, in place. A
- * straight line between two normal vectors would pass through shorter ones than are ever drawn:
- * weights whose squares add up to 1 keep every vector normal.
- */
+/** Makes each row of a grid go from its first image to its last in equal steps, in place. */
 export function interpolate(
   rows: Float32Array,
   length: number,
@@ -98,11 +95,8 @@ export function interpolate(
     const first = rows.slice(start, start + length);
     const last = rows.slice(start + perLine - length, start + perLine);
     for (let column = 0; column < gridColumns; column += 1) {
-      const from = 1 - column / (gridColumns - 1);
-      const to = column / (gridColumns - 1);
-      const scale = distribution === 'normal' ? 1 / Math.sqrt(from ** 2 + to ** 2) : 1;
-      for (let index = 0; index < length; index += 1)
-        rows[start + column * length + index] = (from * first[index]! + to * last[index]!) * scale;
+      const share = column / (gridColumns - 1);
+      rows.set(blendNoise(first, last, share, distribution), start + column * length);
     }
   }
 }

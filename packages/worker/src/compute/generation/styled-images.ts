@@ -1,6 +1,6 @@
 /**
  * Generates images from styles that are truncated, mixed or interpolated, for a recipe with
- * `styles`.
+ * `styles`. Other recipes only have paths, through their noise.
  */
 import {
   type Blend,
@@ -25,6 +25,7 @@ import type { ComputeContext } from '../compute-context.ts';
 import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
 import { drawInputs } from '../inputs/rows.ts';
 import { createInputTensors, type Rows } from '../inputs/tensors.ts';
+import { generateNoisePath } from './noise-path.ts';
 
 /** An image that others are blended from: its style after truncation, and its random inputs. */
 interface Source {
@@ -48,6 +49,7 @@ export async function styledImages(
     arrangement === undefined
       ? Array.from({ length: job.count }, (_, image) => unblended(image))
       : blendsOf(arrangement);
+  if (recipe.styles === undefined) return generateNoisePath(context, weights, job, blends);
   const sourceOf = createSources(context, weights, job, styling);
   const length = elementCount(sampleInput(recipe)!.spec.shape);
   const all = new Float32Array(blends.length * length);

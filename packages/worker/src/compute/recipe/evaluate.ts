@@ -93,7 +93,7 @@ function createSampling(
      */
     async generate(count: number, weights: WeightsByNetwork, rows: Rows): Promise<Float32Array> {
       const { samples } = await inference.run(
-        `generate ${count}`,
+        `generate ${count} from ${Object.keys(rows).toSorted().join()}`,
         weights,
         () => tensors(rows, count),
         (networks, inputs) => ({ samples: runGenerate(model, networks, inputs, count) }),
