@@ -69,7 +69,8 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
     assert.match(output, /Images of step 2: (\S+\.png)/);
     const weightsIn = (text: string): readonly string[] =>
       text.match(/(?<=Weights \(SHA-256\):.*) \w+ [0-9a-f]{8}/g) ?? [];
-    assert.equal(weightsIn(output).length, 3, output);
+    assert.equal(weightsIn(output).length, 2, output);
+    assert.match(output, /Recipe conv-gan: [^]*Evaluation quality after step 2: fid/);
     const [, again] =
       /^Try next:$[^]*^ {2}(npx .* --workers 1 --spawn)$.*the same weights, bit for bit$/ms.exec(
         output,
