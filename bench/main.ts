@@ -23,12 +23,16 @@ import { profile } from './profile.ts';
 import { scaling } from './scaling.ts';
 import { stragglers } from './stragglers.ts';
 import { synchronisation } from './synchronisation.ts';
-import { strong, training } from './training.ts';
+import { mainJob, strong, training } from './training.ts';
 import { wasm } from './wasm.ts';
 
 type Benchmark = (options: Options, logLine: (line: string) => void) => Promise<Report>;
 
 const benchmarks: Readonly<Record<string, { readonly about: string; readonly run: Benchmark }>> = {
+  'main-job': {
+    about: 'images/s of the default run on CPUs, and of PyTorch DDP with the same batch',
+    run: mainJob,
+  },
   training: {
     about: 'images/s of Lockstep and of PyTorch DDP, 128 images a worker',
     run: training,

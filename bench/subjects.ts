@@ -56,8 +56,6 @@ export async function flagsFor(name: SubjectName): Promise<Readonly<Record<strin
   const { recipe, side }: Subject['peer'] = subjects[name].peer;
   if (recipe === 'llama')
     throw new LockstepError('usage', '--recipe llama is for the benchmark training alone.');
-  // The network that the peer has.
-  if (recipe === 'conv-gan') return { recipe, set: 'depth=0' };
   if (side === undefined) return { recipe };
   const { path } = await temporaryDirectory();
   const pixels = Uint8Array.from(

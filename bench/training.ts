@@ -1,12 +1,14 @@
 /**
- * Benchmarks `training` and `strong`: images per second of Lockstep and of PyTorch DDP over Gloo,
- * on the same network (`--recipe`), batch and process count.
+ * Benchmarks `main-job`, `training` and `strong`: images per second of Lockstep and of PyTorch DDP
+ * over Gloo, on the same network (`--recipe`), batch and process count.
  *
+ * `main-job` has the networks and the batch that `coordinator --workers N` trains on CPUs.
  * `training` gives each worker 128 images (weak scaling); `strong` divides one global batch of 512
  * (strong scaling). Responsible for: contestants and tables. Lockstep is measured from outside: the
  * real coordinator with --spawn, read from summary.json.
  */
 import { cpus } from 'node:os';
+import { builtInRecipe, defaultRecipes } from '@lockstep/models';
 import { backendFault, build, train } from './coordinator.ts';
 import { efficiency, efficiencyOnCores } from './efficiency.ts';
 import { lora } from './lora.ts';
@@ -49,6 +51,18 @@ export async function strong(options: Options, logLine: (line: string) => void):
   }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${strongBatch} images a step, whatever the number of workers, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
   return compare('strong', title, settings, options, logLine);
+}
+
+export async function mainJob(options: Options, logLine: (line: string) => void): Promise<Report> {
+  const recipe = defaultRecipes.mnist;
+  const { batchSize } = builtInRecipe(recipe);
+  const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({
+    workers,
+    batchSize,
+    shards: Math.max(4, workers),
+  }));
+  const title = `Images per second of training ${subjects[recipe].about} with its own batch of ${batchSize} images, which the workers share, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
+  return compare('main-job', title, settings, { ...options, recipe }, logLine);
 }
 
 async function compare(

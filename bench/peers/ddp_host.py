@@ -10,44 +10,17 @@ import os
 import statistics
 import timeit
 
+import conv_gan_network
 import pytorch_ddp
 import torch
-from torch import nn
 from torch.utils._python_dispatch import TorchDispatchMode
 
 UNITS = 2
 
 
-def activated(layer):
-    return nn.Sequential(layer, nn.LeakyReLU(0.3))
-
-
-def dense(inputs=UNITS):
-    return activated(nn.Linear(inputs, UNITS))
-
-
-def middle():
-    return activated(nn.Conv2d(UNITS, UNITS, 3, padding=1))
-
-
-class Skip(nn.Sequential):
-    def forward(self, noise):
-        return torch.cat([super().forward(noise), noise], 1)
-
-
 def networks():
-    strided = {"kernel_size": 4, "stride": 2, "padding": 1}
-    generator = nn.Sequential(
-        Skip(dense(pytorch_ddp.NOISE), dense()),
-        dense(UNITS + pytorch_ddp.NOISE),
-        nn.Unflatten(1, (UNITS, 1, 1)),
-        middle(),
-        activated(nn.ConvTranspose2d(UNITS, UNITS, **strided)),
-        nn.ConvTranspose2d(UNITS, 1, **strided),
-        nn.Tanh(),
-    )
-    down = [activated(nn.Conv2d(channels, UNITS, **strided)) for channels in (1, UNITS)]
-    return generator, nn.Sequential(*down, middle(), nn.Flatten(), dense(), dense(), nn.Linear(UNITS, 1))
+    sizes = {"width": UNITS, "units": UNITS, "side": 1, "channels": UNITS}
+    return conv_gan_network.Generator(**sizes), conv_gan_network.Discriminator(**sizes)
 
 
 class OnNoise(pytorch_ddp.ConvGan):

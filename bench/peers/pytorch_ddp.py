@@ -32,6 +32,7 @@ from torch import nn
 from torch.nn.functional import mse_loss, softplus
 from torch.nn.parallel import DistributedDataParallel as DDP
 
+import conv_gan_network
 import pictures_network
 import stylegan_network
 
@@ -87,43 +88,10 @@ def dcgan(width=64):
     return generator, discriminator
 
 
-class ConvGenerator(nn.Module):
-    def __init__(self, width):
-        super().__init__()
-        self.mapping = nn.Sequential(nn.Linear(NOISE, 128), nn.LeakyReLU(0.3))
-        self.seed = nn.Sequential(nn.Linear(128 + NOISE, 49 * 2 * width), nn.LeakyReLU(0.3))
-        self.up = nn.Sequential(
-            nn.ConvTranspose2d(2 * width, width, 4, stride=2, padding=1),
-            nn.LeakyReLU(0.3),
-            nn.ConvTranspose2d(width, 1, 4, stride=2, padding=1),
-            nn.Tanh(),
-        )
-
-    def forward(self, noise):
-        grid = self.seed(torch.cat([self.mapping(noise), noise], 1))
-        # The permuted view has its channels last, without a copy.
-        return self.up(grid.view(len(noise), 7, 7, -1).permute(0, 3, 1, 2))
-
-
-class ConvDiscriminator(nn.Module):
-    def __init__(self, width):
-        super().__init__()
-        self.down = nn.Sequential(
-            nn.Conv2d(1, width, 4, stride=2, padding=1),
-            nn.LeakyReLU(0.3),
-            nn.Conv2d(width, 2 * width, 4, stride=2, padding=1),
-            nn.LeakyReLU(0.3),
-        )
-        self.head = dense_stack([49 * 2 * width, 128, 128, 1], None, 0.3)
-
-    def forward(self, images):
-        return self.head(self.down(images).permute(0, 2, 3, 1).flatten(1))
-
-
 RECIPES = {
     "conv-gan": {
-        "networks": lambda: (ConvGenerator(16), ConvDiscriminator(16)),
-        "adam": {"lr": 2.5e-3, "betas": (0.0, 0.9)},
+        "networks": lambda: (conv_gan_network.Generator(), conv_gan_network.Discriminator()),
+        "adam": {"lr": 3.5e-3, "betas": (0.0, 0.9)},
         "shape": (1, 28, 28),
     },
     "gan": {"networks": lambda: gan(0.2), "adam": {"lr": 1e-3, "betas": (0.5, 0.999)}, "shape": (PIXELS,)},
@@ -181,15 +149,19 @@ class Gan(Trainer):
     def noise(self):
         return torch.randn(self.batch, NOISE, device=self.device)
 
+    def fake(self, generator):
+        """The discriminator's inputs for a batch of generated images."""
+        return (generator(self.noise()),)
+
     def discriminator_loss(self, discriminator, real, fake):
-        return softplus(-discriminator(real)).mean() + softplus(discriminator(fake)).mean()
+        return softplus(-discriminator(real)).mean() + softplus(discriminator(*fake)).mean()
 
     def step(self):
         plain_generator, plain_discriminator = self.plain
         generator, discriminator = self.replicas
         generator_adam, discriminator_adam = self.adams
         with torch.no_grad():
-            fake = plain_generator(self.noise())
+            fake = self.fake(plain_generator)
         discriminator_adam.zero_grad(set_to_none=True)
         discriminator_loss = self.discriminator_loss(discriminator, self.real(), fake)
         discriminator_loss.backward()
@@ -199,7 +171,7 @@ class Gan(Trainer):
         for parameter in frozen:
             parameter.requires_grad_(False)
         generator_adam.zero_grad(set_to_none=True)
-        generator_loss = softplus(-plain_discriminator(generator(self.noise()))).mean()
+        generator_loss = softplus(-plain_discriminator(*self.fake(generator))).mean()
         generator_loss.backward()
         generator_adam.step()
         for parameter in frozen:
@@ -208,19 +180,26 @@ class Gan(Trainer):
 
 
 class ConvGan(Gan):
-    """Adds the R1 penalty, and the moving average of the generator."""
+    """Adds classes, the R1 penalty, and the moving average of the generator. Labels are random, which costs as much as reading them."""
 
     def __init__(self, *args):
         super().__init__(*args)
         self.weights = [each.detach() for each in self.plain[0].parameters()]
         self.average = [each.clone() for each in self.weights]
 
+    def labels(self):
+        return torch.randint(conv_gan_network.CLASSES, (self.batch,), device=self.device)
+
+    def fake(self, generator):
+        label = self.labels()
+        return generator(self.noise(), label), label
+
     def discriminator_loss(self, discriminator, real, fake):
-        real_logits = discriminator(real.requires_grad_())
+        real_logits = discriminator(real.requires_grad_(), self.labels())
         (slope,) = torch.autograd.grad(real_logits.sum(), real, create_graph=True)
         # The last backward pass need not reach the images.
         real.requires_grad_(False)
-        return softplus(-real_logits).mean() + softplus(discriminator(fake)).mean() + 0.5 * slope.square().sum() / len(real)
+        return softplus(-real_logits).mean() + softplus(discriminator(*fake)).mean() + 0.5 * slope.square().sum() / len(real)
 
     def step(self):
         losses = super().step()

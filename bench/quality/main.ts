@@ -13,7 +13,8 @@ import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { describeMachine, machineLine } from '../machine.ts';
 import { replaceBlock } from '../document.ts';
 import { bins, root } from '../../test/support/harness.ts';
-import { type Judge, merge, notesOf, type Scored, tableOf } from './table.ts';
+import { scoreRealDigits } from './real-digits.ts';
+import { type Judge, merge, notesOf, realDigits, type Scored, tableOf } from './table.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -38,6 +39,8 @@ function coordinator(args: readonly string[]): void {
   const { status } = spawnSync(process.execPath, [bins.coordinator, ...args], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
 }
+
+const today = (): string => new Date().toISOString().slice(0, 10);
 
 const readJson = async <T>(path: string): Promise<T> =>
   JSON.parse(await readFile(path, 'utf8')) as T;
@@ -108,7 +111,7 @@ async function score(path: string, recipe: string, seed: number): Promise<Scored
     weightsSha256,
     judge,
     machine,
-    day: new Date().toISOString().slice(0, 10),
+    day: today(),
     scores: Object.fromEntries(scores.map(({ name, value }) => [name, value])),
     evaluations: await evaluationsOf(path),
   };
@@ -122,7 +125,7 @@ const document = join(root, 'docs/benchmarks/quality.md');
  * docs/benchmarks/quality.md.
  */
 async function publish(runs: readonly Scored[]): Promise<void> {
-  const all = merge(await readJson<Scored[]>(data), runs, recipeNames);
+  const all = merge(await readJson<Scored[]>(data), runs, [realDigits, ...recipeNames]);
   await writeFile(data, `${JSON.stringify(all, null, 2)}\n`);
   await writeFile(
     document,
@@ -149,6 +152,19 @@ const known =
       )
     : [];
 const scored: Scored[] = [];
+if (options.epochs === undefined && known.every(({ recipe }) => recipe !== realDigits)) {
+  const untrained = {
+    seed: 0,
+    steps: 0,
+    images: 0,
+    backend: '',
+    weightsSha256: {},
+    evaluations: {},
+  };
+  const scores = await scoreRealDigits(classifier);
+  scored.push({ recipe: realDigits, ...untrained, judge, machine, day: today(), scores });
+  await publish(scored);
+}
 // Seed by seed: whoever stops half-way has something of every recipe.
 for (const seed of options.seeds.split(',').map(Number))
   for (const recipe of options.recipes.split(',')) {

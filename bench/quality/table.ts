@@ -10,6 +10,9 @@ export interface Judge {
   readonly weightsSha256: string;
 }
 
+/** The name of the row for training images, which has no seed, steps or weights. */
+export const realDigits = 'real digits';
+
 export interface Scored {
   readonly recipe: string;
   readonly seed: number;
@@ -87,7 +90,9 @@ export function notesOf(runs: readonly Scored[]): string {
   const judges = new Map(runs.map(({ judge }) => [judge.weightsSha256, judge]));
   // The software, which may be another one for each run, is in quality.json.
   const places = new Set(
-    runs.map(({ backend, machine }) => `${backend} on ${machine.split(';')[0]}`),
+    runs
+      .filter(({ steps }) => steps > 0)
+      .map(({ backend, machine }) => `${backend} on ${machine.split(';')[0]}`),
   );
   const days = runs.map(({ day }) => day).toSorted();
   const when = days[0] === days.at(-1) ? `on ${days[0]}` : `from ${days[0]} to ${days.at(-1)}`;
@@ -119,8 +124,9 @@ export function tableOf(runs: readonly Scored[]): string {
   const head = ['Recipe', 'Seeds', 'Images', ...all.map(({ title }) => title)];
   const rows = [...byRecipe].map(([recipe, of]) => [
     recipe,
-    of.map(({ seed }) => seed).join(', '),
-    of[0]!.images.toLocaleString('en-US'),
+    ...(of[0]!.steps === 0
+      ? ['', '']
+      : [of.map(({ seed }) => seed).join(', '), of[0]!.images.toLocaleString('en-US')]),
     ...all.map(({ value, digits }) => spread(of.map(value), digits)),
   ]);
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;

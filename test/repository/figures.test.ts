@@ -141,7 +141,8 @@ test('the conclusions about links, slow workers and large networks hold', () => 
 test('the default recipe has the best score on digits', () => {
   const [scores] = readResults('quality');
   const distances = readFigures(scores, /./, 'Frechet distance').map(Number);
-  const [best] = scores!.rows[distances.indexOf(Math.min(...distances))]!;
+  // The first row is that of real digits.
+  const [best] = scores!.rows[distances.indexOf(Math.min(...distances.slice(1)), 1)]!;
   checkConclusion(
     benchmarks,
     `\`${best}\`, the default, comes closest`,
