@@ -143,5 +143,5 @@ test('a mistake on the command line gives one sentence and exit code 2', async (
   }
   const { code, output } = await bench(['speed']);
   assert.equal(code, 2, output);
-  assert.match(output, /There is no benchmark 'speed'\. Benchmarks are training, /);
+  assert.match(output, /There is no benchmark 'speed'\. Benchmarks are main-job, /);
 });

@@ -14,12 +14,14 @@ const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The declarations of the packages whose functions `lockstep` exports. */
 function declarations(): string {
-  const files = ['coordinator', 'tensorflow', 'models', 'data', 'shared'].flatMap((name) => {
-    const folder = join(root, 'packages', name, 'dist');
-    return readdirSync(folder, { recursive: true, encoding: 'utf8' }).flatMap((file) =>
-      file.endsWith('.d.ts') ? join(folder, file) : [],
-    );
-  });
+  const files = ['coordinator', 'outputs', 'tensorflow', 'models', 'data', 'shared'].flatMap(
+    (name) => {
+      const folder = join(root, 'packages', name, 'dist');
+      return readdirSync(folder, { recursive: true, encoding: 'utf8' }).flatMap((file) =>
+        file.endsWith('.d.ts') ? join(folder, file) : [],
+      );
+    },
+  );
   return files.map((file) => readFileSync(file, 'utf8')).join('\n');
 }
 

@@ -82,7 +82,7 @@ test(
 
     const fids = (await run.evaluations()).map(({ metrics }) => (metrics as { fid: number }).fid);
     t.diagnostic(`fid ${fids.join(', ')}`);
-    // The first two are about 13 and 4. A generator that has learned nothing has about 100.
+    // The first two are about 4 and 1. A generator that has learned nothing has about 100.
     assert.ok(fids[1]! < Math.min(fids[0]!, 10), fids.join());
     if (!isLong) return;
 

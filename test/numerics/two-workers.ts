@@ -16,6 +16,7 @@ import {
 import { batchIn } from '../../packages/coordinator/src/training/data/read-ahead.ts';
 import type { Compute } from '../../packages/worker/src/compute/compute-interface.ts';
 import type { GradientJob } from '../../packages/worker/src/compute/gradient-job.ts';
+import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { randomPixels } from '../support/numerics.ts';
 
 /** Size of the batch, in three shards, as `compute` was made for it. */
@@ -31,9 +32,11 @@ export function wholeRound(
   round: number,
   { batchSize }: Batch,
 ): GradientJob {
-  const samples = randomPixels(
-    sampleBytes(sampleBlocks(dataInputsOf(recipe, recipe.phases[phase]!), batchSize)),
-  );
+  const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[phase]!), batchSize);
+  const samples = randomPixels(sampleBytes(blocks));
+  // Random bytes would be no valid labels.
+  for (const { input, start } of blocks)
+    if (input.dtype === 'int32') samples.set(fixedSamples(input, batchSize), start);
   return { phase, round, shards: [0, 1, 2], samples };
 }
 

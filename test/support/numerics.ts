@@ -53,7 +53,12 @@ export async function readyCompute(
     run: { seed, batchSize, shardCount, wire },
   });
   Object.entries(compute.manifests).forEach(([network, manifest], index) =>
-    compute.setWeights(network, 0, busyWeights(manifest, index)),
+    compute.setWeights(
+      network,
+      0,
+      busyWeights(manifest, index),
+      manifest.state && initialFlat(manifest.state, seed, index),
+    ),
   );
   return compute;
 }

@@ -21,10 +21,11 @@ test('the options decide how many images there are, and the name of their direct
   });
 });
 
-test('they are refused for a recipe without styles, and styles for a recipe without images', () => {
-  assert.throws(() => planStyles(builtInRecipe('gan'), { ...none, path: 2 }), {
+test('all but a path are refused for a recipe without styles, and styles for a recipe without images', () => {
+  assert.equal(planStyles(builtInRecipe('gan'), { ...none, path: 2 })!.count, 48);
+  assert.throws(() => planStyles(builtInRecipe('gan'), { ...none, path: 2, truncation: 0.5 }), {
     code: 'usage',
-    message: /--path is for .* 'gan' has none/,
+    message: /--truncation is for .* 'gan' has none/,
   });
   const { styles } = builtInRecipe('stylegan');
   assert.throws(
