@@ -31,7 +31,10 @@ test('normal noise selects each class as often as the data has it, and an absent
   const counts = [0, 700, 250, 0, 45, 5, 0];
   const { codes, generator } = build(counts);
   const drawn = 5000;
-  const shares = tf.mean(codes.selectedClass(tf, generator, noise(drawn)), 0).dataSync();
+  const shares = tf
+    .mean(codes.encodeNoise(tf, generator, noise(drawn)), 0)
+    .dataSync()
+    .slice(1);
   for (const [label, count] of counts.entries()) {
     const share = count / 1000;
     const deviation = Math.sqrt((share * (1 - share)) / drawn);
@@ -49,8 +52,8 @@ for (const [name, counts] of Object.entries({
     const labels = tf.range(0, counts.length, Math.ceil(counts.length / 10), 'int32');
     const z = noise(labels.size);
     const steered = codes.steer(tf, generator, z, codes.center(tf, labels));
-    const selected = codes.selectedClass(tf, generator, steered);
-    assert.deepEqual(tf.argMax(selected, 1).dataSync(), labels.dataSync());
+    const selected = codes.encodeNoise(tf, generator, steered);
+    assert.ok(largestDifference(selected, codes.encodeLabel(tf, labels)) < 0.01);
     assert.ok(largestDifference(tf.slice(steered, [0, 1]), tf.slice(z, [0, 1])) < 0.01);
   });
 

@@ -14,8 +14,10 @@ export interface ClassCodes {
   readonly classes: number;
   /** Applies the frozen layers that add to the noise the code of the class that it selects. */
   addCode(tf: Tf, noise: SymbolicTensor): SymbolicTensor;
-  /** The class that noise selects, one-hot: [n, classes]. */
-  selectedClass(tf: Tf, generator: Apply, noise: Tensor): Tensor;
+  /** Encodes labels for a projection discriminator, [n, 1 + classes]: a 1, and the one-hot class. */
+  encodeLabel(tf: Tf, label: Tensor): Tensor;
+  /** The same for the class that noise selects. */
+  encodeNoise(tf: Tf, generator: Apply, noise: Tensor): Tensor;
   /** The center of each label's Gaussian: [n, length]. Points between centers blend classes. */
   center(tf: Tf, label: Tensor): Tensor;
   /** The input for which the generator's trained layers get `noise` around `center`. */
@@ -37,18 +39,17 @@ export function createClassCodes(counts: readonly number[], length: number): Cla
   const classes = counts.length;
   const intervals = splitNormal(counts);
   const codes = drawCodes(classes, length);
-  // Comparisons stay exact in bfloat16, as a softmax over the classes would not. They give a 1 for
-  // the selected class and for all before it, so the differences of codes add up to its code.
-  const differences = codes.map((code, label) =>
-    code.map((value, index) => value - (codes[label - 1]?.[index] ?? 0)),
-  );
+  const encodings = counts.map((_, label) => [
+    1,
+    ...counts.map((__, each) => Number(each === label)),
+  ]);
+  // These are the very operations of the layer, so that a compiled graph has them only once.
   const compare = (tf: Tf, { frozenWeights }: Apply, noise: Tensor): Tensor =>
     tf.sigmoid(
-      tf.fused.matMul({
-        a: noise,
-        b: frozenWeights['class-bounds/kernel']!,
-        bias: frozenWeights['class-bounds/bias']!,
-      }),
+      tf.add(
+        tf.fused.matMul({ a: noise, b: frozenWeights['class-bounds/kernel']! }),
+        frozenWeights['class-bounds/bias']!,
+      ),
     );
   return {
     classes,
@@ -69,19 +70,14 @@ export function createClassCodes(counts: readonly number[], length: number): Cla
         units: length,
         useBias: false,
         trainable: false,
-        weights: [tf.tensor(differences)],
+        weights: [tf.tensor(differences(codes))],
       });
       const added = code.apply(bounds.apply(noise)) as SymbolicTensor;
       return tf.layers.add({ name: 'latent' }).apply([noise, added]) as SymbolicTensor;
     },
-    selectedClass(tf, generator, noise) {
-      const reached = compare(tf, generator, noise);
-      const nextReached = tf.pad(tf.slice(reached, [0, 1]), [
-        [0, 0],
-        [0, 1],
-      ]);
-      return tf.sub(reached, nextReached);
-    },
+    encodeLabel: (tf, label) => tf.gather(tf.tensor(encodings), label),
+    encodeNoise: (tf, generator, noise) =>
+      tf.matMul(compare(tf, generator, noise), tf.tensor(differences(encodings))),
     center: (tf, label) =>
       tf.gather(tf.tensor(codes.map((code, each) => code.with(0, intervals[each]!.median))), label),
     steer(tf, generator, noise, center) {
@@ -91,6 +87,17 @@ export function createClassCodes(counts: readonly number[], length: number): Cla
       return tf.sub(latent, tf.matMul(compare(tf, generator, latent), kernel));
     },
   };
+}
+
+/**
+ * Subtracts from each row the one before it. Comparing the noise with the start of each interval
+ * gives a 1 for the selected class and for all before it, and the product of that with these
+ * differences is the selected row. It is exact in bfloat16, as a softmax over classes would not be.
+ */
+function differences(rows: readonly (readonly number[])[]): number[][] {
+  return rows.map((row, label) =>
+    row.map((value, index) => value - (rows[label - 1]?.[index] ?? 0)),
+  );
 }
 
 /**

@@ -122,7 +122,7 @@ function phases(codes: ClassCodes | undefined): Gan['phases'] {
     project(
       tf,
       networks.discriminator(networks.generator(z)),
-      codes?.selectedClass(tf, networks.generator, z),
+      codes?.encodeNoise(tf, networks.generator, z),
     );
   return [
     {
@@ -131,9 +131,9 @@ function phases(codes: ClassCodes | undefined): Gan['phases'] {
       inputs: codes === undefined ? ['real', 'z'] : ['real', 'label', 'z'],
       loss(context) {
         const { tf, networks, real } = context;
-        const oneHot = codes && tf.cast(tf.oneHot(context.label, codes.classes), 'float32');
+        const encoded = codes?.encodeLabel(tf, context.label);
         const { value: realLogits, grad } = tf.valueAndGrad((images: Tensor): Tensor =>
-          project(tf, networks.discriminator(images), oneHot),
+          project(tf, networks.discriminator(images), encoded),
         )(real);
         const fakeLogits = judgeFakes(context);
         const adversarial = tf.add<Scalar>(
@@ -163,10 +163,8 @@ function phases(codes: ClassCodes | undefined): Gan['phases'] {
 }
 
 /** Adds the logit of each image's class to the first logit, which all classes share. */
-function project(tf: Tf, logits: Tensor, oneHot: Tensor | undefined): Tensor {
-  if (oneHot === undefined) return logits;
-  const shared = tf.ones([oneHot.shape[0], 1]);
-  return tf.sum(tf.mul(logits, tf.concat([shared, oneHot], 1)), 1, true);
+function project(tf: Tf, logits: Tensor, encoded: Tensor | undefined): Tensor {
+  return encoded === undefined ? logits : tf.sum(tf.mul(logits, encoded), 1, true);
 }
 
 /**
