@@ -184,6 +184,25 @@ describe(
       assert.deepEqual(errors, []);
     });
 
+    test('draws a chosen digit of the default GAN as coordinator sample does, and morphs another into it', async (t) => {
+      const exported = await trainAndExport(
+        t,
+        '--recipe conv-gan --set width=2 --steps 1'.split(' '),
+      );
+      const { page, errors } = await openPage(t, browser, exported.url);
+      await state(page, 'Image 0 of class 0.');
+      const seven = bytesOf(await sampled(t, exported, 0, 784, ['--class', '7']), -1, 1);
+      const zero = await pixels(page);
+      assert.throws(() => assertSame(zero, seven, 'another class'));
+      await page.locator('#other-class').selectOption('7');
+      await page.locator('#coarse').fill('1');
+      assertSame(await pixels(page), seven, 'morphed');
+      await page.locator('#coarse').fill('0');
+      await page.locator('#class').selectOption('7');
+      assertSame(await pixels(page), seven, 'chosen');
+      assert.deepEqual(errors, []);
+    });
+
     test('draws the class that a person chooses, as plain TF.js does with the exported model', async (t) => {
       const { url, directory } = await trainAndExport(t, ['--recipe', 'conditional-gan']);
       const { page, errors } = await openPage(t, browser, url);

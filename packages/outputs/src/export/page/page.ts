@@ -128,7 +128,11 @@ function showControls(
     waiting = setTimeout(draw, 50);
   });
 
-  const styles = model.drawStyled && showStyleControls(latent, draw);
+  const classNames = Array.from(
+    { length: classesOf(recipe) },
+    (_, each) => classes?.names?.[each] ?? String(each),
+  );
+  const styles = model.drawStyled && showStyleControls(latent, classNames, draw);
   const wanted = (): Wanted =>
     captions === undefined ? label.selectedIndex : tokensOf(wordsOf(caption.value), captions);
 
@@ -157,8 +161,7 @@ function showControls(
     for (const range of ranges) setSlider(range, 0);
     draw();
   }
-  for (let each = 0; each < classesOf(recipe); each += 1)
-    label.add(new Option(classes?.names?.[each] ?? String(each)));
+  for (const name of classNames) label.add(new Option(name));
   byId('class-field').hidden = label.length === 0;
   label.addEventListener('change', draw);
   if (captions !== undefined) caption.value = captionOf(captions.examples?.[0] ?? [], captions);

@@ -25,6 +25,8 @@ import type { Latent } from './latent.ts';
 export interface StyleChoice {
   readonly truncation: number;
   readonly other: Float32Array;
+  /** Undefined if the other image has the same class or caption. */
+  readonly otherClass: number | undefined;
   readonly coarse: number;
   readonly fine: number;
 }
@@ -68,14 +70,14 @@ export function drawStyledWith(
   return (
     vector: Float32Array,
     wanted: Wanted,
-    { truncation, other, coarse, fine }: StyleChoice,
+    { truncation, other, otherClass, coarse, fine }: StyleChoice,
   ): Float32Array => {
-    const [own, others] = stylesOf([vector, other], wanted).map((style) =>
-      lerp(meanFor(wanted), style, truncation),
-    );
+    const truncate = (noise: Float32Array, condition: Wanted): Float32Array =>
+      lerp(meanFor(condition), stylesOf([noise], condition)[0]!, truncation);
+    const own = truncate(vector, wanted);
+    const others = truncate(other, otherClass ?? wanted);
     return tf.tidy(() => {
-      const style = (share: number): Tensor =>
-        tf.tensor(lerp(own!, others!, share), [1, own!.length]);
+      const style = (share: number): Tensor => tf.tensor(lerp(own, others, share), [1, own.length]);
       const inputs = {
         ...inputsOf([lerp(vector, other, coarse)]),
         coarse: style(coarse),
@@ -92,6 +94,7 @@ export function drawStyledWith(
  */
 export function showStyleControls(
   latent: Latent,
+  classNames: readonly string[],
   changed: () => void,
 ): (seed: number) => StyleChoice {
   const input = (id: string): HTMLInputElement => document.getElementById(id) as HTMLInputElement;
@@ -99,6 +102,9 @@ export function showStyleControls(
   const other = input('other');
   const coarse = input('coarse');
   const fine = input('fine');
+  const otherClass = document.getElementById('other-class') as HTMLSelectElement;
+  for (const name of classNames) otherClass.add(new Option(name));
+  document.getElementById('other-class-field')!.hidden = classNames.length === 0;
   const play = document.getElementById('play')!;
   let playing: ReturnType<typeof setInterval> | undefined;
   const stop = (): void => {
@@ -106,7 +112,8 @@ export function showStyleControls(
     playing = undefined;
     play.setAttribute('aria-pressed', 'false');
   };
-  for (const each of [truncation, other, coarse, fine]) each.addEventListener('input', changed);
+  for (const each of [truncation, other, otherClass, coarse, fine])
+    each.addEventListener('input', changed);
   for (const each of [coarse, fine]) each.addEventListener('input', stop);
   play.addEventListener('click', () => {
     if (playing !== undefined) return stop();
@@ -125,6 +132,7 @@ export function showStyleControls(
       seed,
       Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0)),
     ),
+    otherClass: otherClass.selectedIndex > 0 ? otherClass.selectedIndex - 1 : undefined,
     coarse: coarse.valueAsNumber,
     fine: fine.valueAsNumber,
   });
