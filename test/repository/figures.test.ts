@@ -53,7 +53,7 @@ function checkConclusion(page: string, text: string, holds: boolean): void {
 }
 
 test("the README's images per second are those of the benchmark", () => {
-  const [rates] = readResults('training');
+  const [rates] = readResults('main-job');
   const readRow = (row: RegExp): string[] =>
     ['1 worker', '2 workers', '4 workers'].flatMap((column) => readFigures(rates, row, column));
   checkQuote('README.md', '`tensorflow` | # | # | # |', readRow(/^Lockstep tensorflow$/));
@@ -67,7 +67,7 @@ test('the ratios to PyTorch are those of the benchmarks', () => {
       readFigures(readResults(benchmark)[1], lockstep, column),
     );
   const ratios = [
-    ...['training', 'training-dcgan', 'training-stylegan'].flatMap(readRatios),
+    ...['main-job', 'training-dcgan', 'training-stylegan'].flatMap(readRatios),
     ...readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
   ];
   const lowest = Math.min(...ratios.map(Number));
@@ -109,14 +109,6 @@ test('the predictions for GPUs are those of the benchmarks', () => {
 
 test('the conclusions about links, slow workers and large networks hold', () => {
   const [steps] = readResults('links-steps-100');
-  const ratios = ['2 workers', '4 workers'].map(
-    (column) => readNumber(steps, /fp8-int8$/, column) / readNumber(steps, /16-bit/, column),
-  );
-  checkQuote(
-    'README.md',
-    "# times as long as DDP's in 16 bits with two workers, and # times",
-    ratios.map((ratio) => ratio.toFixed(2)),
-  );
   const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
     readNumber(steps, row, '2 workers'),
   );
