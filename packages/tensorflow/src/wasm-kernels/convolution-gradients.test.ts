@@ -139,7 +139,7 @@ describe('gradients of conv2d on wasm', () => {
   });
 
   it('does not depend on how many images are taken at a time', async () => {
-    // Large enough for several groups of images, of which the last is smaller.
+    // Groups of pixels then begin in the middle of an image, and the last group is smaller.
     await tf.setBackend('wasm');
     const one: Geometry = {
       batch: 1,

@@ -10,7 +10,7 @@ import type {
   Conv2DBackpropFilterAttrs,
   Conv2DBackpropInputAttrs,
 } from '@tensorflow/tfjs';
-import { type Inputs, replaceKernel } from './kernel-host.ts';
+import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
 import { matrixAt, multiply } from './product.ts';
 import { copyStrided, stridesOf } from './strided.ts';
 
@@ -23,15 +23,12 @@ type Shape4 = [number, number, number, number];
  */
 const fewestChannels = 8;
 /**
- * Most numbers in patches of the input that are copied at a time: a quarter of a MiB, which stays
- * in the processor's cache.
+ * Pixels whose patches are held at a time. The product packs the filter anew for so many rows in any
+ * case, and more patches would leave the processor's cache.
  */
-const patchElementsForward = 2 ** 16;
-/**
- * Most numbers in patches that the input's gradient computes at a time: 4 MiB, or those of one
- * image.
- */
-const patchElementsBackward = 2 ** 20;
+const pixelsInGroup = 160;
+/** Groups of long patches have fewer pixels, so that they take about 16 MiB at most. */
+const maximumPatchElements = 2 ** 22;
 
 /**
  * Sizes, strides and padding of a convolution. `shape`: [batch, height, width, in]; `filterShape`:
@@ -97,26 +94,16 @@ function repairForward(tf: Tf): void {
       )
         return undefined;
       const geometry = geometryOf(tf, x.shape, filter.shape, attributes);
-      const { inChannels, outChannels, filterHeight, filterWidth, outShape } = geometry;
+      const { outChannels, outShape } = geometry;
       const result = host.allocate(outShape);
-      const pixels = elementCount(outShape.slice(0, 3));
-      const patch = filterHeight * filterWidth * inChannels;
-      // Whole tiles of four rows, since the product computes no smaller ones.
-      const pixelsAtOnce = Math.min(
-        pixels,
-        4 * Math.max(1, Math.floor(patchElementsForward / patch / 4)),
-      );
-      const patches = host.allocate([pixelsAtOnce, patch]);
       const target = host.address(result);
-      const rows = host.address(patches);
       const source = host.address(x);
+      const patch = patchLength(geometry);
       const weights = matrixAt(host.address(filter), patch, outChannels);
-      for (let first = 0; first < pixels; first += pixelsAtOnce) {
-        const count = Math.min(pixelsAtOnce, pixels - first);
-        host.kernels.copyPatches(rows, source, ...sizesOf(geometry), first, count, 0);
-        multiply(host, target + first * outChannels * 4, matrixAt(rows, count, patch), weights);
-      }
-      host.free(patches);
+      inGroupsOfPixels(host, geometry, (patches, first, count) => {
+        host.kernels.copyPatches(patches, source, ...sizesOf(geometry), first, count, 0);
+        multiply(host, target + first * outChannels * 4, matrixAt(patches, count, patch), weights);
+      });
       return result;
     },
   );
@@ -134,39 +121,43 @@ function repairInputGradient(tf: Tf): void {
       if (!isChannelsLast(attributes) || dy.dtype !== 'float32' || filter.dtype !== 'float32')
         return undefined;
       const geometry = geometryOf(tf, attributes.inputShape, filter.shape, attributes);
-      const { batchSize, outHeight, outWidth, outChannels, filterHeight, filterWidth, inChannels } =
-        geometry;
-      const pixels = outHeight * outWidth;
-      const patch = filterHeight * filterWidth * inChannels;
-      const result = host.allocate(geometry.inShape);
-      host.view(result).fill(0);
-      const weights = matrixAt(host.address(filter), patch, outChannels, true);
-      const imagesAtOnce = Math.max(
-        1,
-        Math.floor(patchElementsBackward / Math.max(1, pixels * patch)),
-      );
-      for (let first = 0; first < batchSize; first += imagesAtOnce) {
-        const count = Math.min(imagesAtOnce, batchSize - first) * pixels;
-        const patches = host.allocate([count, patch]);
-        const changes = matrixAt(
-          host.address(dy) + first * pixels * outChannels * 4,
-          count,
-          outChannels,
-        );
-        multiply(host, host.address(patches), changes, weights);
-        host.kernels.copyPatches(
-          host.address(patches),
-          host.address(result),
-          ...sizesOf(geometry),
-          first * pixels,
-          count,
-          1,
-        );
-        host.free(patches);
-      }
+      const { outChannels, inShape } = geometry;
+      const result = host.allocate(inShape);
+      const target = host.view(result).fill(0).byteOffset;
+      const source = host.address(dy);
+      const weights = matrixAt(host.address(filter), patchLength(geometry), outChannels, true);
+      inGroupsOfPixels(host, geometry, (patches, first, count) => {
+        const changes = matrixAt(source + first * outChannels * 4, count, outChannels);
+        multiply(host, patches, changes, weights);
+        host.kernels.copyPatches(patches, target, ...sizesOf(geometry), first, count, 1);
+      });
       return result;
     },
   );
+}
+
+/** The number of inputs that the filter covers at one position. */
+const patchLength = ({ filterHeight, filterWidth, inChannels }: Geometry): number =>
+  filterHeight * filterWidth * inChannels;
+
+/**
+ * Calls `each` for consecutive groups of the pixels of a convolution's result, with the address of
+ * memory for their patches. The size of the groups changes no bit.
+ */
+function inGroupsOfPixels(
+  host: KernelHost,
+  geometry: Geometry,
+  each: (patches: number, first: number, count: number) => void,
+): void {
+  const pixels = elementCount(geometry.outShape.slice(0, 3));
+  const patch = patchLength(geometry);
+  // Whole tiles of four rows, since the product computes no smaller ones.
+  const fitting = 4 * Math.max(1, Math.floor(maximumPatchElements / patch / 4));
+  const pixelsAtOnce = Math.min(pixels, pixelsInGroup, fitting);
+  const patches = host.allocate([pixelsAtOnce, patch]);
+  for (let first = 0; first < pixels; first += pixelsAtOnce)
+    each(host.address(patches), first, Math.min(pixelsAtOnce, pixels - first));
+  host.free(patches);
 }
 
 /**

@@ -96,3 +96,25 @@ test('repeating along any axes puts each number where it belongs', () => {
     { numRuns: 100 },
   );
 });
+
+test('transposing in any order puts each number where it belongs', () => {
+  const shapes = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 4, maxLength: 5 });
+  const cases = shapes.chain((shape) =>
+    fc.tuple(
+      fc.constant(shape),
+      fc.shuffledSubarray([...shape.keys()], { minLength: shape.length }),
+    ),
+  );
+  const property = fc.property(cases, ([shape, order]) =>
+    tf.tidy(() => {
+      const x = normal(tf, shape, 0);
+      const before = x.bufferSync();
+      const after = tf.transpose(x, order).bufferSync();
+      for (const [index, value] of before.values.entries()) {
+        const place = before.indexToLoc(index);
+        assert.equal(after.get(...order.map((axis) => place[axis]!)), value);
+      }
+    }),
+  );
+  fc.assert(property);
+});

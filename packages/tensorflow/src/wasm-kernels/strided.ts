@@ -15,7 +15,7 @@ import type {
 import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
 
 /** Most axes of a tensor for which TF.js has a fast kernel for transpositions. */
-const fastRank = 4;
+const fastRank = 3;
 
 export function repairStridedCopies(tf: Tf): void {
   replaceKernel(tf, 'Slice', (host, { x }: Inputs<'x'>, { begin, size }: SliceAttrs) => {
@@ -127,33 +127,25 @@ export function copyStrided(
   start = 0,
 ): TensorInfo {
   const result = host.allocate(shape);
-  const from = host.view(x);
+  const from = host.address(x);
   const to = host.view(result);
   const axes = mergeAxes(shape, strides);
+  const columns = axes.pop()!;
+  const rows = axes.pop() ?? { size: 1, stride: 0 };
+  const matrix = [rows.size, 4 * rows.stride, columns.size, 4 * columns.stride] as const;
   /**
    * Copies the elements along `axis` and all later axes. Returns the index in the new tensor after
    * the last one.
    */
   const write = (axis: number, source: number, target: number): number => {
+    if (axis === axes.length) {
+      host.kernels.copyMatrix(to.byteOffset + 4 * target, from + 4 * source, ...matrix);
+      return target + rows.size * columns.size;
+    }
     const { size, stride } = axes[axis]!;
-    if (axis === axes.length - 1) {
-      if (stride === 1) to.set(from.subarray(source, source + size), target);
-      else if (stride === 0) to.fill(from[source]!, target, target + size);
-      else
-        for (let index = 0; index < size; index += 1)
-          to[target + index] = from[source + index * stride]!;
-      return target + size;
-    }
     let end = target;
-    if (stride !== 0) {
-      for (let index = 0; index < size; index += 1)
-        end = write(axis + 1, source + index * stride, end);
-      return end;
-    }
-    const length = write(axis + 1, source, target) - target;
-    end = target + length * size;
-    for (let done = target + length; done < end; done += done - target)
-      to.copyWithin(done, target, Math.min(done, target + end - done));
+    for (let index = 0; index < size; index += 1)
+      end = write(axis + 1, source + index * stride, end);
     return end;
   };
   if (to.length > 0) write(0, start, 0);
