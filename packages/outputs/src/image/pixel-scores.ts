@@ -72,7 +72,7 @@ async function heldOutScores(
   );
   const parzen = await parzenScore(samples, { validation, test });
   const compared = firstRows(samples, comparedRows);
-  const closer = await shareCloserToTraining(compared, firstRows(training, test.count), test);
+  const closer = await shareCloserToTraining(compared, training, test);
   return [
     {
       name: 'Parzen log-likelihood',
@@ -87,7 +87,7 @@ async function heldOutScores(
       name: 'Closer to training than to test',
       value: closer,
       unit: 'share',
-      method: `Share of ${compared.count} images that are nearer to one of the first ${Math.min(test.count, training.count)} training images than to any of ${test.count} test images. 0.5 is a model that has not memorised.`,
+      method: `Share of ${compared.count} images that are nearer to one of ${Math.min(test.count, training.count)} training images than to any of as many test images, both taken at equal intervals. 0.5 is a model that has not memorised.`,
       source: 'Nearest neighbours in pixels, as in Goodfellow et al. 2014, figure 2',
     },
   ];

@@ -64,9 +64,9 @@ export function* squaredDistanceRows(
  */
 export function smallest(values: Float64Array, wanted: number): Float64Array {
   const least = values.slice(0, wanted).sort();
-  for (const value of values.subarray(wanted)) {
-    if (value >= least.at(-1)!) continue;
-    least[least.length - 1] = value;
+  for (let index = wanted; index < values.length; index += 1) {
+    if (values[index]! >= least[wanted - 1]!) continue;
+    least[wanted - 1] = values[index]!;
     least.sort();
   }
   return least;

@@ -1,5 +1,11 @@
 /** Scores from nearest neighbours: whether samples look real, cover the real data, or copy it. */
-import { eachSquaredDistances, type Rows, smallest, squaredDistanceRows } from './distances.ts';
+import {
+  asRows,
+  eachSquaredDistances,
+  type Rows,
+  smallest,
+  squaredDistanceRows,
+} from './distances.ts';
 
 const neighboursOfManifold = 3;
 const neighboursOfCoverage = 5;
@@ -14,7 +20,18 @@ export async function precisionRecall(
   samples: Rows,
   real: Rows,
 ): Promise<{ readonly precision: number; readonly recall: number }> {
-  return { precision: await shareWithin(samples, real), recall: await shareWithin(real, samples) };
+  const sampleRadii = await squaredRadii(samples);
+  const realRadii = await squaredRadii(real);
+  const isPrecise = new Uint8Array(samples.count);
+  const isRecalled = new Uint8Array(real.count);
+  await eachSquaredDistances(samples, real, (sample, distances) => {
+    for (let row = 0; row < distances.length; row += 1) {
+      if (distances[row]! <= realRadii[row]!) isPrecise[sample] = 1;
+      if (distances[row]! <= sampleRadii[sample]!) isRecalled[row] = 1;
+    }
+  });
+  const share = (flags: Uint8Array): number => flags.filter(Boolean).length / flags.length;
+  return { precision: share(isPrecise), recall: share(isRecalled) };
 }
 
 /**
@@ -57,16 +74,17 @@ export async function nearest(
 
 /**
  * Computes the share of samples that are closer to `training` than to `test`; equal distances count
- * half. It is about one half for a model that has not memorised. Both need equally many rows, or
- * the larger one is nearer by chance.
+ * half. It is about one half for a model that has not memorised. The larger set would be nearer by
+ * chance, so only as many of its rows count as the smaller one has.
  */
 export async function shareCloserToTraining(
   samples: Rows,
   training: Rows,
   test: Rows,
 ): Promise<number> {
-  const { squaredDistance: toTraining } = await nearest(samples, training);
-  const { squaredDistance: toTest } = await nearest(samples, test);
+  const count = Math.min(training.count, test.count);
+  const { squaredDistance: toTraining } = await nearest(samples, spreadRows(training, count));
+  const { squaredDistance: toTest } = await nearest(samples, spreadRows(test, count));
   const points = toTraining.reduce(
     (sum, distance, row) =>
       sum + (distance < toTest[row]! ? 1 : distance === toTest[row]! ? 0.5 : 0),
@@ -75,13 +93,14 @@ export async function shareCloserToTraining(
   return points / samples.count;
 }
 
-async function shareWithin(rows: Rows, manifold: Rows): Promise<number> {
-  const radii = await squaredRadii(manifold);
-  let within = 0;
-  await eachSquaredDistances(rows, manifold, (_row, distances) => {
-    if (distances.some((distance, index) => distance <= radii[index]!)) within += 1;
-  });
-  return within / rows.count;
+/** Takes rows at equal intervals, since the first rows of sorted data would be of few classes. */
+function spreadRows({ values, width, count: all }: Rows, count: number): Rows {
+  const taken = new Float32Array(count * width);
+  for (let row = 0; row < count; row += 1) {
+    const start = Math.floor((row * all) / count) * width;
+    taken.set(values.subarray(start, start + width), row * width);
+  }
+  return asRows(taken, width);
 }
 
 /**

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { sequence, uniform } from '@lockstep/shared';
 import { classShares, inceptionScore } from './classes.ts';
 import { eachSquaredDistances, asRows, type Rows } from './distances.ts';
 import { frechetDistance, wideFrechetDistance } from './frechet.ts';
@@ -140,6 +141,29 @@ test('samples that are copies of training rows are all closer to training, and t
   assert.equal(await shareCloserToTraining(copies, training, others), 1);
   assert.deepEqual([...(await nearest(copies, training)).index], [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
   assert.equal(await shareCloserToTraining(copies, training, training), 0.5);
+});
+
+test('new samples are as often closer to training as to test, whichever is larger, and if it is sorted by class', async () => {
+  const next = sequence(1, 0, 0, 0);
+  /** Rows of four classes that lie far apart, one class after the other. */
+  const draw = (count: number) =>
+    asRows(
+      Float32Array.from(
+        { length: 8 * count },
+        (_, index) => 10 * Math.floor((4 * index) / (8 * count)) + uniform(next),
+      ),
+      8,
+    );
+  const samples = draw(400);
+  const small = draw(400);
+  const large = draw(2400);
+  for (const [training, heldOut] of [
+    [small, large],
+    [large, small],
+  ] as const) {
+    const share = await shareCloserToTraining(samples, training, heldOut);
+    assert.ok(Math.abs(share - 0.5) < 0.1, String(share));
+  }
 });
 
 test('distances are right for rows of every width, in blocks and beyond', async () => {
