@@ -43,7 +43,8 @@ export function copyPatches(
       const column: i32 = outColumn * strideWidth + v * dilationWidth - left;
       // The pixels of the piece from `begin` to before `end` lie inside the image.
       const begin = min(max(-column, 0), span);
-      const end = max(min(<i32>width - column, span), begin);
+      const untilEdge: i32 = width - column;
+      const end = max(min(untilEdge, span), begin);
       const inside = (end - begin) * channels;
       // Above the image, the difference is a huge number.
       let line = outRow * strideHeight - top;
