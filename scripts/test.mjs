@@ -98,11 +98,14 @@ const { status } = spawnSync(
       ...process.env,
       ...testVariables(process.env),
       LOCKSTEP_TESTS: own,
+      // From Node 22 on, the programs that tests start then share their compiled code.
+      NODE_COMPILE_CACHE: join(own, 'compiled'),
       ...(isLong ? { LOCKSTEP_LONG: '1' } : {}),
     },
   },
 );
-rmSync(own, { recursive: true });
+// A program whose parent was killed may still be writing its compiled code.
+rmSync(own, { recursive: true, maxRetries: 10 });
 process.exit(status ?? 1);
 
 function chosenFiles() {
