@@ -7,11 +7,12 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { scaleRuns } from '../support/form.ts';
 import { plantedBugs } from './planted-bugs.ts';
 import { simulate, WorldFailure } from './simulate.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-const worlds = 20;
+const worlds = scaleRuns(40);
 
 test(`${worlds} worlds keep their rules`, async () => {
   for (let seed = 1; seed <= worlds; seed += 1) await simulate(seed);

@@ -72,14 +72,14 @@ describe('same bits', { concurrency: false }, () => {
     },
   );
 
-  test('with 6 workers, 6 shards and a batch of 500 (shards of two sizes) as with 1', async (t) => {
+  test('with 6 workers, 6 shards and a batch of 20 (shards of two sizes) as with 1', async (t) => {
     const args = [
       ...short,
       ...(await writeFewDigits(t)),
       '--shards',
       '6',
       '--batch-size',
-      '500',
+      '20',
       '--steps',
       '2',
     ];

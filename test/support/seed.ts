@@ -4,6 +4,7 @@
  * LOCKSTEP_FUZZ_SEED replays a failure of the long form.
  */
 import fc from 'fast-check';
+import { scaleRuns } from './form.ts';
 
 export const seed = Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1);
 if (!Number.isSafeInteger(seed))
@@ -11,4 +12,5 @@ if (!Number.isSafeInteger(seed))
     `LOCKSTEP_FUZZ_SEED must be a whole number, not '${process.env['LOCKSTEP_FUZZ_SEED']}'.`,
   );
 
-fc.configureGlobal({ seed });
+// The number of runs is for properties that name none.
+fc.configureGlobal({ seed, numRuns: scaleRuns(160) });

@@ -3,7 +3,6 @@
  * when the test says so.
  */
 import assert from 'node:assert/strict';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -14,11 +13,11 @@ import {
   plainLogger,
   streams,
   systemClock,
-  type Tf,
 } from '@lockstep/shared';
 import { loadRecipe } from '@lockstep/models';
 import fc from 'fast-check';
 import type { Backend } from '@lockstep/tensorflow';
+import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
 import { isLong } from '../../../../test/support/form.ts';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
@@ -28,9 +27,8 @@ import type { Answers, TeamRequest } from './messages.ts';
 import { openTeam } from './team.ts';
 import { ProcessEnded, type TeamProcess } from './team-process.ts';
 
-const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
-await tf.setBackend('cpu');
-const cpu: Backend = { name: 'cpu', device: 'cpu', tf, compile: (eager) => eager };
+const { name, device, tf } = await loadWasm();
+const backend: Backend = { name, device, tf, compile: (eager) => eager };
 const recipeFile = join(
   fileURLToPath(import.meta.url),
   '../../../../../test/fixtures/tiny-gan.mjs',
@@ -68,7 +66,7 @@ function play(
   const start = (): TeamProcess => {
     const index = started;
     started += 1;
-    const answer = createAnswering(async () => ({ backend: cpu, skipped: [] }));
+    const answer = createAnswering(async () => ({ backend, skipped: [] }));
     let kill!: (how: string) => void;
     const ended = new Promise<string>((resolve) => (kill = resolve));
     return {
@@ -103,7 +101,7 @@ function withWeights(compute: Compute): Compute {
   return compute;
 }
 
-const alone = withWeights(await createCompute({ backend: cpu, recipe, run }));
+const alone = withWeights(await createCompute({ backend, recipe, run }));
 
 describe('a team', () => {
   test('gives the nodes, the bits and the outcomes of one process, whatever the number and whoever ends', async () => {
