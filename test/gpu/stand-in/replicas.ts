@@ -114,6 +114,8 @@ for (const wait of ['cuStreamWaitEvent', 'cuStreamSynchronize'])
   test(`without ${wait}, the check of a GPU finds wrong numbers`, async () => {
     const { accelerator } = await gpuBackend({ driver: driverWith(wait, () => () => 0) });
     assert.match(findDisagreement(accelerator!.openGpu!(assert.fail)) ?? 'nothing', / instead of /);
+    // Kernels that nobody has waited for would write into the tensors of later tests.
+    assert.equal(nvidiaDriver('cuCtxSynchronize()')(), 0);
   });
 
 /** Where a GPU's memory can run out once it holds a replica. */
@@ -309,6 +311,25 @@ test('a GPU that computes any kernel otherwise is noticed before training', asyn
       / instead of /,
       kernel,
     );
+});
+
+test('a check that fails leaves no kernel running on the memory that it frees', async () => {
+  const { accelerator } = await gpuBackend({ ptx: changed('squares', 'mul.rn.f64', 'mul.rn.f32') });
+  const gpu = accelerator!.openGpu!(assert.fail);
+  const calls: string[] = [];
+  const disagreement = findDisagreement({
+    ...gpu,
+    update(update) {
+      calls.push('update');
+      gpu.update(update);
+    },
+    wait() {
+      calls.push('wait');
+      gpu.wait();
+    },
+  });
+  assert.match(disagreement!, /^the norm of a gradient/);
+  assert.deepEqual(calls.slice(-2), ['update', 'wait']);
 });
 
 test("a GPU draws the noise of a CPU, over many of its logarithms' and sines' arguments", async () => {

@@ -100,6 +100,8 @@ export function findDisagreement(gpu: Gpu): string | undefined {
     }
     return undefined;
   } finally {
+    // After a wrong norm, its update is still running, and would write into TensorFlow's next tensors.
+    gpu.wait();
     for (const tensor of tensors) tensor.dispose();
   }
 }
