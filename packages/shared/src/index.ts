@@ -125,6 +125,7 @@ export { spansRun, stepsUntilZero, withScheduleSteps } from './optimizer/schedul
 export { initialState } from './optimizer/state.ts';
 export { createOptimizer } from './optimizer/update-rules.ts';
 export {
+  createHttpServer,
   hostAndPort,
   isLoopback,
   leavesHost,

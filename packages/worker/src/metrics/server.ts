@@ -2,8 +2,9 @@
  * Serves a worker's metrics at /metrics. Since it shares the event loop with computing, every
  * client is bounded.
  */
-import { createServer, type RequestListener } from 'node:http';
+import type { RequestListener } from 'node:http';
 import {
+  createHttpServer,
   createMetricsText,
   createRateLimit,
   listenHttp,
@@ -36,7 +37,7 @@ const maxConnections = 16;
  * bound.
  */
 export async function serveMetrics({ host, port, token, registry, nowMs }: ServerOptions) {
-  const server = createServer(limits, answerer(registry, token, nowMs));
+  const server = createHttpServer(limits, answerer(registry, token, nowMs));
   server.maxConnections = maxConnections;
   const { address, port: taken } = await listenHttp(server, host, port);
   // An open connection does not keep a worker alive.

@@ -1,7 +1,6 @@
 /** The thread of `early-health.ts`. It ends at once if it cannot have the port. */
-import { createServer } from 'node:http';
 import { workerData } from 'node:worker_threads';
-import { listenHttp } from '@lockstep/shared';
+import { createHttpServer, listenHttp } from '@lockstep/shared';
 import type { HttpAddress } from './early-health.ts';
 
 const answers = new Map<string | undefined, readonly [code: number, text: string]>([
@@ -10,7 +9,7 @@ const answers = new Map<string | undefined, readonly [code: number, text: string
 ]);
 const limits = { headersTimeout: 5000, requestTimeout: 10_000, connectionsCheckingInterval: 2000 };
 
-const server = createServer(limits, ({ method, url, socket }, response) => {
+const server = createHttpServer(limits, ({ method, url, socket }, response) => {
   const answer = answers.get(url?.split('?', 1)[0]);
   // An open live page tries again after a lost connection, but never after an error's status.
   if (answer === undefined || (method !== 'GET' && method !== 'HEAD')) return void socket.destroy();

@@ -2,9 +2,9 @@
  * The coordinator's HTTP server. It shares the event loop with training, so everything is bounded,
  * and request bodies are not read.
  */
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import { hostAndPort, listenHttp, reachableAddress } from '@lockstep/shared';
+import { createHttpServer, hostAndPort, listenHttp, reachableAddress } from '@lockstep/shared';
 import { createTokenAccess, type TokenAccess } from './token-access.ts';
 import { addressIn, isOwnHost } from './hosts.ts';
 import { type Answer, plain, type Route, type Routes } from './routes.ts';
@@ -60,7 +60,7 @@ export async function startHttpServer(options: HttpServerOptions) {
   const access =
     token === undefined ? undefined : createTokenAccess(token, () => options.linkUsed?.(link()));
   const answer = answerer(options, limits, access);
-  const server = createServer(
+  const server = createHttpServer(
     {
       headersTimeout: limits.headersMs,
       requestTimeout: limits.requestMs,

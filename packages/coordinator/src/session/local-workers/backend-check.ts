@@ -4,7 +4,7 @@
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { backendNames, commandFor, driverTimeoutMs } from '@lockstep/shared';
+import { autoBackends, backendNames, commandFor, driverTimeoutMs } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { workerFile } from './worker-package.ts';
 
@@ -89,6 +89,8 @@ export async function chooseBackend(
   // Not checked: no other backend gives the checkpoint's fingerprint, which a resumed run must
   // have.
   if (known.checkpoint !== undefined) return named;
+  // Nor is the last resort of `auto`, which works wherever Node does: a check takes a process.
+  if (named === autoBackends.at(-1)) return named;
   const reason = await check(named, process.env);
   if (reason === undefined) return named;
   logLine(

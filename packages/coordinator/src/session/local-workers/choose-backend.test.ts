@@ -46,6 +46,11 @@ test('auto is the backend of the checkpoint, unchecked; otherwise that of the co
   );
 });
 
+test('no process is started to check wasm', async () => {
+  const known = { checkpoint: undefined, config: 'wasm' };
+  assert.equal(await chooseBackend(auto, known, silent, (name) => assert.fail(name)), 'wasm');
+});
+
 test('a backend named by the user is kept, and without local workers there is nothing to choose', async () => {
   const known = { checkpoint: 'wasm', config: 'wasm' };
   assert.equal(

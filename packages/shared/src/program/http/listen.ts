@@ -1,8 +1,16 @@
-import type { Server } from 'node:http';
+import type { RequestListener, Server, ServerOptions } from 'node:http';
 import { type AddressInfo, isIP } from 'node:net';
 import { hostname } from 'node:os';
 import { type UserMessage, msg, option } from '../user-message.ts';
 import { LockstepError } from '../errors.ts';
+
+/**
+ * Creates an HTTP server without importing `node:http`. From Node 22 on, an import evaluates its
+ * `WebSocket` export, which loads a whole HTTP client at every start.
+ */
+export function createHttpServer(options: ServerOptions, answer: RequestListener): Server {
+  return process.getBuiltinModule('node:http').createServer(options, answer);
+}
 
 /**
  * Makes an HTTP server listen, and resolves with its address. `::` is every address, also on a
