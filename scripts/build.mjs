@@ -12,6 +12,8 @@ if (!existsSync(join(root, 'node_modules/esbuild'))) {
   console.error(`What compiles Lockstep is not installed: run 'npm ci' in ${root} first.`);
   process.exit(1);
 }
+// The compiler and the bundler are written in Go, and are faster if they collect garbage less often.
+process.env.GOGC ??= '400';
 const { build } = await import('esbuild');
 await import('./link-packages.mjs');
 const compiler = join(
@@ -22,8 +24,10 @@ const compiler = join(
 const packages = ['shared', 'data', 'models', 'tensorflow', 'outputs', 'coordinator', 'worker'].map(
   (name) => `packages/${name}`,
 );
-// Types are checked by `npm run check`: here that would take two thirds of the time.
-const { status } = spawnSync(process.execPath, [compiler, '-b', '--noCheck', ...packages], {
+// Types are checked by `npm run check`: here that would take two thirds of the time. Each further
+// checker would resolve the same types again.
+const flags = ['-b', '--noCheck', '--checkers', '1'];
+const { status } = spawnSync(process.execPath, [compiler, ...flags, ...packages], {
   cwd: root,
   stdio: ['ignore', 2, 2],
 });

@@ -73,6 +73,18 @@ const reporters = ['spec', './scripts/test-times.mjs'].flatMap((reporter) => [
 // test/support/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its
 // test file and keeps its output open.
 const bound = isLong ? [] : ['--test-timeout=1800000'];
+/**
+ * Most code of a test runs only briefly. So the heap starts at the size to which it would soon grow,
+ * and Node 20 waits longer before it optimizes a function, as later releases do by themselves.
+ */
+const engineFlags = [
+  '--min-semi-space-size=16',
+  '--initial-old-space-size=256',
+  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : []),
+];
+// The quick suites use no network, and Node 20 would parse all certificates at each start.
+if (files.every((file) => quickSuites.includes(findSuite(file))))
+  delete process.env.NODE_EXTRA_CA_CERTS;
 if (isLong)
   console.log(
     `LOCKSTEP_FUZZ_SEED=${process.env.LOCKSTEP_FUZZ_SEED} repeats the random inputs of this run.`,
@@ -80,6 +92,7 @@ if (isLong)
 const { status } = spawnSync(
   process.execPath,
   [
+    ...engineFlags,
     '--conditions=source',
     '--import',
     './scripts/run-sources.mjs',

@@ -10,6 +10,8 @@ import { type Browser, type BrowserContextOptions, chromium, type Page } from 'p
 
 const candidates = [
   process.env['LOCKSTEP_CHROMIUM'],
+  // It opens a page much sooner than the whole browser does.
+  '/usr/bin/chromium-headless-shell',
   '/usr/bin/chromium',
   '/usr/bin/chromium-browser',
   '/usr/bin/google-chrome',

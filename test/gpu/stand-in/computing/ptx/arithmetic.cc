@@ -60,6 +60,13 @@ T minimum(T a, T b) {
   return a != a ? b : a == b ? fromBits<T>(toBits(a) | toBits(b)) : b < a ? b : a;
 }
 
+/** Works on the bits, which the compiler can vectorize: nearly every instruction has this step. */
+template <class T>
+T flushDenormal(T value) {
+  const uint64_t bits = toBits(value), exponent = toBits(std::numeric_limits<T>::infinity());
+  return fromBits<T>(bits & exponent ? bits : bits & toBits(-T(0)));
+}
+
 template <class T>
 Operation ofFloats(std::string_view name) {
   OPERATION("div", (T a, T b), a / b);
@@ -92,7 +99,7 @@ Operation ofFloats(std::string_view name) {
   OPERATION("rmi", (T a), std::floor(a));
   OPERATION("rpi", (T a), std::ceil(a));
   OPERATION("sat", (T a), a > 0 ? std::min<T>(a, 1) : 0);
-  OPERATION("ftz", (T a), std::abs(a) < std::numeric_limits<T>::min() ? a * 0 : a);
+  OPERATION("ftz", (T a), flushDenormal(a));
   return common<T>(name);
 }
 
