@@ -28,6 +28,7 @@ import {
   violations,
 } from '../support/browser.ts';
 import { isLong, longOnly } from '../support/form.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 const training = '--steps 4 --batch-size 16 --grid-every 0'.split(' ');
 const fixture = (name: string): string => join(root, 'test/fixtures', name);
@@ -42,7 +43,8 @@ interface Exported {
 }
 
 async function trainAndExport(t: TestContext, args: readonly string[]): Promise<Exported> {
-  const run = await trainHere(t, { args: [...training, ...args] });
+  const data = args.includes('--data') ? [] : fewDigits;
+  const run = await trainHere(t, { args: [...training, ...data, ...args] });
   await run.completed();
   const directory = join(await temporaryDirectory(t), 'export');
   await exportModel(['--run-dir', run.directory, '--to', directory, '--log-level', 'error']);

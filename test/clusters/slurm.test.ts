@@ -25,8 +25,10 @@ import {
 import { gpus, library, machine } from '../support/gpu-machine.ts';
 import { skipWithoutSlurm, type Slurm, startSlurm } from './slurm.ts';
 import { longOnly } from '../support/form.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 const options = [
+  ...fewDigits,
   '--recipe',
   tinyRecipe,
   '--shards',

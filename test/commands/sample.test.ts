@@ -16,6 +16,7 @@ import {
 import { cacheIn, trainHere } from '../support/here.ts';
 import { writeImages } from '../support/scenarios.ts';
 import { trainedRun, training } from './trained-run.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 const ended: Exit = { code: 0, signal: null };
 
@@ -73,7 +74,9 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
   test('a classifier of another run gives scores in its features, and is named by its weights', async (t) => {
     const run = await trainedRun(t);
     const { steps } = await run.summary();
-    const judge = await trainHere(t, { args: [...training, '--recipe', 'classifier'] });
+    const judge = await trainHere(t, {
+      args: [...training, ...fewDigits, '--recipe', 'classifier'],
+    });
     const { weightsSha256 } = await judge.completed();
     const args = ['--count', '64', '--test', '50', '--classifier', judge.directory];
     const scored = start(t, 'coordinator', ['evaluate', '--run-dir', run.directory, ...args]);

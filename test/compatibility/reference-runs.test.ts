@@ -85,6 +85,7 @@ describe('the reference runs', { concurrency: false }, () => {
   }
 
   for (const release of [22, 24, 26]) {
+    if (process.version.startsWith(`v${release}.`)) continue;
     const node = join(root, `test/nodes/node_modules/node-${release}/bin/node`);
     const isSkipped = !existsSync(node) && process.env['LOCKSTEP_REQUIRE_NODES'] !== '1';
     test(

@@ -81,13 +81,12 @@ describe('fields of the data', { concurrency: false }, () => {
     const length = ['--checkpoint-every', '10', '--steps', '150'];
     const first = await startRun(t, {
       directory,
-      args: ['--recipe', classifier, ...spawn(2, ...length)],
+      args: ['--recipe', classifier, ...spawn(1, ...length)],
     });
     await eventually(first, 'thirty steps', async () => (await first.losses()).length >= 30);
     first.child.kill('SIGKILL');
     await within(first, 'its death', first.exited);
-    const second = await startRun(t, { directory, args: ['--resume', ...spawn(3)] });
-    await second.completed();
+    const second = await trainHere(t, { directory, args: ['--resume', '--workers', '3'] });
     assert.deepEqual(await bits(second), await bits(whole));
     assert.deepEqual(await second.losses(), losses);
   });

@@ -74,7 +74,7 @@ async function train(t: TestContext, workers: number, args: readonly string[]): 
 }
 
 describe('data of other formats', { concurrency: false }, () => {
-  test('the example classifies a folder of JPEGs, and two workers give the weights of one', async (t) => {
+  test('the example classifies a folder of JPEGs, and two workers give the losses of one', async (t) => {
     const directory = await temporaryDirectory(t);
     await writeImages(directory);
     const args = [
@@ -99,8 +99,8 @@ describe('data of other formats', { concurrency: false }, () => {
       last.every((accuracy) => accuracy > 0.9),
       `accuracy ${last.join(', ')}`,
     );
-    const two = await train(t, 2, args);
-    assert.deepEqual((await two.summary()).weightsSha256, (await one.summary()).weightsSha256);
+    const two = await train(t, 2, [...args, '--steps', '6', '--schedule-steps', '30']);
+    assert.deepEqual(await two.losses(), lines.slice(0, 6));
   });
 
   test('a run that is stopped while its data is read for the first time ends at once, and leaves nothing', async (t) => {

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
-import { longOnly } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { copyProject, linkPackages } from '../support/clean-copy.ts';
 import { root, type Summary } from '../support/harness.ts';
 import { lockedVersions } from './locked-versions.ts';
@@ -151,13 +151,15 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
     await access(join(project, 'page/1-recipe.js'));
 
     // With --force, npm does not ask the registry, which refuses a version that is published.
-    await run(project, 'npm', [
-      'publish',
-      `./${tarball}`,
-      '--dry-run',
-      '--force',
-      '--ignore-scripts',
-    ]);
+    // packages.test.ts has the short form of this.
+    if (isLong)
+      await run(project, 'npm', [
+        'publish',
+        `./${tarball}`,
+        '--dry-run',
+        '--force',
+        '--ignore-scripts',
+      ]);
     const help = await run(project, 'npx', ['--no', '--', 'coordinator', '--help']);
     const page = /\((\S+data\.md)\)/.exec(help.replaceAll(/\n */g, ''))?.[1];
     await access(join(project, page!));

@@ -17,6 +17,7 @@ import { copyOf } from '../../packages/models/src/recipes/built-in-copy.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import { startRun, root, type Summary } from '../support/harness.ts';
 import { lockedVersions } from './locked-versions.ts';
+import { allDigits } from '../support/few-digits.ts';
 
 const names = [
   'shared',
@@ -152,7 +153,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     const installed = JSON.parse(
       await readFile(join(project, 'run/summary.json'), 'utf8'),
     ) as Summary;
-    const cloned = await startRun(t, { args: [...workers, ...length] });
+    const cloned = await startRun(t, { args: [...workers, ...length, ...allDigits] });
     assert.deepEqual(installed.weightsSha256, (await cloned.completed()).weightsSha256);
     weights = installed.weightsSha256;
     assert.ok(existsSync(join(project, 'run/model/generator/model.json')));

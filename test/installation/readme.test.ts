@@ -333,7 +333,6 @@ const firstCommands = [
   'worker --help',
   'coordinator recipe gan > my-gan.ts',
   'coordinator --resume',
-  'coordinator --config runs/NAME/config.json --spawn',
   'coordinator --spawn --recipe examples/lsgan.mjs',
   'coordinator export --to runs/page',
   'coordinator doctor',

@@ -7,6 +7,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { gpus, library, machine } from '../support/gpu-machine.ts';
 import { eventually, type Run, start, startRun, tinyRecipe, within } from '../support/harness.ts';
 import { eventsNamed, quick } from '../support/scenarios.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 /** A script for nvidia-smi that hangs: it reads from a pipe that nobody writes to. */
 const hangs = 'read forever';
@@ -131,7 +132,7 @@ test('doctor has every backend train, on each of two GPUs, and says that these c
 });
 
 test('a coordinator beside a GPU gives a worker on a CPU the defaults of CPUs, and so its weights', async (t) => {
-  const args = ['--recipe', 'gan', '--steps', '1', '--grid-every', '0'];
+  const args = ['--recipe', 'gan', ...fewDigits, '--steps', '1', '--grid-every', '0'];
   const run = await startRun(t, { args, environment: await machine(t, gpus(1)) });
   start(t, 'worker', ['--backend', 'wasm', '--connect', await run.endpoint()]);
   const elsewhere = await startRun(t, {

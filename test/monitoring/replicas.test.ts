@@ -8,6 +8,7 @@ import { eventually, start, startRun } from '../support/harness.ts';
 import { eventsNamed } from '../support/scenarios.ts';
 import { isLong } from '../support/form.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../support/prometheus.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 const timeoutMs = 300_000;
 /** `real.test.ts` watches a star too. */
@@ -21,6 +22,7 @@ for (const [topology, way] of Object.entries(ways))
       const args = [
         '--recipe',
         'gan',
+        ...fewDigits,
         '--workers',
         '4',
         '--topology',

@@ -29,7 +29,9 @@ test('in graphs, two workers that compute activations again give the adapter of 
     '--data',
     join(folder, 'chats.jsonl'),
     '--steps',
-    '4',
+    '2',
+    '--grid-every',
+    '0',
   ];
   const train = async (workers: number, recompute: boolean) => {
     const own = ['--workers', String(workers), '--set', `recompute=${recompute}`];

@@ -1,6 +1,6 @@
 /**
  * README's main job on CPUs: `coordinator --workers 4`, four workers that are started by hand, and
- * Prometheus. The short form stops it after a fifth of its steps.
+ * Prometheus. The short form evaluates it sooner, and stops it after the second time.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -23,7 +23,7 @@ import { requireBuild } from '../support/tensorflow.ts';
 
 const timeoutMs = 1_200_000;
 /** The losses are compared with one worker's until so many steps after the replacement has joined. */
-const stepsAfterJoining = 20;
+const stepsAfterJoining = isLong ? 20 : 5;
 const recipe = ['--recipe', defaultRecipes.mnist];
 
 const startWorker = async (t: TestContext, run: Run): Promise<Program> =>
@@ -34,10 +34,11 @@ test(
   { skip: skipWithoutPrometheus },
   async (t) => {
     if (!requireBuild(t)) return;
-    const run = await startRun(t, { args: [...recipe, '--workers', '4'], timeoutMs });
+    const sooner = isLong ? [] : ['--evaluate-every', '70'];
+    const run = await startRun(t, { args: [...recipe, '--workers', '4', ...sooner], timeoutMs });
     const prometheus = await startPrometheus(t, new URL('/sd', await run.metricsUrl()).href);
     const workers = await Promise.all([0, 1, 2, 3].map(() => startWorker(t, run)));
-    await eventually(run, 'some steps', async () => (await run.losses()).length > 20, timeoutMs);
+    await eventually(run, 'some steps', async () => (await run.losses()).length > 5, timeoutMs);
     workers[1]!.child.kill('SIGKILL');
     await startWorker(t, run);
     const hasJoined = async () => (await eventsNamed(run, 'worker-joined')).length > workers.length;
@@ -82,8 +83,9 @@ test(
 
     const fids = (await run.evaluations()).map(({ metrics }) => (metrics as { fid: number }).fid);
     t.diagnostic(`fid ${fids.join(', ')}`);
-    // The first two are about 4 and 1. A generator that has learned nothing has about 100.
-    assert.ok(fids[1]! < Math.min(fids[0]!, 10), fids.join());
+    // The first two are about 4 and 1, or 57 and 21 in the short form. A generator that has
+    // learned nothing has about 100.
+    assert.ok(fids[1]! < Math.min(fids[0]!, isLong ? 10 : 50), fids.join());
     if (!isLong) return;
 
     assert.equal(fids.length, 10);

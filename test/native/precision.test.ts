@@ -22,6 +22,7 @@ import type { GradientAnswer } from '../../packages/worker/src/compute/gradient-
 import { isLong } from '../support/form.ts';
 import { busyWeights, randomPixels, relativeDistance } from '../support/numerics.ts';
 import { requireBuild } from '../support/tensorflow.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 const run = { seed: 5, batchSize: 12, shardCount: 3 };
 
@@ -75,7 +76,7 @@ test('TensorFlow is told about TF32 while it runs', async (t) => {
 
 test('a run in bfloat16 has the same weights with one and two workers, others than in float32, and keeps its precision', async (t) => {
   if (!requireBuild(t)) return;
-  const common = ['--recipe', 'classifier', '--batch-size', '32', '--steps', '4'];
+  const common = [...fewDigits, '--recipe', 'classifier', '--batch-size', '32', '--steps', '4'];
   const weightsOf = async (...args: string[]): Promise<unknown> => {
     const training = await trainHere(t, { args: [...common, ...args], backendOf: loadTensorflow });
     return (await training.completed()).weightsSha256;

@@ -7,8 +7,10 @@ import { test } from 'node:test';
 import { startRun, type Summary } from '../support/harness.ts';
 import { isLong, longOnly } from '../support/form.ts';
 import { requireBuild } from '../support/tensorflow.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 const common = [
+  ...fewDigits,
   '--recipe',
   'gan',
   '--backend',
@@ -84,6 +86,7 @@ test('dcgan, whose convolutions and batch normalization are compiled: 1 and seve
   const small = [
     '--recipe',
     'dcgan',
+    ...fewDigits,
     '--backend',
     'tensorflow',
     '--spawn',

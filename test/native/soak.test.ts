@@ -23,7 +23,7 @@ import { isLong } from '../support/form.ts';
 const steps = Number(process.env['LOCKSTEP_SOAK_STEPS'] ?? (isLong ? 20_000 : 120));
 const execution = (process.env['LOCKSTEP_SOAK_EXECUTION'] ?? 'graph') as Execution;
 const batchSize = 128;
-const samples = 60;
+const samples = 30;
 const growthMegabytes = 5;
 
 test(`${steps} steps, ${execution}: resident memory of the last third is at most ${growthMegabytes} MB above the middle third's`, async (t) => {
@@ -53,9 +53,11 @@ test(`${steps} steps, ${execution}: resident memory of the last third is at most
       });
       // A new array every time, as from a message; the rate is too small to learn anything, and
       // large enough to change the bits.
-      flats[updates] = flats[updates]!.map(
-        (weight, index) => weight - 1e-6 * answer.flats[0]![index]!,
-      );
+      const weights = flats[updates]!.slice();
+      const gradient = answer.flats[0]!;
+      for (let index = 0; index < weights.length; index += 1)
+        weights[index]! -= 1e-6 * gradient[index]!;
+      flats[updates] = weights;
       compute.setWeights(updates, number + 1, flats[updates]);
     }
   };

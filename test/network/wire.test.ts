@@ -4,7 +4,6 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test, type TestContext } from 'node:test';
-import { writeFewDigits } from '../support/few-digits.ts';
 import { isLong } from '../support/form.ts';
 import { endless, eventually, type Finished, refusal, startRun } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
@@ -39,11 +38,7 @@ const eightBits = ['--wire', 'fp8-int8'];
 const recipeOf = async (t: TestContext): Promise<string[]> => {
   const output = "tf.layers.dense({ name: 'generator_pixels'";
   const normalized = `tf.layers.batchNormalization({ name: 'normal' }), ${output}`;
-  return [
-    '--recipe',
-    await recipeFile(t, (tiny) => tiny.replace(output, normalized)),
-    ...(await writeFewDigits(t)),
-  ];
+  return ['--recipe', await recipeFile(t, (tiny) => tiny.replace(output, normalized))];
 };
 
 async function outcomeOf(run: Finished): Promise<Outcome> {

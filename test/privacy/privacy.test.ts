@@ -17,8 +17,9 @@ import {
   within,
 } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { allDigits } from '../support/few-digits.ts';
 
-const gan = ['--recipe', tinyRecipe, '--epsilon', '3', '--grid-every', '0'];
+const gan = ['--recipe', tinyRecipe, ...allDigits, '--epsilon', '3', '--grid-every', '0'];
 const weightsOf = async (run: Finished) => (await run.summary()).weightsSha256;
 const privacyOf = async (run: Finished): Promise<Privacy> =>
   ((await run.summary()) as unknown as { privacy: Privacy }).privacy;

@@ -17,6 +17,7 @@ import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { type Finished, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
+import { fewDigits } from '../support/few-digits.ts';
 
 /** Plans a new run. Returns its size, and its config.json. */
 async function plan(args: string[], devices: DeviceKind, base?: Base) {
@@ -73,12 +74,12 @@ const train = (t: TestContext, ...args: string[]): Promise<Finished> =>
 
 test('weights of either default go on with their own recipe, from a run or from an exported network', async (t) => {
   for (const recipe of ['gan', 'conv-gan']) {
-    const { directory } = await train(t, '--recipe', recipe);
+    const { directory } = await train(t, ...fewDigits, '--recipe', recipe);
     for (const source of [
       directory,
       `generator=${join(directory, 'model/generator/model.json')}`,
     ]) {
-      const next = await train(t, '--init-from', source);
+      const next = await train(t, ...fewDigits, '--init-from', source);
       assert.equal((await next.summary()).recipe, recipe, source);
     }
   }

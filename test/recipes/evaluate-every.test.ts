@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { fewDigits, writeFewDigits } from '../support/few-digits.ts';
+import { allDigits, fewDigitsCount } from '../support/few-digits.ts';
 import {
   eventually,
   type Finished,
@@ -28,8 +28,9 @@ const recipe = join(root, 'test/fixtures/evaluated.mjs');
 const common = ['--recipe', recipe, '--steps', '6', '--shards', '3', '--grid-every', '0'];
 /**
  * Flags that evaluate every fourth step, on 10,000 images in batches of 384: the last batch has 16.
+ * With fewer images, a test could not catch a worker while it evaluates.
  */
-const evaluating = ['--evaluate-every', '4'];
+const evaluating = [...allDigits, '--evaluate-every', '4'];
 
 interface Made {
   readonly weights: object;
@@ -132,7 +133,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
   });
 
   test('a run without it has the same weights and losses, and no file of evaluations', async (t) => {
-    const run = await trainHere(t, { args: [...common, '--workers', '1'] });
+    const run = await trainHere(t, { args: [...common, ...allDigits, '--workers', '1'] });
     const { weightsSha256: weights } = await run.completed();
     const { made } = await undisturbed(t);
     assert.deepEqual(
@@ -145,7 +146,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
 
   test('--keep-best with an unknown evaluation is refused; with an unknown metric the run ends at the first one, and can be put right', async (t) => {
     const directory = join(await temporaryDirectory(t), 'run');
-    const args = [...common, ...(await writeFewDigits(t)), '--steps', '3', '--evaluate-every', '1'];
+    const args = [...common, '--steps', '3', '--evaluate-every', '1'];
     await assert.rejects(
       trainHere(t, { directory, args: [...args, '--keep-best', 'tset/accuracy'] }),
       {
@@ -169,11 +170,9 @@ describe('--evaluate-every', { concurrency: false }, () => {
   });
 
   test('the best model is exported beside the last one, and both are named; a resume brings it back', async (t) => {
-    const data = await writeFewDigits(t);
     // The loss falls, so with :max the first evaluation is the best.
     const args = [
       ...common,
-      ...data,
       '--steps',
       '3',
       '--evaluate-every',
@@ -188,7 +187,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
       best: Record<string, unknown>;
     };
     const { weightsSha256: first } = await (
-      await trainHere(t, { args: [...common, ...data, '--steps', '1'] })
+      await trainHere(t, { args: [...common, '--steps', '1'] })
     ).completed();
     assert.deepEqual(
       [best['step'], best['evaluation'], best['metric'], best['weightsSha256'], best['value']],
@@ -221,8 +220,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
       '--steps',
       '4',
       '--batch-size',
-      String(fewDigits / 2),
-      ...(await writeFewDigits(t)),
+      String(fewDigitsCount / 2),
       '--grid-every',
       '0',
     ];

@@ -4,7 +4,6 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { silentLogger } from '@lockstep/shared';
-import { writeFewDigits } from '../support/few-digits.ts';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { type Finished, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
@@ -27,7 +26,7 @@ async function recipeWith(t: TestContext, settings: string): Promise<string[]> {
   const changed = source.replace('learningRate: 0.1', `learningRate: 0.1, ${settings}`);
   assert.notEqual(changed, source);
   await writeFile(path, changed);
-  return ['--recipe', path, ...(await writeFewDigits(t))];
+  return ['--recipe', path];
 }
 
 const ratesOf = async (run: Finished): Promise<number[]> =>

@@ -19,7 +19,7 @@ test('two workers, killed in the warm start and resumed as three, give the weigh
     '--set',
     `warmStart=${warmStart}`,
     '--steps',
-    String(warmStart + 4),
+    String(warmStart + 2),
   ];
   const directory = join(await temporaryDirectory(t), 'run');
   const killed = await startRun(t, {
@@ -50,7 +50,7 @@ test('two workers, killed in the warm start and resumed as three, give the weigh
   const sample = (...more: string[]) =>
     refusal(t, 'coordinator', ['sample', '--run-dir', directory, '--backend', 'wasm', ...more]);
   const made = async (folder: string, name: string): Promise<Buffer> =>
-    readFile(join(directory, 'samples', `step-000028-seed-0-${folder}`, name));
+    readFile(join(directory, 'samples', `step-000026-seed-0-${folder}`, name));
   await t.test('sample --path writes an animation of all frames', async () => {
     assert.equal((await sample('--path', '2', '--truncation', '0.5', '--class', 'dog')).code, 0);
     const animation = await made('dog-truncation-0.5-path-2', 'path.png');

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { writeFewDigits } from '../support/few-digits.ts';
 import { longOnly } from '../support/form.ts';
 import {
   type Finished,
@@ -73,27 +72,17 @@ describe('same bits', { concurrency: false }, () => {
   );
 
   test('with 6 workers, 6 shards and a batch of 20 (shards of two sizes) as with 1', async (t) => {
-    const args = [
-      ...short,
-      ...(await writeFewDigits(t)),
-      '--shards',
-      '6',
-      '--batch-size',
-      '20',
-      '--steps',
-      '2',
-    ];
+    const args = [...short, '--shards', '6', '--batch-size', '20', '--steps', '2'];
     const six = await trainHere(t, { args: [...args, '--workers', '6'] });
     assert.deepEqual(await outcomeOf(six), await outcomeOf(await trainHere(t, { args })));
     assert.equal(Object.keys(await shardsCommitted(six)).length, 6);
   });
 
   test('another seed gives different weights', async (t) => {
-    const data = await writeFewDigits(t);
     const train = async (seed: string) =>
       bits(
         await (
-          await trainHere(t, { args: [...short, ...data, '--steps', '1', '--seed', seed] })
+          await trainHere(t, { args: [...short, '--steps', '1', '--seed', seed] })
         ).completed(),
       );
     const other = await train('2');

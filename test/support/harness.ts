@@ -9,9 +9,10 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, isAbsolute, join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { fewDigits } from './few-digits.ts';
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 export const tinyRecipe = join(root, 'test/fixtures/tiny-gan.mjs');
@@ -185,7 +186,7 @@ export interface RunArguments {
   readonly enter?: readonly string[];
 }
 
-/** Starts a coordinator, with the tiny recipe unless `args` name another. */
+/** Starts a coordinator, with `args` as `withDefaults` completes them. */
 export async function startRun(t: TestContext, options: RunArguments): Promise<Run> {
   const {
     args,
@@ -202,7 +203,7 @@ export async function startRun(t: TestContext, options: RunArguments): Promise<R
     ...enter,
     process.execPath,
     bins.coordinator,
-    ...withoutOverridden([...withRecipe(args), ...locationFlags]),
+    ...withoutOverridden([...withDefaults(args), ...locationFlags]),
   ] as [string, ...string[]];
   const program = launch(t, command, { ...paceOf(command.join(' ')), ...environment });
   const matched = async (pattern: RegExp): Promise<string> =>
@@ -231,11 +232,15 @@ function paceOf(command: string): NodeJS.ProcessEnv {
   return command.includes(endless.join(' ')) ? { [pauseVariable]: '5' } : {};
 }
 
-/** Adds the tiny recipe to a coordinator's flags, where nothing else says what to train. */
-export function withRecipe(args: readonly string[]): readonly string[] {
-  return ['--recipe', '--resume', '--config'].some((flag) => args.includes(flag))
-    ? args
-    : [...args, '--recipe', tinyRecipe];
+/**
+ * Completes the flags of a new run. Without `--recipe` it trains the tiny one. Without `--data`, a
+ * recipe file gets a few digits, and a built-in recipe all of MNIST, as it does for users.
+ */
+export function withDefaults(args: readonly string[]): readonly string[] {
+  if (args.includes('--resume') || args.includes('--config')) return args;
+  if (!args.includes('--recipe')) return withDefaults([...args, '--recipe', tinyRecipe]);
+  const isFile = isAbsolute(args[args.lastIndexOf('--recipe') + 1]!);
+  return isFile && !args.includes('--data') ? [...args, ...fewDigits] : args;
 }
 
 export function filesOf(runDirectory: string): RunFiles {

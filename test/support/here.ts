@@ -31,7 +31,7 @@ import {
   type Finished,
   type RunArguments,
   temporaryDirectory,
-  withRecipe,
+  withDefaults,
 } from './harness.ts';
 import { freePort } from './processes.ts';
 
@@ -69,7 +69,7 @@ export async function trainHere(
   );
   const locationFlags = ['--run-dir', runDirectory, '--bind', endpoint, '--metrics-port', '0'];
   const commandLine = await parseCommandLine([
-    ...(inherits ? own : withRecipe(own)),
+    ...(inherits ? own : withDefaults(own)),
     ...locationFlags,
   ]);
   const origin = await findOrigin(commandLine);

@@ -38,7 +38,9 @@ export async function wasm(): Promise<Backend> {
 export function busyWeights(manifest: Manifest, stream: number): Float32Array {
   const flat = initialFlat(manifest, seed, stream);
   const next = sequence(seed, stream, 1 << 20, 0);
-  return flat.map((value) => (value === 0 ? 0.2 * uniform(next) - 0.1 : value));
+  for (let index = 0; index < flat.length; index += 1)
+    if (flat[index] === 0) flat[index] = 0.2 * uniform(next) - 0.1;
+  return flat;
 }
 
 export async function readyCompute(

@@ -21,13 +21,14 @@ import {
   tinyRecipe,
 } from './harness.ts';
 import { freeze } from './processes.ts';
+import { fewDigits } from './few-digits.ts';
 
 /**
  * Number of steps of a run that tests disturb: enough to interrupt it in the middle, and few, since
  * many such runs are trained.
  */
 export const steps = 60;
-export const quick = ['--shards', '2', '--batch-size', '16', '--grid-every', '0'];
+export const quick = [...fewDigits, '--shards', '2', '--batch-size', '16', '--grid-every', '0'];
 export const spawnOne = ['--workers', '1', '--spawn', '--backend', 'wasm'];
 export const spawnTwo = ['--workers', '2', '--spawn', '--backend', 'wasm'];
 

@@ -15,6 +15,7 @@ import {
 } from '../../support/harness.ts';
 import { writeBase } from '../../support/made-up-base.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
+import { allDigits } from '../../support/few-digits.ts';
 
 test('a base is uploaded once, and so is the data', { skip: withoutCuda }, async (t) => {
   const directory = await temporaryDirectory(t);
@@ -25,7 +26,7 @@ test('a base is uploaded once, and so is the data', { skip: withoutCuda }, async
   const base = writeBase(join(directory, 'base'), { width, layers });
   const recipe = ['--recipe', join(root, 'test/fixtures/on-base.mjs')];
   const run = await startRun(t, {
-    args: [...recipe, ...endless, '--init-from', base, '--workers', '1'],
+    args: [...recipe, ...allDigits, ...endless, '--init-from', base, '--workers', '1'],
     environment: cache,
   });
   const environment = { ...(await standIn(directory)), ...cache };

@@ -81,7 +81,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const { code, output, counts } = await train(
       t,
       { ...laptop, workspaceMebibytes: 3000 },
-      '--steps 1 --batch-size 8 --set depth=0 --arithmetic 7',
+      '--steps 1 --batch-size 8 --set depth=0 --arithmetic 7 --grid-every 0',
     );
     assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
   });

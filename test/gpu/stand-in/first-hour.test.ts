@@ -6,6 +6,7 @@ import { describe, test, type TestContext } from 'node:test';
 import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
 import { launch, root, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { countsIn, type Machine, standIn, withoutCuda } from './stand-in.ts';
+import { fewDigits } from '../../support/few-digits.ts';
 
 const timeoutMs = 600_000;
 const sources = join(root, 'packages/tensorflow/src');
@@ -122,7 +123,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
 
   test("a recipe's defaults give no warning, although its shards are small", async (t) => {
     const run = await startRun(t, {
-      args: ['--recipe', 'digits', '--spawn', '--steps', '2'],
+      args: ['--recipe', 'digits', ...fewDigits, '--spawn', '--steps', '2'],
       environment: await standIn(await temporaryDirectory(t), { computes: true }),
       timeoutMs,
     });

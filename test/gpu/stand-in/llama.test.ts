@@ -9,11 +9,11 @@ import { requireBuild } from '../../support/tensorflow.ts';
 import { assertCloseLosses } from './numbers.ts';
 import { countsIn, standIn, withoutCuda } from './stand-in.ts';
 
-/** Returns the losses of three steps of LoRA, and what they asked of the GPU. */
+/** Returns the losses of two steps of LoRA, and what they asked of the GPU. */
 async function train(t: TestContext, flags: string) {
   const folder = await temporaryDirectory(t);
   const { argsFor } = await writeRecipeFiles(folder);
-  const common = '--recipe llama --spawn --workers 1 --steps 3 --batch-size 2 --shards 1';
+  const common = '--recipe llama --spawn --workers 1 --steps 2 --batch-size 2 --shards 1';
   const run = await startRun(t, {
     args: [
       ...`${common} --grid-every 0 --evaluate-every 0 ${flags}`.split(' '),

@@ -12,9 +12,10 @@ import { storeDirectory } from '../../../packages/tensorflow/src/store/store-dir
 import { eventually, start, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { workerPid } from '../../support/processes.ts';
 import { eventsNamed } from '../../support/scenarios.ts';
-import { isLong, longOnly } from '../../support/form.ts';
+import { longOnly } from '../../support/form.ts';
 import { skipWithoutPrometheus, startPrometheus } from '../../support/prometheus.ts';
 import { breakGpu, type Machine, standIn, withoutCuda } from './stand-in.ts';
+import { allDigits } from '../../support/few-digits.ts';
 
 /**
  * TensorFlow's CUDA build takes a core some seconds to load, and four workers share the cores with
@@ -224,22 +225,25 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     '10.0': '570.86.10',
     '12.0': '575.57.08',
   };
-  for (const [computeCapability, driver] of Object.entries(generations).filter(
-    ([each]) => isLong || each === '12.0',
-  ))
-    test(`compute capability ${computeCapability} trains with driver ${driver}`, async (t) => {
-      const { environment } = await machine(t, { computeCapability, driver });
-      const run = await startRun(t, {
-        args: ['--recipe', isLong ? 'dcgan' : 'gan', '--spawn', '--steps', '2', ...waiting],
-        environment,
-        timeoutMs,
-      });
-      await run.completed();
-      assert.deepEqual(
-        (await eventsNamed(run, 'worker-joined')).map(({ backend }) => backend),
-        ['cuda'],
-      );
-    });
+  // The last test trains on the newest of them.
+  for (const [computeCapability, driver] of Object.entries(generations))
+    test(
+      `compute capability ${computeCapability} trains with driver ${driver}`,
+      { skip: longOnly },
+      async (t) => {
+        const { environment } = await machine(t, { computeCapability, driver });
+        const run = await startRun(t, {
+          args: ['--recipe', 'dcgan', '--spawn', '--steps', '2', ...waiting],
+          environment,
+          timeoutMs,
+        });
+        await run.completed();
+        assert.deepEqual(
+          (await eventsNamed(run, 'worker-joined')).map(({ backend }) => backend),
+          ['cuda'],
+        );
+      },
+    );
 
   for (const [computeCapability, driver, needed] of [
     ['8.0', '470.256.02', '525.60'],
@@ -260,7 +264,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     });
 
   test("a run trains with the recipe's learning rate for GPUs, also when it is resumed", async (t) => {
-    const { directory, environment } = await machine(t);
+    const { directory, environment } = await machine(t, { computeCapability: '12.0' });
     const recipe = join(directory, 'recipe.mjs');
     // losses.jsonl has the rates that follow a schedule.
     const classifier = {
@@ -281,7 +285,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
       `import tiny from './tiny.mjs';\nexport default { ...tiny, ...${JSON.stringify(changes)} };\n`,
     );
     const run = await startRun(t, {
-      args: ['--recipe', recipe, '--spawn', '--steps', '2', ...waiting],
+      args: ['--recipe', recipe, ...allDigits, '--spawn', '--steps', '2', ...waiting],
       environment,
       timeoutMs,
     });

@@ -14,11 +14,13 @@ import { requireBuild } from '../../support/tensorflow.ts';
 import { isLong } from '../../support/form.ts';
 import { assertCloseLosses } from './numbers.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
+import { fewDigits } from '../../support/few-digits.ts';
 
 /** TensorFlow's CUDA build takes seconds to load, and four workers share the cores with others. */
 const timeoutMs = 600_000;
 const stepCount = 12;
 const args = [
+  ...(isLong ? [] : fewDigits),
   ...`--recipe ${defaultRecipes.mnist} --set width=4 --batch-size 16 --shards 4`.split(' '),
   ...`--steps ${stepCount} --grid-every 0 --join-timeout 600 --worker-timeout 600`.split(' '),
 ];
@@ -66,12 +68,9 @@ test(
     await onCpu.completed();
     const difference = assertCloseLosses(await alone.losses(), await onCpu.losses(), 1e-4);
     t.diagnostic(`losses and gradient norms are within ${difference} of the CPU's`);
-    // replicas.ts has more replicas, within one process.
-    for (const [topology, gpus] of [
-      ['star', 4],
-      ['mesh', isLong ? 4 : 2],
-    ] as const) {
-      const several = await trainOnGpus(t, gpus, topology);
+    // machines.test.ts has four workers in a star, and replicas.ts three replicas.
+    for (const topology of ['star', 'mesh']) {
+      const several = await trainOnGpus(t, isLong ? 4 : 2, topology);
       assert.deepEqual(
         (await several.summary()).weightsSha256,
         (await alone.summary()).weightsSha256,
