@@ -30,9 +30,8 @@ export function findSuite(file: string): string {
  * test in them counts as hung after four times that duration instead of five minutes.
  */
 export const slowFiles: Readonly<Record<string, number>> = {
-  'test/native/main-job.test.ts': 280,
+  'test/gpu/stand-in/replicas.test.ts': 350,
   'test/installation/one-package.test.ts': 280,
-  'test/gpu/stand-in/replicas.test.ts': 270,
   'test/installation/packages.test.ts': 260,
   'test/gpu/stand-in/main-job.test.ts': 240,
   'test/gpu/stand-in/failures.test.ts': 220,
@@ -44,6 +43,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/systems/same-bits.test.ts': 170,
   'test/gpu/stand-in/rounds.test.ts': 160,
   'test/network/keys.test.ts': 150,
+  'test/native/main-job.test.ts': 140,
   'test/systems/life.test.ts': 140,
   'test/lifecycle/resume.test.ts': 140,
   'test/lifecycle/faults.test.ts': 140,

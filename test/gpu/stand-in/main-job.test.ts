@@ -1,4 +1,7 @@
-/** `coordinator --workers 4` and `worker --gpu 0` to 3, on the stand-in that computes. */
+/**
+ * `coordinator --workers 4` and `worker --gpu 0` to 3, on the stand-in that computes. The short form
+ * has two workers.
+ */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
