@@ -23,7 +23,7 @@ import { isLong } from '../support/form.ts';
 const steps = Number(process.env['LOCKSTEP_SOAK_STEPS'] ?? (isLong ? 20_000 : 120));
 const execution = (process.env['LOCKSTEP_SOAK_EXECUTION'] ?? 'graph') as Execution;
 const batchSize = 128;
-const samples = 30;
+const samples = 60;
 const growthMegabytes = 5;
 
 test(`${steps} steps, ${execution}: resident memory of the last third is at most ${growthMegabytes} MB above the middle third's`, async (t) => {
