@@ -77,12 +77,18 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
       },
     );
 
+  // The workspace above fits at first. This one is missing already when cuDNN's engine is chosen.
+  const neverFits = { ...laptop, workspaceMebibytes: 3000 };
+  const oneSmallStep = '--steps 1 --batch-size 8 --set depth=0 --grid-every 0';
+
+  test('a workspace that never fits ends a new run, which takes no other engine', async (t) => {
+    const { code, output, counts } = await train(t, neverFits, oneSmallStep);
+    assert.deepEqual([code, counts.fallbackConvolutions], [12, 0], output);
+    assert.match(output, /workspace/);
+  });
+
   test('a run of arithmetic 7 takes the engine that fits, as it did when it began', async (t) => {
-    const { code, output, counts } = await train(
-      t,
-      { ...laptop, workspaceMebibytes: 3000 },
-      '--steps 1 --batch-size 8 --set depth=0 --arithmetic 7 --grid-every 0',
-    );
+    const { code, output, counts } = await train(t, neverFits, `${oneSmallStep} --arithmetic 7`);
     assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
   });
 
