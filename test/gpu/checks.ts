@@ -188,6 +188,15 @@ async function trainSharing(
   }
 }
 
+/**
+ * Flags for recipes that sample in many steps. A GPU in software would take minutes for their grid of
+ * images, and its worker would be taken for frozen.
+ */
+const cheaperGrids: Readonly<Record<string, readonly string[]>> = {
+  pictures: ['--set', 'drawingSteps=1'],
+  diffusion: ['--picture-size', '8'],
+};
+
 /** Checks that each recipe trains, on a little data of its kind and a tiny base if it needs one. */
 export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs) => {
   const nextMs = sharing(timeoutMs);
@@ -203,11 +212,16 @@ export const checkRecipes: Check = async ({ backend, recipes, sizes }, timeoutMs
       shards: 2,
       steps: sizes.steps,
     });
-    // The last grid of `pictures` would take a software driver minutes.
-    if (recipe === 'pictures') flags.push('--set', 'drawingSteps=1');
     const subject = `training ${recipe}`;
     const trained = train(
-      ['--spawn', '--backend', backend, ...flags, ...argsFor(recipe)],
+      [
+        '--spawn',
+        '--backend',
+        backend,
+        ...flags,
+        ...argsFor(recipe),
+        ...(cheaperGrids[recipe] ?? []),
+      ],
       nextMs(),
     );
     results.push(
