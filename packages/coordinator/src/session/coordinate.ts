@@ -25,7 +25,7 @@ import { checkEvaluated, describeScores } from '../setup/evaluations.ts';
 import { planRun } from '../setup/plan-run.ts';
 import type { PlanContext, PreparedRun, RunPlan } from '../setup/plan.ts';
 import { describePrivacy } from '../setup/privacy.ts';
-import { inheritOptions } from '../setup/second-stage/earlier-stage.ts';
+import { inheritOptions } from '../setup/fine-tuning/earlier-run.ts';
 import { openSecret } from '../storage/run/privacy-secret.ts';
 import type { BestEvaluation } from '../storage/run/best-evaluations.ts';
 import type { Summary } from '../storage/run/summary.ts';

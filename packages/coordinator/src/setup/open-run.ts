@@ -23,7 +23,7 @@ import { acquireLock } from '../storage/disk/lock.ts';
 import { baseNamedBy } from './initial-weights/bases.ts';
 import type { Axis } from './initial-weights/axes.ts';
 import { changedAxes } from './initial-weights/recipe-axes.ts';
-import { inheritedTopic, readEarlierRun } from './second-stage/earlier-stage.ts';
+import { inheritedTopic, readEarlierRun } from './fine-tuning/earlier-run.ts';
 import type { InitialWeights } from './initial-weights/initial-weights.ts';
 import { readWeights } from './initial-weights/read.ts';
 import type { InitSource } from './initial-weights/source.ts';

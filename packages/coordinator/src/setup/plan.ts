@@ -28,7 +28,7 @@ import type { PoissonSampler } from '../training/privacy/mechanism.ts';
 import type { Batch } from './batch.ts';
 import type { InitSource } from './initial-weights/source.ts';
 import type { KeyFacts, RunMetadata } from './run-metadata.ts';
-import type { EarlierStage } from './second-stage/earlier-stage.ts';
+import type { EarlierStage } from './fine-tuning/earlier-run.ts';
 
 /** The circumstances under which a run is planned. */
 export interface PlanContext {

@@ -22,7 +22,7 @@ import {
 } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
-import { describeInherited, type EarlierRun, namesSet } from './second-stage/earlier-stage.ts';
+import { describeInherited, type EarlierRun, namesSet } from './fine-tuning/earlier-run.ts';
 
 /**
  * The longest side, in pixels, of images whose size is chosen. Twice the side takes a network four

@@ -34,7 +34,7 @@ import { findOrigin } from '../../setup/origin.ts';
 import { resolveInitFrom } from '../../setup/initial-weights/source.ts';
 import { planModel } from '../../setup/plan-run.ts';
 import type { ConfiguredModel } from '../../setup/plan.ts';
-import { inheritOptions } from '../../setup/second-stage/earlier-stage.ts';
+import { inheritOptions } from '../../setup/fine-tuning/earlier-run.ts';
 import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './samples.ts';
 
 const ownTable = {

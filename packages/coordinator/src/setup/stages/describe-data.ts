@@ -32,8 +32,8 @@ import type {
   SelectedRecipe,
 } from '../plan.ts';
 import { findTokenizer } from '../resources.ts';
-import { inheritSettings } from '../second-stage/earlier-stage.ts';
-import { inherit } from '../second-stage/inherit.ts';
+import { inheritSettings } from '../fine-tuning/earlier-run.ts';
+import { inherit } from '../fine-tuning/inherit.ts';
 import type { TrainingSplit } from '../training-split.ts';
 
 type Flags = DataFlags & Pick<Options, 'recipe' | 'delta'>;

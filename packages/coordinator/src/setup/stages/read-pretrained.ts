@@ -1,7 +1,7 @@
 /** Reads the settings of the model or run that `--init-from` names, but not its weights. */
 import { readPretrainedBase } from '../initial-weights/bases.ts';
 import type { PlanContext, Pretrained } from '../plan.ts';
-import { readEarlierStage } from '../second-stage/earlier-stage.ts';
+import { readEarlierStage } from '../fine-tuning/earlier-run.ts';
 
 export async function readPretrained({ source, log }: PlanContext): Promise<Pretrained> {
   return {

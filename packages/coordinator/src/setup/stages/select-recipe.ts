@@ -7,7 +7,7 @@ import { takesGpuDefaults } from '../batch.ts';
 import { chooseDefaultRecipe } from '../default-recipe.ts';
 import type { PlanContext, Pretrained, SelectedRecipe } from '../plan.ts';
 import { recipeNeeds } from '../recipe-needs.ts';
-import { namesSet } from '../second-stage/earlier-stage.ts';
+import { namesSet } from '../fine-tuning/earlier-run.ts';
 import type { TrainingSplit } from '../training-split.ts';
 
 type Flags = DataFlags & Pick<Options, 'recipe' | 'batchSize'>;

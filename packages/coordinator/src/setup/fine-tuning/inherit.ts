@@ -4,7 +4,7 @@
  */
 import type { RecipeArguments, Settings } from '@lockstep/shared';
 import { type ClassOrder, classOrderTopic, type Decision } from '@lockstep/data';
-import { type EarlierStage, inheritedTopic } from './earlier-stage.ts';
+import { type EarlierStage, inheritedTopic } from './earlier-run.ts';
 import { inheritData } from './inherit-data.ts';
 
 export interface InheritedArguments {
