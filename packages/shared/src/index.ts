@@ -42,19 +42,21 @@ export type { Clock, Timer } from './program/clock.ts';
 export { backgroundClock, systemClock } from './program/clock.ts';
 export type { ErrorCode, ErrorEntry } from './program/errors.ts';
 export type { ExportedRun } from './protocol/exported-run.ts';
+export {
+  arithmeticHas,
+  type ArithmeticSwitch,
+  arithmeticVariable,
+  lastArithmeticWithout,
+  newestArithmetic,
+} from './protocol/arithmetic.ts';
 export type { Execution, Precision, RunSettings } from './protocol/run-settings.ts';
 export {
-  arithmeticVariable,
   executions,
   formerPrecision,
-  gpuArithmetic,
   maximumVariants,
-  replicaArithmetic,
-  newestArithmetic,
   readRunSettings,
   nonfinitePolicies,
   precisions,
-  xlaArithmetic,
 } from './protocol/run-settings.ts';
 export {
   bytesIn,

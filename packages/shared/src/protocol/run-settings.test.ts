@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { newestArithmetic, readRunSettings } from './run-settings.ts';
+import { newestArithmetic } from './arithmetic.ts';
+import { readRunSettings } from './run-settings.ts';
 
 const given = {
   data: { image: { shape: [2, 2], range: [0, 1] } },

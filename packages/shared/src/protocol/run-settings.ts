@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { runBasesSchema } from '../recipe/base.ts';
 import { argumentsSchema } from '../recipe/recipe-rules.ts';
 import { wireFormats } from '../numbers/wire-format.ts';
+import { newestArithmetic } from './arithmetic.ts';
 import { privacySchema } from './privacy.ts';
 
 /**
@@ -33,52 +34,6 @@ export type Precision = (typeof precisions)[number];
 
 /** The precision of runs whose settings have none, such as those that earlier versions began. */
 export const formerPrecision: Precision = 'float32';
-
-/**
- * The newest version of how workers compute. Each gives other results than the one before, mostly
- * in their last bits:
- *
- * 1. TensorFlow uses its oneDNN kernels only where it does so by itself, on processors with
- *    AVX-512.
- * 2. It uses them on every processor. Some gradients take a shorter way
- *    (`tensorflow/src/backends/gradients.ts`), and layer normalization repeats nothing.
- * 3. Embeddings gather rows, and add up their gradients row by row, where they were products with
- *    one-hot matrices. GELU takes a shorter way.
- * 4. Gradients within a loss are differentiated in full. Before, what passes through the results of
- *    tanh, sigmoid, exp or softmax was left out. On wasm, whole numbers are computed as such, and a
- *    `concat` that would cut others to whole ones is refused.
- * 5. On cuda, shards are added on the GPU, without elements below 2^-103, and it makes large noise
- *    normal. Batch normalization is fused, and embeddings add rows by segment. Everywhere, calls
- *    and gradients that TF.js gets wrong are corrected or refused
- *    (`tensorflow/src/backends/corrections.ts`). Without a GPU, the fingerprint covers two
- *    generated images instead of a grid.
- * 6. On cuda, the norm of a gradient is summed block by block, so that a GPU can keep the model and
- *    update it. Large normal noise has the bits of a CPU. With TensorFlow, the largest matrices of
- *    a base are multiplied in slices. XLA compiles a phase in one piece, recomputes what a recipe
- *    does, and leaves products to cuBLAS.
- * 7. The losses that layers declare with `addLoss` are part of a phase's loss. TensorFlow on a CPU
- *    runs very large graphs, such as those of long recurrences, without optimizing them.
- * 8. On cuda, a convolution always takes the first engine that cuDNN's heuristics name. Before, it
- *    took another if the first one's workspace did not fit into the memory that was free just then.
- *
- * A run keeps the version it began with. One that names none began with 1, before there was a
- * choice.
- */
-export const newestArithmetic = 8;
-/**
- * The first arithmetic in which a GPU adds its shards itself, and has the kernels that CPUs have.
- */
-export const gpuArithmetic = 5;
-/** The first arithmetic in which a GPU can also update the weights. */
-export const replicaArithmetic = 6;
-/** The first arithmetic in which XLA gets graphs and flags that suit it. */
-export const xlaArithmetic = 6;
-
-/**
- * Environment variable with the version of arithmetic that a worker prepares for before it knows
- * the run. Default: the newest.
- */
-export const arithmeticVariable = 'LOCKSTEP_ARITHMETIC';
 
 export const maximumShards = 4096;
 
@@ -133,7 +88,7 @@ const runSettings = z
      * Absent: `float32`.
      */
     wire: z.enum(wireFormats).exactOptional(),
-    /** Version of how workers compute (`newestArithmetic`). Absent: 1. */
+    /** Version of how workers compute (`arithmetic.ts`). Absent: 1. */
     arithmetic: z.int().min(2).max(newestArithmetic).exactOptional(),
     /** Precision of matrix products and convolutions. Absent: `formerPrecision`. */
     precision: z.enum(precisions).exactOptional(),

@@ -1,9 +1,11 @@
 /**
- * The arithmetic of a run (`shared/src/protocol/run-settings.ts`) decides which kernels TensorFlow
+ * The arithmetic of a run (`shared/src/protocol/arithmetic.ts`) decides which kernels TensorFlow
  * and XLA use, and they read that once, while it loads. A worker loads it before it knows the run:
  * it loads it for new runs, and starts itself again for an older one.
  */
 import {
+  arithmeticHas,
+  type ArithmeticSwitch,
   arithmeticVariable,
   type BackendName,
   LockstepError,
@@ -11,7 +13,6 @@ import {
   replaceProcess,
   type RunSettings,
   system,
-  xlaArithmetic,
 } from '@lockstep/shared';
 
 /** The process's environment variables, copied before libraries add their own. */
@@ -22,30 +23,29 @@ const loadedArithmetic = Number(environment[arithmeticVariable]) || newestArithm
  * Whether this process makes TensorFlow use oneDNN. For runs with the oldest arithmetic (1),
  * TensorFlow or the user decides.
  */
-export const usesOneDnn = loadedArithmetic > 1;
+export const usesOneDnn = arithmeticHas(loadedArithmetic, 'usesOneDnn');
 export const kernelEnvironment: Readonly<Record<string, string>> = usesOneDnn
   ? { TF_ENABLE_ONEDNN_OPTS: '1' }
   : {};
 
 /** Whether this process gives XLA its flags for a GPU. */
-export const tunesXla = loadedArithmetic >= xlaArithmetic;
+export const tunesXla = arithmeticHas(loadedArithmetic, 'tunesXla');
 
-const fixedEngineArithmetic = 8;
+const pinsEngine = arithmeticHas(loadedArithmetic, 'pinsCudnnEngine');
 /**
  * The variables that make cuDNN's engines depend on the model of GPU and on the shapes alone. With
  * autotuning, TensorFlow tries the first deterministic engine, and silently takes another, with other
  * last bits, if its workspace is not free. Without, the convolution fails then.
  */
-export const engineEnvironment: Readonly<Record<string, string>> =
-  loadedArithmetic >= fixedEngineArithmetic
-    ? {
-        TF_CUDNN_USE_AUTOTUNE: '0',
-        // Only the GPU's memory limits a workspace.
-        TF_CUDNN_WORKSPACE_LIMIT_IN_MB: String(2 ** 20),
-        // No engine is tried, so the guarded copy of its output would only take memory.
-        TF_DISABLE_RZ_CHECK: '1',
-      }
-    : {};
+export const engineEnvironment: Readonly<Record<string, string>> = pinsEngine
+  ? {
+      TF_CUDNN_USE_AUTOTUNE: '0',
+      // Only the GPU's memory limits a workspace.
+      TF_CUDNN_WORKSPACE_LIMIT_IN_MB: String(2 ** 20),
+      // No engine is tried, so the guarded copy of its output would only take memory.
+      TF_DISABLE_RZ_CHECK: '1',
+    }
+  : {};
 
 export interface Restart {
   /**
@@ -69,15 +69,14 @@ export function createRestart(backend: string, isRepeatable: boolean): Restart {
   const reason = (): string => `it starts again, for the arithmetic ${wanted} of this run`;
   return {
     check({ arithmetic = 1, execution }) {
+      const differs = (name: ArithmeticSwitch): boolean =>
+        arithmeticHas(arithmetic, name) !== arithmeticHas(loadedArithmetic, name);
       // TensorFlow has the choice of oneDNN only on Linux.
       const hasOtherKernels =
-        backend === ('tensorflow' satisfies BackendName) &&
-        system.isLinux &&
-        arithmetic > 1 !== usesOneDnn;
+        backend === ('tensorflow' satisfies BackendName) && system.isLinux && differs('usesOneDnn');
       const hasOtherFlags =
         backend === ('cuda' satisfies BackendName) &&
-        (arithmetic >= fixedEngineArithmetic !== loadedArithmetic >= fixedEngineArithmetic ||
-          (execution === 'xla' && arithmetic >= xlaArithmetic !== tunesXla));
+        (differs('pinsCudnnEngine') || (execution === 'xla' && differs('tunesXla')));
       wanted = hasOtherKernels || hasOtherFlags ? arithmetic : loadedArithmetic;
       if (wanted !== loadedArithmetic) throw new LockstepError('stopped', reason());
     },

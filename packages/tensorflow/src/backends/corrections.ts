@@ -3,7 +3,7 @@
  * operations, or refused. All other calls keep their kernels, and so their bits.
  * `test/numerics/operation-properties.ts` finds such calls.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
+import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 
 type Inputs = Readonly<Record<string, Tensor>>;
 
@@ -360,9 +360,6 @@ interface Engine {
   runKernel?(name: string, inputs: Inputs, attributes?: object): Tensor;
 }
 
-/** The first arithmetic with corrections. Runs that began earlier go on as they were. */
-const firstCorrected = 5;
-
 /**
  * Has TF.js compute as a run of this arithmetic. Corrections lie above kernels and tape, so they
  * hold on every backend, and what they call has its gradient.
@@ -371,7 +368,7 @@ export function setCorrections(tf: Tf, arithmetic: number): void {
   const engine = tf.engine() as unknown as Engine;
   // An own property hides the class's method; deleting it restores the method.
   delete engine.runKernel;
-  if (arithmetic < firstCorrected) return;
+  if (!arithmeticHas(arithmetic, 'correctsOperations')) return;
   const runKernel = engine.runKernel!.bind(engine);
   engine.runKernel = (name, inputs, attributes) => {
     if (sliding.test(name)) checkWindow(name, inputs, attributes as Pooling);

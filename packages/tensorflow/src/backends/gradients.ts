@@ -1,5 +1,5 @@
 /** Gradients of TF.js that are faster, with other last bits, or right where TF.js's are not. */
-import type { Tensor, Tf } from '@lockstep/shared';
+import { arithmeticHas, type ArithmeticSwitch, type Tensor, type Tf } from '@lockstep/shared';
 import { dilatedGradient } from './dilated-gradient.ts';
 
 type Gradient = ReturnType<Tf['getGradient']>;
@@ -123,19 +123,19 @@ const castGradient: GradientOf = (tf, former) => (dy, saved, attributes) =>
     : former.gradFunc(dy, saved, attributes);
 
 /**
- * Our gradients: the kernel, the first arithmetic that has it, and what it makes of the gradient
- * before it.
+ * Our gradients: the kernel, the switch of the arithmetic that turns it on, and what it makes of
+ * the gradient before it.
  */
-const gradients: readonly (readonly [string, number, GradientOf])[] = [
-  ['Conv2D', 1, dilatedGradient],
-  ['Tile', 2, tileGradient],
-  ['ResizeNearestNeighbor', 2, resizeGradient],
-  ['ResizeNearestNeighbor', 5, centredResizeGradient('resizeNearestNeighbor')],
-  ['ResizeBilinear', 5, centredResizeGradient('resizeBilinear')],
-  ['MirrorPad', 5, mirrorPadGradient],
-  ['Cumsum', 5, cumsumGradient],
-  ['FloorDiv', 5, floorDivGradient],
-  ['Cast', 5, castGradient],
+const gradients: readonly (readonly [string, ArithmeticSwitch | 'always', GradientOf])[] = [
+  ['Conv2D', 'always', dilatedGradient],
+  ['Tile', 'shortensGradients', tileGradient],
+  ['ResizeNearestNeighbor', 'shortensGradients', resizeGradient],
+  ['ResizeNearestNeighbor', 'correctsOperations', centredResizeGradient('resizeNearestNeighbor')],
+  ['ResizeBilinear', 'correctsOperations', centredResizeGradient('resizeBilinear')],
+  ['MirrorPad', 'correctsOperations', mirrorPadGradient],
+  ['Cumsum', 'correctsOperations', cumsumGradient],
+  ['FloorDiv', 'correctsOperations', floorDivGradient],
+  ['Cast', 'correctsOperations', castGradient],
 ];
 
 /**
@@ -155,7 +155,7 @@ const stockGradients = new WeakMap<Tf, ReadonlyMap<string, Gradient>>();
 
 /**
  * Registers the gradients of an arithmetic: a run keeps the one it began with
- * (`shared/src/protocol/run-settings.ts`).
+ * (`shared/src/protocol/arithmetic.ts`).
  */
 export function setGradients(tf: Tf, arithmetic: number): void {
   if (!stockGradients.has(tf)) passDecisions(tf);
@@ -164,11 +164,11 @@ export function setGradients(tf: Tf, arithmetic: number): void {
     new Map(gradients.map(([kernel]) => [kernel, tf.getGradient(kernel)]));
   stockGradients.set(tf, stock);
   const own = new Map(stock);
-  for (const [kernel, first, gradientOf] of gradients)
-    if (arithmetic >= first)
+  for (const [kernel, when, gradientOf] of gradients)
+    if (when === 'always' || arithmeticHas(arithmetic, when))
       own.set(kernel, { ...own.get(kernel)!, gradFunc: gradientOf(tf, own.get(kernel)!) });
   for (const gradient of own.values()) tf.registerGradient(gradient);
-  orderTape(tf, arithmetic > 3);
+  orderTape(tf, arithmeticHas(arithmetic, 'completesSecondDerivatives'));
 }
 
 /** Registers the gradient of `tile` alone, for a script that keeps TF.js's other results. */

@@ -1,5 +1,5 @@
-import type { Tf } from '@lockstep/shared';
-import { setArithmetic } from '../wasm-kernels/mixed-types.ts';
+import { arithmeticHas, type Tf } from '@lockstep/shared';
+import { setMixedTypeRepairs } from '../wasm-kernels/mixed-types.ts';
 import { setCorrections } from './corrections.ts';
 import { setGradients } from './gradients.ts';
 import { setGpuArithmetic } from './tensorflow-kernels/index.ts';
@@ -7,7 +7,7 @@ import { setGpuArithmetic } from './tensorflow-kernels/index.ts';
 const current = new WeakMap<Tf, number>();
 
 /**
- * Gives TF.js all repairs of an arithmetic (`shared/src/protocol/run-settings.ts`), and takes later
+ * Gives TF.js all repairs of an arithmetic (`shared/src/protocol/arithmetic.ts`), and takes later
  * ones away: a run keeps the one that it began with. Returns the arithmetic that it had before. The
  * first is TF.js as it comes.
  */
@@ -15,7 +15,7 @@ export function useArithmetic(tf: Tf, arithmetic: number): number {
   const before = arithmeticOf(tf);
   current.set(tf, arithmetic);
   setGradients(tf, arithmetic);
-  setArithmetic(tf, arithmetic);
+  setMixedTypeRepairs(tf, arithmeticHas(arithmetic, 'repairsMixedTypes'));
   setGpuArithmetic(tf, arithmetic);
   setCorrections(tf, arithmetic);
   return before;

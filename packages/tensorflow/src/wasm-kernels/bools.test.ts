@@ -4,7 +4,7 @@ import type { Tensor } from '@lockstep/shared';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import { counted, labels, logits } from '../backends/testing/bools.ts';
 import { loadWasm } from '../backends/wasm.ts';
-import { setArithmetic } from './mixed-types.ts';
+import { setMixedTypeRepairs } from './mixed-types.ts';
 
 test('answers count as 0 and 1 in arithmetic, and nothing is left behind', async () => {
   const { tf } = await loadWasm();
@@ -36,13 +36,13 @@ test('whole numbers are computed as numbers, and do not cut others that they are
   close(tf.concat([shares, counts]), [0.5, 1, 0, 1, 3]);
   close(tf.concat([counts, tf.onesLike(shares)]), [0, 1, 3, 1, 1]);
   close(tf.concat([counts, shares]), [0, 1, 3, 0, 1]);
-  setArithmetic(tf, 4);
+  setMixedTypeRepairs(tf, true);
   assert.throws(
     () => tf.concat([counts, shares]),
     /would cut 0\.5 to a whole number: cast the first to float32/,
   );
   // Runs that began with other numbers keep them.
-  setArithmetic(tf, 3);
+  setMixedTypeRepairs(tf, false);
   assert.notEqual(tf.log1p(counts).dataSync()[1], Math.fround(Math.log(2)));
   close(tf.concat([counts, shares]), [0, 1, 3, 0, 1]);
 });

@@ -15,19 +15,14 @@ const kernels: readonly (readonly [string, DataType])[] = [
   ['Softplus', 'float32'],
 ];
 
-/**
- * The version of arithmetic from which on these kernels are right. Runs that began earlier go on as
- * they were.
- */
-const firstRight = 4;
-const arithmeticOf = new WeakMap<Tf, number>();
+const isRepaired = new WeakMap<Tf, boolean>();
 
 /**
- * Has the kernels compute as a run does. Without a run, as on an exported page, whole numbers are
- * right, and `concat` is TF.js's own.
+ * Switches these repairs on or off, as a run's arithmetic says. Without a run, as on an exported
+ * page, whole numbers are right, and `concat` is TF.js's own.
  */
-export function setArithmetic(tf: Tf, arithmetic: number): void {
-  arithmeticOf.set(tf, arithmetic);
+export function setMixedTypeRepairs(tf: Tf, isOn: boolean): void {
+  isRepaired.set(tf, isOn);
 }
 
 const stepsOf = (host: KernelHost, run: (inputs: Inputs) => TensorInfo) => ({
@@ -37,8 +32,7 @@ const stepsOf = (host: KernelHost, run: (inputs: Inputs) => TensorInfo) => ({
 });
 
 export function repairMixedTypes(tf: Tf): void {
-  const isRight = (withoutRun: boolean): boolean =>
-    (arithmeticOf.get(tf) ?? (withoutRun ? firstRight : 0)) >= firstRight;
+  const isRight = (withoutRun: boolean): boolean => isRepaired.get(tf) ?? withoutRun;
   for (const [kernelName, resultType] of kernels)
     replaceKernel(tf, kernelName, (host, inputs: Inputs, attributes: object, replaced) => {
       const steps = stepsOf(host, (numbers) => replaced(numbers, attributes));

@@ -5,10 +5,10 @@
 import type { Recipe } from '@lockstep/shared';
 import {
   answerLength,
+  arithmeticHas,
   dataInputsOf,
   evaluationName,
   evaluationShards,
-  gpuArithmetic,
   LockstepError,
   maximumWeights,
   qualityIndex,
@@ -48,9 +48,6 @@ import type { Compute, EvaluatedShard, LocalCompute } from './compute-interface.
  */
 const stackDepth = 100;
 
-/** The first arithmetic in which the largest matrices of a base are multiplied in slices. */
-const slicingArithmetic = 6;
-
 /**
  * Builds a recipe's networks on a backend. Throws `recipe-invalid` for networks that break a rule.
  */
@@ -79,7 +76,7 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
     backend.tf,
     run.bases,
     recipe.bases,
-    arithmetic < slicingArithmetic ? Infinity : undefined,
+    arithmeticHas(arithmetic, 'slicesLargeMatrices') ? undefined : Infinity,
   );
   const networks = { ...trained, ...bases };
   const evaluator = createEvaluator(backend, recipe, networks, batchSize);
@@ -88,7 +85,9 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
     isFromScript: recipe.isFromScript === true,
     advisedShards: doubleShards(run),
   });
-  const accelerator = arithmetic >= gpuArithmetic ? backend.accelerator : undefined;
+  const accelerator = arithmeticHas(arithmetic, 'sumsShardsOnGpu')
+    ? backend.accelerator
+    : undefined;
   const device = accelerator && createDevice(backend.tf, accelerator, recipe, arithmetic);
   // Language models use micro-batches of one: a single chat keeps the device busy, and an adapter's
   // gradient is smaller than the activations.

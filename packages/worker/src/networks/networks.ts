@@ -15,7 +15,13 @@ import type {
   Tensor,
   Tf,
 } from '@lockstep/shared';
-import { elementCount, LockstepError, mostGivenValues, newestArithmetic } from '@lockstep/shared';
+import {
+  arithmeticHas,
+  elementCount,
+  LockstepError,
+  mostGivenValues,
+  newestArithmetic,
+} from '@lockstep/shared';
 import {
   composeAttention,
   composeConvolution,
@@ -43,9 +49,6 @@ import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.
 import { sourceLineOf, subjectOf } from './subjects.ts';
 import { exportedFields, topologyOf } from './topology.ts';
 import { forgetSettings, isSetByRecipe, notingSettings, settingsOf } from './weight-settings.ts';
-
-/** The first arithmetic in which the losses that layers declare with `addLoss` count. */
-const layerLossArithmetic = 7;
 
 /** Tensors of one network: its parameters in manifest order, then its state, if it has any. */
 export type Weights = readonly Tensor[];
@@ -161,7 +164,7 @@ async function buildNetwork(
       const penalties = regularizers.flatMap(
         (regularizer, index) => regularizer?.apply(weights[index]!) ?? [],
       );
-      if (arithmetic >= layerLossArithmetic)
+      if (arithmeticHas(arithmetic, 'addsLayerLosses'))
         penalties.push(
           ...withTensors(all, weights.slice(0, all.length), () => model.calculateLosses()),
         );
@@ -211,9 +214,9 @@ function composeLayer(tf: Tf, layer: Layer, arithmetic: number, isPrivate: boole
   composeConvolution(tf, layer);
   composeAttention(tf, layer);
   if (isPrivate) composeDense(tf, layer);
-  if (arithmetic < 3) composeEmbedding(tf, layer);
-  if (arithmetic > 1) composeLayerNormalization(tf, layer);
-  if (arithmetic > 2) composeGelu(tf, layer);
+  if (!arithmeticHas(arithmetic, 'gathersEmbeddings')) composeEmbedding(tf, layer);
+  if (arithmeticHas(arithmetic, 'composesLayerNorm')) composeLayerNormalization(tf, layer);
+  if (arithmeticHas(arithmetic, 'composesGelu')) composeGelu(tf, layer);
 }
 
 /**

@@ -3,12 +3,12 @@
  * instead of some two hundred.
  */
 import {
+  arithmeticHas,
   msg,
   newestArithmetic,
   option,
   type Precision,
   type Tf,
-  xlaArithmetic,
 } from '@lockstep/shared';
 import { bindingOf, outsidePool, readInto } from '../../binding/binding.ts';
 import type { NativeAccelerator } from '../accelerator/accelerator.ts';
@@ -128,9 +128,10 @@ export function compilePhase(
       // Grappler's new nodes would lack XLA's attribute, and cut the graph into many pieces, each
       // compiled and launched on its own.
       const isOptimized =
-        options.xla !== true || (options.arithmetic ?? newestArithmetic) < xlaArithmetic;
+        options.xla !== true || !arithmeticHas(options.arithmetic ?? newestArithmetic, 'tunesXla');
       const isTooLarge =
-        graph.nodes.length > mostOptimizedNodes && arithmeticOf(tf) >= largeGraphArithmetic;
+        graph.nodes.length > mostOptimizedNodes &&
+        arithmeticHas(arithmeticOf(tf), 'leavesLargeGraphsUnoptimized');
       const session =
         options.accelerator?.openPhase(graph, isOptimized) ??
         openSession(backend, graph, !isTooLarge);
@@ -145,11 +146,10 @@ export function compilePhase(
 }
 
 /**
- * Largest graph that TensorFlow optimizes on a CPU, from `largeGraphArithmetic` on. For an LSTM of
+ * Largest graph that TensorFlow optimizes on a CPU (`leavesLargeGraphsUnoptimized`). For an LSTM of
  * some hundred time steps, optimizing takes as long as hundreds of training steps.
  */
 const mostOptimizedNodes = 10_000;
-const largeGraphArithmetic = 7;
 
 /** Makes a function one graph of the same operations, so that its results keep their bits. */
 function compileUnoptimized(tf: Tf, eager: TensorFunction): Replayed {

@@ -2,6 +2,7 @@
  * XLA for compiled phases: TensorFlow's own compiler fuses a phase's operations into few kernels.
  */
 import {
+  arithmeticHas,
   commandFor,
   isOlder,
   LockstepError,
@@ -9,7 +10,6 @@ import {
   newestArithmetic,
   option,
   type Tf,
-  xlaArithmetic,
 } from '@lockstep/shared';
 import type { GraphNode } from './graph-def.ts';
 import { type NodeBackend, nodeBackendOf } from './tfjs-node.ts';
@@ -23,8 +23,9 @@ export function withXla<T extends { readonly nodes: readonly GraphNode[] }>(
   graph: T,
   arithmetic = newestArithmetic,
 ): T {
-  const nodes = arithmetic < xlaArithmetic ? graph.nodes : withOpaqueChoices(graph.nodes);
-  const views = arithmetic < xlaArithmetic ? new Set() : viewsOfPacked(nodes);
+  const isTuned = arithmeticHas(arithmetic, 'tunesXla');
+  const nodes = isTuned ? withOpaqueChoices(graph.nodes) : graph.nodes;
+  const views = isTuned ? viewsOfPacked(nodes) : new Set();
   const marked = nodes.map((node) => {
     if (node.op === 'Placeholder') return node;
     const isView = views.has(node.name);

@@ -2,7 +2,7 @@
  * Replaces kernels and gradients of TF.js on tfjs-node by TensorFlow ops that do the same in one
  * step, or faster, or where TF.js refuses.
  */
-import { gpuArithmetic, type Tensor, type Tf } from '@lockstep/shared';
+import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import type {
   BatchMatMulAttrs,
   GatherV2Attrs,
@@ -51,7 +51,9 @@ export function setGpuArithmetic(tf: Tf, arithmetic: number): void {
   remove();
   onGpu.set(
     tf,
-    arithmetic >= gpuArithmetic ? addBatchNormalization(tf) : sumSegmentsByProducts(tf),
+    arithmeticHas(arithmetic, 'fusesGpuKernels')
+      ? addBatchNormalization(tf)
+      : sumSegmentsByProducts(tf),
   );
 }
 

@@ -2,7 +2,7 @@
 import {
   atOnce,
   flushTiny,
-  gpuArithmetic,
+  lastArithmeticWithout,
   LockstepError,
   msg,
   option,
@@ -70,6 +70,6 @@ export function checkedSums(
   if (wrong < 0) return found;
   throw new LockstepError(
     'numerics-mismatch',
-    msg`This GPU adds gradients otherwise than the coordinator (${found[wrong]!} instead of ${left[wrong]!}). Start the run with ${option({ arithmetic: gpuArithmetic - 1 })}, in which the host adds them, and please report it.`,
+    msg`This GPU adds gradients otherwise than the coordinator (${found[wrong]!} instead of ${left[wrong]!}). Start the run with ${option({ arithmetic: lastArithmeticWithout('sumsShardsOnGpu') })}, in which the host adds them, and please report it.`,
   );
 }

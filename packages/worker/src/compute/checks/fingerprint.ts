@@ -21,6 +21,7 @@ import {
   type WireFormat,
 } from '@lockstep/shared';
 import {
+  arithmeticHas,
   conditionRows,
   createArenaFor,
   dataInputs,
@@ -340,8 +341,8 @@ function fixedWeights(networks: Networks): WeightsByNetwork {
  * Whether a whole grid is generated for the fingerprint. No weight depends on it, and it takes a
  * diffusion model on a CPU a minute.
  */
-function coversGrid({ run: { arithmetic = 1 }, device }: ComputeContext): boolean {
-  return arithmetic < 5 || device !== undefined;
+function coversGrid({ run, device }: ComputeContext): boolean {
+  return !arithmeticHas(run.arithmetic, 'shortensFingerprint') || device !== undefined;
 }
 
 function digestOfImages(context: ComputeContext, weights: WeightsByNetwork): Promise<string> {

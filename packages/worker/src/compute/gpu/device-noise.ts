@@ -1,15 +1,15 @@
 /**
  * Draws noise on the GPU, with the same bits as a CPU. Drawing and uploading it would take a fifth
- * of the host's time for a GAN, and most of it for diffusion. Runs from before `replicaArithmetic`
+ * of the host's time for a GAN, and most of it for diffusion. Runs without `drawsPortableNoise`
  * keep their method, whose last bits differ: for large inputs, the host draws uniform numbers and
  * the GPU makes them normal.
  */
 import {
+  arithmeticHas,
   type Coordinates,
   elementCount,
   type InputSpec,
   type Recipe,
-  replicaArithmetic,
   type Tensor,
   type Tf,
 } from '@lockstep/shared';
@@ -44,7 +44,7 @@ export function createDeviceNoise(
     names: Object.keys(inputs).filter((name) => {
       const length = elementCount(inputs[name]!.shape);
       return (
-        arithmetic < replicaArithmetic &&
+        !arithmeticHas(arithmetic, 'drawsPortableNoise') &&
         inputs[name]!.distribution === 'normal' &&
         length >= shortestFormerRow &&
         length % 2 === 0

@@ -1,5 +1,5 @@
 /** Whether a worker keeps replicas on its GPU, and how it creates them. */
-import { LockstepError, replicaArithmetic } from '@lockstep/shared';
+import { arithmeticHas, LockstepError } from '@lockstep/shared';
 import { type Gpu, gpuFailure } from '@lockstep/tensorflow';
 import type { Compute } from '../compute-interface.ts';
 import type { ComputeContext } from '../compute-context.ts';
@@ -16,7 +16,7 @@ export function gpuReplicas(
   const { backend, device, networks, run } = context;
   // Older versions of arithmetic sum a norm's squares sequentially, which would take a GPU longer
   // than the whole step.
-  if (device === undefined || (run.arithmetic ?? 1) < replicaArithmetic) return {};
+  if (device === undefined || !arithmeticHas(run.arithmetic, 'sumsNormInBlocks')) return {};
   const { openGpu } = device.accelerator;
   // Weight constraints work on whole columns, and are implemented only on the host.
   const isConstrained = Object.values(networks).some(({ manifest }) =>

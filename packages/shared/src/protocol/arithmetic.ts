@@ -1,0 +1,87 @@
+/**
+ * The versions of how workers compute (`--arithmetic`). Each gives other results than the one
+ * before, mostly in their last bits, so a run keeps the version that it began with. Other code asks
+ * for a switch by its name, and never compares versions.
+ */
+
+/**
+ * Each switch, with the first version in which it is on. Version 1 has none. The bits of stored runs
+ * depend on these numbers: a released version never gains or loses a switch.
+ */
+const firstVersions = {
+  /** TensorFlow uses its oneDNN kernels on every processor. Before, only on those with AVX-512. */
+  usesOneDnn: 2,
+  /** The gradients of `tile` and of upsampling take fewer operations than TF.js's. */
+  shortensGradients: 2,
+  /** Layer normalization broadcasts its mean and variance. TF.js tiles them. */
+  composesLayerNorm: 2,
+
+  /** Embeddings gather rows, and add gradients row by row. Before, they multiplied one-hot rows. */
+  gathersEmbeddings: 3,
+  /** GELU takes fewer operations than TF.js's. */
+  composesGelu: 3,
+
+  /**
+   * A gradient within a loss is differentiated in full. Before, what passes through the results of
+   * tanh, sigmoid, exp or softmax was left out.
+   */
+  completesSecondDerivatives: 4,
+  /** On wasm, integers are computed as such, and a `concat` that would truncate floats is refused. */
+  repairsMixedTypes: 4,
+
+  /**
+   * On cuda, tensors stay on the GPU: it adds the gradients of its shards, without elements below
+   * 2^-103, and makes the noise.
+   */
+  sumsShardsOnGpu: 5,
+  /** On cuda, batch normalization is fused and embeddings add rows by segment, as on a CPU. */
+  fusesGpuKernels: 5,
+  /** Operations and gradients that TF.js gets wrong are corrected or refused. */
+  correctsOperations: 5,
+  /** Without a GPU, the fingerprint covers two generated images instead of a grid. */
+  shortensFingerprint: 5,
+
+  /** On cuda, a gradient's norm is summed block by block, so that a GPU can run the optimizer. */
+  sumsNormInBlocks: 6,
+  /** On cuda, large normal noise has the bits of a CPU. Before, TensorFlow made it normal. */
+  drawsPortableNoise: 6,
+  /** With TensorFlow, the largest matrices of a base are multiplied in slices. */
+  slicesLargeMatrices: 6,
+  /** XLA compiles a phase in one piece, recomputes what a recipe does, and leaves products to cuBLAS. */
+  tunesXla: 6,
+
+  /** The losses that layers declare with `addLoss` are part of a phase's loss. */
+  addsLayerLosses: 7,
+  /** TensorFlow on a CPU does not optimize very large graphs, such as those of long recurrences. */
+  leavesLargeGraphsUnoptimized: 7,
+
+  /**
+   * On cuda, a convolution always takes the first engine that cuDNN's heuristics name. Before, it
+   * took another if the first one's workspace did not fit into the memory that was free just then.
+   */
+  pinsCudnnEngine: 8,
+} as const;
+
+export type ArithmeticSwitch = keyof typeof firstVersions;
+
+/** The version of new runs. */
+export const newestArithmetic: number = Math.max(...Object.values(firstVersions));
+
+/**
+ * Whether a version of the arithmetic has a switch on. A run that names no version began with 1,
+ * before there was a choice.
+ */
+export function arithmeticHas(version: number | undefined, name: ArithmeticSwitch): boolean {
+  return (version ?? 1) >= firstVersions[name];
+}
+
+/** The newest version that has a switch off, for advice on how to avoid it. */
+export function lastArithmeticWithout(name: ArithmeticSwitch): number {
+  return firstVersions[name] - 1;
+}
+
+/**
+ * Environment variable with the version of arithmetic that a worker prepares for before it knows
+ * the run. Default: the newest.
+ */
+export const arithmeticVariable = 'LOCKSTEP_ARITHMETIC';
