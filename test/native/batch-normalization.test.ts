@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineRecipe, inputRows, type Recipe, type Scalar, type Tf } from '@lockstep/shared';
 import { relativeDifference } from '../../packages/tensorflow/src/backends/testing/evaluate.ts';
-import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
+import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import type { PhaseStats } from '../../packages/worker/src/compute/recipe/phases.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { loadNative } from '../support/tensorflow.ts';
@@ -62,14 +62,14 @@ async function evaluateOn(tf: Tf, backend: string, recipe: Recipe): Promise<Phas
   const weights = {
     net: [...split(numbers(manifest.length, 1)), ...splitState(numbers(manifest.state!.length, 2))],
   };
-  const evaluator = createEvaluator(
+  const runner = createRecipeRunner(
     { name: backend, device: '', tf, compile: (eager) => eager },
     recipe,
     networks,
     batch,
   );
   const real = numbers(batch * 60, 3);
-  return evaluator.phase(0, batch, weights, { real }, () => new Float32Array(0));
+  return runner.gradient(0, batch, weights, { real }, () => new Float32Array(0));
 }
 
 for (const [what, layer, penalty] of [

@@ -22,8 +22,8 @@ import {
 import { counted, labels, logits } from '../../packages/tensorflow/src/backends/testing/bools.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';
 import { hasOp, requireXla } from '../../packages/tensorflow/src/backends/compile/xla.ts';
-import type { Evaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
-import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
+import type { RecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
+import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { loadNative } from '../support/tensorflow.ts';
 import { longOnly } from '../support/form.ts';
@@ -67,15 +67,15 @@ for (const slope of [0, 0.2]) {
     if (!tf) return;
     const recipe = ganWithSlope(slope);
     const networks = await buildNetworks(tf, recipe);
-    const evaluatorWith = (compile: (eager: PhaseFunction) => PhaseFunction): Evaluator =>
-      createEvaluator(
+    const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
+      createRecipeRunner(
         { name: 'tensorflow', device: '', tf, compile },
         recipe,
         networks,
         recipe.batchSize,
       );
-    const eager = evaluatorWith((phase) => phase);
-    const compiled = evaluatorWith((phase) => compilePhase(tf, phase));
+    const eager = runnerWith((phase) => phase);
+    const compiled = runnerWith((phase) => compilePhase(tf, phase));
     for (const round of [0, 1, 2]) {
       const weights = Object.fromEntries(
         Object.entries(networks).map(([name, network]) => [
@@ -86,8 +86,8 @@ for (const slope of [0, 0.2]) {
       for (const [index, phase] of recipe.phases.entries()) {
         for (const count of [9, 8]) {
           const rows = rowsFor(recipe, phase.inputs, count, round);
-          const wanted = await eager.phase(index, count, weights, rows, assert.fail);
-          const found = await compiled.phase(index, count, weights, rows, assert.fail);
+          const wanted = await eager.gradient(index, count, weights, rows, assert.fail);
+          const found = await compiled.gradient(index, count, weights, rows, assert.fail);
           assert.ok(wanted.flat.some((value) => value !== 0));
           assert.deepEqual(Buffer.from(found.flat.buffer), Buffer.from(wanted.flat.buffer));
           assert.deepEqual(
@@ -113,7 +113,7 @@ test('a gradient that is read in parts has the bits of a joined one, lies in the
     partCounts.add(parts.length);
     backend.readInto!(flat, parts);
   };
-  const joined = createEvaluator(
+  const joined = createRecipeRunner(
     { ...backend, readInto: undefined },
     recipe,
     networks,
@@ -126,7 +126,7 @@ test('a gradient that is read in parts has the bits of a joined one, lies in the
     ]),
   );
   for (const compile of [backend.compile, (eager: PhaseFunction) => eager]) {
-    const inParts = createEvaluator(
+    const inParts = createRecipeRunner(
       { ...backend, compile, readInto: counting },
       recipe,
       networks,
@@ -134,11 +134,11 @@ test('a gradient that is read in parts has the bits of a joined one, lies in the
     );
     for (const [index, phase] of recipe.phases.entries()) {
       const rows = rowsFor(recipe, phase.inputs, 9, 2);
-      const wanted = await joined.phase(index, 9, weights, rows, assert.fail);
-      assert.deepEqual(await inParts.phase(index, 9, weights, rows, assert.fail), wanted);
+      const wanted = await joined.gradient(index, 9, weights, rows, assert.fail);
+      assert.deepEqual(await inParts.gradient(index, 9, weights, rows, assert.fail), wanted);
       const { numTensors } = tf.memory();
       const memory = new Float32Array(wanted.flat.length + 2).fill(7);
-      const found = await inParts.phase(index, 9, weights, rows, assert.fail, (length) =>
+      const found = await inParts.gradient(index, 9, weights, rows, assert.fail, (length) =>
         memory.subarray(1, 1 + length),
       );
       assert.deepEqual(found, wanted);
@@ -160,16 +160,16 @@ test('gan through XLA: within 1e-6 of the norm of eager, bits that differ from t
   if (!tf) return;
   const recipe = ganWithSlope(0.2);
   const networks = await buildNetworks(tf, recipe);
-  const evaluatorWith = (compile: (eager: PhaseFunction) => PhaseFunction): Evaluator =>
-    createEvaluator(
+  const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
+    createRecipeRunner(
       { name: 'tensorflow', device: '', tf, compile },
       recipe,
       networks,
       recipe.batchSize,
     );
-  const eager = evaluatorWith((phase) => phase);
+  const eager = runnerWith((phase) => phase);
   const [xla, again] = [0, 1].map(() =>
-    evaluatorWith((phase) => compilePhase(tf, phase, { xla: true })),
+    runnerWith((phase) => compilePhase(tf, phase, { xla: true })),
   );
   const weights = Object.fromEntries(
     Object.entries(networks).map(([name, network]) => [
@@ -179,8 +179,8 @@ test('gan through XLA: within 1e-6 of the norm of eager, bits that differ from t
   );
   for (const [index, phase] of recipe.phases.entries()) {
     const rows = rowsFor(recipe, phase.inputs, 9, 2);
-    const run = (evaluator: Evaluator): ReturnType<Evaluator['phase']> =>
-      evaluator.phase(index, 9, weights, rows, assert.fail);
+    const run = (runner: RecipeRunner): ReturnType<RecipeRunner['gradient']> =>
+      runner.gradient(index, 9, weights, rows, assert.fail);
     const wanted = await run(eager);
     const found = await run(xla!);
     const repeated = await run(again!);

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { defineRecipe, initialFlat, inputRows, streams } from '@lockstep/shared';
 import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflow.ts';
 import { bindingOf } from '../../packages/tensorflow/src/binding/binding.ts';
-import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
+import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
@@ -61,13 +61,13 @@ test('the metrics of convolutional, normalizing and recurrent layers keep their 
   const flatOf = (layout: Parameters<typeof initialFlat>[0]) =>
     initialFlat(layout, 1, streams.initialWeights);
   const weights = { net: [...split(flatOf(manifest)), ...splitState(flatOf(manifest.state!))] };
-  const evaluator = createEvaluator(backend, recipe, networks, count);
+  const runner = createRecipeRunner(backend, recipe, networks, count);
   for (let round = 0; round < 8; round += 1) {
     const x = inputRows({ shape, distribution: 'normal' }, 1, streams.inputs, round, 0, count);
     const evaluate = (isRepeated: boolean) =>
-      evaluator.evaluation(0, weights, isRepeated)(count, { x });
+      runner.evaluation(0, weights, isRepeated)(count, { x });
     assert.deepEqual(await evaluate(true), await evaluate(false));
   }
   assert.equal(bindingOf(backend.tf)!.getNumOfSavedModels(), 1);
-  evaluator.dispose();
+  runner.dispose();
 });

@@ -8,7 +8,7 @@ import { builtInRecipe, recipeNames } from '@lockstep/models';
 import { initialFlat } from '@lockstep/shared';
 import { loadWasm } from '../../packages/tensorflow/src/backends/wasm.ts';
 import { buildNetworks } from '../../packages/worker/src/networks/networks.ts';
-import { createEvaluator } from '../../packages/worker/src/compute/recipe/evaluate.ts';
+import { createRecipeRunner } from '../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import {
   areMeansOfShards,
   type MeansOf,
@@ -23,7 +23,7 @@ test('the losses of built-in recipes are means', async () => {
     const recipe = builtInRecipe(name);
     if (recipe.bases !== undefined) continue;
     const networks = await buildNetworks(backend.tf, recipe);
-    const evaluator = createEvaluator(backend, recipe, networks, 2);
+    const runner = createRecipeRunner(backend, recipe, networks, 2);
     const weights = Object.fromEntries(
       Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
         network,
@@ -36,7 +36,7 @@ test('the losses of built-in recipes are means', async () => {
     for (const [index, { inputs }] of recipe.phases.entries()) {
       let computed = 0;
       const meansOf: MeansOf = async (count, rows) => {
-        const stats = await evaluator.loss(index, weights)(count, rows);
+        const stats = await runner.loss(index, weights)(count, rows);
         computed += 1;
         return stats;
       };

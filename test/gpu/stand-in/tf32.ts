@@ -18,7 +18,7 @@ import {
 } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
-import { createEvaluator } from '../../../packages/worker/src/compute/recipe/evaluate.ts';
+import { createRecipeRunner } from '../../../packages/worker/src/compute/recipe/recipe-runner.ts';
 import { areMeansOfShards } from '../../../packages/worker/src/compute/recipe/shard-means.ts';
 import { buildNetworks } from '../../../packages/worker/src/networks/networks.ts';
 import { launch, root, temporaryDirectory } from '../../support/harness.ts';
@@ -82,7 +82,7 @@ for (const name of names)
   test(`the losses of ${name} are found to be the means of their shards`, async () => {
     const [recipe, device] = [builtInRecipe(name), inPrecision('tf32')];
     const networks = await buildNetworks(tf, recipe);
-    const evaluator = createEvaluator(device, recipe, networks, 8);
+    const runner = createRecipeRunner(device, recipe, networks, 8);
     const weights = Object.fromEntries(
       Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
         network,
@@ -95,7 +95,7 @@ for (const name of names)
     for (const [index, { inputs, isPerShard }] of recipe.phases.entries())
       assert.ok(
         isPerShard ??
-          (await areMeansOfShards(recipe, inputs, 4, evaluator.loss(index, weights), device)),
+          (await areMeansOfShards(recipe, inputs, 4, runner.loss(index, weights), device)),
       );
   });
 

@@ -2,7 +2,7 @@
 import type { Recipe, RunSettings } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { Device } from './gpu/device.ts';
-import type { Evaluator } from './recipe/evaluate.ts';
+import type { RecipeRunner } from './recipe/recipe-runner.ts';
 import type { HeldWeights } from './held-weights.ts';
 import type { Clipping } from './privacy/clipping.ts';
 import type { Networks } from './recipe/recipe-functions.ts';
@@ -21,7 +21,7 @@ export interface ComputeOptions {
 
 export interface ComputeContext extends ComputeOptions {
   readonly networks: Networks;
-  readonly evaluator: Evaluator;
+  readonly runner: RecipeRunner;
   readonly held: HeldWeights;
   /**
    * The GPU that adds shards and makes noise, if the backend has one and the run's arithmetic lets

@@ -29,7 +29,7 @@ import { createDevice } from './gpu/device.ts';
 import { createDescribe, createGenerate, createWrite } from './generation/generate.ts';
 import { createFeaturesOf } from './generation/quality.ts';
 import type { Rows } from './inputs/tensors.ts';
-import { createEvaluator } from './recipe/evaluate.ts';
+import { createRecipeRunner } from './recipe/recipe-runner.ts';
 import { computeFingerprint } from './checks/fingerprint.ts';
 import { doubleShards } from './checks/fitting-shards.ts';
 import { createHeldWeights } from './held-weights.ts';
@@ -79,7 +79,7 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
     arithmeticHas(arithmetic, 'slicesLargeMatrices') ? undefined : Infinity,
   );
   const networks = { ...trained, ...bases };
-  const evaluator = createEvaluator(backend, recipe, networks, batchSize);
+  const runner = createRecipeRunner(backend, recipe, networks, batchSize);
   const held = createHeldWeights(networks, {
     backend,
     isFromScript: recipe.isFromScript === true,
@@ -95,13 +95,8 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
     textGenerator(recipe)?.decode === undefined ? microBatchSize(batchSize, shardCount) : 1;
   const clipping =
     run.privacy &&
-    createClipping(
-      { backend, recipe, networks, evaluator },
-      run.privacy.maxGradNorm,
-      batchSize,
-      size,
-    );
-  const context = { ...options, recipe, networks, evaluator, held, device, clipping };
+    createClipping({ backend, recipe, networks, runner }, run.privacy.maxGradNorm, batchSize, size);
+  const context = { ...options, recipe, networks, runner, held, device, clipping };
   const updated = recipe.phases.map((phase) =>
     updatedNetworks(phase).map((network) => manifests[network]!),
   );
@@ -123,7 +118,7 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
     tensorCount: () => backend.tf.memory().numTensors,
     dispose() {
       rounds.dispose();
-      evaluator.dispose();
+      runner.dispose();
       clipping?.dispose();
       device?.close();
       held.dispose();
@@ -157,7 +152,7 @@ function longestGradient(recipe: Recipe, lengths: readonly number[]): number {
 }
 
 function createEvaluate(context: ComputeContext): Compute['evaluate'] {
-  const { recipe, evaluator, held } = context;
+  const { recipe, runner, held } = context;
   const { seed, shardCount } = context.run;
   const featuresOf = createFeaturesOf(context);
   return ({ evaluation, rows, samples, averages, shardDone, ...job }) => {
@@ -179,7 +174,7 @@ function createEvaluate(context: ComputeContext): Compute['evaluate'] {
               features: await featuresOf(weights, count, given),
             })
           : // A graph is not worth making for the two samples with which `fit` checks a model.
-            evaluator.evaluation(evaluation, weights, rows.count > 2);
+            runner.evaluation(evaluation, weights, rows.count > 2);
         const outcomes: EvaluatedShard[] = [];
         for (const shard of shards) {
           const start = rows.start + starts[shard]!;

@@ -165,20 +165,20 @@ async function fingerprintOf(
 }
 
 function measured(
-  { recipe, evaluator, clipping }: ComputeContext,
+  { recipe, runner, clipping }: ComputeContext,
   weights: WeightsByNetwork,
 ): MeasuredFunction[] {
   const phases = recipe.phases.map(({ name, inputs, isPerShard }, index): MeasuredFunction => ({
     isPerShard,
     what: `phase '${name}'`,
     inputs,
-    meansOf: evaluator.loss(index, weights),
+    meansOf: runner.loss(index, weights),
     isPrivate: clipping?.covers(index) === true,
     async digestOf(count, rows) {
       const drawNoise: DrawNoise = (spec, draw) =>
         inputRows(spec, seed, noiseStream + draw, 0, 0, count);
       const { flat, loss, ...stats } = await (
-        clipping?.covers(index) === true ? clipping.sum : evaluator.phase
+        clipping?.covers(index) === true ? clipping.sum : runner.gradient
       )(index, count, weights, rows, drawNoise);
       const hash = digest([['gradient', flat], ['loss', Float32Array.of(loss)], ...named(stats)]);
       free(flat);
@@ -189,9 +189,9 @@ function measured(
     ({ name, inputs }, index): MeasuredFunction => ({
       what: `evaluation '${name}'`,
       inputs,
-      meansOf: evaluator.evaluation(index, weights),
+      meansOf: runner.evaluation(index, weights),
       digestOf: async (count, rows) =>
-        digest(named(await evaluator.evaluation(index, weights)(count, rows))),
+        digest(named(await runner.evaluation(index, weights)(count, rows))),
     }),
   );
   return [...phases, ...evaluations];
@@ -208,7 +208,7 @@ async function tryFunctions(
   shardSize: number,
   samplesOf: typeof fixedSamples,
 ): Promise<void> {
-  const { recipe, evaluator } = context;
+  const { recipe, runner } = context;
   const tried = all.map(({ what, inputs, meansOf: call }) => ({
     what,
     inputs,
@@ -219,7 +219,7 @@ async function tryFunctions(
     what: 'generate',
     inputs: drawingInputs(recipe),
     counts: [gridColumns, gridPictures(recipe)],
-    call: (count: number, rows: Rows): Promise<unknown> => evaluator.generate(count, weights, rows),
+    call: (count: number, rows: Rows): Promise<unknown> => runner.generate(count, weights, rows),
   };
   for (const { what, inputs, counts, call } of pictureGenerator(recipe) !== undefined &&
   coversGrid(context)
@@ -346,14 +346,14 @@ function coversGrid({ run, device }: ComputeContext): boolean {
 }
 
 function digestOfImages(context: ComputeContext, weights: WeightsByNetwork): Promise<string> {
-  const { recipe, evaluator } = context;
+  const { recipe, runner } = context;
   const digestOf = (images: number): Promise<string> =>
     twice(context, 'generate', async () => {
       const rows = {
         ...fixedRows(recipe, Object.keys(recipe.inputs), images),
         ...conditionRows(recipe, 0, images),
       };
-      return digest([['pictures', await evaluator.generate(images, weights, rows)]]);
+      return digest([['pictures', await runner.generate(images, weights, rows)]]);
     });
   const ofGrid = (): Promise<string> => digestOf(gridPictures(recipe));
   // A recipe may need as many rows as it gets in the run.

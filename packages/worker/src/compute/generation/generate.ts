@@ -35,12 +35,7 @@ import { blendNoise } from './noise-path.ts';
  * Creates the function that generates images. The recipe's `generate` gets whole grids, one at a
  * time: no more memory than in training.
  */
-export function createGenerate({
-  recipe,
-  evaluator,
-  held,
-  run,
-}: ComputeContext): Compute['generate'] {
+export function createGenerate({ recipe, runner, held, run }: ComputeContext): Compute['generate'] {
   const names = Object.keys(recipe.inputs);
   const portion = gridPictures(recipe);
   return ({
@@ -74,8 +69,8 @@ export function createGenerate({
             );
         const inputs = { ...rows, ...conditionRows(recipe, start, count, pictureClass) };
         const drawn = await (strength === undefined
-          ? evaluator.generate(count, weights, inputs)
-          : evaluator.edit(count, weights, inputs, samples!, strength));
+          ? runner.generate(count, weights, inputs)
+          : runner.edit(count, weights, inputs, samples!, strength));
         all.set(drawn, start * length);
         free(drawn);
         await onProgress?.((start + count) / total);
@@ -175,7 +170,7 @@ function textsAtOnce({ backend, recipe, run }: ComputeContext): number {
  * hundred times larger, and still uses the cache.
  */
 function logitsInGraph(
-  { backend: { tf }, recipe, evaluator }: ComputeContext,
+  { backend: { tf }, recipe, runner }: ComputeContext,
   weights: WeightsByNetwork,
 ): NextLogits {
   return async (tokens, count, position) => {
@@ -183,7 +178,7 @@ function logitsInGraph(
       tokens: tf.tensor2d(tokens, [count, tokens.length / count], 'int32'),
       position: tf.tensor1d([position], 'int32'),
     });
-    const { logits } = await evaluator.infer('next token', weights, inputs, (networks, given) => ({
+    const { logits } = await runner.infer('next token', weights, inputs, (networks, given) => ({
       logits: tf.gather(logitsOf(tf, recipe, networks, given['tokens']!), given['position']!, 1),
     }));
     return logits!;
@@ -223,7 +218,7 @@ const describedPortion = 250;
 export function createDescribe({
   backend: { tf },
   recipe,
-  evaluator,
+  runner,
   held,
 }: ComputeContext): Compute['describe'] {
   return ({ samples, count, averages, onProgress }) =>
@@ -238,7 +233,7 @@ export function createDescribe({
           samples.subarray(start * input.rowBytes, (start + rows) * input.rowBytes),
         );
         const inputs = () => ({ [name]: tf.tensor(values, [rows, ...input.spec.shape]) });
-        const { described } = await evaluator.infer(
+        const { described } = await runner.infer(
           `describe ${rows}`,
           weights,
           inputs,

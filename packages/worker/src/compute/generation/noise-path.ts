@@ -17,7 +17,7 @@ import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
  * frames have the same class, also if none was asked for.
  */
 export async function generateNoisePath(
-  { recipe, evaluator, run }: ComputeContext,
+  { recipe, runner, run }: ComputeContext,
   weights: WeightsByNetwork,
   { pictureSet = 0, pictureClass, onProgress }: GenerateJob,
   frames: readonly Blend[],
@@ -41,7 +41,7 @@ export async function generateNoisePath(
     );
     const condition = conditionRows(recipe, 0, row.length, pictureClass);
     images.push(
-      await evaluator.generate(row.length, weights, { ...Object.fromEntries(noise), ...condition }),
+      await runner.generate(row.length, weights, { ...Object.fromEntries(noise), ...condition }),
     );
     await onProgress?.((start + row.length) / frames.length);
   }

@@ -19,7 +19,7 @@ export function createFeaturesOf({
   backend: { tf },
   recipe,
   run,
-  evaluator,
+  runner,
 }: ComputeContext): FeaturesOf {
   let network: ((images: Tensor) => Tensor) | undefined;
   return async (weights, count, rows) => {
@@ -30,12 +30,12 @@ export function createFeaturesOf({
       run.recipe?.given?.real.shape,
     );
     const { [name]: real, ...inputs } = rows;
-    const generated = await evaluator.generate(count, weights, inputs);
+    const generated = await runner.generate(count, weights, inputs);
     const both = new Float32Array(2 * generated.length);
     both.set(real!);
     both.set(generated, generated.length);
     free(generated);
-    const { features } = await evaluator.infer(
+    const { features } = await runner.infer(
       `quality ${count}`,
       weights,
       () => ({ images: tf.tensor(both, [2 * count, ...spec.shape]) }),

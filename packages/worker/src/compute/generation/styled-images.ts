@@ -70,7 +70,7 @@ function createSources(
   job: GenerateJob,
   { truncation, arrangement }: Styling,
 ) {
-  const { backend, recipe, evaluator, run } = context;
+  const { backend, recipe, runner, run } = context;
   const { tf } = backend;
   const tensors = createInputTensors(tf, recipe);
   const noiseOf = (round: number, start: number, count: number) =>
@@ -83,7 +83,7 @@ function createSources(
     });
   const map = async (count: number, rows: Rows): Promise<Float32Array[]> => {
     const inputs = () => tensors(rows, count);
-    const { styles } = await evaluator.infer(`map ${count}`, weights, inputs, (networks, given) => {
+    const { styles } = await runner.infer(`map ${count}`, weights, inputs, (networks, given) => {
       const found = recipe.styles!.map({ tf, networks, ...given } as never);
       return {
         styles: checkedTensor(tf, recipe, 'styles: map', found, [count, found?.shape?.[1] ?? 1]),
@@ -115,7 +115,7 @@ function createSources(
 }
 
 async function synthesize(
-  { backend: { tf }, recipe, evaluator }: ComputeContext,
+  { backend: { tf }, recipe, runner }: ComputeContext,
   weights: WeightsByNetwork,
   blends: readonly Blend[],
   sources: ReadonlyMap<number, Source>,
@@ -140,7 +140,7 @@ async function synthesize(
     coarse: styles('coarse'),
     fine: styles('fine'),
   });
-  const { images } = await evaluator.infer(
+  const { images } = await runner.infer(
     `synthesize ${count}`,
     weights,
     inputs,

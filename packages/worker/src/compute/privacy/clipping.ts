@@ -16,7 +16,7 @@ import {
 } from '@lockstep/shared';
 import type { Backend, PhaseFunction, PhaseInputs } from '@lockstep/tensorflow';
 import { type Pass, plainPass } from '../../networks/pass.ts';
-import type { Evaluator } from '../recipe/evaluate.ts';
+import type { RecipeRunner } from '../recipe/recipe-runner.ts';
 import { fixedRows } from '../inputs/fixed-rows.ts';
 import { type DrawNoise, findNoise, type LayerNoise, noiseInputs } from '../recipe/phase-pass.ts';
 import {
@@ -55,7 +55,7 @@ export interface Clipping {
 
 interface Tools extends Pick<Model, 'recipe' | 'networks'> {
   readonly backend: Backend;
-  readonly evaluator: Evaluator;
+  readonly runner: RecipeRunner;
 }
 
 /** Takes the rows of some samples of a shard, and their noise. */
@@ -84,7 +84,7 @@ export function microBatchSize(batchSize: number, shardCount: number): number {
 
 /**
  * Creates the per-sample gradient clipping of a private run. `size`: the samples in a micro-batch;
- * with 1, each is computed by itself. `batchSize`: what `evaluator` divides gradients by.
+ * with 1, each is computed by itself. `batchSize`: what `runner` divides gradients by.
  */
 export function createClipping(
   tools: Tools,
@@ -163,7 +163,7 @@ export function createClipping(
  * sample.
  */
 function oneByOne(
-  { evaluator }: Tools,
+  { runner }: Tools,
   phase: number,
   maxGradNorm: number,
   batchSize: number,
@@ -177,7 +177,7 @@ function oneByOne(
         weight = 1,
         loss,
         metrics,
-      } = await evaluator.phase(phase, 1, weights, rows, drawNoise);
+      } = await runner.gradient(phase, 1, weights, rows, drawNoise);
       // The phase gives the sample's share of a batch's gradient.
       const scale = weight === 0 ? 0 : batchSize / weight;
       const norm = Math.abs(scale) * Math.sqrt(squaredNorm(flat));

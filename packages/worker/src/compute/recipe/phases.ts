@@ -52,7 +52,7 @@ export function createPhases(
      * Computes the gradient, loss and metrics of a phase over `count` samples; `drawNoise` is for
      * layers that draw any. The gradient may be written to the memory that is `offered`.
      */
-    async phase(
+    async gradient(
       phase: number,
       count: number,
       weights: WeightsByNetwork,

@@ -34,7 +34,7 @@ export function prepareOnGpu(
   position: number,
   owned: RoundMemory,
 ): GpuShard {
-  const { recipe, evaluator } = context;
+  const { recipe, runner } = context;
   const { tf } = context.backend;
   const {
     memory,
@@ -49,7 +49,7 @@ export function prepareOnGpu(
     ...declared,
     ...createDataRows()(some),
   });
-  const compiled = evaluator.compiledFor(phase, count, weights, () =>
+  const compiled = runner.compiledFor(phase, count, weights, () =>
     withSamples(random.take(round.round, shard, wanted), fields),
   );
   const place = `${phase} ${position}`;
@@ -92,7 +92,7 @@ export function prepareOnGpu(
 
 interface ShardInputs extends Pick<PreparedShard, 'count' | 'inputs'> {
   readonly fields: readonly FieldBytes[];
-  readonly compiled: ReturnType<ComputeContext['evaluator']['compiledFor']>;
+  readonly compiled: ReturnType<ComputeContext['runner']['compiledFor']>;
 }
 
 /** Adds the functions that compute the phase on such inputs. */

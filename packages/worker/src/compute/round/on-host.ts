@@ -39,7 +39,7 @@ export function openOnHost(
   round: Round,
   memory?: SumMemory,
 ): HostRound {
-  const { recipe, evaluator, device, clipping } = context;
+  const { recipe, runner, device, clipping } = context;
   const { phase, nodes, sizes, rounded, weights, random } = round;
   const isPrivate = clipping?.covers(phase) === true;
   const outcomes: ShardOutcome[] = [];
@@ -64,7 +64,7 @@ export function openOnHost(
     outcomes,
     async gradient(shard) {
       const { rows, drawn } = readRows(shard);
-      const compute: typeof evaluator.phase = isPrivate ? clipping.sum : evaluator.phase;
+      const compute: typeof runner.gradient = isPrivate ? clipping.sum : runner.gradient;
       const drawNoise = random.noiseOf(round.round, shard);
       const { flat, ...means } = await compute(
         phase,
@@ -118,10 +118,10 @@ export function openOnHost(
 
 /**
  * Computes a shard up to the first bucket of its gradient. Returns undefined if the phase has no
- * buckets, or if all samples may be masked out, a case that `Evaluator.phase` handles.
+ * buckets, or if all samples may be masked out, a case that `RecipeRunner.gradient` handles.
  */
 function beginBackward(
-  { backend, recipe, evaluator }: ComputeContext,
+  { backend, recipe, runner }: ComputeContext,
   stages: StageCache,
   round: Round,
   shard: number,
@@ -130,7 +130,7 @@ function beginBackward(
   const { tf } = backend;
   const { phase, weights } = round;
   const count = round.sizes[shard]!;
-  const { noise, run, inStages } = evaluator.compiledFor(phase, count, weights, () => rows);
+  const { noise, run, inStages } = runner.compiledFor(phase, count, weights, () => rows);
   const ofLayers = noise.map(({ spec }, index) =>
     round.random.noiseOf(round.round, shard)(spec, index),
   );

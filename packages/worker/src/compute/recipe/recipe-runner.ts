@@ -1,6 +1,6 @@
 /**
- * The functions of a recipe as functions of plain arrays. They throw `recipe-invalid` for unusable
- * results.
+ * Runs a recipe's forward and backward passes on plain arrays: the gradients of its phases, the
+ * metrics of its evaluations, and generated samples. Throws `recipe-invalid` for unusable results.
  */
 import { imageInput, realRows, type Recipe } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
@@ -17,9 +17,9 @@ import {
 import { countNothing, type MeansOf } from './shard-means.ts';
 import { createInputTensors, statsOf, type Rows, weighed, withWeight } from '../inputs/tensors.ts';
 
-export type Evaluator = ReturnType<typeof createEvaluator>;
+export type RecipeRunner = ReturnType<typeof createRecipeRunner>;
 
-export function createEvaluator(
+export function createRecipeRunner(
   backend: Backend,
   recipe: Recipe,
   networks: Networks,
@@ -49,10 +49,10 @@ export function createEvaluator(
       const found = callLoss(model, recipe.phases[phase]!, networks, inputs);
       return withWeight({ loss: found.loss }, found.weight);
     });
-  const { phase, compiledFor, dispose } = createPhases(backend, model, batchSize, loss);
+  const { gradient, compiledFor, dispose } = createPhases(backend, model, batchSize, loss);
   return {
     loss,
-    phase,
+    gradient,
     compiledFor,
     infer: inference.run,
     ...createSampling(model, inference, tensors),
