@@ -4,15 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { builtInRecipe } from '@lockstep/models';
-import {
-  type Apply,
-  causalAttention,
-  type LayersModel,
-  type Recipe,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
+import { builtInRecipe, causalAttention } from '@lockstep/models';
+import type { Apply, LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
 import { bothSums, computeOf, privacyOf, samplesOf } from './clipping.ts';
 import { relativeDistance, wasm } from '../support/numerics.ts';
 

@@ -4,11 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { builtInRecipe, describeBase } from '@lockstep/models';
+import { builtInRecipe, describeBase, modulatedConv2d } from '@lockstep/models';
 import {
   framesPerLeg,
   initialFlat,
-  modulatedConv2d,
   newestArithmetic,
   silentLogger,
   splitRows,

@@ -78,6 +78,8 @@ export { impliedNeeds } from './recipes/implied-needs.ts';
 export { trainedParameters, trainingBytes, type TrainingShape } from './families/llama/memory.ts';
 export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';
 export { readBaseWeights } from './bases/base-weights.ts';
+export { causalAttention, registerLayers } from './layers/causal-attention.ts';
+export { modulatedConv2d } from './layers/modulated-conv2d.ts';
 export { plainBase } from './layers/plain-base.ts';
 export { obtainBases } from './bases/obtain-bases.ts';
 export type { Architecture } from './families/family.ts';

@@ -1,5 +1,5 @@
 /**
- * Causal attention and its gradient (`shared/src/recipe/causal-attention.ts`). The rules of
+ * Causal attention and its gradient (`models/src/layers/causal-attention.ts`). The rules of
  * kernels.ts hold here too.
  *
  * `input` has, for each of `samples` sequences of `length` positions, a row of queries, keys and

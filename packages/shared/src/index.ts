@@ -41,7 +41,6 @@ export { createRegion, openRegion } from './protocol/carrier/shared-memory.ts';
 export type { Clock, Timer } from './program/clock.ts';
 export { backgroundClock, systemClock } from './program/clock.ts';
 export type { ErrorCode, ErrorEntry } from './program/errors.ts';
-export type { ExportedRun } from './protocol/exported-run.ts';
 export {
   arithmeticHas,
   type ArithmeticSwitch,
@@ -362,8 +361,6 @@ export {
   updatedNetworks,
 } from './recipe/recipe.ts';
 export { defineRecipe, type RecipeFunction } from './recipe/define-recipe.ts';
-export { modulatedConv2d } from './recipe/modulated-conv2d.ts';
-export { causalAttention, registerLayers } from './recipe/causal-attention.ts';
 export {
   augment,
   augmentationDice,
@@ -560,13 +557,7 @@ export type { TextFormat, TextRequest, TextGenerationRequest } from './text/text
 export type { TextGenerationRequest as Writing } from './text/texts.ts';
 export { textFormat, defaultSamplingOptions } from './text/texts.ts';
 export type { Tokenizer } from './text/tokenizer.ts';
-export { byteTokenizer } from './text/tokenizer.ts';
-export {
-  parseTokenizer,
-  textEndings,
-  tokenizerName,
-  tokenizerOfParts,
-} from './text/tokenizer-file.ts';
+export { byteTokenizer, tokenizerName } from './text/tokenizer.ts';
 export { flatFromLittleEndian, littleEndianBytes } from './disk/bytes.ts';
 export {
   diskError,

@@ -5,7 +5,8 @@
  * Responsible for: the uses. Not responsible for: trying them (`try.ts`), or the document
  * (`layers.test.ts`).
  */
-import { causalAttention, type Tf } from '@lockstep/shared';
+import { causalAttention } from '@lockstep/models';
+import type { Tf } from '@lockstep/shared';
 
 export type Symbolic = ReturnType<Tf['input']>;
 

@@ -3,7 +3,8 @@
  * turn.
  */
 import { dirname, join } from 'node:path';
-import { decodeText, exists, textEndings, type Tokenizer } from '@lockstep/shared';
+import { decodeText, exists, type Tokenizer } from '@lockstep/shared';
+import { textEndings } from '../text/tokenizer-file.ts';
 import { readWhole } from '../common/data-file.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { type StoredTokenizer, tokenizerOf } from '../text/stored-tokenizer.ts';

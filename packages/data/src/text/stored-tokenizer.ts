@@ -1,14 +1,7 @@
 /** Reads the tokenizer that `--tokenizer` names: a file, or the folder of a model. */
 import { basename, dirname, join } from 'node:path';
-import {
-  decodeText,
-  exists,
-  parseTokenizer,
-  sha256,
-  type Tokenizer,
-  tokenizerName,
-  tokenizerOfParts,
-} from '@lockstep/shared';
+import { decodeText, exists, sha256, type Tokenizer, tokenizerName } from '@lockstep/shared';
+import { parseTokenizer, tokenizerOfParts } from './tokenizer-file.ts';
 import { readWhole } from '../common/data-file.ts';
 import { checkPath, refuseData } from '../common/refuse-data.ts';
 

@@ -1,5 +1,6 @@
 /** The layers of GPT-2 (Radford et al. 2019), with its initial weights. */
-import { causalAttention, type Tf } from '@lockstep/shared';
+import type { Tf } from '@lockstep/shared';
+import { causalAttention } from './causal-attention.ts';
 
 export type Features = ReturnType<Tf['input']>;
 

@@ -3,20 +3,19 @@ export {
   augment,
   augmentationDice,
   augmentationNoiseSize,
-  causalAttention,
   defineRecipe,
   elementCount,
   gridColumns,
   gridPictures,
   iterate,
-  modulatedConv2d,
   pictureGenerator,
   portableLog,
-  registerLayers,
   stepName,
   textGenerator,
   updatedNetworks,
 } from '@lockstep/shared';
+export { modulatedConv2d } from '../layers/modulated-conv2d.ts';
+export { causalAttention, registerLayers } from '../layers/causal-attention.ts';
 export { adaptLlama } from '../families/llama/adapt-llama.ts';
 export { llamaNeeds } from '../families/llama/needs.ts';
 export { resnetBase, resnetFeatures } from '../families/resnet/resnet.ts';

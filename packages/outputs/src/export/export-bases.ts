@@ -4,13 +4,13 @@ import { copyFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { indexFile, listTensors, weightsFile } from '@lockstep/models';
 import {
-  type ExportedRun,
   makeDirectory,
   onDisk,
   type RunBase,
   type RunSettings,
   writeFileAtomically,
 } from '@lockstep/shared';
+import type { ExportedRun } from './exported-run.ts';
 
 /**
  * Copies each base that is not from the hub to `bases/NAME` of an export, as a folder that

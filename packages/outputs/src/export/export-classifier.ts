@@ -4,11 +4,11 @@ import { readBaseWeights } from '@lockstep/models';
 import {
   type BaseSpec,
   dataInputs,
-  type ExportedRun,
   littleEndianBytes,
   makeDirectory,
   writeFileAtomically,
 } from '@lockstep/shared';
+import type { ExportedRun } from './exported-run.ts';
 import { classNames } from '../image/class-names.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 

@@ -6,7 +6,6 @@ import { recipeModules } from '@lockstep/models';
 import {
   type BaseSpec,
   exists,
-  type ExportedRun,
   hashWith,
   imageInput,
   LockstepError,
@@ -21,6 +20,7 @@ import {
   writeDirectoryAtomically,
   writeFileAtomically,
 } from '@lockstep/shared';
+import type { ExportedRun } from './exported-run.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 import { imageLayout } from '../image/layout.ts';
 import { checkLoads } from '../predict/load-model.ts';

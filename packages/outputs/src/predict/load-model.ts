@@ -2,7 +2,8 @@
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { LockstepError, registerLayers, type LayersModel, type Tf } from '@lockstep/shared';
+import { registerLayers } from '@lockstep/models';
+import { LockstepError, type LayersModel, type Tf } from '@lockstep/shared';
 
 interface ModelFile {
   readonly modelTopology: object;

@@ -1,12 +1,12 @@
 /** Joins generated texts, and reads the tokenizer that decodes them. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { parseTokenizer } from '@lockstep/data';
 import {
   byteTokenizer,
   decodeText,
   exists,
   onDisk,
-  parseTokenizer,
   type Tokenizer,
   tokenizerName,
 } from '@lockstep/shared';

@@ -1,5 +1,8 @@
 /** Text as tokens, and back. Runs in browsers too. */
 
+/** The file of a tokenizer in Hugging Face's format: of a published model, a run or an export. */
+export const tokenizerName = 'tokenizer.json';
+
 export interface Tokenizer {
   /** Number of tokens: they are 0 to `vocabulary` - 1. */
   readonly vocabulary: number;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { causalAttention, type Tensor } from '@lockstep/shared';
-import { composeAttention } from '@lockstep/models';
+import type { Tensor } from '@lockstep/shared';
+import { causalAttention, composeAttention } from '@lockstep/models';
 import {
   type Computation,
   evaluate,

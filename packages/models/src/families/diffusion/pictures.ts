@@ -15,7 +15,6 @@
 import {
   type Apply,
   type CaptionSpec,
-  causalAttention,
   defineRecipe,
   type EditSource,
   iterate,
@@ -25,6 +24,7 @@ import {
   type Tensor4D,
   type Tf,
 } from '@lockstep/shared';
+import { causalAttention } from '../../layers/causal-attention.ts';
 import { chain, type Features, frequencies, type Layer, mixer, wavesOf } from './u-net.ts';
 
 /**

@@ -2,14 +2,8 @@
  * The networks that generate: the prior makes a code of noise, the mapping network a style of the
  * code, and synthesis an image.
  */
-import {
-  type Apply,
-  iterate,
-  type LayersModel,
-  modulatedConv2d,
-  type Tensor,
-  type Tf,
-} from '@lockstep/shared';
+import { type Apply, iterate, type LayersModel, type Tensor, type Tf } from '@lockstep/shared';
+import { modulatedConv2d } from '../../layers/modulated-conv2d.ts';
 
 type Features = ReturnType<Tf['input']>;
 type Layer = { apply: (input: Features) => unknown };

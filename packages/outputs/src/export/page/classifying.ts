@@ -3,14 +3,9 @@
  */
 import { scaleInto } from '@lockstep/data';
 import { plainBase } from '@lockstep/models';
-import {
-  type BaseWeight,
-  type BaseWeights,
-  elementCount,
-  type ExportedRun,
-  type Recipe,
-} from '@lockstep/shared';
+import { type BaseWeight, type BaseWeights, elementCount, type Recipe } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
+import type { ExportedRun } from '../exported-run.ts';
 import { withNetworks } from './model.ts';
 
 type Classifies = NonNullable<ExportedRun['classifies']>;

@@ -1,4 +1,4 @@
-import type { ExportedRun } from '@lockstep/shared';
+import type { ExportedRun } from '../exported-run.ts';
 
 /**
  * Draws an image on the page. Like in the PNGs of a run, values are scaled linearly between black

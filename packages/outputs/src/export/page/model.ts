@@ -7,18 +7,22 @@ import {
   type Apply,
   conditionOf,
   conditionRows,
-  type ExportedRun,
   gridColumns,
   pictureGenerator,
   type Recipe,
-  registerLayers,
   type Tensor,
   type Wanted,
 } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { setWasmPaths } from '@tensorflow/tfjs-backend-wasm';
 import { repairKernels } from '@lockstep/tensorflow';
-import { composeAttention, composeLayerNormalization, watchPositions } from '@lockstep/models';
+import {
+  composeAttention,
+  composeLayerNormalization,
+  registerLayers,
+  watchPositions,
+} from '@lockstep/models';
+import type { ExportedRun } from '../exported-run.ts';
 import type { Latent } from './latent.ts';
 import { drawStyledWith } from './styles.ts';
 

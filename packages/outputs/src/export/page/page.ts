@@ -9,7 +9,6 @@ import {
   captionOf,
   type CaptionSpec,
   conditionOf,
-  type ExportedRun,
   isRecipeFunction,
   type Recipe,
   recipeFor,
@@ -18,6 +17,7 @@ import {
   type Wanted,
   wordsOf,
 } from '@lockstep/shared';
+import type { ExportedRun } from '../exported-run.ts';
 import { showClassifying } from './classifying.ts';
 import { combination, mainDirections, orthonormal } from './directions.ts';
 import { type Latent, latentOf } from './latent.ts';

@@ -1,7 +1,8 @@
 /** The part of the exported page that generates music, sound or video, and plays it. */
 import type { Sample } from '@lockstep/data';
 import { playableTypes, type RecipeMedia } from '@lockstep/outputs';
-import { conditionOf, type ExportedRun, type Recipe, textGenerator } from '@lockstep/shared';
+import { conditionOf, type Recipe, textGenerator } from '@lockstep/shared';
+import type { ExportedRun } from '../exported-run.ts';
 import { latentOf } from './latent.ts';
 import { classesOf, loadModel } from './model.ts';
 import { showImage } from './image.ts';

@@ -1,12 +1,8 @@
 /** A trained model of tokens in a browser. */
-import {
-  type ExportedRun,
-  type Recipe,
-  textGenerator,
-  type TextGenerationRequest,
-} from '@lockstep/shared';
+import { type Recipe, textGenerator, type TextGenerationRequest } from '@lockstep/shared';
 import { createGrowingTexts, logitsOf, writeTexts } from '@lockstep/models';
 import * as tf from '@tensorflow/tfjs';
+import type { ExportedRun } from '../exported-run.ts';
 import { withNetworks } from './model.ts';
 
 export interface Writer {

@@ -1,13 +1,13 @@
+import { parseTokenizer } from '@lockstep/data';
 import {
   byteTokenizer,
-  type ExportedRun,
-  parseTokenizer,
   type Recipe,
   type TextRequest,
   textFormat,
   type Tokenizer,
   defaultSamplingOptions,
 } from '@lockstep/shared';
+import type { ExportedRun } from '../exported-run.ts';
 import { loadWriter } from './writer.ts';
 
 const byId = (id: string): HTMLElement => document.getElementById(id)!;

@@ -3,9 +3,9 @@
  * TensorFlow.js without weights: from the query, key and value of each position, [n, length, 3 *
  * width], to [n, length, width].
  */
+import type { Tensor, Tf } from '@lockstep/shared';
 import type { layers } from '@tensorflow/tfjs';
 import { modulatedConv2dClass } from './modulated-conv2d.ts';
-import type { Tensor, Tf } from './recipe.ts';
 
 type Layer = layers.Layer;
 type LayerClass = new (settings: object) => Layer;

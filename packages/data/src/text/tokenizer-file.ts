@@ -1,8 +1,5 @@
 /** Reads tokenizers in the format of Hugging Face, `tokenizer.json`. Runs in browsers too. */
-import { LockstepError } from '../program/errors.ts';
-import type { Tokenizer } from './tokenizer.ts';
-
-export const tokenizerName = 'tokenizer.json';
+import { LockstepError, type Tokenizer } from '@lockstep/shared';
 
 /** Names of the token that ends a text. The file does not say which one it is. */
 export const textEndings = ['<|endoftext|>', '</s>', '<|end_of_text|>', '<eos>'];

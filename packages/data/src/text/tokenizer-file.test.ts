@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { LockstepError } from '../program/errors.ts';
+import { LockstepError } from '@lockstep/shared';
 import { parseTokenizer, tokenizerOfParts } from './tokenizer-file.ts';
 
 /** Pairs of bytes as GPT-2 has them, where Ġ is a space, with a token that ends a text. */

@@ -1,5 +1,5 @@
 /** The content of `export.json`: the coordinator writes it, the page beside it reads it. */
-import type { RecipeArguments } from '../recipe/recipe.ts';
+import type { RecipeArguments } from '@lockstep/shared';
 
 export interface ExportedRun {
   readonly runId: string;

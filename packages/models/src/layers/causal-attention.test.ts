@@ -2,9 +2,8 @@ import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { inputRows, streams } from '../numbers/rng.ts';
+import { inputRows, streams, type Tensor, type Tf } from '@lockstep/shared';
 import { causalAttention, registerLayers } from './causal-attention.ts';
-import type { Tensor, Tf } from './recipe.ts';
 
 const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
 await tf.setBackend('cpu');

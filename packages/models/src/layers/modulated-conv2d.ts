@@ -3,7 +3,7 @@
  * of TensorFlow.js.
  */
 import type { layers, LayerVariable } from '@tensorflow/tfjs';
-import type { Tensor, Tensor4D, Tf } from './recipe.ts';
+import type { Tensor, Tensor4D, Tf } from '@lockstep/shared';
 
 type Layer = layers.Layer;
 type LayerClass = new (settings: object) => Layer;
