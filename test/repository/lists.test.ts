@@ -10,7 +10,7 @@ import { fixedOptions, optionTable } from '../../packages/coordinator/src/option
 import * as authoring from '../../packages/models/src/recipes/authoring.ts';
 import { optimizer } from '../../packages/shared/src/recipe/optimizers.ts';
 import { root } from '../support/harness.ts';
-import { findCodeSpans, findTables, readPage, readSection, type Table } from './markdown.ts';
+import { findCodeSpans, findTables, readSection, type Table } from './markdown.ts';
 
 const recipes = 'docs/reference/recipes.md';
 
@@ -84,17 +84,15 @@ test('docs/guides/own-model.md offers only imports that a recipe gets', () => {
   );
 });
 
-test('ARCHITECTURE.md describes every folder of every package', () => {
-  const tables = findTables(readPage('ARCHITECTURE.md'));
+test("each package's README describes all of its folders", () => {
   for (const name of readdirSync(join(root, 'packages'))) {
-    const table = tables.find(({ header }) => header[0] === name);
     const files = readdirSync(join(root, 'packages', name, 'src'), {
       recursive: true,
       encoding: 'utf8',
     });
     const folders = files.flatMap((file) => /^([^/\\]+)[/\\].*\.ts$/.exec(file)?.[1] ?? []);
     assertSameNames(
-      listNames(table ?? assert.fail(`${name} has no table`)),
+      listNames(readTable(`packages/${name}/README.md`, 'Source folders')),
       [...new Set(folders)].map((folder) => `${folder}/`),
     );
   }

@@ -12,7 +12,7 @@ import { portablePath } from '@lockstep/shared';
 
 const packages = fileURLToPath(new URL('../../packages', import.meta.url));
 
-/** Rooms of each package, from the top floor down; ARCHITECTURE.md says what is in each. */
+/** Rooms of each package, from the top floor down; its README says what is in each. */
 const rooms: Readonly<Record<string, readonly string[]>> = {
   coordinator: [
     'fit',
