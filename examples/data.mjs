@@ -16,6 +16,7 @@ import { choralesIn } from './chorales.mjs';
 
 const sets = {
   shapes: { path: 'shapes', make: shapes, about: '900 drawn circles, squares and triangles' },
+  'new-shapes': { path: 'new-shapes', make: (folder) => shapes(folder, 1, seeded(7_654_321)), about: 'another circle, square and triangle' },
   patients: { path: 'patients.csv', make: patients, about: '5,000 made-up patients' },
   emoji: { path: 'emoji', make: emojiByGroup, about: "Google's Noto Emoji (Apache-2.0), in a folder for each group" },
   moving: { path: 'moving', make: movingDigits, about: 'GIFs of bouncing digits from MNIST (CC BY-SA 3.0)' },
@@ -39,8 +40,8 @@ function inFolder(path) {
   return path;
 }
 
-function shapes(folder) {
-  const [side, random] = [24, seeded()];
+function shapes(folder, countPerClass = 300, random = seeded()) {
+  const side = 24;
   // Whether a point is inside, measured from the shape's middle in units of its radius.
   const kinds = {
     circle: (x, y) => x * x + y * y <= 1,
@@ -48,7 +49,7 @@ function shapes(folder) {
     triangle: (x, y) => y <= 1 && 2 * Math.abs(x) <= y + 1,
   };
   for (const [kind, isInside] of Object.entries(kinds))
-    for (let number = 0; number < 300; number += 1) {
+    for (let number = 0; number < countPerClass; number += 1) {
       const radius = side * (0.25 + 0.12 * random());
       const [middleX, middleY] = [0, 1].map(() => radius + (side - 2 * radius) * random());
       const [ink, ground] = [130, 0].map((least) => [0, 1, 2].map(() => least + Math.floor(100 * random())));
@@ -203,7 +204,7 @@ try {
     console.log(`${whole}: ${about}.`);
   }
 } catch (error) {
-  console.error(`${error.message}\nThe sets shapes, patients and moving need no network. Run the command again to get what is missing.`);
+  console.error(`${error.message}\nThe sets shapes, new-shapes, patients and moving need no network. Run the command again to get what is missing.`);
   process.exitCode = 1;
 } finally {
   rmSync(downloads, { recursive: true, force: true });

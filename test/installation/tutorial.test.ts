@@ -80,6 +80,7 @@ test(
       rough = '',
       worker = '',
       resume = '',
+      extend = '',
       predict = '',
       publish = '',
       ...others
@@ -119,9 +120,10 @@ test(
     assert.equal((await within(workers[1]!, 'its end', workers[1]!.exited)).code, 0);
 
     const steps = `--steps ${(await stepsDone()) + 5}`;
-    const resumed = await run(`${resume} ${steps} ${ports}`);
+    const resumed = await run(lasting(resume, steps));
     assert.notEqual(weightsOf(resumed), undefined);
-    assert.equal(weightsOf(resumed), weightsOf(await run(`${lasting(calm, steps)} --workers 2`)));
+    await run(`${lasting(calm, '--steps 2')} --workers 1`);
+    assert.equal(weightsOf(resumed), weightsOf(await run(`${lasting(extend, steps)} --workers 1`)));
 
     assert.match((await run(predict)).output(), /0\.png,(circle|square|triangle),[01]/);
     await run(publish);
