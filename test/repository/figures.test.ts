@@ -66,12 +66,14 @@ test('the ratios to PyTorch are those of the benchmarks', () => {
     ['1 worker', '2 workers'].flatMap((column) =>
       readFigures(readResults(benchmark)[1], lockstep, column),
     );
-  const ratios = [
-    ...['main-job', 'training-dcgan', 'training-stylegan'].flatMap(readRatios),
-    ...readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
-  ];
-  const lowest = Math.min(...ratios.map(Number));
-  checkConclusion(benchmarks, 'about as fast as PyTorch', lowest >= 0.85);
+  const [gan, privacy, others] = [
+    readRatios('main-job'),
+    readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
+    ['training-dcgan', 'training-stylegan', 'training-pictures-32'].flatMap(readRatios),
+  ].map((ratios) => Math.min(...ratios.map(Number)));
+  checkConclusion('README.md', 'the default GAN trains faster', gan! > 1);
+  checkConclusion(benchmarks, 'faster than with Opacus', privacy! > 1);
+  checkConclusion(benchmarks, 'about as fast as PyTorch', others! >= 0.85);
 });
 
 test('the predictions for GPUs are those of the benchmarks', () => {
