@@ -431,7 +431,7 @@ const changeableTable = {
   workerTimeout: {
     default: 120,
     describe:
-      "Seconds until others compute a late worker's shards; tenfold for texts, and with a base of over 500 MB",
+      'Seconds until a worker that does not answer is removed; tenfold while generating text, and with a base of over 500 MB',
     check: seconds,
   },
   stopTimeout,
