@@ -1,0 +1,21 @@
+/** GPUs that nvidia-smi lists, so that a run is planned for them. Nothing can compute on them. */
+import { writeFile } from 'node:fs/promises';
+import { delimiter, join } from 'node:path';
+import type { TestContext } from 'node:test';
+import { afterwards, temporaryDirectory } from './harness.ts';
+
+export const needsShell = process.platform === 'win32' && 'needs a shell script as nvidia-smi';
+
+/** Gives this process, and those that it starts, so many GPUs until the test ends. */
+export async function listGpus(t: TestContext, count: number): Promise<void> {
+  const folder = await temporaryDirectory(t);
+  const lines = Array.from(
+    { length: count },
+    (_, index) => `echo 'GPU ${index}: NVIDIA A100 (UUID: GPU-0000000${index})'`,
+  );
+  const script = ['#!/bin/sh', '[ "$1" = -L ] || exit 1', ...lines, ''].join('\n');
+  await writeFile(join(folder, 'nvidia-smi'), script, { mode: 0o755 });
+  const before = process.env['PATH'];
+  process.env['PATH'] = `${folder}${delimiter}${before}`;
+  afterwards(t, async () => void (process.env['PATH'] = before));
+}
