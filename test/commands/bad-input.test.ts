@@ -15,11 +15,10 @@ import { describe, test, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { type ErrorCode, errorTable, LockstepError, version } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
-import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
-import { coordinate } from '../../packages/coordinator/src/session/coordinate.ts';
-import { findOrigin } from '../../packages/coordinator/src/setup/origin.ts';
+import { train } from '../../packages/coordinator/src/session/train.ts';
+import { readRequest } from '../../packages/coordinator/src/setup/request.ts';
 import { isLong } from '../support/form.ts';
 import type { lateCodes } from '../support/exit-codes.ts';
 import {
@@ -561,11 +560,9 @@ async function refuseHere(args: readonly string[]): Promise<Ending> {
   try {
     // A training that is accepted by mistake ends for lack of workers.
     const commandLine = await parseCommandLine([...args, '--join-timeout', '1']);
-    const origin = await findOrigin(commandLine);
-    const resolved = resolveOptions(commandLine, origin.base);
     const console = createConsole('error', logFile);
     const stop = new Promise<never>(() => {});
-    await coordinate({ commandLine, origin, resolved, logFile, ...console, stop });
+    await train(await readRequest(commandLine), { logFile, ...console, stop });
     return { code: 0, complaint: '' };
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;

@@ -122,7 +122,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'a full disk ends the run at its next checkpoint',
-    file: 'packages/coordinator/src/session/serve.ts',
+    file: 'packages/coordinator/src/session/recording.ts',
     find: 'metrics.instruments.checkpointFailures.inc({});',
     replace: 'if (process.pid > 0) process.exit(10);',
     shownBy: inSuite('lifecycle/faults', 'on a full disk training goes on'),

@@ -235,7 +235,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'a checkpoint is written before the lines of losses.jsonl that it counts on',
-    file: 'packages/coordinator/src/session/serve.ts',
+    file: 'packages/coordinator/src/session/recording.ts',
     find: 'directory.flush().then(',
     replace: 'Promise.resolve().then(',
     world: 9,
@@ -249,7 +249,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   },
   {
     name: 'a resumed run counts versions from nothing',
-    file: 'packages/coordinator/src/session/serve.ts',
+    file: 'packages/coordinator/src/session/find-start.ts',
     find: '[name, version]',
     replace: '[name, version * 0]',
     world: 7,

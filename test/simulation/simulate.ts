@@ -85,7 +85,7 @@ async function live(world: World): Promise<Lived> {
   assert.equal(world.disk.losses.length, world.settings.totalSteps, 'lines of losses.jsonl');
   checkEvaluations(world.disk.evaluations, world.settings, world.reference, true);
   assert.ok(
-    world.disk.checkpoints.has(stepName(world.settings.totalSteps)),
+    world.settings.isPool || world.disk.checkpoints.has(stepName(world.settings.totalSteps)),
     'the run is over without a checkpoint of its end',
   );
   return { events, seconds: clock.nowMs() / 1000, hash: trace.hash() };

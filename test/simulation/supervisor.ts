@@ -200,7 +200,7 @@ function headEnded(world: World, process: Process, end: End): void {
     );
   }
   // The cursor is checkpointed, in the middle of a step too, if there was a model yet.
-  if (end === 'stopped' && head.runtime?.model() !== undefined)
+  if (end === 'stopped' && !world.settings.isPool && head.runtime?.model() !== undefined)
     assert.equal(newestRound(world.disk), head.nextRound, 'of the round it stopped at');
   process.kill();
   Object.assign(head, { process: undefined, runtime: undefined });

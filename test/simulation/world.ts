@@ -129,8 +129,9 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
   const isLent = settings.isMesh && settings.auditRate === 0;
   const plight =
     (isLent && (['narrow links', 'bad memory', 'bad memory'] as const)[seed % 10]) || 'any';
+  const reference = referenceOf({ seed: runSeed, batchSize, shardCount, onNonfinite, wire });
   return {
-    settings,
+    settings: chooseJob(seed, settings, reference),
     plight,
     hasBuckets: [5, 8].includes(seed % 9),
     compileMs: seed % 7 === 4 ? 1000 : 0,
@@ -140,7 +141,7 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
     network: createSimulatedNetwork(random, trace),
     mailboxes: createMailboxes(random, trace),
     disk: createDisk(),
-    reference: referenceOf({ seed: runSeed, batchSize, shardCount, onNonfinite, wire }),
+    reference,
     head: {
       process: undefined,
       troubles: new Set(),
@@ -162,6 +163,21 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
     isOver: false,
     failure: undefined,
   };
+}
+
+/** Makes a pool of one world in eleven, and gives early stopping to another. */
+function chooseJob(seed: number, settings: Settings, reference: Reference): Settings {
+  if (seed % 22 === 5 || seed % 22 === 15)
+    return { ...settings, isPool: true, evaluateEverySteps: undefined };
+  if (seed % 11 !== 0) return settings;
+  const patience = 1 + (seed % 2);
+  const scores: number[] = [];
+  do {
+    const [line] = reference.evaluationLines(scores.length + 1);
+    scores.push((JSON.parse(line!) as { metrics: { score: number } }).metrics.score);
+  } while (scores.length - 1 - scores.indexOf(Math.min(...scores)) < patience);
+  const earlyStopping = { patience, plannedSteps: scores.length + 3 };
+  return { ...settings, totalSteps: scores.length, evaluateEverySteps: 1, earlyStopping };
 }
 
 function createPlace(name: string, hasMailbox: boolean): Place {

@@ -9,12 +9,11 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { connect, type Stop, systemClock } from '@lockstep/shared';
-import { coordinate } from '../../packages/coordinator/src/session/coordinate.ts';
+import { train } from '../../packages/coordinator/src/session/train.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
-import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
-import { findOrigin } from '../../packages/coordinator/src/setup/origin.ts';
+import { readRequest } from '../../packages/coordinator/src/setup/request.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';
@@ -72,8 +71,8 @@ export async function trainHere(
     ...(inherits ? own : withDefaults(own)),
     ...locationFlags,
   ]);
-  const origin = await findOrigin(commandLine);
-  const resolved = { ...resolveOptions(commandLine, origin.base), spawn: false };
+  const request = await readRequest(commandLine);
+  const resolved = { ...request.options, spawn: false };
   const logFile = createLogFile();
   let output = '';
   const ignore = (): void => {};
@@ -102,7 +101,7 @@ export async function trainHere(
   try {
     // A worker that fails ends the test, since the run would wait for another.
     await Promise.race([
-      coordinate({ commandLine, origin, resolved, logFile, ...console, stop: never }),
+      train({ ...request, options: resolved }, { logFile, ...console, stop: never }),
       computing.then(() => never),
     ]);
   } finally {

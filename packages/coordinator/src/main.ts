@@ -11,16 +11,16 @@ import {
 import type { commandPurposes } from './options/commands.ts';
 import { type CommandLine, parseCommandLine } from './options/command-line.ts';
 import { optionTable } from './options/option-table.ts';
-import { optionsWithoutEffect, resolveOptions } from './options/resolve-options.ts';
+import { optionsWithoutEffect } from './options/resolve-options.ts';
 import { terminalConfirm } from './reporting/confirm.ts';
 import { createConsole } from './reporting/console.ts';
 import { createEarlyHealth } from './reporting/http/early-health.ts';
 import { createLogFile } from './reporting/log-file.ts';
-import { findOrigin } from './setup/origin.ts';
+import { readRequest } from './setup/request.ts';
 
 const logFile = createLogFile();
 
-async function train(commandLine: CommandLine, isOneJob = false): Promise<number> {
+async function trainCommand(commandLine: CommandLine, isOneJob = false): Promise<number> {
   const earlyHealth = createEarlyHealth();
   const { metricsHost, metricsPort } = commandLine.typed;
   // A resumed run may have to be fetched from its mirror before its options are known.
@@ -29,35 +29,25 @@ async function train(commandLine: CommandLine, isOneJob = false): Promise<number
       ...defaultsOf(optionTable),
       ...checkOptionValues(optionTable, { metricsHost, metricsPort }),
     });
-  const origin = await findOrigin(commandLine);
-  const resolved = resolveOptions(commandLine, origin.base);
-  await earlyHealth.openAt(resolved);
-  const console = createConsole(resolved.logLevel, logFile);
+  const request = await readRequest(commandLine);
+  const { origin, options } = request;
+  await earlyHealth.openAt(options);
+  const { log, startProgress } = createConsole(options.logLevel, logFile);
   // In a job of Slurm, the workers get their options from the same command line.
-  const unused = isOneJob ? [] : optionsWithoutEffect(commandLine, origin.base, resolved);
-  for (const warning of [...(commandLine.warnings ?? []), ...unused]) console.log.warn(warning);
-  const signalled = stopSignals(console.log);
-  const { coordinate } = await import('./session/coordinate.ts');
+  const unused = isOneJob ? [] : optionsWithoutEffect(commandLine, origin.base, options);
+  for (const warning of [...(commandLine.warnings ?? []), ...unused]) log.warn(warning);
+  const stop = stopSignals(log);
+  const { train } = await import('./session/train.ts');
   const confirm = isOneJob ? undefined : terminalConfirm();
-  const coordinated = await coordinate({
-    commandLine,
-    origin,
-    resolved,
-    logFile,
-    ...console,
-    confirm,
-    stop: signalled,
-    isOneJob,
-    earlyHealth,
-  });
-  if (coordinated?.summary !== undefined) return 0;
-  const { code } = await signalled;
+  const program = { log, startProgress, logFile, stop, confirm, isOneJob, earlyHealth };
+  if ((await train(request, program)) !== undefined) return 0;
+  const { code } = await stop;
   return code === undefined ? 0 : errorTable[code].exitCode;
 }
 
 /** The code of other commands is loaded when it is needed, so that training starts sooner. */
 const commands: Readonly<Record<keyof typeof commandPurposes, Command>> = {
-  train: async (argv) => train(await parseCommandLine(argv)),
+  train: async (argv) => trainCommand(await parseCommandLine(argv)),
   inspect: async (argv) => (await import('./commands/inspecting/inspect.ts')).inspect(argv),
   sample: async (argv) => (await import('./commands/sampling/sample.ts')).sample(argv),
   predict: async (argv) => (await import('./commands/predicting/predict.ts')).predict(argv),
@@ -68,7 +58,7 @@ const commands: Readonly<Record<keyof typeof commandPurposes, Command>> = {
   doctor: async (argv) => (await import('./commands/doctor/doctor.ts')).doctor(argv),
   plan: async (argv) => (await import('./commands/planning/plan-command.ts')).plan(argv),
   keys: async (argv) => (await import('./session/keys/make-keys.ts')).makeKeys(argv),
-  slurm: async (argv) => (await import('./commands/slurm/slurm.ts')).slurm(argv, train),
+  slurm: async (argv) => (await import('./commands/slurm/slurm.ts')).slurm(argv, trainCommand),
   chaos: async (argv) => (await import('./commands/chaos/chaos.ts')).chaos(argv),
 };
 

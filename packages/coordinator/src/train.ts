@@ -1,6 +1,7 @@
 import { createStepFeed } from './reporting/step-feed.ts';
 import type { TrainingStep } from './reporting/training-steps.ts';
-import { runInProgram, type TrainingResult, type TrainOptions } from './session/run-in-program.ts';
+import { runInProgram, type TrainOptions } from './session/run-in-program.ts';
+import type { TrainingResult } from './session/train.ts';
 
 export type { TrainingResult, TrainOptions };
 

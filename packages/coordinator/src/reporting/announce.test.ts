@@ -12,8 +12,8 @@ const defaults = {
 };
 
 function linesOf(
-  options: Partial<Announcement['options']>,
-  others: Partial<Announcement> = {},
+  options: Partial<Announcement['options']> & { learningRate?: number },
+  others: Partial<Announcement['addresses']> = {},
   set?: readonly string[],
 ): string[] {
   let text = '';
@@ -31,7 +31,7 @@ function linesOf(
     plan: {
       run: { batchSize: 64, shardCount: 4, seed: 1 },
       totalSteps: 937,
-      resolvedFlags: { set },
+      resolvedFlags: { set, learningRate: options.learningRate },
     },
   } as unknown as Announcement['prepared'];
   const links = {
@@ -41,14 +41,11 @@ function linesOf(
   };
   const run = { checkpoint: undefined };
   announce({
-    ...links,
-    isOpenToRead: false,
-    hasKeys: false,
+    addresses: { ...links, metricsPort: 9464, isOpenToRead: false, hasKeys: false, ...others },
     options: { ...defaults, ...options },
     prepared,
     run,
     log,
-    ...others,
   });
   return text
     .trimEnd()

@@ -18,16 +18,22 @@ import { type Options, optionTable } from '../options/option-table.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
 
-export interface Announcement {
+export interface Addresses {
   /** Address at which workers connect. */
   readonly endpoint: string;
   /** Address of the HTTP server, such as 'http://127.0.0.1:9464'. */
   readonly url: string;
+  readonly metricsPort: number;
+  /** Address of the live page. */
   readonly link: string;
   /** Whether other hosts can read how the run goes without a token. */
   readonly isOpenToRead: boolean;
   readonly hasKeys: boolean;
-  readonly options: Pick<Options, 'bind' | 'data' | 'learningRate' | 'metricsPort' | 'spawn'>;
+}
+
+export interface Announcement {
+  readonly addresses: Addresses;
+  readonly options: Pick<Options, 'bind' | 'data' | 'metricsPort' | 'spawn'>;
   readonly prepared: PreparedRun;
   readonly run: Pick<OpenRun, 'checkpoint'>;
   readonly log: Logger;
@@ -35,7 +41,8 @@ export interface Announcement {
 
 export function announce(announcement: Announcement): void {
   const { options, prepared, run: opened, log } = announcement;
-  const { data, learningRate } = options;
+  const { data } = options;
+  const { learningRate } = prepared.plan.resolvedFlags;
   const { recipe, dataset } = prepared;
   const { run, totalSteps } = prepared.plan;
   const { checkpoint } = opened;
@@ -74,7 +81,8 @@ function describeClasses(recipe: Recipe, { classCounts }: ImageStatistics): stri
 
 /** Says where workers and people can connect, and warns if strangers can too. */
 export function announceAddresses(announcement: Omit<Announcement, 'prepared' | 'run'>): void {
-  const { endpoint, url, link, isOpenToRead, hasKeys, options, log } = announcement;
+  const { addresses, options, log } = announcement;
+  const { endpoint, url, link, isOpenToRead, hasKeys } = addresses;
   const { bind, metricsPort, spawn } = options;
   const isDefault =
     spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;

@@ -28,7 +28,7 @@ export interface RecorderOptions extends PreviewWriterOptions {
   readonly recipe: Recipe;
   readonly dataset: Pick<DatasetInfo, 'count'>;
   /** Absent in a pool, which writes no checkpoints, as is `identity`. */
-  readonly checkpoints?: CheckpointWriter;
+  readonly checkpoints?: CheckpointWriter | undefined;
   readonly metrics: Metrics;
   readonly progress: Progress;
   /** Further reporters: the live page, TensorBoard, a program that trains. */
@@ -44,7 +44,7 @@ export interface RecorderOptions extends PreviewWriterOptions {
    */
   readonly computesWith: (numerics: Numerics) => void;
   /** The fields that all checkpoints of the run have in common. */
-  readonly identity?: Pick<Checkpoint, 'lockstepVersion' | 'run' | 'datasetSha256'>;
+  readonly identity?: Pick<Checkpoint, 'lockstepVersion' | 'run' | 'datasetSha256'> | undefined;
   readonly clock: Clock;
 }
 

@@ -1,3 +1,4 @@
+/** The end of a training: its last checkpoint, its exports and summary, or its error. */
 import { isDeepStrictEqual } from 'node:util';
 import { throughputUnit } from '@lockstep/outputs';
 import {
@@ -10,36 +11,30 @@ import {
   shellWord,
   version,
 } from '@lockstep/shared';
-import { hasTestSplit, planData } from '@lockstep/data';
-import type { Options } from '../options/option-table.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
-import type { Checkpoint } from '../storage/checkpoint/header.ts';
-import type { Best } from '../storage/run/best.ts';
-import type { CollapseWatch } from '../storage/run/collapse.ts';
+import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
 import {
   areExported,
-  type FinishedRun,
-  resultsOf,
+  type Export,
+  exportsOf,
+  hashesOf,
   logResults,
+  type TrainedNetwork,
   trainedNetworks,
   writeResults,
 } from '../storage/run/results.ts';
-import { readSummary, type RunDirectory } from '../storage/run/run-directory.ts';
+import { readSummary } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
+import { imagesPerStep } from '../training/core/cursor.ts';
 import type { Ending } from '../training/runtime.ts';
-import { adviseAfterCollapse } from './collapse-warnings.ts';
-import { nextCommands } from './next-commands.ts';
-import { overfittingOf } from './overfitting.ts';
-import type { RunServices } from './serve.ts';
+import type { Callback } from './callbacks/callback.ts';
+import type { Session } from './session.ts';
 
-export interface Conclusion extends RunServices {
-  readonly ending: Ending;
-  readonly best: Best | undefined;
-  readonly watch?: CollapseWatch | undefined;
-  readonly directory: RunDirectory;
+interface EndedRun {
   readonly prepared: PreparedRun;
-  readonly options: Options;
+  readonly run: OpenRun;
+  readonly callbacks: readonly Callback[];
   readonly log: Logger;
 }
 
@@ -47,8 +42,15 @@ export interface Conclusion extends RunServices {
  * Completes the checkpoints of a run that has ended, and its exports if all steps are done. Throws
  * the error of a run that failed.
  */
-export async function conclude(conclusion: Conclusion): Promise<Summary | undefined> {
-  const { ending, runtime, recorder, checkpoints, prepared, directory, log } = conclusion;
+export async function conclude(
+  ended: EndedRun,
+  session: Session,
+  ending: Ending,
+): Promise<Summary | undefined> {
+  const { prepared, callbacks, log } = ended;
+  const { directory } = ended.run;
+  const { runtime } = session;
+  const { recorder, checkpoints } = session.recording!;
   const { step } = runtime.state.cursor;
   const reason =
     ending.code === 'diverged'
@@ -56,7 +58,7 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
       : ending.reason;
   const { shardsCommitted } = recorder.totals(runtime.state);
   await recorder.settled();
-  const checkpointError: unknown = await persistently(checkpoints.retry, log.warn).catch(
+  const checkpointError: unknown = await persistently(checkpoints!.retry, log.warn).catch(
     (error: unknown) => error,
   );
   directory.appendEvent({
@@ -75,11 +77,7 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
     error instanceof LockstepError && error.code === 'disk'
       ? new LockstepError('disk', `${error.message}${resumeHint}`, { cause: error })
       : error;
-  if (ending.outcome !== 'completed')
-    await adviseAfterCollapse({
-      ...conclusion,
-      prepared: { ...prepared.plan, recipe: prepared.recipe },
-    });
+  if (ending.outcome !== 'completed') for (const each of callbacks) await each.onEnd?.(undefined);
   if (ending.outcome === 'failed') {
     if (checkpointError !== undefined)
       log.error(`The last checkpoint is not written: ${(checkpointError as Error).message}`);
@@ -94,7 +92,7 @@ export async function conclude(conclusion: Conclusion): Promise<Summary | undefi
   }
   if (checkpointError !== undefined) throw resumable(checkpointError);
   if (ending.outcome === 'completed')
-    return complete(conclusion).catch((error: unknown) => {
+    return complete(ended, session).catch((error: unknown) => {
       throw resumable(error);
     });
   log.info(`Stopped after step ${step}: ${ending.reason}.${resumeHint}`);
@@ -111,16 +109,13 @@ function divergenceAdvice(flaw: string | undefined): string {
     : `The data is not finite itself: ${flaw}`;
 }
 
-async function complete(conclusion: Conclusion): Promise<Summary> {
-  const { runtime, recorder, directory, log } = conclusion;
-  const { plan } = runtime.state;
-  // --patience may have ended it earlier than planned.
-  const prepared = {
-    ...conclusion.prepared.plan,
-    recipe: conclusion.prepared.recipe,
-    totalSteps: plan.totalSteps,
-  };
-  const { recipe } = prepared;
+async function complete(ended: EndedRun, { runtime, recording }: Session): Promise<Summary> {
+  const { callbacks, log } = ended;
+  const { recipe } = ended.prepared;
+  const { directory } = ended.run;
+  const { recorder } = recording!;
+  // --patience may have ended the run earlier than was planned.
+  const { totalSteps } = runtime.state.plan;
   const networks = [...runtime.model()!.values()].map((network) => ({
     ...network,
     average: network.optimizer.average,
@@ -129,30 +124,19 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
   const { unit, perSample } = throughputUnit(recipe);
   const rate = imagesPerSecond * perSample;
   const measured = {
-    runId: plan.runId,
     seconds: rounded(seconds),
     imagesPerSecond: rounded(imagesPerSecond),
     ...(unit === 'images' ? {} : { [`${unit}PerSecond`]: rounded(rate) }),
     backend,
     workers: Object.values(shardsCommitted).filter((count) => count > 0).length,
   };
-  const { exports, summary } = await resultsOf({ ...conclusion, prepared, networks }, measured);
+  const { exports, summary } = await collectResults(ended, totalSteps, networks, measured);
   await persistently(() => writeResults(directory, exports, summary), log.warn);
   log.info(
-    `Done: ${plan.totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
+    `Done: ${totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
   );
   logResults(summary, directory, log);
-  const mayChoose = conclusion.best === undefined && summary.privacy === undefined;
-  const overfitting = await overfittingOf(directory, mayChoose);
-  if (overfitting !== undefined) log.warn(overfitting);
-  if (plan.evaluate === undefined && (recipe.evaluations ?? []).length > 0)
-    log.info(
-      (await hasTestSplit(await planData(prepared.request)))
-        ? `What it does on held-out data: ${commandFor('coordinator')} --resume --evaluate-every 0 --run-dir ${shellWord(directory.path)}`
-        : 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
-    );
-  for (const line of nextCommands(recipe, networks, directory.path)) log.info(line);
-  await adviseAfterCollapse({ ...conclusion, prepared });
+  for (const each of callbacks) await each.onEnd?.({ summary, networks, wasComplete: false });
   return summary;
 }
 
@@ -160,18 +144,16 @@ async function complete(conclusion: Conclusion): Promise<Summary> {
  * Writes the results of a resumed run whose steps are all done, if a crash or a full disk prevented
  * that. Needs no workers.
  */
-export async function finishRun(
-  run: Omit<FinishedRun, 'networks'>,
-  checkpoint: Checkpoint,
-): Promise<Summary> {
-  const { directory, log } = run;
-  const { totalSteps } = run.prepared;
-  const { runId, cursor, backend } = checkpoint;
-  const unmeasured = { runId, seconds: null, imagesPerSecond: null, backend, workers: null };
-  const { exports, summary: found } = await resultsOf(
-    { ...run, networks: trainedNetworks(checkpoint) },
-    unmeasured,
-  );
+export async function finishRun(ended: EndedRun): Promise<Summary> {
+  const { run, callbacks, log } = ended;
+  const { runId, directory } = run;
+  const { totalSteps } = ended.prepared.plan;
+  const { cursor, backend } = run.checkpoint!;
+  await run.begun();
+  await directory.rewind();
+  const networks = trainedNetworks(run.checkpoint!);
+  const unmeasured = { seconds: null, imagesPerSecond: null, backend, workers: null };
+  const { exports, summary: found } = await collectResults(ended, totalSteps, networks, unmeasured);
   const before = ((await readSummary(directory.path)) ?? {}) as Partial<Summary>;
   const isSame = (['runId', 'steps', 'weightsSha256'] as const).every((name) =>
     isDeepStrictEqual(before[name], found[name]),
@@ -195,10 +177,33 @@ export async function finishRun(
     log.info(reason);
   }
   logResults(summary, directory, log);
-  for (const line of nextCommands(run.prepared.recipe, checkpoint.networks, directory.path))
-    log.info(line);
-  await adviseAfterCollapse(run);
+  for (const each of callbacks) await each.onEnd?.({ summary, networks, wasComplete: true });
   return summary;
+}
+
+/** Returns the content of summary.json and the networks to export, with those of the callbacks. */
+async function collectResults(
+  { prepared: { recipe, plan }, run, callbacks }: EndedRun,
+  steps: number,
+  networks: readonly TrainedNetwork[],
+  measured: Pick<Summary, 'seconds' | 'imagesPerSecond' | 'backend' | 'workers'>,
+): Promise<{ readonly summary: Summary; readonly exports: readonly Export[] }> {
+  const summary: Summary = {
+    runId: run.runId,
+    recipe: recipe.name,
+    seed: plan.run.seed,
+    steps,
+    images: steps * imagesPerStep(plan.phases, plan.run.batchSize),
+    ...measured,
+    ...(await hashesOf(networks)),
+  };
+  const exports = exportsOf(run.directory, networks);
+  for (const each of callbacks) {
+    const added = await each.summarize?.(steps);
+    Object.assign(summary, added?.summary);
+    exports.push(...(added?.exports ?? []));
+  }
+  return { summary, exports };
 }
 
 function rounded(value: number): number {

@@ -43,18 +43,3 @@ export async function kindOfThisMachine(): Promise<DeviceKind> {
 }
 
 const kindOf = (gpus: readonly Gpu[]): DeviceKind => (gpus.length > 0 ? 'gpu' : 'cpu');
-
-/**
- * Ends a session whose first worker has another kind of device than was guessed. The next one
- * listens at the same addresses.
- */
-export class OtherDevices extends Error {
-  readonly kind: DeviceKind;
-  readonly addresses: Pick<Options, 'bind' | 'metricsPort'>;
-
-  constructor(sentence: string, kind: DeviceKind, addresses: OtherDevices['addresses']) {
-    super(sentence);
-    this.kind = kind;
-    this.addresses = addresses;
-  }
-}

@@ -8,13 +8,12 @@ import {
 } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
 import { type Options, optionNames, sourceTable } from '../options/option-table.ts';
-import { resolveOptions } from '../options/resolve-options.ts';
 import { createConsole } from '../reporting/console.ts';
 import { createLogFile } from '../reporting/log-file.ts';
 import type { ProgressStream } from '../reporting/progress.ts';
-import { coordinate, type Coordination } from './coordinate.ts';
-import { findOrigin } from '../setup/origin.ts';
-import type { Summary } from '../storage/run/summary.ts';
+import { readRequest } from '../setup/request.ts';
+import type { TrainingProgram } from './program.ts';
+import { train, type TrainingResult } from './train.ts';
 
 /** The flags of `coordinator --help all` in camel case, with the same defaults and checks. */
 export interface TrainOptions extends Partial<Options>, Partial<ValuesOf<typeof sourceTable>> {
@@ -28,14 +27,9 @@ export interface TrainOptions extends Partial<Options>, Partial<ValuesOf<typeof 
   readonly log?: (line: string) => void;
 }
 
-/** The content of summary.json, and the run directory that it is in. */
-export interface TrainingResult extends Summary {
-  readonly directory: string;
-}
-
 export async function runInProgram(
-  { signal, log = () => {}, ...options }: TrainOptions,
-  program: Pick<Coordination, 'onStep'>,
+  { signal, log: logLine = () => {}, ...options }: TrainOptions,
+  { onStep }: Pick<TrainingProgram, 'onStep'>,
 ): Promise<TrainingResult> {
   signal?.throwIfAborted();
   const ended = new AbortController();
@@ -46,21 +40,14 @@ export async function runInProgram(
   });
   const logFile = createLogFile();
   try {
-    const commandLine = commandLineOf(options);
-    const origin = await findOrigin(commandLine);
-    const resolved = resolveOptions(commandLine, origin.base);
-    const console = createConsole(resolved.logLevel, logFile, streamTo(log));
-    const coordinated = await coordinate({
-      commandLine,
-      origin,
-      resolved,
+    const request = await readRequest(commandLineOf(options));
+    const { log, startProgress } = createConsole(
+      request.options.logLevel,
       logFile,
-      ...console,
-      stop,
-      ...program,
-    });
-    if (coordinated?.summary !== undefined)
-      return { ...coordinated.summary, directory: coordinated.directory };
+      streamTo(logLine),
+    );
+    const result = await train(request, { log, startProgress, logFile, stop, onStep });
+    if (result !== undefined) return result;
   } finally {
     ended.abort();
     logFile.close();

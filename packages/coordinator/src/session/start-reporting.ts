@@ -1,58 +1,56 @@
-import { hostname } from 'node:os';
-import { join } from 'node:path';
-import { type Recipe, systemClock, version } from '@lockstep/shared';
+/** Starts what shows people and programs how a run is going: metrics, live page and progress. */
+import { isLoopback, type Recipe, systemClock, version } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { Console } from '../reporting/console.ts';
-import { createGpuAdvice } from '../reporting/gpu-advice.ts';
-import type { EarlyHealth } from '../reporting/http/early-health.ts';
+import type { Addresses } from '../reporting/announce.ts';
+import type { RunSink } from '../reporting/fact.ts';
 import { createLastScrape } from '../reporting/http/last-scrape.ts';
 import { createRoutes } from '../reporting/http/routes.ts';
 import { type HttpServer, startHttpServer } from '../reporting/http/server.ts';
 import { createLivePage } from '../reporting/live/live-page.ts';
-import { createMetrics } from '../reporting/metrics/metrics.ts';
-import { createNetworkAdvice } from '../reporting/network-advice.ts';
+import { createMetrics, type Metrics } from '../reporting/metrics/metrics.ts';
+import type { Progress } from '../reporting/progress.ts';
 import { statusOf } from '../reporting/status.ts';
 import { targetsOf } from '../reporting/targets.ts';
-import { createTensorBoardWriter } from '../reporting/tensorboard/writer.ts';
 import type { Recorder } from '../reporting/recorder.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
-import { epsilonAfter } from '../training/privacy/spent.ts';
 import type { Runtime } from '../training/runtime.ts';
+import type { Cleanups } from './cleanups.ts';
+import type { Program } from './program.ts';
 
-/** Functions that stop the servers, locks and local workers of a run, the last one first. */
-export type Ends = (() => unknown)[];
-
-export interface ReportingOptions extends Console {
-  readonly options: Options;
+export interface ReportedRun {
   readonly recipe: Recipe;
-  readonly directory: RunDirectory;
-  /**
-   * The token that readers of the HTTP port need (live page, metrics); undefined if everybody may
-   * read it.
-   */
-  readonly metricsToken: string | undefined;
-  /** Holds the HTTP port until the run is ready to serve it. */
-  readonly earlyHealth?: EarlyHealth | undefined;
-  /** Whether the process may end while the port is open. */
-  readonly isInBackground?: boolean;
+  readonly plan: Plan;
+  /** The number of steps that are done already. */
+  readonly step: number;
+  readonly endpoint: string;
+  /** Undefined until the session has started. */
+  readonly runtime: () => Runtime | undefined;
 }
 
-export type Reporting = Awaited<ReturnType<typeof startReporting>>;
+export interface Reporting {
+  readonly metrics: Metrics;
+  readonly progress: Progress;
+  readonly livePage: RunSink;
+  readonly addresses: Addresses;
+}
 
-/**
- * Starts what shows people and programs how the run is going: live page, metrics, progress and
- * TensorBoard's files.
- */
+interface ServerSettings {
+  readonly options: Options;
+  /** The token that readers of the HTTP port need; undefined if everybody may read it. */
+  readonly metricsToken: string | undefined;
+  readonly program: Program;
+}
+
 export async function startReporting(
-  session: ReportingOptions,
-  plan: Plan,
-  step: number,
-  served: () => { readonly runtime: Runtime; readonly recorder: Recorder } | undefined,
-  ends: Ends,
-) {
-  const { options, recipe, directory, log } = session;
+  { options, metricsToken, program }: ServerSettings,
+  { recipe, plan, step, endpoint, runtime }: ReportedRun,
+  directory: RunDirectory,
+  recorder: () => Recorder | undefined,
+  cleanups: Cleanups,
+): Promise<Reporting> {
+  const { log } = program;
   const { nowMs } = systemClock;
   const about = {
     name: recipe.name,
@@ -72,16 +70,12 @@ export async function startReporting(
     steps: plan.totalSteps,
     workersWanted: plan.workersWanted,
   });
-  if (plan.run.privacy !== undefined) {
-    metrics.instruments.privacyEpsilon.set({ kind: 'budget' }, plan.run.privacy.epsilon);
-    metrics.instruments.privacyEpsilon.set({ kind: 'spent' }, epsilonAfter(plan)!(step));
-  }
-  const progress = session.startProgress({ step, nowMs: nowMs() });
-  ends.push(() => progress.stop());
+  const progress = program.startProgress!({ step, nowMs: nowMs() });
+  cleanups.defer(() => progress.stop());
   const { registry, workerLabel } = metrics;
-  const state = (): State | undefined => served()?.runtime.state;
+  const state = (): State | undefined => runtime()?.state;
   const workerSources = {
-    standing: (worker: string) => served()?.recorder.standing(worker),
+    standing: (worker: string) => recorder()?.standing(worker),
     workerLabel,
     nowMs,
   };
@@ -91,40 +85,32 @@ export async function startReporting(
     directory,
     recipe,
     status,
-    workerTimes: () => served()?.recorder,
+    workerTimes: recorder,
     log,
   });
   const lastScrape = createLastScrape();
-  await session.earlyHealth?.close();
+  await program.earlyHealth?.close();
   const http: HttpServer = await startHttpServer({
     host: options.metricsHost,
     port: options.metricsPort,
     publicUrl: options.metricsUrl,
-    token: session.metricsToken,
+    token: metricsToken,
     linkUsed: (link) => log.info(`Live page for another browser at ${link}`),
     routes: {
       ...createRoutes({ runId: plan.runId, registry, lastScrape, status, targets, nowMs }),
       ...live.routes,
     },
     warn: log.warn,
-    isInBackground: session.isInBackground === true,
+    isInBackground: program.whenNeeded !== undefined,
   });
-  ends.push(http.close, lastScrape.wait, live.end);
-  const sinks = [live.stats, ...createSinks(session, plan, step)];
-  return { metrics, progress, http, sinks };
-}
-
-/** Creates the sinks that need no server: advice, and TensorBoard's files. */
-function createSinks({ options, directory, log }: ReportingOptions, plan: Plan, step: number) {
-  const tensorboard = {
-    directory: join(directory.path, 'tensorboard'),
-    term: plan.term,
-    step,
-    log,
+  cleanups.defer(http.close, lastScrape.wait, live.end);
+  const addresses = {
+    endpoint,
+    url: http.url,
+    metricsPort: http.port,
+    link: http.link(),
+    isOpenToRead: metricsToken === undefined && !isLoopback(http.host),
+    hasKeys: options.keys !== undefined,
   };
-  return [
-    createGpuAdvice(plan.run, log),
-    createNetworkAdvice(plan, hostname(), log),
-    ...(options.tensorboard ? [createTensorBoardWriter(tensorboard)] : []),
-  ];
+  return { metrics, progress, livePage: live.stats, addresses };
 }

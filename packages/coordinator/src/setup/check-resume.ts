@@ -1,6 +1,7 @@
 /** Refuses to resume a run whose plan differs from the one that it began with. */
 import { isDeepStrictEqual } from 'node:util';
 import { formerPrecision, LockstepError, shellWord } from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { PreparedRun } from './plan.ts';
 import type { RunMetadata } from './run-metadata.ts';
@@ -93,4 +94,13 @@ export function checkSources(
       'Restore it, give its location with --data',
       ` To go on with other data, such as more text, start a new run from its weights: --init-from ${shellWord(path)}.`,
     );
+}
+
+/** Refuses a private run that has steps to train after `step`, if its secret is gone. */
+export function checkSecret({ key, plan }: PreparedRun, options: Options, step: number): void {
+  if (key === undefined || key.sampler !== undefined || step >= plan.totalSteps) return;
+  throw new LockstepError(
+    'resume-invalid',
+    `The privacy secret of the run is gone${options.privacySecret === undefined ? '' : ` from ${options.privacySecret}`}, and another would spend the budget again. Give its location with --privacy-secret FILE.`,
+  );
 }

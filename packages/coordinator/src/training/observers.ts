@@ -90,6 +90,5 @@ export interface Trace {
   close(): Promise<void>;
 }
 
-export interface EvaluationJudge {
-  take(line: EvaluationLine): Verdict;
-}
+/** Says whether an evaluated step is the best so far, and whether the run ends with it. */
+export type EvaluationJudge = (line: EvaluationLine) => Verdict;

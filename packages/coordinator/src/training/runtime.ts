@@ -58,14 +58,10 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly carriers: Carriers;
   readonly threads?: OwnThreads | undefined;
   readonly recorder: TrainingObserver;
-  readonly giveUpCheckpoint?: () => void;
+  readonly giveUpCheckpoint?: (() => void) | undefined;
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   readonly trace?: Trace | undefined;
-  /**
-   * Judges evaluations with `--keep-best`: whether a step is the best so far, and whether the run
-   * may end.
-   */
-  readonly best?: EvaluationJudge | undefined;
+  readonly judge?: EvaluationJudge | undefined;
 }
 
 export interface Ending extends Omit<Do<'finish'>, 'do'> {
@@ -414,14 +410,14 @@ export class Runtime {
 
   private tally(effect: Do<'tally'>): Event {
     const { recorder } = this;
-    const { recipe, plan, best, driver } = this.options;
+    const { recipe, plan, judge, driver } = this.options;
     const line = this.trainer.tally(effect);
     if (line === undefined || driver?.evaluated(line) === false) return { type: 'tallied' };
     recorder.emit({ do: 'complete-evaluation', line });
     const { sentences, refusal } = lowerRates(this.trainer.model()!, recipe, plan.run, line);
     for (const reason of sentences)
       recorder.emit({ do: 'record', entry: { event: 'rate-lowered', reason, step: line.step } });
-    return { type: 'tallied', ...best?.take(line), ...(refusal === undefined ? {} : { refusal }) };
+    return { type: 'tallied', ...judge?.(line), ...(refusal === undefined ? {} : { refusal }) };
   }
 
   private *assign(effect: Do<'assign'>): Chunked<void> {

@@ -1,11 +1,9 @@
 /** A pool with one local worker that computes with a checkpoint's model, and writes no file. */
-import { mkdtemp } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type Logger, type LogLevel, removeDirectory } from '@lockstep/shared';
+import type { Logger, LogLevel } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { sinkOf } from '../../reporting/fact.ts';
 import { openWorkerPool } from '../../session/pool/open-worker-pool.ts';
+import type { PoolSetup } from '../../session/pool/pool-job.ts';
 import type { WorkerPool } from '../../training/worker-pool.ts';
 import type { TrainedRun } from './trained-run.ts';
 
@@ -26,6 +24,8 @@ const oneWorker = {
   topology: 'star',
   bind: 'tcp://127.0.0.1:0',
   keys: undefined,
+  metricsHost: '127.0.0.1',
+  metricsToken: undefined,
   // The worker first builds the networks, and loads their bases.
   joinTimeout: 600,
   // All samples come in one message, which takes long with convolutions on a slow processor.
@@ -36,24 +36,23 @@ export function openLocalPool(
   { options, prepared: { recipe, plan }, checkpoint }: TrainedRun,
   { backend, log, logLevel, onJoin }: LocalPoolOptions,
 ): WorkerPool {
-  const recorder = sinkOf({
+  const sink = sinkOf({
     record({ entry }) {
       if (entry.event === 'worker-joined') onJoin(entry.backend);
       if (entry.event === 'worker-failed' || entry.event === 'worker-refused')
         log.warn(`Worker ${entry.worker}: ${entry.reason}`);
     },
   });
-  return openWorkerPool({
+  const setup: PoolSetup = {
     options: { ...options, ...oneWorker, backend, logLevel },
     runId: checkpoint.runId,
     first: { recipe, run: { ...plan.run, generatesOnly: true } },
     recipeFile: plan.recipeFile,
     checkpoint,
-    async openObserver({ ends }) {
-      const logDirectory = await mkdtemp(join(tmpdir(), 'lockstep-draw-'));
-      ends.push(() => removeDirectory(logDirectory));
-      return { recorder, logDirectory };
+    intercept(fact) {
+      sink.emit(fact);
+      return fact;
     },
-    log,
-  });
+  };
+  return openWorkerPool(setup, { log });
 }

@@ -8,7 +8,7 @@ import { createConsole } from '../../reporting/console.ts';
 import { createLogFile } from '../../reporting/log-file.ts';
 import { type Devices, workersOnCpu } from '../../session/local-workers/plan-local-workers.ts';
 import { openWorkerPool } from '../../session/pool/open-worker-pool.ts';
-import { recordPool } from '../../session/pool/record-pool.ts';
+import type { PoolSetup } from '../../session/pool/pool-job.ts';
 import { commandLineOf, streamTo } from '../../session/run-in-program.ts';
 import type { Variant } from '../../training/driver.ts';
 import type { WorkerPool } from '../../training/worker-pool.ts';
@@ -125,27 +125,30 @@ export class ScriptPool {
     const stream = streamTo((line) => this.request.options.log?.(line));
     const { log, startProgress } = createConsole(options.logLevel, logFile, stream);
     const path = join(this.folder.path, 'run');
-    const pool: WorkerPool = openWorkerPool({
+    const setup: PoolSetup = {
       options,
       runId: `${first.recipe.name}-${randomBytes(4).toString('hex')}`,
       first,
       recipeFile: this.variants.recipeFile,
       expectedSteps: () => Math.min(mostSteps, pool.steps + this.request.stepsLeft()),
+      intercept: (fact) => this.labels.label(fact, this.request.owner),
+      watched: {
+        path,
+        logFile,
+        samples: request.samples,
+        onBegin: (link, devices) => {
+          this.devices = devices;
+          request.announce(`Live page at ${link}`);
+        },
+      },
+    };
+    const pool: WorkerPool = openWorkerPool(setup, {
       whenNeeded: isInBackground(request.options) ? this.need.whenNeeded : undefined,
       onWorkersLost: () => {
         this.hasWorkers = false;
         this.setNeeded(true);
       },
-      openObserver: async (starting) => {
-        this.devices = starting.devices;
-        const recording = { path, logFile, startProgress, samples: request.samples };
-        const { link, recorder, ...observer } = await recordPool(starting, recording);
-        request.announce(`Live page at ${link}`);
-        return {
-          ...observer,
-          recorder: { emit: (fact) => recorder.emit(this.labels.label(fact, this.request.owner)) },
-        };
-      },
+      startProgress,
       log: bothLoggers(log, this.createScriptLogger()),
     });
     void pool.ended.then(() => {

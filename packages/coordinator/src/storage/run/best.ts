@@ -102,6 +102,8 @@ export function createBest(
       return { ...verdict, ...(isBest && { isBest }) };
     },
     metric,
+    patience,
+    totalSteps,
     evaluations: evaluations as readonly EvaluationLine[],
     found: findBest,
     /** Whether --patience ended the run after this step. */

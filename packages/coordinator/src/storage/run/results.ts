@@ -1,14 +1,6 @@
 import { join } from 'node:path';
-import { LockstepError, type Logger, type Manifest, type Recipe } from '@lockstep/shared';
-import { imagesPerStep } from '../../training/core/cursor.ts';
-import type { Plan } from '../../training/core/plan.ts';
-import { epsilonAfter } from '../../training/privacy/spent.ts';
+import type { Logger, Manifest } from '@lockstep/shared';
 import type { Checkpoint } from '../checkpoint/header.ts';
-import { stepName } from '../checkpoint/name.ts';
-import { checkpointNames, readCheckpoint } from '../checkpoint/read.ts';
-import { findBestCheckpoints } from './best-checkpoints.ts';
-import type { Best } from './best.ts';
-import type { CollapseWatch } from './collapse.ts';
 import { appendConstants, exportNetwork, isExported } from './model-export.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { flatSha256, type Summary, type WeightHashes } from './summary.ts';
@@ -44,81 +36,6 @@ export function exportsOf(
       ? []
       : [{ directory: join(modelPath, `${name}-average`), manifest, weights: average, state }]),
   ]);
-}
-
-type SummaryMeasurements = Pick<
-  Summary,
-  | 'runId'
-  | 'seconds'
-  | 'imagesPerSecond'
-  | 'tokensPerSecond'
-  | 'samplesPerSecond'
-  | 'backend'
-  | 'workers'
->;
-
-export interface FinishedRun {
-  readonly prepared: Pick<Plan, 'run' | 'phases' | 'totalSteps'> & {
-    readonly recipe: Recipe;
-    readonly resolvedFlags?: { readonly learningRate?: number | undefined };
-  };
-  readonly directory: RunDirectory;
-  readonly networks: readonly TrainedNetwork[];
-  readonly best: Best | undefined;
-  readonly watch?: CollapseWatch | undefined;
-  readonly log: Logger;
-}
-
-export async function resultsOf(
-  finished: FinishedRun,
-  { runId, ...measured }: SummaryMeasurements,
-) {
-  const { prepared, directory, networks, watch } = finished;
-  const quality = watch?.scores();
-  const collapse = watch?.first();
-  const { recipe, run, phases, totalSteps } = prepared;
-  const bestModel = await readBestModel(finished);
-  const summary: Summary = {
-    runId,
-    recipe: recipe.name,
-    seed: run.seed,
-    steps: totalSteps,
-    images: totalSteps * imagesPerStep(phases, run.batchSize),
-    ...measured,
-    ...(await hashesOf(networks)),
-    ...(run.privacy && {
-      privacy: { ...run.privacy, epsilon: epsilonAfter(prepared)!(totalSteps) },
-    }),
-    ...(quality && { quality }),
-    ...(collapse && { collapsedAtStep: collapse.step }),
-    ...(bestModel === undefined ? {} : { best: bestModel.summary }),
-  };
-  const bestExports = exportsOf({ modelPath: directory.bestModelPath }, bestModel?.networks ?? []);
-  return { summary, exports: [...exportsOf(directory, networks), ...bestExports] };
-}
-
-/** Reads the model for best-model/: of the best checkpoint by `--keep-best` that can be read. */
-async function readBestModel({ best, watch, directory: { checkpointsPath }, log }: FinishedRun) {
-  const wanted = best?.found();
-  if (wanted === undefined) return undefined;
-  const names = new Set(await checkpointNames(checkpointsPath));
-  if (!names.has(stepName(wanted.step)))
-    log.warn(`The best model, of step ${wanted.step}, cannot be exported: it has no checkpoint.`);
-  for (;;) {
-    const found = findBestCheckpoints({ best, watch }, [...names]).find(
-      ({ chosenBy }) => chosenBy === 'keep-best',
-    )?.evaluation;
-    if (found === undefined) return undefined;
-    const name = stepName(found.step);
-    try {
-      const networks = trainedNetworks(await readCheckpoint(join(checkpointsPath, name)));
-      return { networks, summary: { ...found, ...(await hashesOf(networks)) } };
-    } catch (error) {
-      if (!(error instanceof LockstepError) || error.code !== 'resume-invalid') throw error;
-      log.warn(`The best model, of step ${found.step}, cannot be exported: ${error.message}`);
-      names.delete(name);
-    }
-  }
 }
 
 /**
@@ -162,7 +79,7 @@ export async function hashesOf(networks: readonly TrainedNetwork[]): Promise<Wei
 }
 
 export function logResults(
-  { steps, weightsSha256, stateSha256 = {}, averageSha256 = {}, best, privacy }: Summary,
+  { steps, weightsSha256, stateSha256 = {}, averageSha256 = {}, best }: Summary,
   directory: RunDirectory,
   log: Logger,
 ): void {
@@ -185,8 +102,4 @@ export function logResults(
   log.info(
     `${best === undefined ? 'The trained model' : `The last one, after step ${steps}`}: ${directory.modelPath}`,
   );
-  if (privacy !== undefined)
-    log.info(
-      `The model is differentially private, with epsilon ${privacy.epsilon} and delta ${privacy.delta}. Delete its privacy secret, unless you will repeat the run.`,
-    );
 }

@@ -1,36 +1,21 @@
 /** Tells of a run that has collapsed: once when it happens, and at its end with a way back. */
 import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
-import { continueCommand, repeatCommand } from '../options/new-run-commands.ts';
-import { type RunSink, sinkOf } from '../reporting/fact.ts';
-import type { Metrics } from '../reporting/metrics/metrics.ts';
-import { checkpointNames } from '../storage/checkpoint/read.ts';
-import { findBestCheckpoints, type Judges } from '../storage/run/best-checkpoints.ts';
-import { findBestEvaluations } from '../storage/run/best-evaluations.ts';
-import {
-  collapseSigns,
-  type CollapseWatch,
-  findLastingCollapse,
-  lowestFid,
-} from '../storage/run/collapse.ts';
-import { totalLoss } from '../storage/run/line-files.ts';
-import type { FinishedRun } from '../storage/run/results.ts';
-import type { RunDirectory } from '../storage/run/run-directory.ts';
-import type { EvaluationJudge } from '../training/observers.ts';
+import { continueCommand, repeatCommand } from '../../options/new-run-commands.ts';
+import { sinkOf } from '../../reporting/fact.ts';
+import type { Metrics } from '../../reporting/metrics/metrics.ts';
+import { checkpointNames } from '../../storage/checkpoint/read.ts';
+import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
+import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
+import { collapseSigns, findLastingCollapse, lowestFid } from '../../storage/run/collapse.ts';
+import { totalLoss } from '../../storage/run/line-files.ts';
+import type { RunJudges } from './best-checkpoints.ts';
+import type { Callback, Watched } from './callback.ts';
 
-interface Reporters extends Pick<Judges, 'best'> {
-  readonly directory: Pick<RunDirectory, 'appendEvent'>;
-  readonly metrics: Pick<Metrics, 'instruments'>;
-  readonly log: Pick<Logger, 'warn'>;
-}
-
-/**
- * Shows the watch the losses (as a sink) and the evaluations (as a judge) of a running training.
- */
-export function followCollapse(
-  watch: CollapseWatch,
-  { best, directory, metrics, log }: Reporters,
-): RunSink & EvaluationJudge {
+export function watchCollapse(judges: RunJudges, training: Watched, log: Logger): Callback {
+  const { best, watch } = judges;
+  const { directory } = training.run;
+  let metrics: Metrics;
   let hasWarned = watch.first() !== undefined;
   const report = (): void => {
     for (const sign of collapseSigns)
@@ -42,15 +27,18 @@ export function followCollapse(
     log.warn(reason);
     directory.appendEvent({ event: 'collapsed', step: first.step, reason });
   };
-  report();
   return {
-    ...sinkOf({
-      'report-step'({ line }) {
-        watch.takeLoss(line.step, totalLoss(line.loss));
-        report();
-      },
-    }),
-    take(line) {
+    onStart(started) {
+      metrics = started.metrics;
+      report();
+      return sinkOf({
+        'report-step'({ line }) {
+          watch.takeLoss(line.step, totalLoss(line.loss));
+          report();
+        },
+      });
+    },
+    onEvaluation(line) {
       const isBest = watch.takeEvaluation(line);
       report();
       // With --keep-best, its metric decides which step the live page names.
@@ -61,6 +49,17 @@ export function followCollapse(
         });
       return isBest ? { isBest } : {};
     },
+    async summarize() {
+      const quality = watch.scores();
+      const collapse = watch.first();
+      return {
+        summary: {
+          ...(quality && { quality }),
+          ...(collapse && { collapsedAtStep: collapse.step }),
+        },
+      };
+    },
+    onEnd: () => adviseAfterCollapse(judges, training, log),
   };
 }
 
@@ -68,23 +67,30 @@ export function followCollapse(
  * Ends the log of a run that has not recovered from a collapse with the command that trains on.
  * Epsilon would not cover the choice of a checkpoint, so a private run gets no advice.
  */
-export async function adviseAfterCollapse(finished: Omit<FinishedRun, 'networks'>): Promise<void> {
-  const { recipe, run, resolvedFlags } = finished.prepared;
-  const { path, checkpointsPath } = finished.directory;
-  const collapse = findLastingCollapse(finished.watch);
+async function adviseAfterCollapse(
+  judges: RunJudges,
+  training: Watched,
+  log: Logger,
+): Promise<void> {
+  const {
+    recipe,
+    plan: { run, resolvedFlags },
+  } = training.planned.prepared;
+  const { path, checkpointsPath } = training.run.directory;
+  const collapse = findLastingCollapse(judges.watch);
   if (collapse === undefined || run.privacy !== undefined) return;
   const verdict = `The last model has collapsed: ${collapse.facts}.`;
   // The flag sets the rate of all networks, and is to raise none.
   const rates = Object.values(recipe.optimizers).map(({ learningRate }) => learningRate);
-  const rate = resolvedFlags?.learningRate ?? Math.min(...rates.filter((each) => each > 0));
+  const rate = resolvedFlags.learningRate ?? Math.min(...rates.filter((each) => each > 0));
   const lower = `--learning-rate ${Number((rate / 2).toPrecision(3))}`;
-  const [best] = findBestCheckpoints(finished, await checkpointNames(checkpointsPath));
+  const [best] = findBestCheckpoints(judges, await checkpointNames(checkpointsPath));
   if (best?.isSound !== true)
-    return finished.log.warn(
+    return log.warn(
       `${verdict} No checkpoint is from before. Train again at a lower rate: ${repeatCommand(path, lower)}`,
     );
   const use = findOutputKind(recipe) === undefined ? 'export --to DIR' : 'sample';
-  finished.log.warn(
+  log.warn(
     `${verdict} The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(path)} --step ${best.step}'. Train on from there at a lower rate: ${continueCommand(path, best.step, lower)}`,
   );
 }

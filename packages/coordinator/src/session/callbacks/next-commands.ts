@@ -1,10 +1,31 @@
 /** Suggests, after a run, the commands that use its model. */
+import { hasTestSplit, planData } from '@lockstep/data';
 import { adapterOf } from '@lockstep/models';
 import { findOutputKind } from '@lockstep/outputs';
-import { commandFor, type Manifest, type Recipe, shellWord } from '@lockstep/shared';
+import { commandFor, type Logger, type Manifest, type Recipe, shellWord } from '@lockstep/shared';
+import type { Callback, Watched } from './callback.ts';
+
+export function suggestNextCommands(
+  { planned, run: { directory } }: Watched,
+  log: Logger,
+): Callback {
+  const { recipe, plan } = planned.prepared;
+  return {
+    async onEnd(completed) {
+      if (completed === undefined) return;
+      if (!completed.wasComplete && !plan.evaluates && (recipe.evaluations ?? []).length > 0)
+        log.info(
+          (await hasTestSplit(await planData(plan.request)))
+            ? `What it does on held-out data: ${commandFor('coordinator')} --resume --evaluate-every 0 --run-dir ${shellWord(directory.path)}`
+            : 'To measure it on held-out data, train it with --hold-out 0.1 --evaluate-every epoch.',
+        );
+      for (const line of nextCommands(recipe, completed.networks, directory.path)) log.info(line);
+    },
+  };
+}
 
 /** One sentence for each command. `path`: the run directory. */
-export function nextCommands(
+function nextCommands(
   recipe: Recipe,
   networks: readonly { readonly manifest: Manifest }[],
   path: string,

@@ -1,10 +1,10 @@
 /** Says at the end of a run whether it has overfitted, and which step was best. */
 import { join } from 'node:path';
-import { exists, orderOfMetric } from '@lockstep/shared';
-import { stepName } from '../storage/checkpoint/name.ts';
-import { readEvaluations, readLosses } from '../storage/run/line-files.ts';
-import type { RunDirectory } from '../storage/run/run-directory.ts';
-import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
+import { exists, type Logger, orderOfMetric } from '@lockstep/shared';
+import { stepName } from '../../storage/checkpoint/name.ts';
+import { readEvaluations, readLosses } from '../../storage/run/line-files.ts';
+import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
+import type { Callback, Watched } from './callback.ts';
 
 export interface Point {
   readonly step: number;
@@ -103,19 +103,21 @@ export async function verdictOn(
     : `The model has become worse: ${facts}, and ${training}. A lower --learning-rate may help.`;
 }
 
-/**
- * The warning for a run that has overfitted. `mayChoose`: whether to say how to get the best model,
- * which --keep-best has done already, and which epsilon would not cover.
- */
-export async function overfittingOf(
-  { path, checkpointsPath }: Pick<RunDirectory, 'path' | 'checkpointsPath'>,
-  mayChoose: boolean,
-): Promise<string | undefined> {
-  const course = courseOf(await readEvaluations(path));
-  const verdict = course && (await verdictOn(course, readLosses(path)));
-  if (verdict === undefined || !course!.hasDeclined || !mayChoose) return verdict;
-  const { metric, best } = course!;
-  return (await exists(join(checkpointsPath, stepName(best.step))))
-    ? `${verdict} Commands take the better model with --step ${best.step}.`
-    : `${verdict} To get the better model, train again with --keep-best ${metric}.`;
+export function warnOfOverfitting({ planned, run }: Watched, log: Logger): Callback {
+  const { path, checkpointsPath } = run.directory;
+  // --keep-best has chosen the best model already, and epsilon would not cover the choice.
+  const mayChoose = planned.options.keepBest === undefined && planned.options.epsilon === undefined;
+  return {
+    async onEnd(completed) {
+      if (completed === undefined || completed.wasComplete) return;
+      const course = courseOf(await readEvaluations(path));
+      const verdict = course && (await verdictOn(course, readLosses(path)));
+      if (verdict === undefined) return;
+      const { metric, best, hasDeclined } = course!;
+      if (!hasDeclined || !mayChoose) return log.warn(verdict);
+      if (await exists(join(checkpointsPath, stepName(best.step))))
+        return log.warn(`${verdict} Commands take the better model with --step ${best.step}.`);
+      log.warn(`${verdict} To get the better model, train again with --keep-best ${metric}.`);
+    },
+  };
 }

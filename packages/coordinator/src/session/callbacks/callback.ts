@@ -1,0 +1,57 @@
+/** The interface of features that watch a run, like the callbacks of Keras or Lightning. */
+import type { RunSink } from '../../reporting/fact.ts';
+import type { Metrics } from '../../reporting/metrics/metrics.ts';
+import type { OpenRun } from '../../setup/open-run.ts';
+import type { Export, TrainedNetwork } from '../../storage/run/results.ts';
+import type { RunDirectory } from '../../storage/run/run-directory.ts';
+import type { Summary } from '../../storage/run/summary.ts';
+import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
+import type { Verdict } from '../../training/core/events.ts';
+import type { Plan } from '../../training/core/plan.ts';
+import type { Placement } from '../place-workers.ts';
+import type { PlannedTraining } from '../plan-training.ts';
+
+/** The hooks, in the order of a run. A callback may end a run, but never changes its weights. */
+export interface Callback {
+  /** Whether this callback had ended the run early at the step from which it is resumed. */
+  hasEnded?(step: number): boolean;
+  /** Called before any port is open, if there is something left to compute. */
+  onPlan?(placement: Placement): void;
+  /** Called before workers join. A sink that it returns is told all that happens in the session. */
+  onStart?(started: StartedRun): RunSink | undefined;
+  onEvaluation?(line: EvaluationLine): Verdict;
+  /** The steps whose checkpoints are kept however old they are. `names`: those that exist. */
+  keptSteps?(names: readonly string[]): number[];
+  /** Adds to summary.json, and to the exported networks, of a run that has trained `steps` steps. */
+  summarize?(
+    steps: number,
+  ): Promise<{ readonly summary?: Partial<Summary>; readonly exports?: readonly Export[] }>;
+  /** Called last. `completed` is undefined for a run that has failed, or was stopped. */
+  onEnd?(completed: CompletedRun | undefined): Promise<void> | void;
+}
+
+export interface StartedRun {
+  readonly plan: Plan;
+  /** The number of steps that are done already. */
+  readonly step: number;
+  readonly directory: RunDirectory;
+  readonly metrics: Metrics;
+}
+
+export interface CompletedRun {
+  readonly summary: Summary;
+  readonly networks: readonly TrainedNetwork[];
+  /** Whether `--resume` found nothing left to compute. */
+  readonly wasComplete: boolean;
+}
+
+/** The training that a callback watches. */
+export interface Watched {
+  readonly planned: PlannedTraining;
+  readonly run: OpenRun;
+}
+
+/** Shows an evaluation to all callbacks, and merges their verdicts. */
+export function judgeEvaluation(callbacks: readonly Callback[], line: EvaluationLine): Verdict {
+  return Object.assign({}, ...callbacks.map((each) => each.onEvaluation?.(line))) as Verdict;
+}

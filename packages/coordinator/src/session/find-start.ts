@@ -1,0 +1,45 @@
+import { type Checkpoint, checkpointManifests } from '../storage/checkpoint/header.ts';
+import type { RunDirectory } from '../storage/run/run-directory.ts';
+import { manifestKeyOf } from '../training/arithmetic/manifest-key.ts';
+import { firstBatchOf, firstEvaluation, isGridDue, startOfRun } from '../training/core/cursor.ts';
+import type { Plan } from '../training/core/plan.ts';
+import type { Start } from '../training/core/state.ts';
+
+/**
+ * Where training begins, and which evaluation or grid of the last step is still due. `hasGrid`:
+ * whether a step has its grid already. `initialEvaluation`: the index of an evaluation to run
+ * before the first step, which has to be the last.
+ */
+export async function findStart(
+  plan: Plan,
+  checkpoint: Checkpoint | undefined,
+  hasGrid: (step: number) => Promise<boolean>,
+  { evaluated, wrongWorkers }: Pick<RunDirectory, 'evaluated' | 'wrongWorkers'>,
+  initialEvaluation?: number,
+): Promise<Start> {
+  const isUntouched = (checkpoint?.cursor.round ?? 0) === 0 && evaluated.length === 0;
+  const initial = isUntouched &&
+    initialEvaluation !== undefined && { evaluation: firstBatchOf(plan, initialEvaluation) };
+  if (checkpoint === undefined)
+    return {
+      cursor: startOfRun,
+      versions: Object.fromEntries(plan.networks.map((name) => [name, 0])),
+      ...initial,
+      gridDue: false,
+      wrongWorkers,
+    };
+  const { cursor, fingerprint, skippedRounds = 0, networks } = checkpoint;
+  return {
+    cursor,
+    versions: Object.fromEntries(networks.map(({ name, version }) => [name, version])),
+    // If the run was stopped between the end of a step and its evaluations or its grid, these come
+    // first.
+    evaluation: firstEvaluation(plan, cursor, evaluated.length),
+    ...initial,
+    gridDue: isGridDue(plan, cursor) && !(await hasGrid(cursor.step)),
+    manifestKey: manifestKeyOf(checkpointManifests(checkpoint)),
+    fingerprint,
+    skippedRounds,
+    wrongWorkers,
+  };
+}

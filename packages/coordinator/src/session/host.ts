@@ -1,0 +1,136 @@
+/** What a session needs of its machine, and the real one. The simulator has a host of its own. */
+import { mkdtemp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  backgroundClock,
+  type Carriers,
+  type Clock,
+  createCarriers,
+  createThreads,
+  type ListenOptions,
+  type Logger,
+  type OwnThreads,
+  readToken,
+  removeDirectory,
+  type ServerTransport,
+  systemClock,
+  threadsBeside,
+} from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import type { Recorder } from '../reporting/recorder.ts';
+import { createTrace } from '../reporting/trace/trace.ts';
+import { acquireLock } from '../storage/disk/lock.ts';
+import type { RunDirectory } from '../storage/run/run-directory.ts';
+import type { Plan } from '../training/core/plan.ts';
+import type { Trace } from '../training/observers.ts';
+import type { Runtime } from '../training/runtime.ts';
+import type { Cleanups } from './cleanups.ts';
+import type { Placement } from './place-workers.ts';
+import { openRunKeys, type RunKeys } from './keys/run-keys.ts';
+import { listenForWorkers } from './listen-for-workers.ts';
+import type { LocalWorkers } from './local-workers/processes.ts';
+import { spawnWorkers } from './local-workers/spawn-workers.ts';
+import type { Program } from './program.ts';
+import { type ReportedRun, type Reporting, startReporting } from './start-reporting.ts';
+
+/** Whatever a method opens, it has `cleanups` close. */
+export interface Host {
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Opens the address at which workers connect. */
+  listen(
+    cleanups: Cleanups,
+    refused: NonNullable<ListenOptions['refused']>,
+  ): Promise<{ readonly transport: ServerTransport; readonly endpoint: string }>;
+  /** Starts the metrics, the live page and the progress line. */
+  report(
+    run: ReportedRun,
+    directory: RunDirectory,
+    recorder: () => Recorder | undefined,
+    cleanups: Cleanups,
+  ): Promise<Reporting>;
+  createCarriers(): Carriers;
+  createThreads?(): OwnThreads;
+  createTrace?(plan: Plan, runDirectory: string): Trace | undefined;
+  /** Starts the workers of `--spawn`. Without a run directory, their logs are temporary. */
+  spawn?(
+    endpoint: string,
+    runtime: Runtime,
+    runDirectory: string | undefined,
+    cleanups: Cleanups,
+  ): Promise<LocalWorkers | undefined>;
+}
+
+/** Who may connect to the two ports. Undefined: everybody. */
+export interface Access {
+  readonly keys: RunKeys | undefined;
+  readonly metricsToken: string | undefined;
+}
+
+export async function readAccess({ keys, metricsToken }: Options, log: Logger): Promise<Access> {
+  return {
+    keys: keys === undefined ? undefined : await openRunKeys(keys, log),
+    metricsToken: metricsToken === undefined ? undefined : await readToken(metricsToken),
+  };
+}
+
+export function createHost(
+  { options, devices, recipeFile }: Placement,
+  { keys, metricsToken }: Access,
+  program: Program,
+): Host {
+  const { log, whenNeeded, onWorkersLost } = program;
+  const isInBackground = whenNeeded !== undefined;
+  const clock = isInBackground ? backgroundClock : systemClock;
+  return {
+    clock,
+    log,
+    async listen(cleanups, refused) {
+      cleanups.defer((await acquireLock('endpoint', options.bind)).release);
+      const transport = await listenForWorkers({ options, keys, whenNeeded, log }, refused);
+      cleanups.defer(
+        () => transport.close(0),
+        () => keys?.close(),
+      );
+      return { transport, endpoint: transport.endpoint };
+    },
+    report: (run, directory, recorder, cleanups) =>
+      startReporting({ options, metricsToken, program }, run, directory, recorder, cleanups),
+    createCarriers: () => createCarriers(options.carrier),
+    // All cores: local workers wait while the weights are updated.
+    createThreads: () =>
+      createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
+    createTrace: (plan, directory) =>
+      options.trace ? createTrace({ plan, directory, clock, log }) : undefined,
+    async spawn(endpoint, runtime, runDirectory, cleanups) {
+      const logDirectory =
+        runDirectory === undefined
+          ? await makeTemporaryDirectory(cleanups)
+          : join(runDirectory, 'workers');
+      const workers = await spawnWorkers(
+        {
+          options,
+          recipeFile,
+          devices,
+          keys,
+          logDirectory,
+          clock,
+          isInBackground,
+          onWorkersLost,
+          log,
+        },
+        endpoint,
+        runtime,
+      );
+      cleanups.defer(() => workers?.stop(0));
+      return workers;
+    },
+  };
+}
+
+async function makeTemporaryDirectory(cleanups: Cleanups): Promise<string> {
+  const path = await mkdtemp(join(tmpdir(), 'lockstep-draw-'));
+  cleanups.defer(() => removeDirectory(path));
+  return path;
+}

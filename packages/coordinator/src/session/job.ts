@@ -1,0 +1,37 @@
+/** What a session is to do: a training (`train-job.ts`) or a pool (`pool/pool-job.ts`). */
+import type { Carriers, Recipe } from '@lockstep/shared';
+import type { Addresses } from '../reporting/announce.ts';
+import type { RecorderOptions } from '../reporting/recorder.ts';
+import type { CheckpointStore } from '../storage/checkpoint/store.ts';
+import type { TrainingFact } from '../training/observers.ts';
+import type { RuntimeOptions } from '../training/runtime.ts';
+import type { Cleanups } from './cleanups.ts';
+
+export interface Job {
+  readonly recipe: Recipe;
+  /** Called once workers have an address to connect to. None is answered before it resolves. */
+  open(endpoint: string, cleanups: Cleanups): Promise<OpenJob>;
+  /** Called for a job with files when both ports are open, so that nothing refuses it any more. */
+  begin(addresses: Addresses): Promise<void>;
+  /** Returns the model of the checkpoint, if there is one, and the means to create others. */
+  prepareModels(carriers: Carriers): Pick<RuntimeOptions, 'restored' | 'createModel'>;
+}
+
+export interface OpenJob extends Pick<
+  RuntimeOptions,
+  'plan' | 'start' | 'batches' | 'heldOut' | 'driver'
+> {
+  /** Undefined for a job that records nothing, and so has no metrics and no live page. */
+  readonly files: JobFiles | undefined;
+  /** Sees each fact first, and returns it as it is to be recorded. */
+  readonly intercept?: ((fact: TrainingFact) => TrainingFact) | undefined;
+}
+
+/** The run directory of a job, and what is recorded there. */
+export interface JobFiles extends Pick<
+  RecorderOptions,
+  'directory' | 'dataset' | 'previewer' | 'resumed' | 'identity' | 'computesWith'
+> {
+  /** Absent for a job without checkpoints. */
+  readonly store?: CheckpointStore;
+}

@@ -1,0 +1,50 @@
+/** Decides how many workers a session has, and with which backend and where the local ones run. */
+import type { Gpu, Logger } from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
+import { chooseBackend } from './local-workers/backend-check.ts';
+import {
+  type Devices,
+  findDevices,
+  planLocalWorkers,
+  workersOnCpu,
+} from './local-workers/plan-local-workers.ts';
+
+export interface Placement {
+  /** The session's options, with the backend that was chosen. */
+  readonly options: Options;
+  readonly devices: Devices;
+  /** The file that workers get as `--recipe`; undefined for a built-in recipe. */
+  readonly recipeFile: string | undefined;
+}
+
+interface Workload extends Pick<Placement, 'recipeFile'> {
+  readonly shards: number;
+  /** The weights that are known before a worker has built the networks. */
+  readonly weights: readonly { readonly byteLength: number }[];
+  /** The memory that a worker needs, if the recipe estimates it. */
+  readonly workerBytes?: number | undefined;
+  /** The backends with which the model has been computed so far. */
+  readonly backends: Parameters<typeof chooseBackend>[1];
+  /** The GPUs for local workers, if they were looked for already. */
+  readonly gpus?: readonly Gpu[] | undefined;
+}
+
+/** Throws for options that cannot work. */
+export async function placeWorkers(
+  asked: Options,
+  { recipeFile, shards, weights, workerBytes, backends, gpus }: Workload,
+  log: Logger,
+): Promise<Placement> {
+  const options = { ...asked, backend: await chooseBackend(asked, backends, log.info) };
+  if (!options.spawn) {
+    const devices = { workers: options.workers ?? defaultWorkers, gpus: [], cores: [] };
+    return { options, devices, recipeFile };
+  }
+  const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const onCpu = workersOnCpu(options, { shards, weightBytes, workerBytes });
+  const devices = await findDevices(options, process.env, log, onCpu, gpus);
+  checkWorkers(options, devices.workers);
+  planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
+  return { options, devices, recipeFile };
+}

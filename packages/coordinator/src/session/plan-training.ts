@@ -1,0 +1,113 @@
+/** Gathers what the planner needs to know of this machine and of earlier runs, and calls it. */
+import { type DeviceKind, type Logger, silentLogger } from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import { checkEvaluated } from '../setup/evaluations.ts';
+import { inheritOptions } from '../setup/fine-tuning/earlier-run.ts';
+import { localPath, resolveInitFrom } from '../setup/initial-weights/source.ts';
+import type { OpenRun } from '../setup/open-run.ts';
+import { runsNear } from '../setup/origin.ts';
+import { planRun } from '../setup/plan-run.ts';
+import type { PlanContext, PreparedRun } from '../setup/plan.ts';
+import type { RunRequest } from '../setup/request.ts';
+import { readRunMetadata } from '../setup/run-metadata.ts';
+import { openSecret } from '../storage/run/privacy-secret.ts';
+import type { Cleanups } from './cleanups.ts';
+import { expectDevices, type ExpectedDevices } from './expected-devices.ts';
+import { createNativeOffer } from './local-workers/offer-native.ts';
+import { type Placement, placeWorkers } from './place-workers.ts';
+import type { TrainingProgram } from './program.ts';
+
+/** Its `options` include those that it inherits from the run of `--init-from`. */
+export interface PlannedTraining extends RunRequest {
+  readonly context: PlanContext;
+  readonly expected: ExpectedDevices;
+  readonly prepared: PreparedRun;
+}
+
+/**
+ * Plans a run, and opens its data. Resolves with undefined as soon as the program is stopped: it
+ * may take minutes to read the data and to download a model.
+ */
+export async function planTraining(
+  { commandLine, origin, options: asked }: RunRequest,
+  program: Pick<TrainingProgram, 'log' | 'stop' | 'confirm'>,
+  cleanups: Cleanups,
+): Promise<PlannedTraining | undefined> {
+  const { log } = program;
+  const unlessStopped = <T>(work: Promise<T>): Promise<T | 'stopped'> =>
+    Promise.race([work, program.stop.then(() => 'stopped' as const)]);
+  if (origin.choice !== undefined) log.info(origin.choice);
+  for (const warning of origin.warnings ?? []) log.warn(warning);
+  const resumed = origin.resumes === undefined ? undefined : origin.base;
+  const source = await unlessStopped(resolveInitFrom(asked, resumed, log));
+  if (source === 'stopped') return undefined;
+  const options = resumed === undefined ? await inheritOptions(asked, source, log) : asked;
+  if (commandLine.resume && resumed === undefined) log.warn(await describeMissing(options));
+  const offer = createNativeOffer(options, origin.base?.file.about === undefined, program);
+  await offer.atStart();
+  const expected = await expectDevices(options, origin, log);
+  const context: PlanContext = {
+    devices: expected.kind,
+    stored: resumed && readRunMetadata(resumed.file),
+    source,
+    secret: await openSecret(options, origin.resumes),
+    log,
+  };
+  const preparing = planRun(options, context);
+  const prepared = await unlessStopped(preparing);
+  if (prepared === 'stopped') return void preparing.then(({ close }) => close()).catch(() => {});
+  cleanups.defer(prepared.close);
+  checkEvaluated(prepared);
+  // The model of --init-from is downloaded once all else is known to be fine.
+  const downloads = source !== undefined && resumed === undefined;
+  if (downloads && (await unlessStopped(localPath(source, log).then(() => {}))) === 'stopped')
+    return undefined;
+  await offer.before({ ...prepared.plan, dataset: prepared.dataset });
+  return { commandLine, origin, options, context, expected, prepared };
+}
+
+/** Plans a run again, for the kind of device that its first worker has. */
+export async function replanTraining(
+  planned: PlannedTraining,
+  kind: DeviceKind,
+  cleanups: Cleanups,
+): Promise<PlannedTraining> {
+  // What there is to say of the data was said.
+  const context = { ...planned.context, devices: kind, log: silentLogger };
+  const prepared = await planRun(planned.options, context);
+  cleanups.defer(prepared.close);
+  return { ...planned, context, prepared, expected: { kind, isGuess: false } };
+}
+
+/** Decides on the workers of a training, by its plan and by the weights that it starts with. */
+export function placeTraining(
+  { options, origin, expected, prepared: { plan } }: PlannedTraining,
+  { checkpoint, initialWeights }: Partial<Pick<OpenRun, 'checkpoint' | 'initialWeights'>>,
+  log: Logger,
+): Promise<Placement> {
+  const initial = [...(initialWeights?.networks.values() ?? [])].flat();
+  const workload = {
+    recipeFile: plan.recipeFile,
+    shards: plan.run.shardCount,
+    weights:
+      checkpoint?.networks.map(({ weights }) => weights) ?? initial.map(({ values }) => values),
+    workerBytes: plan.workerBytes,
+    backends: {
+      checkpoint: checkpoint?.backend,
+      config: origin.base && readRunMetadata(origin.base.file).backend,
+    },
+    gpus: expected.gpus,
+  };
+  return placeWorkers(options, workload, log);
+}
+
+/**
+ * Says that --resume starts a new run, as supervisors expect, and lists runs with similar names:
+ * one may have been mistyped.
+ */
+async function describeMissing({ runDir, recipe, data }: Options): Promise<string> {
+  const near = runDir === undefined ? [] : await runsNear(runDir);
+  const meant = near.length === 0 ? '' : ` Runs with names like it: ${near.join(', ')}.`;
+  const trained = `${recipe ?? (data === undefined ? 'a GAN' : 'a model')} on ${data ?? 'MNIST'}`;
+  return `${runDir ?? 'The directory runs/'} holds no run yet: starting a new one, which trains ${trained}.${meant}`;
+}

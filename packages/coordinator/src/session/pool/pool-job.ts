@@ -1,0 +1,169 @@
+/** A pool as the job of a session: it has no data and no length, and waits for requests. */
+import {
+  atOnce,
+  type Carriers,
+  evaluationName,
+  type Logger,
+  qualityIndex,
+  version,
+} from '@lockstep/shared';
+import type { Options } from '../../options/option-table.ts';
+import { announceAddresses } from '../../reporting/announce.ts';
+import type { LogFile } from '../../reporting/log-file.ts';
+import type { Numerics } from '../../setup/config-file.ts';
+import { planPhases } from '../../setup/stages/plan-schedule.ts';
+import { type Checkpoint, checkpointManifests } from '../../storage/checkpoint/header.ts';
+import { createRunDirectory } from '../../storage/run/run-directory.ts';
+import { manifestKeyOf } from '../../training/arithmetic/manifest-key.ts';
+import { createModel } from '../../training/arithmetic/model.ts';
+import { startOfRun } from '../../training/core/cursor.ts';
+import type { Plan } from '../../training/core/plan.ts';
+import type { Driver, Variant } from '../../training/driver.ts';
+import { nameSharedWeights } from '../../training/wire/outbound.ts';
+import type { Cleanups } from '../cleanups.ts';
+import type { Job, JobFiles, OpenJob } from '../job.ts';
+import { type Devices, sharingNote } from '../local-workers/plan-local-workers.ts';
+import type { Placement } from '../place-workers.ts';
+import { planWorkers } from '../plan-workers.ts';
+import { unsuitableShards, workNote } from '../warnings.ts';
+
+export interface PoolSetup extends Pick<OpenJob, 'intercept'> {
+  readonly options: Options;
+  readonly runId: string;
+  readonly first: Variant;
+  /** The file that workers get as `--recipe`; undefined for a built-in recipe. */
+  readonly recipeFile: string | undefined;
+  /** Has the weights of the first variant. Without it, the program sets them. */
+  readonly checkpoint?: Checkpoint;
+  /** The step at which the program expects to stop, for progress reports only. */
+  readonly expectedSteps?: () => number;
+  /** Makes the pool a run to watch: with a directory, metrics and a live page, but no checkpoints. */
+  readonly watched?: {
+    /** The run directory, which is made. */
+    readonly path: string;
+    readonly logFile: LogFile;
+    /** The samples in an epoch, or their estimate, for progress reports. */
+    readonly samples: number;
+    /** Called with the link to the live page, before the workers start. */
+    onBegin(link: string, devices: Devices): void;
+  };
+}
+
+export function createPoolJob(
+  setup: PoolSetup,
+  placement: Placement,
+  driver: Driver,
+  log: Logger,
+): Job {
+  const { first, checkpoint, watched, intercept } = setup;
+  const { options, devices } = placement;
+  const { batches, heldOut } = driver;
+  return {
+    recipe: first.recipe,
+    async open(endpoint, cleanups) {
+      const plan = planPool(setup, driver, devices, endpoint);
+      const start = {
+        cursor: startOfRun,
+        versions: Object.fromEntries(plan.networks.map((name) => [name, 0])),
+        gridDue: false,
+        ...(checkpoint && { manifestKey: manifestKeyOf(checkpointManifests(checkpoint)) }),
+      };
+      const files = watched && (await openFiles(watched, plan, placement, cleanups, log));
+      return { plan, start, batches, heldOut, driver, files, intercept };
+    },
+    async begin(addresses) {
+      announceAddresses({ addresses, options, log });
+      const sharing = { ...options, ...first.run, ...devices };
+      for (const note of [sharingNote(options, devices), workNote(sharing, false)])
+        if (note !== undefined) log.warn(note);
+      watched?.onBegin(addresses.link, devices);
+    },
+    prepareModels: (carriers) => prepareModels(setup, driver, carriers, log),
+  };
+}
+
+/** All variants have the phases, networks and evaluations of the first, by name. */
+function planPool(setup: PoolSetup, driver: Driver, { workers }: Devices, endpoint: string): Plan {
+  const { options, runId, first, recipeFile, expectedSteps } = setup;
+  const { recipe } = first;
+  // Each request gives the size of its evaluation. Only `quality` must allocate for it in advance.
+  const quality = qualityIndex(recipe);
+  const evaluations = Array.from({ length: quality + 1 }, (_, index) => ({
+    name: evaluationName(recipe, index),
+    samples: index === quality ? (options.qualityImages ?? 0) : 0,
+  }));
+  return {
+    ...planWorkers(options, { ...first, recipeFile }, workers, endpoint),
+    isDriven: true,
+    isOneJob: true,
+    runId,
+    term: 1,
+    get run() {
+      return driver.variant().run;
+    },
+    get totalSteps() {
+      return expectedSteps?.() ?? 0;
+    },
+    phases: planPhases(recipe),
+    networks: Object.keys(recipe.networks),
+    evaluate: { everySteps: 0, evaluations },
+    checkpointEverySteps: 0,
+    checkpointEveryMs: undefined,
+    gridEverySteps: 0,
+    gridSamples: 0,
+  };
+}
+
+function prepareModels(
+  { first, checkpoint }: PoolSetup,
+  driver: Driver,
+  carriers: Carriers,
+  log: Logger,
+): ReturnType<Job['prepareModels']> {
+  const stored = checkpoint && checkpointManifests(checkpoint);
+  const restored =
+    stored &&
+    atOnce(createModel(first.recipe, stored, first.run.seed, undefined, checkpoint.networks));
+  return {
+    restored,
+    createModel(manifests) {
+      const { recipe, run } = driver.variant();
+      for (const sentence of unsuitableShards(manifests, run)) log.warn(sentence);
+      const share = (name: string, length: number) =>
+        carriers.share(nameSharedWeights(name, run), length);
+      return createModel(recipe, manifests, run.seed, undefined, undefined, undefined, share);
+    },
+  };
+}
+
+/** Makes the run directory. Its config.json describes the first variant. */
+async function openFiles(
+  { path, logFile, samples }: NonNullable<PoolSetup['watched']>,
+  { runId, run, totalSteps: steps }: Plan,
+  { options, recipeFile }: Placement,
+  cleanups: Cleanups,
+  log: Logger,
+): Promise<JobFiles> {
+  const { recipe, batchSize, shardCount: shards, precision = options.precision } = run;
+  const about = { lockstepVersion: version, runId, recipeHash: recipe.hash };
+  const config = { ...options, recipe: recipeFile, batchSize, shards, precision, steps, about };
+  const directory = await createRunDirectory(path, config, { evaluates: true, warn: log.warn });
+  let noting: Promise<void> | undefined;
+  logFile.openAt(directory.logPath);
+  cleanups.defer(logFile.close, directory.close, () => noting);
+  await directory.recordStart({ version, pid: process.pid, step: 0, runId });
+  const computesWith = ({ backend, fingerprint }: Numerics): void => {
+    noting = directory
+      .writeConfig({ ...config, about: { ...about, backend, fingerprint } })
+      .catch((error: Error) =>
+        log.error(`The backend could not be noted in config.json: ${error.message}`),
+      );
+  };
+  return {
+    directory,
+    dataset: { count: samples },
+    previewer: undefined,
+    resumed: undefined,
+    computesWith,
+  };
+}

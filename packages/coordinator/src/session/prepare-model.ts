@@ -1,0 +1,71 @@
+/** The model with which a training starts: from a checkpoint, from `--init-from`, or new. */
+import {
+  atOnce,
+  type Carriers,
+  type Chunked,
+  free,
+  type Logger,
+  type Manifests,
+  type Recipe,
+  type RunSettings,
+} from '@lockstep/shared';
+import { takeWeights } from '../setup/initial-weights/initial-weights.ts';
+import type { OpenRun } from '../setup/open-run.ts';
+import { checkpointManifests } from '../storage/checkpoint/header.ts';
+import { lowerRates } from '../training/arithmetic/lower-rates.ts';
+import { createModel, type Model } from '../training/arithmetic/model.ts';
+import type { Job } from './job.ts';
+import { unsuitableShards } from './warnings.ts';
+
+interface ModelSettings {
+  readonly recipe: Recipe;
+  readonly run: RunSettings;
+  /** The learning rate that replaces those of the recipe, if one does. */
+  readonly learningRate: number | undefined;
+}
+
+export function prepareModel(
+  { recipe, run, learningRate }: ModelSettings,
+  {
+    checkpoint,
+    initialWeights,
+    directory,
+  }: Pick<OpenRun, 'checkpoint' | 'initialWeights' | 'directory'>,
+  carriers: Carriers,
+  log: Logger,
+): ReturnType<Job['prepareModels']> {
+  function* create(manifests: Manifests): Chunked<Model> {
+    const taken = initialWeights && takeWeights(initialWeights, manifests);
+    for (const sentence of unsuitableShards(manifests, run)) log.warn(sentence);
+    const { seed } = run;
+    const model = yield* createModel(
+      recipe,
+      manifests,
+      seed,
+      learningRate,
+      checkpoint?.networks,
+      taken?.fill,
+      carriers.share,
+    );
+    if (taken === undefined) return model;
+    for (const { name, optimizer } of model.values()) taken.restore(name, optimizer);
+    taken.release();
+    log[taken.isWhole ? 'info' : 'warn'](taken.sentence);
+    directory.appendEvent({
+      event: 'weights-taken',
+      reason: taken.sentence,
+      sha256: initialWeights!.sha256,
+    });
+    return model;
+  }
+  const restored =
+    checkpoint === undefined ? undefined : atOnce(create(checkpointManifests(checkpoint)));
+  // Learning rates that follow from evaluations after the checkpoint's last step are not in it yet.
+  if (restored !== undefined && checkpoint?.roundsIntoStep === 0)
+    for (const line of directory.evaluated) lowerRates(restored, recipe, run, line);
+  // The model has copied these arrays, which are as large as itself. The rest of the checkpoint is
+  // still needed.
+  for (const { weights, optimizer } of checkpoint?.networks ?? [])
+    [weights, ...Object.values(optimizer.slots)].forEach(free);
+  return { restored, createModel: create };
+}

@@ -1,0 +1,34 @@
+/** The program around a session: the `coordinator` command, or a user's script. Types only. */
+import type { ListenOptions, Logger, Stop } from '@lockstep/shared';
+import type { Console } from '../reporting/console.ts';
+import type { EarlyHealth } from '../reporting/http/early-health.ts';
+import type { LogFile } from '../reporting/log-file.ts';
+import type { TrainingStep } from '../reporting/training-steps.ts';
+import type { Confirm } from './local-workers/offer-native.ts';
+
+export interface Program {
+  readonly log: Logger;
+  /** Absent only if the job has no files. */
+  readonly startProgress?: Console['startProgress'];
+  /** Holds the HTTP port until the run is ready to serve it. */
+  readonly earlyHealth?: EarlyHealth | undefined;
+  /**
+   * Given for a pool in the background, which does not keep the process alive: the program does,
+   * while it needs the pool. Messages are read when this resolves.
+   */
+  readonly whenNeeded?: ListenOptions['whenNeeded'];
+  /** Called when the last local worker has ended for good, and so the session will. */
+  readonly onWorkersLost?: () => void;
+}
+
+export interface TrainingProgram extends Program {
+  readonly startProgress: Console['startProgress'];
+  readonly logFile: LogFile;
+  /** Resolves when a person or a scheduler asks to stop the run. */
+  readonly stop: Promise<Omit<Stop, 'code'>>;
+  /** Absent if nobody can be asked. */
+  readonly confirm?: Confirm | undefined;
+  /** Whether coordinator and workers start and end together, as in a job of Slurm. */
+  readonly isOneJob?: boolean;
+  readonly onStep?: ((step: TrainingStep) => void) | undefined;
+}

@@ -1,0 +1,110 @@
+/** A training as the job of a session: its data, its files, and what the state machine is to do. */
+import { join } from 'node:path';
+import { findOutputKind, type Previewer } from '@lockstep/outputs';
+import { durationMs, evaluationName, exists, qualityIndex, version } from '@lockstep/shared';
+import { defaultPreviews } from '../options/option-table.ts';
+import { announce } from '../reporting/announce.ts';
+import { describeRun } from '../reporting/describe-run.ts';
+import { specForWorkers } from '../setup/data-decisions.ts';
+import type { OpenRun } from '../setup/open-run.ts';
+import { previewPath } from '../storage/run/run-directory.ts';
+import type { Plan } from '../training/core/plan.ts';
+import { findStart } from './find-start.ts';
+import type { Job } from './job.ts';
+import type { Placement } from './place-workers.ts';
+import type { PlannedTraining } from './plan-training.ts';
+import { planWorkers } from './plan-workers.ts';
+import { prepareModel } from './prepare-model.ts';
+import type { TrainingProgram } from './program.ts';
+
+export function createTrainJob(
+  planned: PlannedTraining,
+  run: OpenRun,
+  placement: Placement,
+  { isOneJob = false, log }: TrainingProgram,
+): Job {
+  const { prepared } = planned;
+  const { options } = placement;
+  const { recipe, dataset, heldOut } = prepared;
+  const {
+    run: settings,
+    resolvedFlags: { learningRate },
+    qualityImages,
+  } = prepared.plan;
+  const { runId, directory, store, checkpoint, computesWith } = run;
+  return {
+    recipe,
+    async open(endpoint) {
+      const previewer = await findOutputKind(recipe)?.createPreviewer(
+        describeRun(prepared, directory.path),
+        log,
+      );
+      const step = checkpoint?.cursor.step ?? 0;
+      // No worker may see the new term before it is on disk.
+      const term = await directory.recordStart({ version, pid: process.pid, step, runId });
+      const plan = { runId, term, isOneJob, ...planCore(planned, placement, endpoint, previewer) };
+      const hasPreview = async (step: number): Promise<boolean> =>
+        previewer !== undefined &&
+        exists(join(directory.path, previewPath(step, previewer.format)));
+      // The scores of the weights of --init-from show later whether training has ruined them.
+      const scoresStart = options.initFrom !== undefined && qualityImages > 0;
+      const initialEvaluation = scoresStart ? qualityIndex(recipe) : undefined;
+      const start = await findStart(plan, checkpoint, hasPreview, directory, initialEvaluation);
+      const batches = dataset.batches(plan, prepared.key?.sampler);
+      await Promise.all([
+        batches.until(start.cursor),
+        start.evaluation && heldOut!.until(start.evaluation),
+      ]);
+      const identity = { lockstepVersion: version, run: settings, datasetSha256: dataset.sha256 };
+      const files = {
+        directory,
+        store,
+        dataset,
+        previewer,
+        resumed: checkpoint,
+        identity,
+        computesWith,
+      };
+      return { plan, start, batches, heldOut, files };
+    },
+    async begin(addresses) {
+      announce({ addresses, options, prepared, run, log });
+      await run.begun();
+    },
+    prepareModels: (carriers) =>
+      prepareModel({ recipe, run: settings, learningRate }, run, carriers, log),
+  };
+}
+
+/** Translates a run's plan and options into the facts that the state machine needs. */
+function planCore(
+  { prepared: { plan, recipe, dataset, heldOut }, expected }: PlannedTraining,
+  { options, devices, recipeFile }: Placement,
+  endpoint: string,
+  previewer: Previewer | undefined,
+): Omit<Plan, 'runId' | 'term'> {
+  const { run, phases, totalSteps, evaluateEvery } = plan;
+  const { checkpointEvery } = options;
+  const { count = 0, writing } = previewer?.request ?? {};
+  const evaluations = heldOut?.counts.map((samples, index) => ({
+    name: evaluationName(recipe, index),
+    samples,
+  }));
+  return {
+    run,
+    phases,
+    totalSteps,
+    dataSha256: dataset.filesSha256,
+    dataSpec: specForWorkers(plan.dataDecisions),
+    networks: Object.keys(recipe.networks),
+    ...planWorkers(options, { recipe, recipeFile, run }, devices.workers, endpoint),
+    checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
+    checkpointEveryMs:
+      typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
+    ...(options.gridEvery === undefined ? defaultPreviews : { gridEverySteps: options.gridEvery }),
+    gridSamples: count,
+    ...(writing && { writing }),
+    ...(evaluations === undefined ? {} : { evaluate: { everySteps: evaluateEvery, evaluations } }),
+    guessedDevices: expected.isGuess && plan.dependsOnDevices ? expected.kind : undefined,
+  };
+}

@@ -1,0 +1,142 @@
+/**
+ * One run from its options to its end. What can be refused is refused before workers can connect.
+ */
+import type { Logger } from '@lockstep/shared';
+import { checkSecret } from '../setup/check-resume.ts';
+import { describeScores } from '../setup/evaluations.ts';
+import { openRun, type OpenRun } from '../setup/open-run.ts';
+import type { RunRequest } from '../setup/request.ts';
+import { openMirror } from '../storage/mirror/mirror.ts';
+import type { Summary } from '../storage/run/summary.ts';
+import { listCallbacks } from './callbacks/index.ts';
+import { type Cleanups, withCleanups } from './cleanups.ts';
+import { conclude, finishRun } from './conclude.ts';
+import { createHost, readAccess } from './host.ts';
+import { sharingNote } from './local-workers/plan-local-workers.ts';
+import type { Placement } from './place-workers.ts';
+import {
+  placeTraining,
+  type PlannedTraining,
+  planTraining,
+  replanTraining,
+} from './plan-training.ts';
+import type { TrainingProgram } from './program.ts';
+import { openSession } from './session.ts';
+import { createTrainJob } from './train-job.ts';
+import { unsuitableSchedules, workNote } from './warnings.ts';
+
+/** The content of summary.json, and the run directory that it is in. */
+export interface TrainingResult extends Summary {
+  readonly directory: string;
+}
+
+/** Trains a run to its end. Resolves with undefined if it is stopped before that. */
+export function train(
+  request: RunRequest,
+  program: TrainingProgram,
+): Promise<TrainingResult | undefined> {
+  const { log } = program;
+  return withCleanups(async (cleanups) => {
+    let planned = await planTraining(request, program, cleanups);
+    if (planned === undefined) return undefined;
+    let access = await readAccess(planned.options, log);
+    const { run, finish } = await openFiles(planned, program, cleanups);
+    const { checkpoint, directory } = run;
+    const step = checkpoint?.cursor.step ?? 0;
+    // The loop repeats only if the first worker has another kind of device than was guessed.
+    for (;;) {
+      const callbacks = await listCallbacks(planned.options, program, { planned, run });
+      if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
+      const { prepared } = planned;
+      const isEvaluated = (prepared.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
+      if (step === prepared.plan.totalSteps && isEvaluated)
+        return finish(await finishRun({ prepared, run, callbacks, log }));
+
+      const scoresNote = describeScores(planned.options, prepared);
+      if (scoresNote !== undefined) log.info(scoresNote);
+      checkSecret(prepared, planned.options, step);
+      const placement = await placeTraining(planned, run, log);
+      for (const each of callbacks) each.onPlan?.(placement);
+      warnOfUnsuitableOptions(planned, placement, log);
+
+      const job = createTrainJob(planned, run, placement, program);
+      const session = await openSession(job, createHost(placement, access, program), callbacks);
+      cleanups.defer(session.close);
+      void program.stop.then(session.runtime.stop);
+      const ending = await Promise.race([
+        session.ended,
+        run.lost.then((error) => Promise.reject(error)),
+      ]);
+      if (ending.replanFor === undefined) {
+        const summary = await conclude({ prepared, run, callbacks, log }, session, ending);
+        await session.close(ending.outcome);
+        return finish(summary);
+      }
+
+      await session.close('replanned');
+      log.info(ending.reason);
+      // Workers and people know the addresses by now, so the next session has the same.
+      const { endpoint: bind, metricsPort } = session.recording!.addresses;
+      planned = { ...planned, options: { ...planned.options, bind, metricsPort } };
+      await program.earlyHealth?.openAt(planned.options);
+      planned = await replanTraining(planned, ending.replanFor, cleanups);
+      await run.replan(planned.prepared);
+      access = await readAccess(planned.options, log);
+    }
+  });
+}
+
+interface RunFiles {
+  readonly run: OpenRun;
+  /** Completes the mirror of a run that has ended without an error. */
+  finish(summary: Summary | undefined): Promise<TrainingResult | undefined>;
+}
+
+/** Opens the run directory, with its log, its privacy secret and its mirror. */
+async function openFiles(
+  { origin, options, context, prepared }: PlannedTraining,
+  { log, logFile }: TrainingProgram,
+  cleanups: Cleanups,
+): Promise<RunFiles> {
+  const run = await openRun(origin, options, context.source, prepared, log);
+  cleanups.defer(run.close);
+  const { path, logPath } = run.directory;
+  logFile.openAt(logPath);
+  await context.secret?.save(path);
+  const mirror =
+    options.mirrorTo === undefined
+      ? undefined
+      : await openMirror(options.mirrorTo, run, log, prepared.plan.run.bases);
+  return {
+    run: { ...run, store: mirror?.follow(run.store) ?? run.store },
+    async finish(summary) {
+      await mirror?.finish();
+      return summary && { ...summary, directory: path };
+    },
+  };
+}
+
+function endingAt(planned: PlannedTraining, totalSteps: number): PlannedTraining {
+  const { prepared } = planned;
+  return { ...planned, prepared: { ...prepared, plan: { ...prepared.plan, totalSteps } } };
+}
+
+/** Warns of shared devices, of workers without enough work, and of schedules that do not fit. */
+function warnOfUnsuitableOptions(
+  { prepared, origin }: PlannedTraining,
+  { options, devices }: Placement,
+  log: Logger,
+): void {
+  const { learningRate } = prepared.plan.resolvedFlags;
+  const isDefaultBatch = options.batchSize === undefined && options.shards === undefined;
+  const isTrial = options.steps !== undefined && prepared.plan.recipeFile === undefined;
+  const notes = [
+    sharingNote(options, devices),
+    workNote(
+      { ...options, ...prepared.plan.run, ...devices, isDefaultBatch },
+      origin.resumes !== undefined,
+    ),
+    ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate, isTrial),
+  ];
+  for (const note of notes) if (note !== undefined) log.warn(note);
+}
