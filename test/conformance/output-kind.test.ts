@@ -9,7 +9,6 @@ import { describe, test, type TestContext } from 'node:test';
 import {
   type CommandContext,
   findOutputKind,
-  type GenerateRequest,
   type OutputKind,
   outputKinds,
   playableTypes,
@@ -17,6 +16,7 @@ import {
 } from '@lockstep/outputs';
 import {
   elementCount,
+  type GenerateRequest,
   type NumberSpec,
   type Recipe,
   sampleInput,

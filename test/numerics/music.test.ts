@@ -110,7 +110,7 @@ test('beyond the context, a token costs four positions on average, and has the l
   };
   const costs: number[] = [];
   for await (const _ of writeTexts(
-    { seed: 1, set: 0, start: 0, count: 1 },
+    { seed: 1, sampleSeed: 0, start: 0, count: 1 },
     writing,
     textGenerator(recipe)!,
     checked,

@@ -143,7 +143,7 @@ test('truncation, mixing and paths begin at the images of the same set', async (
     splitRows(
       await compute.generate({
         count: count,
-        pictureSet: 3,
+        sampleSeed: 3,
         pictureClass,
         ...(styling && { styling: { truncation: 1, ...styling } }),
       }),

@@ -7,7 +7,6 @@ import type * as QualityScores from './image/quality-scores.ts';
 
 export type {
   CommandContext,
-  GenerateRequest,
   GenerateResult,
   OutputKind,
   Previewer,

@@ -199,7 +199,6 @@ export {
   plainLogger,
   silentLogger,
 } from './program/logger.ts';
-export type { Draft } from './protocol/codec.ts';
 export {
   decode,
   encode,
@@ -264,7 +263,7 @@ export {
   modelSegmentsUnderWay,
   readModelSegment,
 } from './protocol/model-transfer.ts';
-export type { Fence, RoundAhead } from './protocol/message-fields.ts';
+export type { Draft, Fence, RoundAhead } from './protocol/message-fields.ts';
 export { maximumRoundsAhead, maximumSentence, splitFence } from './protocol/message-fields.ts';
 export type {
   Body,
@@ -292,7 +291,15 @@ export type {
   Work,
   WorkTimes,
 } from './protocol/work-messages.ts';
-export { maximumImages, maximumWritten, tasks } from './protocol/work-messages.ts';
+export {
+  fromGenerateFields,
+  type GenerateFields,
+  type GenerateRequest,
+  maximumImages,
+  maximumWritten,
+  toGenerateFields,
+} from './protocol/generate-request.ts';
+export { tasks } from './protocol/work-messages.ts';
 export type {
   Apply,
   Augmentation,

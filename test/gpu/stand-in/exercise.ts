@@ -129,7 +129,7 @@ async function exercise(
   if (recipe.edit !== undefined) {
     // A grey image, and a mask of every other pixel.
     const source = Uint8Array.from({ length: 2 * 28 * 28 }, (_, index) => index % 2);
-    await compute.generate({ count: 2, strength: 1, samples: source });
+    await compute.generate({ count: 2, input: { call: 'edit', samples: source, strength: 1 } });
   }
   const lent = await replicaOf(compute, recipe);
   const replica = await counted(async () => {

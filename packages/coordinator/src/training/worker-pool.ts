@@ -4,7 +4,7 @@
  * ordinary training core (`core/requests.ts`), so it survives the death of a worker as any run
  * does. `session/pool/open-worker-pool.ts` opens one.
  */
-import type { GenerateRequest } from '@lockstep/outputs';
+import type { GenerateRequest } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { Model } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';

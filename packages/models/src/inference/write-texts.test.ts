@@ -24,7 +24,7 @@ async function written(
       token === 0 && last >= 7 ? 2 : Number(token === last + 1),
     );
   };
-  const numbers = { seed: 1, set: 0, start: 0, count: 1 };
+  const numbers = { seed: 1, sampleSeed: 0, start: 0, count: 1 };
   for await (const [token] of writeTexts(
     numbers,
     { prompt: [1], length: 20, temperature: 0, end: 0, ...writing },

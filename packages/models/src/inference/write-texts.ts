@@ -9,12 +9,12 @@ import {
 import { chooseToken } from './choose-token.ts';
 
 /**
- * Which texts to write: numbers `start` to `start + count - 1` of a set. Each has its own random
- * stream.
+ * Which texts to write: numbers `start` to `start + count - 1` of a `sampleSeed`. Each has its own
+ * random stream.
  */
 export interface TextNumbers {
   readonly seed: number;
-  readonly set: number;
+  readonly sampleSeed: number;
   readonly start: number;
   readonly count: number;
 }
@@ -35,12 +35,12 @@ export type NextLogits = (
 const shortest = 16;
 
 /**
- * Yields the next token of each text, until all have ended. A token depends on (seed, set, number
- * of the text, tokens before it) alone. The model sees the last `context` tokens at most, of which
- * `stride` are dropped at once.
+ * Yields the next token of each text, until all have ended. A token depends on (seed, sampleSeed,
+ * number of the text, tokens before it) alone. The model sees the last `context` tokens at most, of
+ * which `stride` are dropped at once.
  */
 export async function* writeTexts(
-  { seed, set, start, count }: TextNumbers,
+  { seed, sampleSeed, start, count }: TextNumbers,
   { prompt, length, end, minLength = 0, ...choosing }: TextGenerationRequest,
   { context, stride = 1 }: Pick<TextSpec, 'context' | 'stride'>,
   nextLogits: NextLogits,
@@ -48,7 +48,7 @@ export async function* writeTexts(
   const texts = Array.from({ length: count }, (_, index) => ({
     tokens: prompt.slice(-context),
     isOver: false,
-    next: sequence(seed, streams.texts, set, start + index),
+    next: sequence(seed, streams.texts, sampleSeed, start + index),
   }));
   for (let written = 0; written < length && texts.some(({ isOver }) => !isOver); written += 1) {
     const seen = texts[0]!.tokens.length;

@@ -4,15 +4,13 @@
  */
 import type { ChatFacts, StoredData, PlanRequest, DatasetInfo } from '@lockstep/data';
 import type {
+  GenerateRequest,
   Logger,
   OptionTable,
   QualityScores,
   Recipe,
   RunSettings,
-  Styling,
-  TextGenerationRequest,
   ValuesOf,
-  Wanted,
 } from '@lockstep/shared';
 import type { ReportPage } from './report.ts';
 
@@ -76,36 +74,6 @@ export interface CommandContext {
   print(text: string): void;
   /** Reads another run, such as a classifier that scores this one. */
   openModel(runDirectory: string): Promise<TrainedModel>;
-}
-
-/** A request to a worker. It calls the recipe's `generate`, unless it has an `input`. */
-export interface GenerateRequest {
-  readonly count: number;
-  /** The seed of the random inputs. 0, the default, gives the samples of the run's previews. */
-  readonly sampleSeed?: number;
-  /** The class or caption of all samples. By default each row of a grid has its own. */
-  readonly pictureClass?: Wanted | undefined;
-  /** Whether each row of a grid goes from one random input to another. */
-  readonly interpolates?: true;
-  readonly styling?: Styling | undefined;
-  /** The prompt and the sampling settings, for a recipe that generates tokens. */
-  readonly writing?: TextGenerationRequest | undefined;
-  readonly input?: DescribeInput | EditInput;
-  /** Callback for each token of the first text as it arrives, with `writing.streams`. */
-  readonly onToken?: (token: number, index: number) => void;
-}
-
-/** Images [count, ...shape] for the recipe's `describe`. */
-interface DescribeInput {
-  readonly call: 'describe';
-  readonly samples: Uint8Array;
-}
-
-/** One sample and its mask for the recipe's `edit`. `strength`: how much changes, from 0 to 1. */
-interface EditInput {
-  readonly call: 'edit';
-  readonly samples: Uint8Array;
-  readonly strength: number;
 }
 
 export interface GenerateResult {

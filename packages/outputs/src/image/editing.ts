@@ -1,9 +1,9 @@
 /** `coordinator sample --from`: variations of an image, and inpainting. */
 import { readPicture, readImageSize } from '@lockstep/data';
-import { LockstepError } from '@lockstep/shared';
+import { type GenerateRequest, LockstepError } from '@lockstep/shared';
 import { slugifyStem } from '../common/file-names.ts';
 import { defaultStrength, type editingFlags } from '../common/flags.ts';
-import type { GenerateRequest, TrainedModel, TypedFlags } from '../common/output-kind.ts';
+import type { TrainedModel, TypedFlags } from '../common/output-kind.ts';
 import { imageLayout } from './layout.ts';
 
 /**

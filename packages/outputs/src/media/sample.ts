@@ -1,6 +1,7 @@
 /** `coordinator sample` for music, sound and video. */
 import { type Sample, type Start, UnusableSource } from '@lockstep/data';
 import {
+  type GenerateRequest,
   gridPictures,
   LockstepError,
   type Logger,
@@ -13,7 +14,6 @@ import { joinSuffix, padIndex, slugify, slugifyStem } from '../common/file-names
 import { classFlag, decodingFlags, editingFlags, refuseOtherFlags } from '../common/flags.ts';
 import type {
   CommandContext,
-  GenerateRequest,
   OutputFiles,
   SamplingPlan,
   TypedFlags,

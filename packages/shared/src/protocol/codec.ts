@@ -6,6 +6,7 @@
 import { Packr, Unpackr } from 'msgpackr';
 import { z } from 'zod';
 import type { Manifests } from '../numbers/tensor/manifest.ts';
+import type { Draft } from './message-fields.ts';
 import { type Message, protocolVersion } from './messages.ts';
 import { framesOf, join } from './transport/pieces.ts';
 import type { Frames, Pieces } from './transport/transport.ts';
@@ -48,11 +49,6 @@ const longFields: Readonly<Partial<Record<string, LongField>>> = {
 // The types of msgpackr do not know `skipValues`.
 const options = { useRecords: false, skipValues: [undefined] };
 const packr = new Packr(options);
-
-/** A message to be encoded. Its optional fields may also be undefined: they are left out. */
-export type Draft<M> = M extends unknown
-  ? { readonly [K in keyof M]: object extends Pick<M, K> ? M[K] | undefined : M[K] }
-  : never;
 
 export function encode(message: Draft<Message>, frames: Frames = []): Frames {
   const long = longFields[message.type];

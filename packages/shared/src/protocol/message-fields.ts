@@ -75,3 +75,8 @@ export function splitFence<M extends Fence & { readonly type: string }>(
   const { type: _, runId, term, peer, round, ...rest } = message;
   return { fence: { runId, term, peer, round }, rest };
 }
+
+/** A message to be encoded. Its optional fields may also be undefined: they are left out. */
+export type Draft<M> = M extends unknown
+  ? { readonly [K in keyof M]: object extends Pick<M, K> ? M[K] | undefined : M[K] }
+  : never;

@@ -7,7 +7,8 @@ import { type Chunked, ready } from '../numbers/chunked.ts';
 import { type Manifest, movedLength } from '../numbers/tensor/manifest.ts';
 import type { Carrier, LentFlat } from './carrier/carrier.ts';
 import { lengthsOf } from './carrier/payload.ts';
-import { type Draft, encode } from './codec.ts';
+import type { Draft } from './message-fields.ts';
+import { encode } from './codec.ts';
 import type { ModelMessage } from './loan-messages.ts';
 import type { Frames, Pieces } from './transport/transport.ts';
 

@@ -3,10 +3,8 @@
  * too.
  */
 import { z } from 'zod';
-import { mostWords } from '../recipe/captions.ts';
-import { maximumSources } from '../recipe/styles.ts';
-import { maximumPrompt } from '../text/texts.ts';
 import { payload } from './carrier/payload.ts';
+import { generateFields } from './generate-request.ts';
 import {
   anyNumber,
   count,
@@ -21,11 +19,6 @@ import {
 } from './message-fields.ts';
 import { maximumShards } from './run-settings.ts';
 
-/** Most images in one answer: half a gigabyte with the largest images in use. */
-export const maximumImages = 2 ** 16;
-/** Most tokens of one generated text. */
-export const maximumWritten = 2 ** 16;
-
 /**
  * The tasks that a worker can be given. `return`: its replica of the model, at the end of a loan.
  */
@@ -36,38 +29,6 @@ export const tasks = ['gradient', 'generate', 'evaluate', 'return'] as const;
  * names.
  */
 const workId = count;
-
-/** The operations on the styles of generated images (see `Styling`). */
-const styling = z
-  .object({
-    truncation: z.number().min(-2).max(2),
-    arrangement: z
-      .object({ kind: z.enum(['mix', 'path']), sources: whole.max(maximumSources) })
-      .readonly()
-      .exactOptional(),
-  })
-  .readonly();
-
-/** A request to generate text: its prompt, length and sampling (see `TextGenerationRequest`). */
-const writing = z
-  .object({
-    prompt: z.array(count).min(1).max(maximumPrompt).readonly(),
-    length: whole.max(maximumWritten),
-    temperature: z.number().min(0),
-    topK: whole.exactOptional(),
-    topP: z.number().min(0).max(1).exactOptional(),
-    end: count.exactOptional(),
-    minLength: count.exactOptional(),
-    morePrompts: z
-      .array(z.array(count).min(1).max(maximumPrompt).readonly())
-      .max(8)
-      .readonly()
-      .exactOptional(),
-    stops: z.array(count).max(8).readonly().exactOptional(),
-    withBase: z.boolean().exactOptional(),
-    streams: z.boolean().exactOptional(),
-  })
-  .readonly();
 
 /**
  * WORK, from the coordinator: compute. The payload holds the weights of `sends`, then those of
@@ -89,35 +50,12 @@ export const work = z.object({
   shards: listOf(count, maximumShards),
   /** The number of samples in the batch of a `gradient`, if it is not the run's batch size. */
   batchSize: whole.max(2 ** 21).exactOptional(),
-  /** How many images to draw, texts to write or samples to describe, for `generate`. */
-  pictures: count.max(maximumImages),
   /** The samples of the data's split that the shards are cut from, for `evaluate`. */
   rows: z
     .object({ start: count, count: whole.max(2 ** 20) })
     .readonly()
     .exactOptional(),
-  /** Number of a set of images, for `generate`: each set has noise of its own. Absent: 0. */
-  pictureSet: count.exactOptional(),
-  /**
-   * For the task `generate`: the class of all images, or the words of their caption. Absent: each
-   * row of a grid has its own.
-   */
-  pictureClass: z.union([count, listOf(count, mostWords)]).exactOptional(),
-  /**
-   * Whether the images in each row of a grid change gradually from the first to the last, for
-   * `generate`.
-   */
-  interpolates: flag,
-  /** For `generate` with a recipe that has `styles`: what is done with them. */
-  styling: styling.exactOptional(),
-  writing: writing.exactOptional(),
-  /**
-   * The function of the recipe that a `generate` calls with the samples, if it has any: `describe`
-   * with images, or `edit` with the bytes of one image and then a 0 or 1 for each pixel.
-   */
-  call: z.enum(['describe', 'edit']).exactOptional(),
-  /** How much `edit` changes. */
-  strength: z.number().min(0).max(1).exactOptional(),
+  ...generateFields.shape,
   /** The version of each network's weights to compute with. */
   versions: z.record(name, count),
   /** Networks whose weights are sent with this message. */

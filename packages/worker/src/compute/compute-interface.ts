@@ -1,21 +1,19 @@
 /** The interface of a worker's computations, in one process or in a team. Types only. */
-import type { Manifests, Reason, Rounded, ShardOutcome, Work } from '@lockstep/shared';
+import type {
+  GenerateRequest,
+  Manifests,
+  Reason,
+  Rounded,
+  ShardOutcome,
+  Work,
+} from '@lockstep/shared';
 import type { Averages } from './held-weights.ts';
 import type { LentNetwork, Replica, ReplicaCheck, ReplicaOptions } from './replica/replica.ts';
 import type { GradientAnswer, GradientJob, ShardsJob, SumMemory } from './gradient-job.ts';
 
 /** Which images, rows or texts to generate. */
-export interface GenerateJob extends Pick<
-  Work,
-  'pictureSet' | 'pictureClass' | 'interpolates' | 'styling' | 'writing'
-> {
-  readonly count: number;
+export interface GenerateJob extends GenerateRequest {
   readonly averages?: Averages;
-  /** For the recipe's `edit`: how much changes, and the bytes of an image with its mask. */
-  readonly strength?: number;
-  readonly samples?: Uint8Array;
-  /** Called with each token of the first text, as soon as it is chosen. */
-  readonly onToken?: (token: number, index: number) => void;
   /** Called with the share of the job that is done, from 0 to 1. */
   readonly onProgress?: ((share: number) => Promise<void>) | undefined;
 }

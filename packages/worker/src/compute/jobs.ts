@@ -4,6 +4,7 @@ import {
   type Clock,
   type Fence,
   free,
+  fromGenerateFields,
   type Loan,
   LockstepError,
   type Logger,
@@ -329,23 +330,20 @@ async function computed(
       flats: shards.flatMap(({ features }) => (features === undefined ? [] : [features])),
     };
   }
-  const { pictures: count, call, ...request } = job;
-  if (call === 'edit')
-    return { flats: [await compute.generate({ ...request, count, samples, averages })] };
-  const onProgress = tools.run.generatesOnly ? progressReporter(tools, order) : undefined;
-  if (call === 'describe')
-    return { flats: [await compute.describe({ samples, count, averages, onProgress })] };
-  const onToken = (token: number, index: number): void =>
-    tools.emit({ type: 'token', ...splitFence(order).fence, index, token });
-  return {
-    flats: [
-      await compute.generate({
-        ...request,
-        count,
-        averages,
-        onProgress,
-        ...(job.writing?.streams === true ? { onToken } : {}),
-      }),
-    ],
-  };
+  return { flats: [await generate(tools, order)] };
+}
+
+/** Carries out the request in a WORK with the task `generate`. */
+function generate(tools: Tools, order: Order): Promise<Float32Array> {
+  const { compute, run, emit } = tools;
+  const { samples, averages } = order.tensors;
+  const request = fromGenerateFields(order, samples);
+  const { count, input, writing } = request;
+  if (input?.call === 'edit') return compute.generate({ ...request, averages });
+  const onProgress = run.generatesOnly ? progressReporter(tools, order) : undefined;
+  if (input?.call === 'describe') return compute.describe({ samples, count, averages, onProgress });
+  const sendToken = (token: number, index: number): void =>
+    emit({ type: 'token', ...splitFence(order).fence, index, token });
+  const onToken = writing?.streams === true ? sendToken : undefined;
+  return compute.generate({ ...request, averages, onProgress, onToken });
 }

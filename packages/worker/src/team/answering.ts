@@ -3,6 +3,7 @@ import {
   atOnce,
   createLogger,
   free,
+  fromGenerateFields,
   type Reason,
   type RunSettings,
   systemClock,
@@ -109,7 +110,8 @@ async function computeTask(
   const run = compute[task.task] as (
     job: object,
   ) => Promise<GradientAnswer | GradientAnswer['outcomes'] | Float32Array>;
-  const found = await run({ ...task, samples, averages });
+  const job = task.task === 'generate' ? fromGenerateFields(task, samples) : { ...task, samples };
+  const found = await run({ ...job, averages });
   const none = { nodes: [], outcomes: [], flats: [] };
   const { flats, ...answer }: GradientAnswer =
     found instanceof Float32Array

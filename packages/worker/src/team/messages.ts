@@ -11,6 +11,7 @@ import {
   type CarrierName,
   type Contact,
   type ErrorCode,
+  type GenerateFields,
   type Loan,
   type Manifests,
   type ModelSegment,
@@ -21,7 +22,7 @@ import {
   type Work,
 } from '@lockstep/shared';
 import type { Skipped } from '@lockstep/tensorflow';
-import type { DescribeJob, GenerateJob, EvaluationJob } from '../compute/compute-interface.ts';
+import type { DescribeJob, EvaluationJob } from '../compute/compute-interface.ts';
 import type { ReplicaCheck, Update, NetworkUpdate } from '../compute/replica/replica.ts';
 import type { GradientAnswer, GradientJob } from '../compute/gradient-job.ts';
 import type { Run } from '../core/events.ts';
@@ -31,7 +32,7 @@ type JobSettings<Job> = Omit<Job, 'samples' | 'averages' | 'shardDone'>;
 export type Task =
   | ({ readonly task: 'gradient' } & JobSettings<GradientJob>)
   | ({ readonly task: 'evaluate' } & JobSettings<EvaluationJob>)
-  | ({ readonly task: 'generate' } & JobSettings<GenerateJob>)
+  | ({ readonly task: 'generate' } & GenerateFields)
   | ({ readonly task: 'describe' } & JobSettings<DescribeJob>);
 
 /** Which arrays are sent with a job, and in what order (`tensorsOf`). */

@@ -105,7 +105,7 @@ const alone = withWeights(await createCompute({ backend, recipe, run }));
 
 describe('a team', () => {
   test('gives the nodes, the bits and the outcomes of one process, whatever the number and whoever ends', async () => {
-    const generated = await alone.generate({ count: 3 });
+    const generated = await alone.generate({ count: 3, sampleSeed: 2 });
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 1, max: 4 }),
@@ -124,7 +124,7 @@ describe('a team', () => {
           const expected = await alone.gradient(job);
           assert.deepEqual(await team.gradient(job), expected);
           assert.deepEqual(await team.gradient(job), expected);
-          assert.deepEqual(await team.generate({ count: 3 }), generated);
+          assert.deepEqual(await team.generate({ count: 3, sampleSeed: 2 }), generated);
         },
       ),
       { numRuns: isLong ? 40 : 4 },

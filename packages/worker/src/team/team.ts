@@ -18,6 +18,7 @@ import {
   notRounded,
   type ShardOutcome,
   type Threads,
+  toGenerateFields,
   threadsBeside,
   type Timer,
 } from '@lockstep/shared';
@@ -149,8 +150,9 @@ function createTeamCompute(team: PreparedTeam): Compute {
     },
     generate(request) {
       // A team sends no tokens ahead of its answer.
-      const { averages = {}, samples, onToken: _, onProgress: __, ...job } = request;
-      return byOne({ task: 'generate', ...job }, { averages, ...(samples && { samples }) });
+      const task = { task: 'generate', ...toGenerateFields(request) } as const;
+      const { averages = {}, input } = request;
+      return byOne(task, { averages, ...(input && { samples: input.samples }) });
     },
     describe: ({ averages = {}, samples, count }) =>
       byOne({ task: 'describe', count }, { averages, samples }),

@@ -2,8 +2,14 @@
  * Computes with trained models on a local worker, which serves one call after the other. Only one
  * model has a worker at a time, since two would share a GPU's memory.
  */
-import type { GenerateRequest, GenerateResult } from '@lockstep/outputs';
-import { qualityIndex, type QualityScores, silentLogger, systemClock } from '@lockstep/shared';
+import type { GenerateResult } from '@lockstep/outputs';
+import {
+  type GenerateRequest,
+  qualityIndex,
+  type QualityScores,
+  silentLogger,
+  systemClock,
+} from '@lockstep/shared';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import type { EvaluationRequest, WorkerPool } from '../../training/worker-pool.ts';
 import { type LocalPoolOptions, openLocalPool } from './local-pool.ts';

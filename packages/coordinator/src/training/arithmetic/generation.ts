@@ -1,6 +1,5 @@
 /** The tensors of a `generate` task: what a worker is given, and how long its answer is. */
-import type { GenerateRequest } from '@lockstep/outputs';
-import { elementCount, type Recipe, sampleInput } from '@lockstep/shared';
+import { elementCount, type GenerateRequest, type Recipe, sampleInput } from '@lockstep/shared';
 
 /** The bytes of a request's input, padded to whole float32 values, which messages carry. */
 export function inputSamplesOf({ input }: GenerateRequest): Uint8Array {

@@ -2,13 +2,13 @@
  * Executes those effects of the core that touch tensors: the model's, and those of the current
  * round.
  */
-import type { GenerateRequest } from '@lockstep/outputs';
 import {
   answerLength,
   type Clock,
   createArena,
   createFlatPool,
   type FlatPool,
+  type GenerateRequest,
   type Manifests,
   type ModelSegment,
   oneThread,

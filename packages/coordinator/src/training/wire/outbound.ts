@@ -2,10 +2,10 @@
  * WORK and START messages: the core's decision that a worker computes shards, and the tensors that
  * it needs for them.
  */
-import type { GenerateRequest } from '@lockstep/outputs';
 import {
   copyInParts,
   type Draft,
+  type GenerateRequest,
   type KeyedFlat,
   movedLength,
   oneThread,
@@ -13,6 +13,7 @@ import {
   type RoundAhead,
   type ShortFormat,
   type Threads,
+  toGenerateFields,
   type Work,
 } from '@lockstep/shared';
 import type { Network } from '../arithmetic/model.ts';
@@ -197,23 +198,9 @@ export function workMessage(
     shards,
     phase: evaluation?.evaluation ?? cursor.phase,
     rows: evaluation && { start: evaluation.start, count: evaluation.count },
-    ...(task === 'generate' ? requestFields(request) : { pictures: 0 }),
+    ...(task === 'generate' ? toGenerateFields(request) : { pictures: 0 }),
     samplePosition: positionFor(plan, cursor, hasData),
     ahead: aheadFor(plan, effect.ahead, hasData),
     timed: timed || undefined,
   } as const;
-}
-
-function requestFields(request: GenerateRequest) {
-  const { count, sampleSeed, pictureClass, interpolates, styling, writing, input } = request;
-  return {
-    pictures: count,
-    pictureSet: sampleSeed,
-    pictureClass,
-    interpolates,
-    styling,
-    writing,
-    call: input?.call,
-    strength: input?.call === 'edit' ? input.strength : undefined,
-  };
 }

@@ -7,8 +7,8 @@ import { withNetworks } from './model.ts';
 
 export interface Writer {
   readonly backend: string;
-  /** Yields the tokens that `coordinator sample --seed set` generates first. */
-  readonly write: (set: number, writing: TextGenerationRequest) => AsyncGenerator<number>;
+  /** Yields the tokens that `coordinator sample --seed sampleSeed` generates first. */
+  readonly write: (sampleSeed: number, writing: TextGenerationRequest) => AsyncGenerator<number>;
 }
 
 export async function loadWriter(recipe: Recipe, run: ExportedRun): Promise<Writer> {
@@ -16,12 +16,15 @@ export async function loadWriter(recipe: Recipe, run: ExportedRun): Promise<Writ
     tf.tidy(() => void logitsOf(tf, recipe, networks, tf.zeros([1, 1], 'int32')));
     return networks;
   });
-  async function* write(set: number, writing: TextGenerationRequest): AsyncGenerator<number> {
+  async function* write(
+    sampleSeed: number,
+    writing: TextGenerationRequest,
+  ): AsyncGenerator<number> {
     const spec = textGenerator(recipe)!;
     const growing = createGrowingTexts(tf, recipe, () => networks);
     try {
       for await (const [token] of writeTexts(
-        { seed: run.seed, set, start: 0, count: 1 },
+        { seed: run.seed, sampleSeed, start: 0, count: 1 },
         writing,
         spec,
         growing.next,

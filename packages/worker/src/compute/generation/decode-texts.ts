@@ -50,7 +50,7 @@ export function createDecode(context: ComputeContext): Compute['generate'] {
       try {
         if (job.writing!.withBase !== true) return await generate(weights, job.count);
         const trained = await generate(weights, job.count / 2);
-        const request = JSON.stringify([job.count, job.pictureSet, job.writing]);
+        const request = JSON.stringify([job.count, job.sampleSeed, job.writing]);
         if (ofBase?.request !== request) {
           for (const name of Object.keys(recipe.networks))
             zeros[name] = weights[name]!.map(({ shape }) => backend.tf.zeros(shape));
@@ -100,14 +100,14 @@ async function decodeAll(
   weights: WeightsByNetwork,
   steps: Steps,
 ): Promise<Float32Array> {
-  const { count, pictureSet = 0, writing, onToken, onProgress } = job;
+  const { count, sampleSeed = 0, writing, onToken, onProgress } = job;
   const { prompt, morePrompts = [], length, end = 0 } = writing!;
   const prompts = [prompt, ...morePrompts];
   const all = new Float32Array(count * length).fill(end);
   for (let start = 0; start < count; start += textsAtOnce) {
     const texts = Array.from({ length: Math.min(textsAtOnce, count - start) }, (_, index) => ({
       prompt: prompts[(start + index) % prompts.length]!,
-      random: sequence(context.run.seed, streams.texts, pictureSet, start + index),
+      random: sequence(context.run.seed, streams.texts, sampleSeed, start + index),
     }));
     let written = 0;
     for await (const tokens of decode(context, writing!, texts, weights, steps)) {

@@ -40,12 +40,11 @@ export function createGenerate({ recipe, runner, held, run }: ComputeContext): C
   const portion = gridPictures(recipe);
   return ({
     count: total,
-    pictureSet = 0,
+    sampleSeed = 0,
     pictureClass,
     interpolates = false,
     averages,
-    samples,
-    strength,
+    input,
     onProgress,
   }) =>
     held.run('generate', averages, async (weights) => {
@@ -56,7 +55,7 @@ export function createGenerate({ recipe, runner, held, run }: ComputeContext): C
         const rows = drawInputs(recipe, names, {
           seed: run.seed,
           stream: streams.samples,
-          round: pictureSet,
+          round: sampleSeed,
           start,
           count,
         });
@@ -68,9 +67,9 @@ export function createGenerate({ recipe, runner, held, run }: ComputeContext): C
               recipe.inputs[name]!.distribution,
             );
         const inputs = { ...rows, ...conditionRows(recipe, start, count, pictureClass) };
-        const drawn = await (strength === undefined
-          ? runner.generate(count, weights, inputs)
-          : runner.edit(count, weights, inputs, samples!, strength));
+        const drawn = await (input?.call === 'edit'
+          ? runner.edit(count, weights, inputs, input.samples, input.strength)
+          : runner.generate(count, weights, inputs));
         all.set(drawn, start * length);
         free(drawn);
         await onProgress?.((start + count) / total);
@@ -108,7 +107,7 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
     held,
     run,
   } = context;
-  return ({ count: texts, pictureSet: set = 0, averages, writing, onProgress }) =>
+  return ({ count: texts, sampleSeed = 0, averages, writing, onProgress }) =>
     held.run('generate', averages, async (weights) => {
       const portion = textsAtOnce(context);
       const { length, end = 0 } = writing!;
@@ -125,7 +124,7 @@ export function createWrite(context: ComputeContext): Compute['generate'] {
         let written = 0;
         try {
           for await (const tokens of writeTexts(
-            { seed: run.seed, set, start, count },
+            { seed: run.seed, sampleSeed, start, count },
             writing!,
             textGenerator(recipe)!,
             next,

@@ -19,10 +19,10 @@ import type { WeightsByNetwork } from '../recipe/recipe-functions.ts';
 export async function generateNoisePath(
   { recipe, runner, run }: ComputeContext,
   weights: WeightsByNetwork,
-  { pictureSet = 0, pictureClass, onProgress }: GenerateJob,
+  { sampleSeed = 0, pictureClass, onProgress }: GenerateJob,
   frames: readonly Blend[],
 ): Promise<Float32Array> {
-  const place = { seed: run.seed, stream: streams.samples, round: pictureSet, count: 1 };
+  const place = { seed: run.seed, stream: streams.samples, round: sampleSeed, count: 1 };
   const draw = (name: string, image: number): Float32Array =>
     drawInputs(recipe, [name], { ...place, start: image })[name]!;
   const images: Float32Array[] = [];

@@ -108,7 +108,7 @@ function createSources(
       };
       means.set(words.join(), meanOf(await map(meanStyleSamples, rows)));
     }
-    const noise = noiseOf(job.pictureSet ?? 0, image, 1);
+    const noise = noiseOf(job.sampleSeed ?? 0, image, 1);
     const [style] = await map(1, { ...noise, ...condition });
     return { style: lerp(means.get(words.join())!, style!, truncation), noise };
   };

@@ -51,7 +51,7 @@ test('a text depends on seed, set and its number alone, not on how many follow o
   const [short] = await write({ count: 1, writing: { ...writing, length: 7 } });
   assert.ok(ten[0]!.startsWith(`${short!},`));
   assert.equal(compute.tensorCount(), tensors);
-  assert.notDeepEqual(await write({ count: 1, pictureSet: 1 }), ten.slice(0, 1));
+  assert.notDeepEqual(await write({ count: 1, sampleSeed: 1 }), ten.slice(0, 1));
   const other = await ready(recipe, 8);
   assert.notDeepEqual(await other.write({ count: 1 }), ten.slice(0, 1));
   for (const each of [compute, other.compute]) each.dispose();

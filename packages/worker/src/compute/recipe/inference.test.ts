@@ -27,10 +27,10 @@ test('drawing again and again gives the bits of eager networks, also where a rec
   const eager = await ready({ recipe: guided, backend: { ...backend, replay: undefined } });
   const ids = (): number => (backend.tf.backend() as unknown as BackendWasm).numDataIds();
   const counts = [];
-  for (let pictureSet = 0; pictureSet < 5; pictureSet += 1) {
+  for (let sampleSeed = 0; sampleSeed < 5; sampleSeed += 1) {
     assert.deepEqual(
-      await replaying.generate({ count: 3, pictureSet }),
-      await eager.generate({ count: 3, pictureSet }),
+      await replaying.generate({ count: 3, sampleSeed }),
+      await eager.generate({ count: 3, sampleSeed }),
     );
     counts.push(ids());
   }

@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  fromGenerateFields,
+  generateFields,
+  type GenerateRequest,
+  toGenerateFields,
+} from './generate-request.ts';
+
+const samples = Uint8Array.of(1, 2, 3, 4);
+const options = {
+  pictureClass: [4, 0],
+  interpolates: true,
+  styling: { truncation: 0.5, arrangement: { kind: 'mix', sources: 2 } },
+  writing: { prompt: [7], length: 9, temperature: 0 },
+} as const;
+
+/** Requests, and the fields in which released programs send and expect them. */
+const cases: readonly (readonly [GenerateRequest, object])[] = [
+  [{ count: 1 }, { pictures: 1 }],
+  [
+    { count: 2, sampleSeed: 5, ...options },
+    { pictures: 2, pictureSet: 5, ...options },
+  ],
+  [
+    { count: 1, input: { call: 'describe', samples } },
+    { pictures: 1, call: 'describe' },
+  ],
+  [
+    { count: 3, pictureClass: 0, input: { call: 'edit', samples, strength: 0 } },
+    { pictures: 3, pictureClass: 0, call: 'edit', strength: 0 },
+  ],
+];
+
+const defined = (fields: object): object =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+
+test('a request travels in the released fields of WORK, without its callback, and arrives unchanged', () => {
+  for (const [request, fields] of cases) {
+    assert.deepEqual(defined(toGenerateFields({ ...request, onToken: () => {} })), fields);
+    assert.deepEqual(defined(fromGenerateFields(generateFields.parse(fields), samples)), request);
+  }
+});
