@@ -1,14 +1,14 @@
 /** What every optimizer must do. A new kind is added to `specs`, and nothing else. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { OptimizerSpec } from '../recipe/optimizers.ts';
+import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
 import { partLength } from '../numbers/chunked.ts';
 import { inputRows, streams } from '../numbers/rng.ts';
 import { LockstepError } from '../program/errors.ts';
 import type { OptimizerState } from './optimizer.ts';
 import { createTrained } from './testing.ts';
 
-const specs: Readonly<Record<string, OptimizerSpec>> = {
+const specs: Readonly<Record<OptimizerKind | `${OptimizerKind}, ${string}`, OptimizerSpec>> = {
   adam: { kind: 'adam', learningRate: 1e-3 },
   'adam, beta1 0.5': { kind: 'adam', learningRate: 2e-4, beta1: 0.5, epsilon: 1e-8 },
   'adam, no momentum': { kind: 'adam', learningRate: 1e-3, beta1: 0, beta2: 0.9 },

@@ -11,6 +11,7 @@ import {
   sumOfLanes,
   type Tensor,
   type Tf,
+  type UpdateKernel,
   type UpdateTask,
 } from '@lockstep/shared';
 import { bindingOf, tensorHandle } from '../../binding/binding.ts';
@@ -47,16 +48,17 @@ export interface GpuDependencies {
   readonly ptx?: string;
 }
 
-const updateKernels: readonly UpdateTask['kernel'][] = [
-  'adam',
-  'rmsprop',
-  'rmspropWithMomentum',
-  'descend',
-  'descendWithMomentum',
-  'descendWithNesterov',
-  'adamax',
-  'adadelta',
-];
+/** The number of each optimizer's kernel in `enum Rule` of kernels.cu. */
+export const updateKernels: Readonly<Record<UpdateKernel, number>> = {
+  adam: 0,
+  rmsprop: 1,
+  rmspropWithMomentum: 2,
+  descend: 3,
+  descendWithMomentum: 4,
+  descendWithNesterov: 5,
+  adamax: 6,
+  adadelta: 7,
+};
 /** Most elements that a block of threads copies into a tensor. */
 const pieceLength = 8192;
 
@@ -207,7 +209,7 @@ function createArithmetic(launch: KernelTools['launch']) {
         11: averageShare,
       });
       const given = {
-        kind: updateKernels.indexOf(kernel),
+        kind: updateKernels[kernel],
         numbers: all,
         factor: Number(keepsChange),
       };

@@ -17,23 +17,31 @@ import {
   streams,
   sumInto,
   type Tensor,
+  type UpdateKernel,
 } from '@lockstep/shared';
 import type { DeviceFlat, Gpu } from '@lockstep/tensorflow';
 import { hardNumbers } from '../checks/check-sums.ts';
 import { allocateNetwork, changingFlats, updateOnDevice } from './device-model.ts';
 
-/** Together these cover every update rule, both kinds of clipping, and the moving average. */
-const optimizers: readonly OptimizerSpec[] = [
-  { kind: 'adamw', learningRate: 1e-3, average: { decay: 0.9 } },
-  { kind: 'adam', learningRate: 1e-3, clipNorm: 1 },
-  { kind: 'rmsprop', learningRate: 1e-3, clipValue: 1 },
-  { kind: 'rmsprop', learningRate: 1e-3, momentum: 0.9 },
-  { kind: 'sgd', learningRate: 0.1 },
-  { kind: 'sgd', learningRate: 0.1, momentum: 0.9 },
-  { kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: true },
-  { kind: 'adamax', learningRate: 1e-3 },
-  { kind: 'adadelta', learningRate: 1 },
-];
+/**
+ * For each kernel, at least one optimizer that runs it. Together they also cover both kinds of
+ * clipping, and the moving average.
+ */
+export const optimizersByKernel: Readonly<
+  Record<UpdateKernel, readonly [OptimizerSpec, ...OptimizerSpec[]]>
+> = {
+  adam: [
+    { kind: 'adamw', learningRate: 1e-3, average: { decay: 0.9 } },
+    { kind: 'adam', learningRate: 1e-3, clipNorm: 1 },
+  ],
+  rmsprop: [{ kind: 'rmsprop', learningRate: 1e-3, clipValue: 1 }],
+  rmspropWithMomentum: [{ kind: 'rmsprop', learningRate: 1e-3, momentum: 0.9 }],
+  descend: [{ kind: 'sgd', learningRate: 0.1 }],
+  descendWithMomentum: [{ kind: 'sgd', learningRate: 0.1, momentum: 0.9 }],
+  descendWithNesterov: [{ kind: 'sgd', learningRate: 0.1, momentum: 0.9, nesterov: true }],
+  adamax: [{ kind: 'adamax', learningRate: 1e-3 }],
+  adadelta: [{ kind: 'adadelta', learningRate: 1 }],
+};
 
 /** Longer than one block of a norm, and not a multiple of any kernel's block size. */
 const length = normBlockLength + 1003;
@@ -155,7 +163,8 @@ function* trials(gpu: Gpu, { allocate, read, upload }: Memory): Generator<Trial>
     );
     yield [`a draw of ${distribution} noise`, read(sum), read(upload(drawn))];
   }
-  for (const spec of optimizers) yield* updates(gpu, spec, { allocate, read, upload });
+  for (const spec of Object.values(optimizersByKernel).flat())
+    yield* updates(gpu, spec, { allocate, read, upload });
 }
 
 function* updates(

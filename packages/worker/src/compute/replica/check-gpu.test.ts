@@ -1,0 +1,13 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { atOnce, createOptimizer } from '@lockstep/shared';
+import { optimizersByKernel } from './check-gpu.ts';
+
+test('each optimizer that tests a GPU runs the kernel that it is listed under', () => {
+  const [weights, gradient] = [new Float32Array(4), new Float32Array(4)];
+  for (const [kernel, specs] of Object.entries(optimizersByKernel))
+    for (const spec of specs) {
+      const optimizer = atOnce(createOptimizer(spec, weights));
+      assert.equal(optimizer.begin(weights, gradient).task.kernel, kernel);
+    }
+});
