@@ -212,6 +212,9 @@ test('a sample whose gradient is not finite adds nothing, and changes nothing el
 });
 
 test('what mixes samples, or moves state, is refused by name', async () => {
+  const comparing = recipeOf(numbers(5), dense, ({ tf, net, x }) =>
+    tf.mean(tf.matMul(net(x), net(x), false, true)),
+  );
   const refused: [Recipe, RegExp][] = [
     [
       recipeOf(numbers(5), (layers, tf) => [
@@ -224,12 +227,8 @@ test('what mixes samples, or moves state, is refused by name', async () => {
       recipeOf(numbers(5), dense, squares, { spectralNormalization: ['net'] }),
       /'net' has spectral normalization/,
     ],
-    [
-      recipeOf(numbers(5), dense, ({ tf, net, x }) =>
-        tf.mean(tf.matMul(net(x), net(x), false, true)),
-      ),
-      /phase 'only' .* compares samples/,
-    ],
+    [comparing, /phase 'only' .* compares samples/],
+    [{ ...comparing, isFromScript: true }, /phase 'only' .* compares samples/],
   ];
   for (const [recipe, message] of refused) {
     const compute = await computeOf(await wasm(), recipe, {

@@ -104,6 +104,7 @@ export function compiledModelRecipe(
   return {
     name: 'fit',
     isFromScript: true,
+    normalizesAsModelFit: true,
     batchSize,
     epochs: 1,
     data,

@@ -216,6 +216,7 @@ const fields = z.strictObject({
   epochs: z.number().positive().max(1e6),
   topology: z.literal('star').optional(),
   isFromScript: z.literal(true).optional(),
+  normalizesAsModelFit: z.literal(true).optional(),
   onGpu: z
     .strictObject({
       batchSize: whole(1, 2 ** 20),

@@ -385,8 +385,16 @@ export interface Recipe<
    * otherwise. It changes no bit.
    */
   readonly topology?: 'star';
-  /** Set by `fit`, whose user has written a model and no recipe: messages then speak of that. */
+  /**
+   * Set by `fit`, whose user has written a model and no recipe. Errors and warnings then speak of
+   * that model, and workers look for the script's other models beside this file. It changes no bit.
+   */
   readonly isFromScript?: true;
+  /**
+   * Set by `fit`: batch normalization works as in `model.fit`. Each call of a layer updates its
+   * moving averages, and a frozen layer that follows trained weights uses the batch's statistics.
+   */
+  readonly normalizesAsModelFit?: true;
   /**
    * Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run
    * without `--batch-size`. `shards`: 4. `mostShards`: with much data, batch and shards double up

@@ -178,21 +178,23 @@ async function buildNetwork(
 
 /**
  * Has batch normalization report its statistics, and returns the moving averages that they update.
- * A recipe's frozen layers use their moving averages. A script's do so only in a frozen base.
+ * Frozen layers use their moving averages; with `normalizesAsModelFit`, only in a frozen base.
  */
 function prepareNormalization(
   tf: Tf,
   model: LayersModel,
-  { isFromScript }: Recipe,
+  { normalizesAsModelFit }: Recipe,
   currentPass: () => Pass,
 ): MovingStatistic[] {
-  const training = isFromScript
+  const training = normalizesAsModelFit
     ? findBackwardLayers(model, model.trainableWeights)
     : new Set(model.trainable ? layersOf(model, (layer) => layer.trainable) : []);
   return layersOf(model)
     .filter(isBatchNormalization)
     .flatMap((layer) => {
-      const pass = isFromScript ? () => updateInEachCall(tf, layer, currentPass()) : currentPass;
+      const pass = normalizesAsModelFit
+        ? () => updateInEachCall(tf, layer, currentPass())
+        : currentPass;
       return reportMoments(tf, layer, pass, !training.has(layer));
     });
 }

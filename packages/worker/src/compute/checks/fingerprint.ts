@@ -136,11 +136,11 @@ async function fingerprintOf(
         const rows = fixedRows(recipe, inputs, size, samplesOf);
         hash.update(await twice(context, what, () => digestOf(size, rows)));
       }
+      // `fit` gives this warning itself, from real targets too.
+      const mayWarn = sizes.length > 1 && isPerShard !== true && !recipe.isFromScript;
       if (
         isThorough &&
-        // `fit` finds this out itself, with real targets too.
-        !recipe.isFromScript &&
-        ((sizes.length > 1 && isPerShard !== true) || isPrivate) &&
+        (mayWarn || isPrivate) &&
         !(await areMeansOfShards(recipe, inputs, comparedRows(sizes[0]!), meansOf, backend))
       ) {
         if (isPrivate) throw new LockstepError('recipe-invalid', mixingOf(recipe, what));

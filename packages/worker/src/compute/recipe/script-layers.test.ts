@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import {
   defineRecipe,
+  initialFlat,
   newestArithmetic,
   type Recipe,
   type Tensor,
@@ -70,6 +71,24 @@ test('a loss that a layer declares is part of the loss and its gradient, in new 
   const now = await answerOf(await computeOf(gate));
   assert.ok(Math.abs(now.outcomes[0]!.loss - former.outcomes[0]!.loss - 3) < 1e-5);
   assert.ok(Math.abs(now.flats[0]![0]! - former.flats[0]![0]! - 1) < 1e-5);
+});
+
+test('batch normalization follows normalizesAsModelFit, and not isFromScript', async () => {
+  const recipe = recipeOf((tf) => [
+    tf.layers.dense({ name: 'first', units: 2 }),
+    tf.layers.batchNormalization({ name: 'frozen', trainable: false }),
+  ]);
+  const lossWith = async (fields: Partial<Recipe>): Promise<number> => {
+    const compute = await ready({ recipe: { ...recipe, ...fields }, batchSize: 4, shardCount: 1 });
+    const manifest = compute.manifests['net']!;
+    compute.setWeights('net', 1, initialFlat(manifest, 1, 0), initialFlat(manifest.state!, 1, 0));
+    return (await answerOf(compute)).outcomes[0]!.loss;
+  };
+  const withAverages = await lossWith({});
+  assert.ok(Math.abs(withAverages) > 0.01);
+  assert.equal(await lossWith({ isFromScript: true }), withAverages);
+  // The samples are equal, so the batch's statistics normalize them to zero.
+  assert.ok(Math.abs(await lossWith({ normalizesAsModelFit: true })) < 1e-5);
 });
 
 const sampling =
