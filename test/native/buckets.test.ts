@@ -30,7 +30,7 @@ async function open(
   warn: (sentence: string) => void = assert.fail,
 ) {
   const settings = { ...run, arithmetic: newestArithmetic, execution: 'graph' as const, ...way };
-  const backend = change(backendFor(settings, await loadTensorflow()));
+  const backend = change(backendFor({ ...settings, threads: 2 }, await loadTensorflow()));
   const compute = await createCompute({ backend, recipe, run: settings, warn });
   const replica = await replicaOf(compute, recipe, (lent) =>
     createHostReplica(compute, settings, lent, systemClock),

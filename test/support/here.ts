@@ -42,6 +42,8 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
   readonly inherits?: boolean;
   /** What each worker computes with. Default: wasm. */
   readonly backendOf?: () => Promise<Backend>;
+  /** The inter-op threads of each worker. Default: 1. */
+  readonly threads?: number;
   /** Replaces the replicas' votes on buckets, which depend on their speed. */
   readonly ballot?: Ballot;
   /** Takes the warnings of the workers' computations. */
@@ -134,7 +136,12 @@ export function cacheIn(t: TestContext, directory: string): void {
  */
 async function work(
   name: string,
-  { backendOf = wasm, ballot, warn }: Pick<HereArguments, 'backendOf' | 'ballot' | 'warn'>,
+  {
+    backendOf = wasm,
+    threads = 1,
+    ballot,
+    warn,
+  }: Pick<HereArguments, 'backendOf' | 'threads' | 'ballot' | 'warn'>,
   endpoint: string,
   recipeFile: string | undefined,
   stopRequested: Promise<Stop>,
@@ -158,7 +165,7 @@ async function work(
     sharing: createSharing(),
     createCompute: async (run) =>
       createCompute({
-        backend: backendFor(run, backend),
+        backend: backendFor({ ...run, threads }, backend),
         recipe: await findRecipe(run.recipe, recipeFile),
         run,
         warn,

@@ -13,6 +13,7 @@ export {
   backendTable,
   type DeviceKind,
   deviceKindOf,
+  hasThreads,
   runsOn,
 } from './machine/backends.ts';
 export type { Carrier, FlatMemory, KeyedFlat, LentFlat } from './protocol/carrier/carrier.ts';
@@ -478,6 +479,8 @@ export {
 export type { Threads, UpdateTask } from './numbers/share.ts';
 export { copyInParts, copyWith, oneThread } from './numbers/share.ts';
 export type { OwnThreads } from './numbers/threads/threads.ts';
+export { type ThreadedRun, threadsPerWorker, whyOneThread } from './protocol/worker-threads.ts';
+export { memoryBytes, smallestWorkerBytes } from './machine/memory-bytes.ts';
 export { threadsBeside, usableCores } from './numbers/threads/free-cores.ts';
 export { createThreads } from './numbers/threads/threads.ts';
 export type { FlatPool } from './numbers/tensor/flat-pool.ts';

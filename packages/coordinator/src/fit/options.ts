@@ -20,6 +20,7 @@ const names = [
   'carrier',
   'topology',
   'threads',
+  'workerThreads',
   'joinTimeout',
   'workerTimeout',
   'bind',

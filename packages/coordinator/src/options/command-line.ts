@@ -101,7 +101,11 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
     common: [],
     others: ['epsilon', 'delta', 'maxGradNorm', 'privacySecret'],
   },
-  { title: 'Speed', common: [], others: ['topology', 'wire', 'carrier', 'threads'] },
+  {
+    title: 'Speed',
+    common: [],
+    others: ['topology', 'wire', 'carrier', 'threads', 'workerThreads'],
+  },
 ];
 
 const usage = {

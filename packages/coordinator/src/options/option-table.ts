@@ -422,6 +422,12 @@ const changeableTable = {
       'Threads of the coordinator, for networks of more than a million parameters. Any number gives the same weights',
     check: whole(1, 64),
   },
+  workerThreads: {
+    defaultDescription: 'the cores divided by the workers, at most 16',
+    describe:
+      'With --spawn and the backend tensorflow: inter-op threads of each worker. Any number gives the same weights',
+    check: whole(1, 64),
+  },
   joinTimeout: {
     default: 600,
     describe:

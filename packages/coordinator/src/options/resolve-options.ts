@@ -108,9 +108,12 @@ export function optionsWithoutEffect(
 ): string[] {
   // A run's own file has every option, given or not.
   const flags: Values = { ...(base?.file.about === undefined && base?.file), ...typed };
-  return (['backend', 'meshPort'] as const)
+  return (['backend', 'meshPort', 'workerThreads'] as const)
     .filter((name) => !spawn && flags[name] !== undefined && flags[name] !== 'auto')
-    .map((name) => `${flagOf(name)} has no effect without --spawn: give it to each worker.`);
+    .map(
+      (name) =>
+        `${flagOf(name)} has no effect without --spawn: give ${name === 'workerThreads' ? '--threads' : 'it'} to each worker.`,
+    );
 }
 
 function refuseIf(isWrong: boolean, sentence: UserMessage | string): void {

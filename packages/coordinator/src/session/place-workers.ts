@@ -1,14 +1,9 @@
 /** Decides how many workers a session has, and with which backend and where the local ones run. */
-import type { Gpu, Logger } from '@lockstep/shared';
+import type { Gpu, Logger, RunSettings } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
 import { chooseBackend } from './local-workers/backend-check.ts';
-import {
-  type Devices,
-  findDevices,
-  planLocalWorkers,
-  workersOnCpu,
-} from './local-workers/plan-local-workers.ts';
+import { type Devices, findDevices, planLocalWorkers } from './local-workers/plan-local-workers.ts';
 
 export interface Placement {
   /** The session's options, with the backend that was chosen. */
@@ -19,7 +14,7 @@ export interface Placement {
 }
 
 interface Workload extends Pick<Placement, 'recipeFile'> {
-  readonly shards: number;
+  readonly run: RunSettings;
   /** The weights that are known before a worker has built the networks. */
   readonly weights: readonly { readonly byteLength: number }[];
   /** The memory that a worker needs, if the recipe estimates it. */
@@ -33,7 +28,7 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
 /** Throws for options that cannot work. */
 export async function placeWorkers(
   asked: Options,
-  { recipeFile, shards, weights, workerBytes, backends, gpus }: Workload,
+  { recipeFile, run, weights, workerBytes, backends, gpus }: Workload,
   log: Logger,
 ): Promise<Placement> {
   const options = { ...asked, backend: await chooseBackend(asked, backends, log.info) };
@@ -42,8 +37,13 @@ export async function placeWorkers(
     return { options, devices, recipeFile };
   }
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
-  const onCpu = workersOnCpu(options, { shards, weightBytes, workerBytes });
-  const devices = await findDevices(options, process.env, log, onCpu, gpus);
+  const devices = await findDevices(
+    options,
+    process.env,
+    log,
+    { run, weightBytes, workerBytes },
+    gpus,
+  );
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
   return { options, devices, recipeFile };

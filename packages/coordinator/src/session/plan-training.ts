@@ -88,7 +88,7 @@ export function placeTraining(
   const initial = [...(initialWeights?.networks.values() ?? [])].flat();
   const workload = {
     recipeFile: plan.recipeFile,
-    shards: plan.run.shardCount,
+    run: plan.run,
     weights:
       checkpoint?.networks.map(({ weights }) => weights) ?? initial.map(({ values }) => values),
     workerBytes: plan.workerBytes,

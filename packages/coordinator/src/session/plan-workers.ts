@@ -17,11 +17,12 @@ interface PlannedModel {
   readonly recipe: Recipe;
   readonly recipeFile: string | undefined;
   readonly run: RunSettings;
+  readonly workerBytes?: number | undefined;
 }
 
 export function planWorkers(
   options: Options,
-  { recipe, recipeFile, run }: PlannedModel,
+  { recipe, recipeFile, run, workerBytes }: PlannedModel,
   workers: number,
   endpoint: string,
 ) {
@@ -29,6 +30,7 @@ export function planWorkers(
   const flags = `${options.keys === undefined ? '' : ' --key FILE'}${recipeFile === undefined ? '' : ` --recipe ${shellWord(recipeFile)}`}`;
   return {
     workersWanted: workers,
+    workerBytes,
     // An audit compares two workers' answers.
     minWorkers: Math.max(options.minWorkers, options.audit > 0 ? 2 : 1),
     ...timeoutsOf(options, run),

@@ -97,7 +97,7 @@ function planCore(
     dataSha256: dataset.filesSha256,
     dataSpec: specForWorkers(plan.dataDecisions),
     networks: Object.keys(recipe.networks),
-    ...planWorkers(options, { recipe, recipeFile, run }, devices.workers, endpoint),
+    ...planWorkers(options, { ...plan, recipe, recipeFile }, devices.workers, endpoint),
     checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
     checkpointEveryMs:
       typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),

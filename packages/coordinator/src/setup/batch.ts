@@ -13,9 +13,9 @@ import {
   type Recipe,
   sizeText,
   defaultShardCount,
+  memoryBytes,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import { memoryBytes } from './resources.ts';
 
 export type BatchFlags = Pick<Options, 'batchSize' | 'shards' | 'learningRate'>;
 

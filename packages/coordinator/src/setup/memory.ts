@@ -14,9 +14,9 @@ import {
   sizeText,
   system,
   visibleGpus,
+  memoryBytes,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import { memoryBytes } from './resources.ts';
 
 export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'>;
 

@@ -1,5 +1,4 @@
-/** Finds the resources of a run beside its recipe and its data: a tokenizer, and memory. */
-import { totalmem } from 'node:os';
+/** Finds the tokenizer of a run. */
 import { dirname, join } from 'node:path';
 import { readTokenizer, type StoredTokenizer } from '@lockstep/data';
 import { fetchConfig, fetchTokenizer, ggufAt, isRemote, unpackTokenizer } from '@lockstep/models';
@@ -48,10 +47,4 @@ async function tokenizerBeside(model: ModelLocation, log: Logger): Promise<strin
 async function tokenizerIn(path: string): Promise<string | undefined> {
   const tokenizer = join((await isDirectory(path)) ? path : dirname(path), tokenizerName);
   return (await exists(tokenizer)) ? tokenizer : undefined;
-}
-
-/** The machine's memory, or what a container may use of it. */
-export function memoryBytes(): number {
-  const limit = process.constrainedMemory?.() ?? 0;
-  return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
 }

@@ -1,22 +1,42 @@
 export interface BackendTraits {
   /**
-   * The device of each worker. `cpu`: one core. `nvidia-gpu`: one GPU, chosen by index or UUID.
+   * The device of each worker. `cpu`: its cores. `nvidia-gpu`: one GPU, chosen by index or UUID.
    * `any-gpu`: one of any vendor, chosen by index, which local workers share, since equal GPUs
    * cannot be told apart.
    */
   readonly runsOn: 'cpu' | 'nvidia-gpu' | 'any-gpu';
   readonly hasXla: boolean;
   readonly hasBfloat16: boolean;
+  /** Whether a worker can use several cores, with inter-op threads. */
+  readonly hasThreads: boolean;
   /** Whether `--backend auto` tries the backend. It tries them in the order of the table. */
   readonly triedByAuto: boolean;
 }
 
 export const backendTable = {
-  cuda: { runsOn: 'nvidia-gpu', hasXla: true, hasBfloat16: true, triedByAuto: true },
-  tensorflow: { runsOn: 'cpu', hasXla: true, hasBfloat16: true, triedByAuto: true },
-  wasm: { runsOn: 'cpu', hasXla: false, hasBfloat16: false, triedByAuto: true },
+  cuda: {
+    runsOn: 'nvidia-gpu',
+    hasXla: true,
+    hasBfloat16: true,
+    hasThreads: false,
+    triedByAuto: true,
+  },
+  tensorflow: {
+    runsOn: 'cpu',
+    hasXla: true,
+    hasBfloat16: true,
+    hasThreads: true,
+    triedByAuto: true,
+  },
+  wasm: { runsOn: 'cpu', hasXla: false, hasBfloat16: false, hasThreads: false, triedByAuto: true },
   // Its last bits differ from those of the CPU backends, and it has not been measured on GPUs.
-  webgpu: { runsOn: 'any-gpu', hasXla: false, hasBfloat16: false, triedByAuto: false },
+  webgpu: {
+    runsOn: 'any-gpu',
+    hasXla: false,
+    hasBfloat16: false,
+    hasThreads: false,
+    triedByAuto: false,
+  },
 } as const satisfies Readonly<Record<string, BackendTraits>>;
 
 export type BackendName = keyof typeof backendTable;
@@ -36,6 +56,10 @@ export function runsOn<Device extends BackendTraits['runsOn']>(
   device: Device,
 ): name is BackendOn<Device> {
   return backendTable[name].runsOn === device;
+}
+
+export function hasThreads(backend: string): boolean {
+  return backendNames.some((name) => name === backend && backendTable[name].hasThreads);
 }
 
 /** Names backends for a sentence: 'cuda or webgpu'. */

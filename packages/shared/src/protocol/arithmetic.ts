@@ -60,6 +60,12 @@ const firstVersions = {
    * took another if the first one's workspace did not fit into the memory that was free just then.
    */
   pinsCudnnEngine: 8,
+
+  /**
+   * TensorFlow on a CPU adds three or more tensors in a fixed order, so that a worker can have
+   * threads. Before, a sum began with the first tensor whose memory was free.
+   */
+  ordersSums: 9,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

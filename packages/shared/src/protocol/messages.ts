@@ -206,6 +206,13 @@ const welcome = z.object({
   isMesh: flag,
   /** The address of all interfaces, if the coordinator listens there: other hosts may take part. */
   wildcard: z.enum(wildcards).exactOptional(),
+  /**
+   * For a worker whose backend has threads: the number of workers that may share its machine, and
+   * the memory that each needs, if the recipe estimates that.
+   */
+  workers: z
+    .object({ count: whole, bytesEach: z.number().positive().exactOptional() })
+    .exactOptional(),
 });
 
 /** REFUSE, from the coordinator: you cannot take part. The worker prints the sentence and ends. */

@@ -177,6 +177,11 @@ export interface Backend {
    */
   withPrecision?(precision: Precision): Backend;
   /**
+   * This backend with so many inter-op threads for its graphs; the bits stay. Present for TensorFlow
+   * on a CPU.
+   */
+  readonly withThreads?: ((count: number) => Backend) | undefined;
+  /**
    * Part of the fingerprint: workers with different modes never compute for one run, even if their
    * bits agree.
    */

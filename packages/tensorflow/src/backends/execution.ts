@@ -23,7 +23,8 @@ export function backendFor(
     execution,
     precision = formerPrecision,
     arithmetic = 1,
-  }: Pick<RunSettings, 'execution' | 'precision' | 'arithmetic'>,
+    threads = 1,
+  }: Pick<RunSettings, 'execution' | 'precision' | 'arithmetic'> & { readonly threads?: number },
   backend: Backend,
 ): Backend {
   if (backend.withPrecision === undefined && precision === 'bf16')
@@ -38,7 +39,7 @@ export function backendFor(
       compileEvaluation: undefined,
       accelerator: undefined,
     };
-  if (execution === 'graph') return precise;
+  if (execution === 'graph') return precise.withThreads?.(threads) ?? precise;
   return precise.withXla?.(arithmetic) ?? refuse(backend, option({ execution }), 'hasXla');
 }
 

@@ -17,8 +17,9 @@ import { backendName } from './tensorflow-kernels/node-op.ts';
 const require = createRequire(import.meta.url);
 
 /**
- * TensorFlow reads these while it loads. The number of threads decides bits, and Lockstep runs one
- * process per core.
+ * TensorFlow reads these while it loads. Threads within an operation decide its bits. Threads
+ * between operations are only for graphs whose bits they cannot change, which have a pool of their
+ * own (compile/threaded-session.ts).
  */
 const fixedEnvironment = {
   TF_NUM_INTRAOP_THREADS: '1',

@@ -44,6 +44,7 @@ export function withPaddedProducts(backend: Backend): Backend {
     ...computing,
     compile: (eager) =>
       computing.compile((inputs) => paddingProducts(computing.tf, () => eager(inputs))),
+    withThreads: computing.withThreads && ((count) => padded(computing.withThreads!(count))),
   });
   return {
     ...padded(backend),

@@ -7,8 +7,8 @@ import { loadNativePackage } from './native-library.ts';
 import { gainsFromPadding, withPaddedProducts } from './padded-products.ts';
 
 /**
- * Loads TensorFlow for the CPU. The number of threads decides bits, and stays until the process
- * ends. Throws `backend-unavailable`.
+ * Loads TensorFlow for the CPU. The number of intra-op `threads` decides bits, and stays until the
+ * process ends. Throws `backend-unavailable`.
  */
 export async function loadTensorflow(threads = 1): Promise<Backend> {
   // GPUs are hidden: the library would take one that another worker uses.
@@ -21,10 +21,6 @@ export async function loadTensorflow(threads = 1): Promise<Backend> {
     ...kernelEnvironment,
     ...threadCounts,
   });
-  const backend = tfjsNodeBackend(
-    'tensorflow',
-    `CPU, ${threads === 1 ? 'one thread' : `${threads} threads`} (TensorFlow)`,
-    tf,
-  );
+  const backend = tfjsNodeBackend('tensorflow', 'CPU (TensorFlow)', tf);
   return usesOneDnn && gainsFromPadding() ? withPaddedProducts(backend) : backend;
 }

@@ -93,6 +93,7 @@ const prototypes = [
   'void TF_SetConfig(void *, void *, size_t, void *)',
   'void TF_DeleteSessionOptions(void *)',
   'void *TF_LoadSessionFromSavedModel(void *, void *, str, str *, int, void *, void *, void *)',
+  'void *TF_NewSession(void *, void *, void *)',
   'void TF_SessionRun(void *, void *, void *, void *, int, void *, void *, int, void *, int, void *, void *)',
   'void TF_DeleteSession(void *, void *)',
 

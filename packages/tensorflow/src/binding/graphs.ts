@@ -8,12 +8,15 @@
  */
 import { loadKoffi } from '@lockstep/shared';
 import type { CApi, Pointer } from './c-api.ts';
+import type { PreparedOp } from './operations.ts';
 import type { Runtime } from './runtime.ts';
 import { type Description, handleOf, type Tensors } from './tensors.ts';
 
 export interface Sessions {
   /** Loads a SavedModel, and returns its id. `config`: an encoded ConfigProto for the session. */
   readonly loadSavedModel: (directory: string, tags: string, config?: Uint8Array) => number;
+  /** Loads a GraphDef likewise, without a file. Its id is used like that of a SavedModel. */
+  readonly loadGraphDef: (graphDef: Uint8Array, config: Uint8Array) => number;
   readonly runSavedModel: (
     id: number,
     inputIds: readonly number[],
@@ -22,6 +25,13 @@ export interface Sessions {
   ) => Description[];
   /** Runs it likewise. Returns an encoded RunMetadata, with the graph as TensorFlow runs it. */
   readonly inspectSavedModel: (...run: Parameters<Sessions['runSavedModel']>) => Uint8Array;
+  /** Makes a run ready that takes and returns TensorFlow's own handles. */
+  readonly prepareRun: (
+    id: number,
+    inputs: readonly Pointer[],
+    inputNames: string,
+    outputNames: string,
+  ) => PreparedOp;
   readonly deleteSavedModel: (id: number) => void;
   readonly getNumOfSavedModels: () => number;
 }
@@ -93,42 +103,66 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
     return ports.get(names)!;
   };
 
-  function run(
-    [id, inputIds, inputNames, outputNames]: Parameters<Sessions['runSavedModel']>,
+  function prepare(
+    [id, inputs, inputNames, outputNames]: Parameters<Sessions['prepareRun']>,
     options: Pointer | null = null,
     metadata: Pointer | null = null,
-  ): Description[] {
+  ): { readonly run: () => Pointer[]; readonly close: () => void } {
     const model = modelOf(id);
     const from = portsOf(model, inputNames);
     const to = portsOf(model, outputNames);
-    if (from.count !== inputIds.length)
-      throw new Error(`The graph takes ${from.count} inputs, and is given ${inputIds.length}.`);
-    const inputs = inputIds.map(tensors.get);
-    const handles = new BigUint64Array(from.count);
+    if (from.count !== inputs.length)
+      throw new Error(`The graph takes ${from.count} inputs, and is given ${inputs.length}.`);
+    const fed = new BigUint64Array(from.count);
     const results = new BigUint64Array(to.count);
-    const feeds = [from.array, handles, from.count];
+    const feeds = [from.array, fed, from.count];
     const fetches = [to.array, results, to.count];
+    const close = (): void => fed.forEach((tensor) => c.TF_DeleteTensor(tensor));
     try {
       inputs.forEach(
-        ({ handle }, index) =>
-          (handles[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
+        (handle, index) => (fed[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
       );
-      guarded(() =>
-        c.TF_SessionRun(model.session, options, ...feeds, ...fetches, null, 0, metadata, status),
-      );
-      checked(undefined, 'Session fail to run with error: ');
-    } finally {
-      for (const tensor of handles) c.TF_DeleteTensor(tensor);
+    } catch (error) {
+      close();
+      throw error;
     }
-    return Array.from(results, (tensor) => tensors.adopt(handleOf(runtime, tensor), inputs));
+    return {
+      run() {
+        guarded(() =>
+          c.TF_SessionRun(model.session, options, ...feeds, ...fetches, null, 0, metadata, status),
+        );
+        checked(undefined, 'Session fail to run with error: ');
+        return Array.from(results, (tensor) => handleOf(runtime, tensor));
+      },
+      close,
+    };
+  }
+
+  function run(
+    [id, inputIds, ...names]: Parameters<Sessions['runSavedModel']>,
+    options?: Pointer,
+    metadata?: Pointer,
+  ): Description[] {
+    const inputs = inputIds.map(tensors.get);
+    const call = prepare([id, inputs.map(({ handle }) => handle), ...names], options, metadata);
+    try {
+      return call.run().map((handle) => tensors.adopt(handle, inputs));
+    } finally {
+      call.close();
+    }
+  }
+
+  function add(model: SavedModel): number {
+    models.set((lastId += 1), model);
+    return lastId;
   }
 
   return {
-    loadSavedModel(directory, tags, config) {
-      const model = loadSession(runtime, directory, tags, config);
-      models.set((lastId += 1), model);
-      return lastId;
-    },
+    loadSavedModel: (...call) => add(loadSession(runtime, ...call)),
+
+    loadGraphDef: (...call) => add(createSession(runtime, ...call)),
+
+    prepareRun: (...call) => prepare(call),
 
     runSavedModel: (...call) => run(call),
 
@@ -159,7 +193,7 @@ function loadSession(
   { c, status, checked, guarded }: Runtime,
   directory: string,
   tags: string,
-  config: Uint8Array | undefined,
+  config?: Uint8Array,
 ): SavedModel {
   const options = c.TF_NewSessionOptions();
   const graph = c.TF_NewGraph();
@@ -181,6 +215,23 @@ function loadSession(
   if (session === null) c.TF_DeleteGraph(graph);
   checked(session, 'Failed to load SavedModel: ');
   return { session, graph, ports: new Map() };
+}
+
+/** Imports a GraphDef into a new graph and session. */
+function createSession(runtime: Runtime, graphDef: Uint8Array, config: Uint8Array): SavedModel {
+  const { c, status, checked, guarded } = runtime;
+  const graph = importGraph(runtime, graphDef);
+  const options = c.TF_NewSessionOptions();
+  try {
+    checked(c.TF_SetConfig(options, config, config.length, status));
+    const session = checked(guarded(() => c.TF_NewSession(graph, options, status)));
+    return { session, graph, ports: new Map() };
+  } catch (error) {
+    c.TF_DeleteGraph(graph);
+    throw error;
+  } finally {
+    c.TF_DeleteSessionOptions(options);
+  }
 }
 
 export function createFunctions(runtime: Runtime): Functions {

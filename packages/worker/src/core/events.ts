@@ -30,7 +30,11 @@ import type {
 /**
  * Settings of the run that the worker takes part in. The other fields are as in WELCOME.
  */
-export type Run = RunSettings & Pick<Welcome, 'isMesh' | 'wildcard' | 'dataSpec'>;
+export type Run = RunSettings &
+  Pick<Welcome, 'isMesh' | 'wildcard' | 'dataSpec' | 'workers'> & {
+    /** The inter-op threads of each process, once the worker has chosen them. */
+    readonly threads?: number;
+  };
 
 /** Facts about the networks that the worker has built for a run, as READY reports them. */
 export type NetworkFacts = Omit<Body<Ready>, 'carrier' | 'hasMailbox' | 'hasSamples'>;

@@ -76,12 +76,13 @@ export function join(
     const reason = `The run has a setting that Lockstep ${version} does not know (${read.unknown}). Install the coordinator's version on the worker's machine.`;
     return leave(state, reason, 'version-mismatch');
   }
-  const { isMesh, wildcard, dataSpec } = welcome;
+  const { isMesh, wildcard, dataSpec, workers } = welcome;
   const run: Run = {
     ...read.settings,
     ...(isMesh && { isMesh }),
     ...(wildcard && { wildcard }),
     ...(dataSpec && { dataSpec }),
+    ...(workers && { workers }),
   };
   if (state.fence?.term !== fence.term || state.fence.runId !== fence.runId) {
     state.disconnects = undefined;

@@ -42,6 +42,12 @@ export const optionTable = {
       'Use this many processes, one for each GPU if there are any, as one worker (0: one for each GPU). They share what the network carries',
     check: whole(0, 64),
   },
+  threads: {
+    defaultDescription: "the cores divided by the run's workers, at most 16",
+    describe:
+      'With the backend tensorflow: inter-op threads of each process, which run independent operations side by side. Any number gives the same weights',
+    check: whole(1, 64),
+  },
   backend: {
     default: 'auto',
     describe: `What to compute with. auto tries ${autoBackends.join(', ')}`,

@@ -16,6 +16,7 @@ const groups: readonly HelpGroup<keyof Options>[] = [
     title: 'Options',
     common: ['connect', 'key', 'gpu', 'processes', 'backend', 'recipe', 'name'],
     others: [
+      'threads',
       'meshPort',
       'meshAddress',
       'reconnectTimeout',
@@ -46,7 +47,7 @@ const groups: readonly HelpGroup<keyof Options>[] = [
 const usage = {
   name: 'worker',
   purpose:
-    'Computes gradients for a coordinator, on one GPU or one CPU core. It can be started before the coordinator.',
+    'Computes gradients for a coordinator, on one GPU or on the CPU. It can be started before the coordinator.',
   groups,
   examples: [
     ['worker --gpu 0', 'join the coordinator on this machine with GPU 0'],

@@ -77,6 +77,7 @@ export function createAnswering(
           backend: loaded.name,
           device: loaded.device,
           remark: loaded.remark,
+          hasThreads: loaded.withThreads !== undefined,
           skipped,
           region: sharing.offer,
         };

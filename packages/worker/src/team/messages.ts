@@ -83,6 +83,7 @@ export interface BackendFacts {
   readonly backend: string;
   readonly device: string;
   readonly remark: string | undefined;
+  readonly hasThreads: boolean;
   readonly skipped: readonly Skipped[];
   readonly region: RegionOffer | undefined;
 }

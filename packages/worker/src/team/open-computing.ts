@@ -10,6 +10,7 @@ import { ascending } from '../compute/round/read-job.ts';
 import { supplyingSamples } from '../compute/inputs/supply-samples.ts';
 import type { Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
+import { chooseThreads } from './choose-threads.ts';
 import { findDevices, processesFor } from './devices.ts';
 import { openTeam } from './team.ts';
 import { startTeamProcess } from './team-process.ts';
@@ -67,6 +68,8 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
   for (const { backend, reason, level } of loaded.skipped)
     log[level](`Backend ${backend} was skipped: ${reason}`);
   if (loaded.remark !== undefined) log.warn(loaded.remark);
+  const threaded = { threads: workerOptions.threads, processes, hasThreads: loaded.hasThreads };
+  const threadsFor = cacheByVariant(async (run) => chooseThreads(threaded, run, log));
   return {
     backend: loaded.backend,
     device: processes === 1 ? loaded.device : `${processes} x ${loaded.device}`,
@@ -75,7 +78,10 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
     async createCompute(run) {
       const recipe = await loadRecipe(run);
       own = await data?.openOwnData(request!, run, recipe, log);
-      const compute = await opened.createCompute(run, recipe);
+      const compute = await opened.createCompute(
+        { ...run, threads: await threadsFor(run) },
+        recipe,
+      );
       return own === undefined ? compute : data!.readingSamples(compute, own, recipe, run);
     },
   };
@@ -85,11 +91,12 @@ async function openHere(options: Options, log: Logger) {
   const loaders = { ...ownLoaders, findGpus: () => listGpus(process.env, { log }) };
   const { backend, skipped } = await loadBackend(options.backend, options.gpu, loaders);
   const { name, device, remark, pinsOnlyWritable = false } = backend;
+  const hasThreads = backend.withThreads !== undefined;
   const create = keepVariants((run, recipe: Recipe) =>
     createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn }),
   );
   return {
-    loaded: { backend: name, device, remark, skipped, pinsOnlyWritable },
+    loaded: { backend: name, device, remark, skipped, pinsOnlyWritable, hasThreads },
     createCompute: create,
   };
 }

@@ -8,6 +8,7 @@ import { describeFinding, type Finding } from './finding.ts';
 import { examineGpus } from './gpus.ts';
 import { examineMachine } from './machine.ts';
 import { findNativeBuild } from './native-builds.ts';
+import { examineThreads } from './threads.ts';
 
 const doctorTable = {
   json: { describe: 'Print one JSON object instead of lines', check: truth },
@@ -39,6 +40,7 @@ export async function doctor(argv: readonly string[]): Promise<number> {
     logLine: (sentence) => console.error(sentence),
   });
   report(findings);
+  report(examineThreads(working));
   const canTrain = working.length > 0;
   const verdict = canTrain
     ? `This machine can train with ${working.join(', ')}: ${commandFor('coordinator')} --spawn`

@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { LockstepError } from '@lockstep/shared';
-import { type LocalWorkerOptions, planLocalWorkers, workersOnCpu } from './plan-local-workers.ts';
+import { type LockstepError, newestArithmetic, silentLogger } from '@lockstep/shared';
+import {
+  findDevices,
+  type LocalWorkerOptions,
+  planLocalWorkers,
+  workersOnCpu,
+} from './plan-local-workers.ts';
 
 const gpus = [0, 1].map((index) => ({ index, uuid: `GPU-${index}`, name: 'L4' }));
 const options: LocalWorkerOptions = {
@@ -74,6 +79,41 @@ describe('local workers', () => {
     assert.equal(count({ cores: 1, audit: 0.1 }), 2, 'an audit compares two');
     assert.equal(count({ cores: 2, minWorkers: 3 }), 3);
   });
+
+  test('threads take the cores that workers leave, as far as there is memory', async () => {
+    const plan = async (
+      { cores = 16, workerBytes = 1e9, arithmetic = newestArithmetic },
+      flags = {},
+    ) => {
+      const given = {
+        backend: 'tensorflow',
+        workers: undefined,
+        workerThreads: undefined,
+        minWorkers: 1,
+        audit: 0,
+        allowMixedNumerics: false,
+        ...flags,
+      } as const;
+      const run = { shardCount: 4, execution: 'graph', arithmetic } as const;
+      const workload = { run, weightBytes: 0, workerBytes };
+      const machine = { cores, memoryBytes: 2 ** 34 };
+      const devices = await findDevices(given, {}, silentLogger, workload, [], machine);
+      if (devices.threads! > 1) assert.deepEqual(devices.cores, [], 'not bound to one core');
+      return planLocalWorkers(options, devices).map(({ args }) =>
+        Number(args[args.indexOf('--threads') + 1]),
+      );
+    };
+    assert.deepEqual(await plan({}), [4, 4, 4, 4]);
+    assert.deepEqual(await plan({ cores: 10 }), [2, 2, 2, 2]);
+    assert.deepEqual(await plan({ cores: 2 }), [1, 1]);
+    assert.deepEqual(await plan({ cores: 128 }, { workers: 1 }), [16]);
+    assert.deepEqual(await plan({ workerBytes: 12e9 }), [2]);
+    assert.deepEqual(await plan({ workerBytes: 16e9 }), [1]);
+    assert.deepEqual(await plan({ cores: 2 }, { workerThreads: 3 }), [3, 3]);
+    assert.deepEqual(await plan({ arithmetic: 8 }, { workerThreads: 3 }), [1, 1, 1, 1]);
+    assert.deepEqual(await plan({}, { backend: 'wasm' }), [1, 1, 1, 1]);
+  });
+
   test('with webgpu all share one GPU, so there is one', () => {
     const machine = { cores: 8, memoryBytes: 2 ** 36 };
     const options = { backend: 'webgpu', minWorkers: 1, audit: 0 } as const;

@@ -10,18 +10,24 @@ import {
   backendTable,
   describeGpus,
   type Gpu,
+  hasThreads,
   LockstepError,
   type Logger,
   manualPage,
+  memoryBytes,
   type UserMessage,
   msg,
   noGpuEnvironment,
   option,
+  type RunSettings,
+  smallestWorkerBytes,
   standardInput,
+  type ThreadedRun,
+  threadsPerWorker,
   usableCores,
+  whyOneThread,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import { memoryBytes } from '../../setup/resources.ts';
 import { coresFor } from './cpu-affinity.ts';
 import { gpusForWorkers, gpusOfOneModel } from './gpus.ts';
 
@@ -42,7 +48,27 @@ export interface Devices {
   /** NVIDIA GPUs for the workers that this coordinator starts, one each. */
   readonly gpus: readonly Gpu[];
   readonly cores: readonly number[];
+  /** The threads of each local worker. Absent if none is started, or none computes on the CPU. */
+  readonly threads?: number;
 }
+
+/** What is known of a model's size before a worker has built it. */
+interface ModelSize {
+  readonly weightBytes: number;
+  /** The memory of a worker, if the recipe estimates it. */
+  readonly workerBytes?: number | undefined;
+}
+
+interface Workload extends ModelSize {
+  readonly run: ThreadedRun & Pick<RunSettings, 'shardCount'>;
+}
+
+interface Machine {
+  readonly cores: number;
+  readonly memoryBytes: number;
+}
+
+const thisMachine = (): Machine => ({ cores: usableCores(), memoryBytes: memoryBytes() });
 
 export interface LocalWorkerOptions extends Pick<
   Options,
@@ -57,37 +83,66 @@ export interface LocalWorkerOptions extends Pick<
 }
 
 /**
- * Decides how many workers to start, on which GPUs or CPU cores. `defaultWorkers`: their number
- * without --workers and NVIDIA GPUs. `known`: what `gpusForWorkers` has found, if it was asked
- * already.
+ * Decides how many workers to start, on which GPUs or CPU cores. Workers come first, since they
+ * gain more from a core; threads take the cores that are left. `known`: what `gpusForWorkers` has
+ * found, if it was asked already.
  */
 export async function findDevices(
-  options: Pick<Options, 'backend' | 'workers' | 'allowMixedNumerics'>,
+  options: Pick<
+    Options,
+    'backend' | 'workers' | 'workerThreads' | 'minWorkers' | 'audit' | 'allowMixedNumerics'
+  >,
   environment: NodeJS.ProcessEnv,
   log: Logger,
-  defaultWorkers = 1,
+  { run, ...size }: Workload,
   known?: readonly Gpu[],
+  machine = thisMachine(),
 ): Promise<Devices> {
   const found = known ?? (await gpusForWorkers(options, environment, log));
   const gpus =
     options.workers === undefined && !options.allowMixedNumerics
       ? gpusOfOneModel(found, log)
       : found;
-  const workers = options.workers ?? (gpus.length || defaultWorkers);
-  return {
-    workers,
-    gpus,
-    cores: gpus.length > 0 || sharesGpu(options.backend) ? [] : await coresFor(workers),
-  };
+  const workers =
+    options.workers ??
+    (gpus.length || workersOnCpu(options, { ...size, shards: run.shardCount }, machine));
+  const { backend, workerThreads } = options;
+  const isOnCpu = gpus.length === 0 && !sharesGpu(backend);
+  const obstacle =
+    isOnCpu && (await offersThreads(backend))
+      ? whyOneThread(run)
+      : 'only the backend tensorflow has threads';
+  if (obstacle !== undefined && workerThreads !== undefined && workerThreads > 1)
+    log.warn(msg`${option({ workerThreads })} has no effect: ${obstacle}.`);
+  if (!isOnCpu) return { workers, gpus, cores: [] };
+  const threads =
+    obstacle === undefined ? (workerThreads ?? threadsOnCpu(workers, size, machine)) : 1;
+  return { workers, gpus, threads, cores: threads === 1 ? await coresFor(workers) : [] };
 }
 
-/** Memory of a worker with a small model, most of which its libraries take. */
-const smallestWorkerBytes = 2 ** 30;
+/** Whether a worker on the CPU with this --backend will have threads. */
+async function offersThreads(backend: BackendChoice): Promise<boolean> {
+  return backend === 'auto'
+    ? (await import('@lockstep/tensorflow')).isNativeInstalled()
+    : hasThreads(backend);
+}
+
 /**
  * Memory of a worker with a large model, as a multiple of its weights: measured with distilgpt2
  * (docs/guides/pretrained-models.md).
  */
 const copiesOfWeights = 10;
+
+/** The memory of a worker with one thread, and what the coordinator leaves to all workers. */
+function memoryFor(
+  { weightBytes, workerBytes }: ModelSize,
+  machine: Machine,
+): { readonly workerBytes: number; readonly memoryBytes: number } {
+  const each = workerBytes ?? Math.max(smallestWorkerBytes, copiesOfWeights * weightBytes);
+  // A coordinator does not hold the frozen base, for which `workerBytes` is known.
+  const coordinatorBytes = workerBytes === undefined ? each : smallestWorkerBytes;
+  return { workerBytes: each, memoryBytes: machine.memoryBytes - coordinatorBytes };
+}
 
 /**
  * The default of --workers on the CPU: one for each core, but no more than there are shards, or
@@ -96,25 +151,19 @@ const copiesOfWeights = 10;
  */
 export function workersOnCpu(
   { backend, minWorkers, audit }: Pick<Options, 'backend' | 'minWorkers' | 'audit'>,
-  {
-    shards,
-    weightBytes,
-    workerBytes,
-  }: {
-    readonly shards: number;
-    readonly weightBytes: number;
-    readonly workerBytes?: number | undefined;
-  },
-  machine = { cores: usableCores(), memoryBytes: memoryBytes() },
+  { shards, ...size }: ModelSize & { readonly shards: number },
+  machine = thisMachine(),
 ): number {
   const fewest = Math.max(minWorkers, audit > 0 ? 2 : 1);
   if (sharesGpu(backend)) return fewest;
-  const each = workerBytes ?? Math.max(smallestWorkerBytes, copiesOfWeights * weightBytes);
-  // A coordinator does not hold the frozen base, for which `workerBytes` is known.
-  const fitting = Math.floor(
-    (machine.memoryBytes - (workerBytes === undefined ? each : smallestWorkerBytes)) / each,
-  );
+  const memory = memoryFor(size, machine);
+  const fitting = Math.floor(memory.memoryBytes / memory.workerBytes);
   return Math.max(fewest, Math.min(machine.cores, shards, fitting));
+}
+
+/** The default of --worker-threads, where workers can have threads. */
+export function threadsOnCpu(workers: number, size: ModelSize, machine = thisMachine()): number {
+  return threadsPerWorker({ cores: machine.cores, workers, ...memoryFor(size, machine) });
 }
 
 function sharesGpu(backend: BackendChoice): boolean {
@@ -131,7 +180,7 @@ export function sharingNote(
 
 export function planLocalWorkers(
   options: LocalWorkerOptions,
-  { workers, gpus, cores }: Devices,
+  { workers, gpus, cores, threads }: Devices,
 ): LocalWorker[] {
   const { backend, endpoint, recipeFile, logLevel, metricsHost, metricsToken, key } = options;
   if (gpus.length > 0 && workers > gpus.length) {
@@ -150,6 +199,7 @@ export function planLocalWorkers(
     recipe: recipeFile,
     'mesh-port': options.meshPort,
     'stop-timeout': options.stopTimeout?.toString(),
+    threads: threads?.toString(),
   };
   const common = Object.entries(flags).flatMap(([flag, value]) =>
     value === undefined ? [] : [`--${flag}`, value],

@@ -1,4 +1,4 @@
-import { findLauncher, type Logger, makeDirectory } from '@lockstep/shared';
+import { findLauncher, type Logger, makeDirectory, msg, option } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { Runtime } from '../../training/runtime.ts';
 import type { RunKeys } from '../keys/run-keys.ts';
@@ -26,6 +26,9 @@ export async function spawnWorkers(
 ): Promise<LocalWorkers | undefined> {
   const { options, recipeFile, devices, keys, logDirectory, clock, log } = spawning;
   if (!options.spawn) return undefined;
+  const { threads = 1 } = devices;
+  if (threads > 1)
+    log.info(msg`Each local worker computes with ${threads} threads (${option('workerThreads')}).`);
   await makeDirectory(logDirectory);
   const flags = {
     ...options,

@@ -16,7 +16,7 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
   const { log } = program;
   const workload = {
     recipeFile,
-    shards: first.run.shardCount,
+    run: first.run,
     weights: checkpoint?.networks.map(({ weights }) => weights) ?? [],
     backends: { checkpoint: undefined, config: checkpoint?.backend },
   };

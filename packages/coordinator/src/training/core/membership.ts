@@ -3,6 +3,7 @@ import {
   deviceKindOf,
   type Fence,
   fromReason,
+  hasThreads,
   isErrorCode,
   maximumSentence,
   msg,
@@ -93,17 +94,22 @@ export function greet(state: State, event: Hello): void {
 function welcome(state: State, worker: Worker): void {
   const { peer, backend, readsData, region } = worker;
   worker.welcomedVariant = state.plan.run.variant?.id;
-  const { dataSpec } = state.plan;
+  const { dataSpec, workersWanted, workerBytes = 0 } = state.plan;
   const wildcard = state.plan.lending?.wildcard;
   const mesh = needsMesh(state.plan, deviceKindOf(backend))
     ? ({ isMesh: true, ...(wildcard && { wildcard }) } as const)
     : {};
+  const workers = {
+    count: Math.max(workersWanted, state.workers.size),
+    ...(workerBytes > 0 && { bytesEach: workerBytes }),
+  };
   const message = {
     type: 'welcome',
     ...fenceOf(state, peer),
     run: state.plan.run,
     ...(readsData && dataSpec !== undefined && { dataSpec }),
     ...mesh,
+    ...(hasThreads(backend) && { workers }),
   } as const;
   state.effects.push({ do: 'welcome', message, region });
 }

@@ -43,6 +43,8 @@ export interface Plan {
   readonly networks: readonly string[];
   readonly totalSteps: number;
   readonly workersWanted: number;
+  /** The memory of a worker, if the recipe estimates it. */
+  readonly workerBytes?: number | undefined;
   readonly minWorkers: number;
   /** How long to wait for workers before going on with fewer, or giving up below `minWorkers`. */
   readonly joinTimeoutMs: number;

@@ -2,7 +2,7 @@
  * Runs graphs as functions of TensorFlow's eager context (binding/graphs.ts): their inputs and
  * outputs stay on the device.
  */
-import { LockstepError, msg, option, type Tensor, type Tf } from '@lockstep/shared';
+import type { Tensor, Tf } from '@lockstep/shared';
 import { type Binding, bindingOf } from '../../binding/binding.ts';
 import type { Pointer } from '../../binding/c-api.ts';
 import { inferTypes, type TensorType } from '../../binding/graphs.ts';
@@ -10,7 +10,7 @@ import { type PreparedOp, prepareOp } from '../../binding/operations.ts';
 import type { HeldTensor } from '../../binding/tensors.ts';
 import { encodeGraph } from '../compile/graph-def.ts';
 import { ofFunction, optimizedGraph } from '../compile/optimized-graph.ts';
-import { usedInputs } from '../compile/session.ts';
+import { rejectedGraph, usedInputs } from '../compile/session.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Session } from '../recording/session.ts';
@@ -120,11 +120,6 @@ function addFunction(binding: Binding, name: string, graph: Graph): void {
   try {
     binding.addFunction(name, bytes, inputs.join(), graph.outputs.join());
   } catch (cause) {
-    const reason = (cause as Error).message.split('\n')[0]!.slice(0, 200);
-    throw new LockstepError(
-      'recipe-invalid',
-      msg`TensorFlow cannot compile this phase (${reason}); run with ${option({ execution: 'eager' })}.`,
-      { cause },
-    );
+    throw rejectedGraph(cause);
   }
 }

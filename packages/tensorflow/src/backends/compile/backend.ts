@@ -20,6 +20,7 @@ import { arithmeticOf } from '../use-arithmetic.ts';
 import { type MixedPrecision, withMixedPrecision } from './mixed-precision.ts';
 import { openSession } from './session.ts';
 import { nodeBackendOf } from './tfjs-node.ts';
+import { openThreaded, openThreadedPhase } from './threaded-session.ts';
 import { type Graph, graphOf, recordableOps } from './trace.ts';
 import { requireXla, withXla } from './xla.ts';
 
@@ -31,6 +32,14 @@ export interface TfjsNodeOptions extends Pick<Backend, 'memory'> {
   readonly accelerator?: NativeAccelerator | undefined;
 }
 
+/** What `withPrecision`, `withXla` and `withThreads` have set. */
+interface Settings {
+  readonly precision: Precision;
+  readonly xla: boolean;
+  readonly arithmetic: number;
+  readonly threads: number;
+}
+
 export function tfjsNodeBackend(
   name: string,
   device: string,
@@ -39,12 +48,9 @@ export function tfjsNodeBackend(
 ): Backend {
   // With tfjs-node's own addon, nothing is known of where tensors lie.
   const runtime = bindingOf(tf)?.runtime;
-  const isOnCpu = runtime !== undefined && runtime.gpu === undefined && accelerator === undefined;
-  const computing = (
-    precision: Precision,
-    xla: boolean,
-    arithmetic = newestArithmetic,
-  ): Backend => {
+  const isOnCpu = isBoundToCpu(tf) && accelerator === undefined;
+  const computing = (settings: Settings): Backend => {
+    const { precision, xla, arithmetic, threads } = settings;
     const mixed = mixedPrecisionOf(precision, computeCapability);
     const mode = [...(xla ? ['xla'] : []), ...(mixed === undefined ? [] : [mixed])].join(' ');
     const isEmulated =
@@ -66,19 +72,20 @@ export function tfjsNodeBackend(
       }),
       // XLA would fuse other operations in each stage.
       hasStages: runtime !== undefined && !xla,
-      compile: (eager) => compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator }),
-      compileEvaluation: isOnCpu ? (eager) => compileUnoptimized(tf, eager) : undefined,
-      withXla(ofRun) {
+      compile: (eager) => compilePhase(tf, eager, { xla, arithmetic, mixed, accelerator, threads }),
+      compileEvaluation: isOnCpu ? (eager) => compileUnoptimized(tf, eager, threads) : undefined,
+      withThreads: isOnCpu ? (count) => computing({ ...settings, threads: count }) : undefined,
+      withXla(ofRun = newestArithmetic) {
         requireXla(tf);
-        return computing(precision, true, ofRun);
+        return computing({ ...settings, xla: true, arithmetic: ofRun });
       },
       withPrecision(wanted) {
         allowTf32?.(wanted !== 'float32');
-        return computing(wanted, xla, arithmetic);
+        return computing({ ...settings, precision: wanted });
       },
     };
   };
-  return computing('float32', false);
+  return computing({ precision: 'float32', xla: false, arithmetic: newestArithmetic, threads: 1 });
 }
 
 /**
@@ -108,6 +115,8 @@ export interface CompileOptions {
   readonly mixed?: MixedPrecision | undefined;
   /** The device that keeps inputs and results in its memory. Without one, they are the host's. */
   readonly accelerator?: NativeAccelerator | undefined;
+  /** Inter-op threads, where the graph's sums are ordered. Default: 1. */
+  readonly threads?: number;
 }
 
 /**
@@ -132,14 +141,17 @@ export function compilePhase(
       const isTooLarge =
         graph.nodes.length > mostOptimizedNodes &&
         arithmeticHas(arithmeticOf(tf), 'leavesLargeGraphsUnoptimized');
+      const threads = ordersSums(tf, options) ? (options.threads ?? 1) : undefined;
       const session =
         options.accelerator?.openPhase(graph, isOptimized) ??
-        openSession(backend, graph, !isTooLarge);
+        (threads === undefined
+          ? openSession(backend, graph, !isTooLarge)
+          : openThreadedPhase(tf, graph, threads, !isTooLarge));
       let optimized: Graph | undefined;
       return {
         ...session,
         inStages: (inputs, plan) =>
-          openStages(tf, recording, (optimized ??= session.optimized(inputs)), plan),
+          openStages(tf, recording, (optimized ??= session.optimized(inputs)), plan, threads),
       };
     },
   });
@@ -151,12 +163,26 @@ export function compilePhase(
  */
 const mostOptimizedNodes = 10_000;
 
+/** Whether graphs run with ordered sums, and so may have threads. */
+function ordersSums(tf: Tf, { xla, accelerator }: CompileOptions = {}): boolean {
+  const isPlain = xla !== true && accelerator === undefined && isBoundToCpu(tf);
+  return isPlain && arithmeticHas(arithmeticOf(tf), 'ordersSums');
+}
+
+/** Whether `tf` computes on the CPU through Lockstep's own binding. */
+function isBoundToCpu(tf: Tf): boolean {
+  return bindingOf(tf)?.isUsingGpuDevice() === false;
+}
+
 /** Makes a function one graph of the same operations, so that its results keep their bits. */
-function compileUnoptimized(tf: Tf, eager: TensorFunction): Replayed {
+function compileUnoptimized(tf: Tf, eager: TensorFunction, threads: number): Replayed {
   const backend = nodeBackendOf(tf);
   return compileFunction(tf, eager, {
     ...recordableOps(backend),
-    open: (recording) => openSession(backend, graphOf(recording), false),
+    open: (recording) =>
+      ordersSums(tf)
+        ? openThreaded(tf, graphOf(recording), threads)
+        : openSession(backend, graphOf(recording), false),
     isOptional: true,
     stowing: stowing(tf),
   });
@@ -164,9 +190,7 @@ function compileUnoptimized(tf: Tf, eager: TensorFunction): Replayed {
 
 /** On a CPU, keeps the copy of all weights that a recording needs out of TensorFlow's pool. */
 function stowing(tf: Tf): Recorder<unknown>['stowing'] {
-  const runtime = bindingOf(tf)?.runtime;
-  const isOnCpu = runtime !== undefined && runtime.gpu === undefined;
-  return isOnCpu ? (sizes) => outsidePool(tf, sizes) : undefined;
+  return isBoundToCpu(tf) ? (sizes) => outsidePool(tf, sizes) : undefined;
 }
 
 /** A recorded graph as it is given to TensorFlow. */

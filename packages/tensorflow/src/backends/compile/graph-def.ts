@@ -8,6 +8,8 @@ import type * as Protobuf from 'protobufjs';
 const schema = `
   syntax = "proto3";
   message SavedModel { int64 saved_model_schema_version = 1; repeated MetaGraphDef meta_graphs = 2; }
+  message ConfigProto { repeated ThreadPoolOptionProto session_inter_op_thread_pool = 12; }
+  message ThreadPoolOptionProto { int32 num_threads = 1; string global_name = 2; }
   message RunMetadata { repeated GraphDef partition_graphs = 3; repeated FunctionGraphs function_graphs = 4; }
   message FunctionGraphs { GraphDef post_optimization_graph = 3; }
   message MetaGraphDef { MetaInfoDef meta_info_def = 1; GraphDef graph_def = 2; }
@@ -30,6 +32,7 @@ const schema = `
   message TensorProto {
     int32 dtype = 1; TensorShapeProto tensor_shape = 2; bytes tensor_content = 4; repeated float float_val = 5;
     repeated double double_val = 6; repeated int32 int_val = 7; repeated int64 int64_val = 10; repeated bool bool_val = 11; repeated int32 half_val = 13;
+    repeated bytes string_val = 8; repeated float scomplex_val = 9; repeated double dcomplex_val = 12; repeated uint32 uint32_val = 16; repeated uint64 uint64_val = 17;
   }
 `;
 
@@ -140,6 +143,15 @@ export function encodeSavedModel(nodes: readonly GraphNode[]): Uint8Array {
     graph_def: graphDefOf(nodes),
   };
   return encode('SavedModel', { saved_model_schema_version: 1, meta_graphs: [graph] });
+}
+
+/**
+ * Encodes the part of a ConfigProto that gives a session so many inter-op threads. All sessions with
+ * that number share one pool.
+ */
+export function encodeThreadPool(threads: number): Uint8Array {
+  const pool = { num_threads: threads, global_name: `lockstep-${threads}` };
+  return encode('ConfigProto', { session_inter_op_thread_pool: [pool] });
 }
 
 const graphDefOf = (nodes: readonly GraphNode[]): object => ({

@@ -20,7 +20,7 @@ const written = new Set<string>();
  * An encoded ConfigProto with which TensorFlow runs a graph as it is given:
  * graph_options { optimizer_options { opt_level: L0 } rewrite_options { disable_meta_optimizer } }
  */
-const unoptimized = Buffer.from('52121a0b18ffffffffffffffffff015203980101', 'hex');
+export const unoptimized = Buffer.from('52121a0b18ffffffffffffffffff015203980101', 'hex');
 
 export interface GraphSession extends Session {
   /** Runs the graph once on these inputs, and returns it as TensorFlow has optimized it. */
@@ -93,11 +93,7 @@ export function loadGraph(
   try {
     model = binding.loadSavedModel(directory, graphTag, isOptimized ? optimized : unoptimized);
   } catch (cause) {
-    const reason = (cause instanceof Error ? cause.message : String(cause))
-      .replace(/^Failed to load SavedModel: /, '')
-      .split('\n')[0]!;
-    const sentence = msg`TensorFlow cannot compile this phase (${reason.slice(0, 200)}); run with ${option({ execution: 'eager' })}.`;
-    throw new LockstepError('recipe-invalid', sentence, { cause });
+    throw rejectedGraph(cause);
   }
   const listed = (names: readonly string[]): string => names.map((name) => `${name}:0`).join(',');
   return {
@@ -109,6 +105,15 @@ export function loadGraph(
       binding.inspectSavedModel!(model, ids, listed(inputs), listed(outputs)),
     close: () => binding.deleteSavedModel(model),
   };
+}
+
+/** The error for a graph that TensorFlow does not take. */
+export function rejectedGraph(cause: unknown): LockstepError {
+  const reason = (cause instanceof Error ? cause.message : String(cause))
+    .replace(/^Failed to load SavedModel: /, '')
+    .split('\n')[0]!;
+  const sentence = msg`TensorFlow cannot compile this phase (${reason.slice(0, 200)}); run with ${option({ execution: 'eager' })}.`;
+  return new LockstepError('recipe-invalid', sentence, { cause });
 }
 
 /** Writes a file through TensorFlow, whose op WriteFile also makes missing folders. */

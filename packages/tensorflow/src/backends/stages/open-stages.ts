@@ -11,6 +11,7 @@ import type { PreparedOp } from '../../binding/operations.ts';
 import { type OpenFunction, openFunctions } from '../accelerator/functions.ts';
 import type { StagedPass, Stages } from '../backend.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
+import { openThreaded } from '../compile/threaded-session.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Recording } from '../recording/recording.ts';
 import type { StagePlan } from '../recording/session.ts';
@@ -25,12 +26,16 @@ interface CompiledStage extends Omit<Stage, 'graph'> {
   readonly frees: readonly string[];
 }
 
-/** `optimized`: the graph of the recording, as TensorFlow runs it. */
+/**
+ * `optimized`: the graph of the recording, as TensorFlow runs it. With `threads`, the stages are run
+ * by `openThreaded`.
+ */
 export function openStages<Call>(
   tf: Tf,
   recording: Recording<Call>,
   optimized: Graph,
   plan: StagePlan,
+  threads?: number,
 ): Stages<readonly Tensor[]> {
   const functions = openFunctions(tf)!;
   const parts = findGradientParts(recording, optimized, plan.scalarCount);
@@ -43,7 +48,7 @@ export function openStages<Call>(
     ({ graph, takes, gives }, index, all): CompiledStage => ({
       takes,
       gives,
-      compiled: functions.open(graph),
+      compiled: threads === undefined ? functions.open(graph) : openThreaded(tf, graph, threads),
       resultCount: graph.outputs.length - gives.length,
       frees: takes.filter(
         (name) => !all.slice(index + 1).some((later) => later.takes.includes(name)),

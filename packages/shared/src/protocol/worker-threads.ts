@@ -1,0 +1,48 @@
+/**
+ * How many inter-op threads a worker on the backend `tensorflow` gets. The coordinator decides it
+ * for the workers that it starts, and other workers for themselves, by the same rule. Pure.
+ */
+import { arithmeticHas } from './arithmetic.ts';
+import type { RunSettings } from './run-settings.ts';
+
+/** Most threads by default. A graph has few operations that are independent of one another. */
+const mostThreads = 16;
+/**
+ * What each further thread may add to a worker's memory, as a share of it: more tensors are alive
+ * at once (docs/benchmarks/cpu.md).
+ */
+const memoryShareOfThread = 0.25;
+
+export type ThreadedRun = Pick<RunSettings, 'arithmetic' | 'execution' | 'generatesOnly'>;
+
+/** Why the workers of a run have one thread, as a clause. Undefined if they may have more. */
+export function whyOneThread({
+  arithmetic = 1,
+  execution,
+  generatesOnly,
+}: ThreadedRun): string | undefined {
+  if (generatesOnly === true) return 'samples are generated operation by operation';
+  if (execution !== 'graph') return `the run's execution is ${execution}`;
+  return arithmeticHas(arithmetic, 'ordersSums')
+    ? undefined
+    : `the run has the arithmetic ${arithmetic}, whose last bits would depend on threads`;
+}
+
+export interface SharedHost {
+  readonly cores: number;
+  /** The memory that all workers may take together. */
+  readonly memoryBytes: number;
+  readonly workers: number;
+  /** The memory of a worker with one thread. */
+  readonly workerBytes: number;
+}
+
+/**
+ * The threads of each worker of a host: its share of the cores, as far as memory allows. All get the
+ * same number, since a step waits for the slowest.
+ */
+export function threadsPerWorker({ cores, memoryBytes, workers, workerBytes }: SharedHost): number {
+  const spareBytes = memoryBytes / workers - workerBytes;
+  const fitting = 1 + spareBytes / (memoryShareOfThread * workerBytes);
+  return Math.max(1, Math.floor(Math.min(cores / workers, fitting, mostThreads)));
+}

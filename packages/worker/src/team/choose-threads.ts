@@ -1,0 +1,57 @@
+import {
+  type Logger,
+  memoryBytes,
+  smallestWorkerBytes,
+  type ThreadedRun,
+  threadsPerWorker,
+  usableCores,
+  whyOneThread,
+} from '@lockstep/shared';
+import type { Run } from '../core/events.ts';
+
+export interface ThreadedWorker {
+  /** The value of --threads. */
+  readonly threads: number | undefined;
+  readonly processes: number;
+  /** Whether its backend has inter-op threads. */
+  readonly hasThreads: boolean;
+}
+
+/**
+ * Decides how many inter-op threads each process of a worker has in a run, and logs it. Without
+ * --threads, it leaves room for all other workers of the run: those that have not joined yet may be
+ * on this machine, and so may containers with other host names.
+ */
+export function chooseThreads(
+  { threads: given, processes, hasThreads }: ThreadedWorker,
+  run: ThreadedRun & Pick<Run, 'workers'>,
+  log: Pick<Logger, 'info' | 'warn'>,
+  machine = { cores: usableCores(), memoryBytes: memoryBytes() },
+): number {
+  const obstacle = hasThreads
+    ? whyOneThread(run)
+    : 'only the TensorFlow for CPUs that lockstep-native installs has threads';
+  if (obstacle !== undefined) {
+    if ((given ?? 1) > 1) log.warn(`--threads ${given} has no effect: ${obstacle}.`);
+    else if (hasThreads) log.info(`Computes with one thread: ${obstacle}.`);
+    return 1;
+  }
+  const { count = 1, bytesEach: workerBytes = smallestWorkerBytes } = run.workers ?? {};
+  const threads =
+    given ??
+    threadsPerWorker({
+      cores: machine.cores,
+      // The coordinator may be on this machine too.
+      memoryBytes: machine.memoryBytes - smallestWorkerBytes,
+      workers: count * processes,
+      workerBytes,
+    });
+  const amount = threads === 1 ? 'one thread' : `${threads} threads`;
+  const where = processes === 1 ? '' : ' in each process';
+  const why =
+    given === undefined && count > 1
+      ? `, which leaves room for all ${count} workers of the run on this machine`
+      : '';
+  log.info(`Computes with ${amount}${where}${why} (--threads).`);
+  return threads;
+}
