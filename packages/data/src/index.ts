@@ -25,7 +25,7 @@ export {
   fieldOf,
 } from './common/samples.ts';
 export { cachedSha256 } from './common/cache.ts';
-export { parseTokenizer } from './text/tokenizer-file.ts';
+export { parseTokenizer, textEndings, tokenizerOfParts } from './text/tokenizer-file.ts';
 export { readTokenizer, type StoredTokenizer, tokenizerOf } from './text/stored-tokenizer.ts';
 export { createIdStream } from '@lockstep/shared';
 export { formerRulesOf, newestReading } from './legacy/former-rules.ts';

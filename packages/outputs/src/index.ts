@@ -13,6 +13,7 @@ export type {
   RunDescription,
   TrainedModel,
 } from './common/output-kind.ts';
+export type { GenerateRequest } from '@lockstep/shared';
 export type { StoredRun } from './common/stored-run.ts';
 export { findOutputKind, outputKinds } from './kinds.ts';
 export { playableTypes } from './common/playable-types.ts';

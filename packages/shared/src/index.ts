@@ -212,7 +212,6 @@ export {
   cudnnFits,
   isOlder,
   newerDriverNeeded,
-  oldestForNewCudnn,
   tensorflowFit,
 } from './machine/cuda-support.ts';
 export { DriverError, driverTimeoutMs, hasLibcuda, slowDriverMs } from './machine/ask-driver.ts';

@@ -5,7 +5,7 @@
 import type { SchemaTree } from 'hyparquet';
 
 /** A number that JavaScript would write otherwise than the file does. */
-export class ExactNumber {
+class ExactNumber {
   readonly digits: string;
 
   constructor(digits: string) {

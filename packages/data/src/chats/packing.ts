@@ -80,7 +80,7 @@ export function cutToFit(
  * The number of tokens that all sequences begin with, before any token from which one that counts
  * is predicted.
  */
-export function sharedLength(sequences: readonly Sequence[]): number {
+function sharedLength(sequences: readonly Sequence[]): number {
   const first = sequences[0]?.tokens ?? [];
   let shared = first.length;
   for (const { tokens, counts } of sequences.flatMap(sidesOf)) {

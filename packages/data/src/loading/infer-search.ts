@@ -22,7 +22,7 @@ export interface SearchRules {
   readonly tables: TableRules;
 }
 
-export const currentSearchRules: SearchRules = {
+const currentSearchRules: SearchRules = {
   findsLinesInJson: true,
   findsSplitsBelow: true,
   refusesOtherFormats: true,

@@ -41,7 +41,7 @@ export async function openDataset(plan: DataPlan, opening: OpenOptions = {}): Pr
 const splitOnDisk = ({ spec, split }: DataPlan): Split =>
   spec.holdOut === undefined ? split : 'train';
 
-export function readOptionsOf(
+function readOptionsOf(
   { fields, holdOut, isPrivate, isIndependent }: DatasetSpec,
   { path, split, recipe, tokenizer, packing }: DataUse,
 ): ReadOptions {

@@ -16,7 +16,7 @@ import {
 } from './table-numbers.ts';
 
 /** The most different words of a column of classes. With more, it holds names or texts. */
-export const maximumClasses = 10_000;
+const maximumClasses = 10_000;
 /** The most different numbers that are told apart. */
 const maximumNumbers = 1000;
 const mostFirstCells = 100;
@@ -33,7 +33,7 @@ export interface Marks {
 }
 
 /** Counts different values, up to one more than `limit`, which shows that there are too many. */
-export class Tally<Value> {
+class Tally<Value> {
   readonly counts = new Map<Value, number>();
   /** The number of values that `counts` has seen. */
   #counted = 0;

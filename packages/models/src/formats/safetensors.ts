@@ -91,7 +91,7 @@ export function checkTensor({ name, path, dtype, shape, bytes }: StoredTensor): 
  * @example
  * const values = float32Of(stored.dtype, await readTensor(stored));
  */
-export function readTensor(stored: StoredTensor): Promise<Buffer> {
+function readTensor(stored: StoredTensor): Promise<Buffer> {
   checkTensor(stored);
   return readRange(stored.path, stored.start, stored.bytes);
 }

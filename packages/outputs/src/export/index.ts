@@ -7,6 +7,7 @@ import { defaultFormatOf, exportLanguageModel } from './language-model.ts';
 import { exportForOnnx } from './onnx/export-onnx.ts';
 
 export { checkEmpty } from './export-directory.ts';
+export type { ExportedRun } from './exported-run.ts';
 
 export const exportFormats = ['tfjs', 'onnx', 'peft', 'safetensors', 'gguf'] as const;
 

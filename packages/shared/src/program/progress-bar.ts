@@ -63,11 +63,7 @@ export function createProgressBar(
 }
 
 /** '120 MB of 269 MB, 40 MB/s, 4 s left'. */
-export function progressText(
-  done: number,
-  bytes: number | undefined,
-  bytesPerSecond: number,
-): string {
+function progressText(done: number, bytes: number | undefined, bytesPerSecond: number): string {
   const amount = bytes === undefined ? sizeText(done) : `${sizeText(done)} of ${sizeText(bytes)}`;
   const seconds = Math.ceil(((bytes ?? NaN) - done) / bytesPerSecond);
   const left = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;

@@ -55,7 +55,7 @@ const unix = {
   renameWaitsMs: [],
 } as const;
 
-export const systems = {
+const systems = {
   linux: {
     ...unix,
     name: 'Linux',

@@ -41,7 +41,7 @@ export type Member = Readonly<z.infer<typeof member>>;
  * - `scatter`: the receiver's slice of the sender's sums.
  * - `gather`: the sender's slice of the total.
  */
-export const exchangeStages = ['offer', 'accept', 'scatter', 'gather'] as const;
+const exchangeStages = ['offer', 'accept', 'scatter', 'gather'] as const;
 
 /**
  * SLICES, from each member of a loan to every other, `peer` being the sender. For `scatter`, the

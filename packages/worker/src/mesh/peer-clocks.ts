@@ -9,8 +9,6 @@
  */
 import type { Slices } from '@lockstep/shared';
 
-export type PeerClocks = ReturnType<typeof createPeerClocks>;
-
 export function createPeerClocks() {
   /** By member, the least lag of its messages to this worker, and of this worker's to it. */
   const inward = new Map<number, number>();

@@ -68,7 +68,7 @@ const upTo = (count: number): number[] => Array.from({ length: count }, (_, inde
  * The marks of a metronome, from 30 to 464 beats a minute. No tempo between them is 3 % from the
  * nearest.
  */
-export const tempoMarks = [0.5, 1, 2, 4].flatMap((factor) =>
+const tempoMarks = [0.5, 1, 2, 4].flatMap((factor) =>
   [60, 63, 66, 69, 72, 76, 80, 84, 88, 92, 96, 100, 104, 108, 112, 116].map(
     (mark) => factor * mark,
   ),

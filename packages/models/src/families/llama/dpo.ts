@@ -22,7 +22,7 @@ type Pairs = Record<
  * of each target exceeds the reference's. An answer's reward is beta times the sum of its gains,
  * and a pair's margin is the chosen answer's reward less the rejected one's.
  */
-export function preferences(
+function preferences(
   tf: Tf,
   gains: Tensor,
   { answers, mask }: Pick<Pairs, 'answers' | 'mask'>,

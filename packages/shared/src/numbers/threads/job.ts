@@ -9,7 +9,7 @@ import type { Task } from '../share.ts';
  * Elements that a thread works on at a time: whole blocks of the kernels, and few enough that all
  * threads finish together.
  */
-export const shareLength = 2 ** 18;
+const shareLength = 2 ** 18;
 
 export interface Job {
   /** The arithmetic to do, with addresses in place of the arrays. */

@@ -5,8 +5,6 @@
 import { byteLengthOf } from './pieces.ts';
 import type { Pieces } from './transport.ts';
 
-export type Turns = ReturnType<typeof createTurns>;
-
 /**
  * The most messages that may queue behind one from the second channel. A well-behaved sender causes
  * a few hundred.

@@ -77,7 +77,7 @@ export interface LoadedGraph {
  * Gives TensorFlow a graph to compile. Throws LockstepError 'recipe-invalid' if TensorFlow rejects
  * it.
  */
-export function loadGraph(
+function loadGraph(
   backend: NodeBackend,
   nodes: readonly GraphNode[],
   isOptimized = true,

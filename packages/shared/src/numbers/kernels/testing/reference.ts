@@ -16,7 +16,7 @@ export function addIntoReference(target: Float32Array, source: Float32Array): vo
  * The nearest bfloat16, ties to even: in float64, adding a number whose last place is the
  * bfloat16's rounds to it.
  */
-export function nearestBfloat16(value: number): number {
+function nearestBfloat16(value: number): number {
   const exponent = (new Uint32Array(Float32Array.of(value).buffer)[0]! >>> 23) & 0xff;
   if (exponent === 0xff) return value;
   const rounder = 1.5 * 2 ** (52 + Math.max(exponent, 1) - 127 - 7);
