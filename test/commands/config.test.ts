@@ -44,9 +44,11 @@ describe('--config', { concurrency: 2 }, () => {
     });
     assert.deepEqual((await repeated.completed()).weightsSha256, weightsSha256);
     assert.doesNotMatch(repeated.output(), /WARN/);
+    // The values of its plan are the same, but come from the file.
+    const { runId, plan } = (await configOf(repeated)).about;
     assert.deepEqual(await configOf(repeated), {
       ...(await configOf(original)),
-      about: { ...about, runId: (await configOf(repeated)).about['runId'] },
+      about: { ...about, runId, plan },
     });
   });
 

@@ -115,7 +115,7 @@ test('a fine-tuning that ruins its start warns, and its best model is the best t
   const run = await train(t, ...few, ...ruinous, '--workers', '2', '--topology', 'mesh');
   const { best, weightsSha256 } = await summaryOf(run);
   assert.deepEqual([best!.step, best!.weightsSha256], [0, (await first.summary()).weightsSha256]);
-  assert.match(warningsOf(run).at(-1)!, /has collapsed.*step-000000 .* --learning-rate 25$/);
+  assert.match(warningsOf(run).at(-1)!, /has collapsed.*step-000000 .* --learning-rate 0\.\d+$/);
   assert.deepEqual((await (await train(t, ...ruinous)).summary()).weightsSha256, weightsSha256);
 
   const { directory } = run;

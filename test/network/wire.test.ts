@@ -92,7 +92,7 @@ describe('--wire bf16', { concurrency: false }, () => {
     ]);
     assert.match(
       changed.output,
-      /--wire cannot change when a run is resumed: the run has "bf16"\. Drop the flag, or continue from its weights in a new run: 'npx .* --wire float32'\./,
+      /--wire cannot change when a run is resumed: the run has "bf16"\. Drop the flag, or continue from its weights in a new run: 'npx .* --wire float32 .*--init-from \S+ --init-optimizer'\./,
     );
     const second = await trainHere(t, {
       directory,

@@ -54,7 +54,7 @@ test('GPUs get the larger size, as far as no flag says otherwise', async () => {
   assert.deepEqual((await plan([], 'cpu')).size, small);
   assert.deepEqual((await plan([], 'gpu')).size, large);
   assert.deepEqual((await plan(['--set', 'width=8'], 'gpu')).size, { ...large, width: 8 });
-  assert.deepEqual((await plan(['--batch-size', '128'], 'gpu')).size, small);
+  assert.deepEqual((await plan(['--batch-size', '128'], 'gpu')).size, { ...large, batchSize: 128 });
 });
 
 test('--config repeats that size anywhere, and a supervisor can resume it with the first command', async () => {

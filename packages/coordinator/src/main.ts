@@ -21,21 +21,26 @@ import { readRequest } from './setup/request.ts';
 const logFile = createLogFile();
 
 async function trainCommand(commandLine: CommandLine, isOneJob = false): Promise<number> {
-  const earlyHealth = createEarlyHealth();
+  const earlyHealth = commandLine.dryRun ? undefined : createEarlyHealth();
   const { metricsHost, metricsPort } = commandLine.typed;
   // A resumed run may have to be fetched from its mirror before its options are known.
   if (metricsPort !== undefined)
-    await earlyHealth.openAt({
+    await earlyHealth?.openAt({
       ...defaultsOf(optionTable),
       ...checkOptionValues(optionTable, { metricsHost, metricsPort }),
     });
   const request = await readRequest(commandLine);
   const { origin, options } = request;
-  await earlyHealth.openAt(options);
+  await earlyHealth?.openAt(options);
   const { log, startProgress } = createConsole(options.logLevel, logFile);
   // In a job of Slurm, the workers get their options from the same command line.
   const unused = isOneJob ? [] : optionsWithoutEffect(commandLine, origin.base, options);
   for (const warning of [...(commandLine.warnings ?? []), ...unused]) log.warn(warning);
+  if (commandLine.dryRun) {
+    const { dryRun } = await import('./session/dry-run.ts');
+    await dryRun(request, log, console.log);
+    return 0;
+  }
   const stop = stopSignals(log);
   const { train } = await import('./session/train.ts');
   const confirm = isOneJob ? undefined : terminalConfirm();

@@ -79,7 +79,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
 
   // The workspace above fits at first. This one is missing already when cuDNN's engine is chosen.
   const neverFits = { ...laptop, workspaceMebibytes: 3000 };
-  const oneSmallStep = '--steps 1 --batch-size 8 --set depth=0 --grid-every 0';
+  const oneSmallStep = '--steps 1 --batch-size 8 --set width=16 depth=0 --grid-every 0';
 
   test('a workspace that never fits ends a new run, which takes no other engine', async (t) => {
     const { code, output, counts } = await train(t, neverFits, oneSmallStep);

@@ -9,20 +9,29 @@ import {
   type HelpGroup,
   overridden,
   parseCommandLine as parse,
+  truth,
   type ValuesOf,
 } from '@lockstep/shared';
 import { commandPurposes } from './commands.ts';
 import { formerNamesIn, formerTable, withPresentNames } from './former-names.ts';
 import { type Options, optionTable, sourceTable } from './option-table.ts';
 
+const dryRunTable = {
+  dryRun: {
+    describe: 'Print the plan of the run, and where each value comes from. Train nothing',
+    check: truth,
+  },
+} as const;
+
 export interface CommandLine extends ValuesOf<typeof sourceTable> {
+  readonly dryRun?: boolean;
   /** Options as they were typed, unchecked. */
   readonly typed: UncheckedOptions<typeof optionTable>;
   /** Warnings about options that have no effect, or were typed under former names. */
   readonly warnings?: readonly string[];
 }
 
-const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
+const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable | 'dryRun'>[] = [
   {
     title: 'Model and data',
     common: ['recipe', 'data', 'epochs', 'batchSize', 'learningRate', 'seed'],
@@ -64,7 +73,7 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable>[] = [
   },
   {
     title: 'Start and continue',
-    common: ['runDir', 'resume', 'initFrom', 'config'],
+    common: ['runDir', 'resume', 'initFrom', 'config', 'dryRun'],
     others: ['step', 'initOptimizer', 'checkpointEvery', 'keep', 'mirrorTo'],
   },
   {
@@ -129,9 +138,9 @@ const usage = {
 
 export async function parseCommandLine(argv: readonly string[]): Promise<CommandLine> {
   const unread: string[] = [];
-  const { resume, step, config, ...typed } = await parse(
+  const { resume, step, config, dryRun, ...typed } = await parse(
     argv,
-    { ...sourceTable, ...optionTable, ...formerTable },
+    { ...sourceTable, ...dryRunTable, ...optionTable, ...formerTable },
     usage,
     (sentence) => unread.push(sentence),
   );
@@ -140,6 +149,7 @@ export async function parseCommandLine(argv: readonly string[]): Promise<Command
     warnings: [...unread, ...repeatedSettings(typed.set), ...formerNamesIn(typed)],
     ...defaultsOf(sourceTable),
     ...checkOptionValues(sourceTable, { resume, step, config }),
+    ...checkOptionValues(dryRunTable, { dryRun }),
   };
 }
 

@@ -48,7 +48,8 @@ export const sourceTable = {
     check: whole(0, 2 ** 31),
   },
   config: {
-    describe: 'Take options from the config.json of a run. Other flags override it',
+    describe:
+      'Take options from the config.json of a run. Other flags override it, and --set adds to its settings',
     placeholder: 'FILE',
     check: filePath,
   },

@@ -234,14 +234,24 @@ describe('coordinator options', () => {
         run,
       );
     }
-    const change = await parseCommandLine(['--resume', '--seed', '4']);
-    const advice = (isUntrained: boolean) => () =>
-      resolveOptions(change, { path: 'run/config.json', file: run, isUntrained });
-    assert.throws(
-      advice(false),
-      /or continue from its weights in a new run: '.* --init-from run --init-optimizer --seed 4'\.$/,
+    await refused(
+      '--resume --seed 4 --wire bf16',
+      'resume-invalid',
+      /^--seed and --wire cannot change/,
+      run,
     );
-    assert.throws(advice(true), /Drop the flag, or start a new run\.$/, 'there are no weights yet');
+  });
+
+  test('--set adds to the settings of a file, and a resume may repeat them in any order', async () => {
+    const base = { path: 'config.json', file: { set: ['width=32', 'depth=2'] } };
+    const set = async (line: string) =>
+      resolveOptions(await parseCommandLine(line.split(' ')), base).set;
+    assert.deepEqual(await set('--set classes=false width=8'), [
+      'width=8',
+      'depth=2',
+      'classes=false',
+    ]);
+    assert.deepEqual(await set('--resume --set depth=2 width=32'), base.file.set);
   });
 
   test('a run keeps its arithmetic, and one whose file names none began with the first; a file that a person wrote is no run', async () => {

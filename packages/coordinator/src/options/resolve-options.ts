@@ -15,15 +15,15 @@ import {
   LockstepError,
   type UserMessage,
   msg,
-  namesQuality,
   option,
   type OptionTable,
 } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
 import type { CommandLine } from './command-line.ts';
 import { formerTable, withPresentNames } from './former-names.ts';
-import { continueCommand } from './new-run-commands.ts';
 import { fixedOptions, type Options, optionTable } from './option-table.ts';
+import { ResumeRefusal } from './resume-refusal.ts';
+import { mergeSettings } from './settings.ts';
 
 /**
  * The content of a config.json, unchecked. `about` says what the run was made with
@@ -53,30 +53,28 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   const fromFile = base === undefined ? {} : checkFile(base, resume);
   const flags: Values = { ...commandLine.typed };
   if (resume) {
-    // Supervisors repeat the first command of a run. Its file says more: the metric's order, the
-    // copy of the tokenizer, and the recipe's settings for GPUs, which stand before those that were
-    // typed.
-    if (
-      Array.isArray(flags.set) &&
-      Array.isArray(fromFile.set) &&
-      isDeepStrictEqual(fromFile.set.slice(-flags.set.length), flags.set)
-    )
-      delete flags.set;
+    // Supervisors repeat the first command of a run. Its file says more: the metric's order, and
+    // the copy of the tokenizer.
     if (fromFile.keepBest === `${String(flags.keepBest)}:max`) delete flags.keepBest;
     // `findOrigin` has compared the contents of the two.
     if (fromFile.tokenizer !== undefined) delete flags.tokenizer;
   }
   // A mirror belongs to one run.
   else if (base?.file.about !== undefined) delete fromFile.mirrorTo;
-  const typed = checkOptionValues(optionTable, flags);
+  const typed = { ...checkOptionValues(optionTable, flags) };
+  if (typed.set !== undefined && fromFile.set !== undefined)
+    typed.set = mergeSettings(fromFile.set as readonly string[], typed.set);
   refuseIf(
     typed.steps !== undefined && typed.epochs !== undefined,
     '--steps contradicts --epochs. Drop one of them.',
   );
   if (resume && base !== undefined) {
     refuseOtherRecipe(typed.recipe, fromFile.recipe as Options['recipe'], base);
-    refuseChanges(typed, fromFile, base, step);
+    refuseChanges(typed, fromFile);
   }
+  // The shards of a file were chosen for its own batch, and each needs a sample.
+  if (typed.batchSize !== undefined && fromFile.shards !== undefined)
+    fromFile.shards = Math.min(fromFile.shards as number, typed.batchSize);
   if (typed.steps !== undefined || typed.epochs !== undefined) {
     fromFile.steps = fromFile.epochs = undefined;
     // Schedules span the whole of a new run, and stay as they were in a run that is made longer.
@@ -194,28 +192,18 @@ function refuseOtherRecipe(
   );
 }
 
-function refuseChanges(
-  typed: Partial<Options>,
-  run: Values,
-  { path, isUntrained }: Base,
-  step: number | undefined,
-): void {
+function refuseChanges(typed: Partial<Options>, run: Values): void {
   const before = { ...defaultsOf(optionTable), ...run };
-  const name = fixedOptions.find(
+  const changed = fixedOptions.filter(
     (each) => typed[each] !== undefined && !isDeepStrictEqual(typed[each], before[each]),
   );
-  if (name === undefined) return;
-  const flag = flagOf(name);
-  const value = before[name];
-  const change = typed[name] === true ? flag : `${flag} ${String(typed[name])}`;
-  const command = continueCommand(dirname(path), step, change);
-  const advice =
-    isUntrained === true || run.epsilon !== undefined || shapingOptions.includes(name)
-      ? 'or start a new run.'
-      : `or continue from its weights in a new run: '${command}'.`;
-  throw new LockstepError(
-    'resume-invalid',
-    `${flag} cannot change when a run is resumed: the run has ${value === undefined ? 'the default' : JSON.stringify(value)}. Drop the flag, ${advice}`,
+  if (changed.length === 0) return;
+  const values = changed.map((name) =>
+    before[name] === undefined ? 'the default' : JSON.stringify(before[name]),
+  );
+  throw new ResumeRefusal(
+    `${changed.map(flagOf).join(' and ')} cannot change when a run is resumed: the run has ${values.join(' and ')}. Drop the flag${changed.length > 1 ? 's' : ''}`,
+    changed.some((name) => shapingOptions.includes(name)) ? 'nothing' : 'weights and optimizers',
   );
 }
 
@@ -251,10 +239,6 @@ function checkTogether(options: Options): void {
   } = options;
   // With --spawn alone, the number of workers depends on the GPUs, which are not known yet.
   if (workers !== undefined || !spawn) checkWorkers(options, workers ?? defaultWorkers);
-  refuseIf(
-    keepBest !== undefined && options.evaluateEvery === undefined && !namesQuality(keepBest),
-    '--keep-best requires --evaluate-every STEPS, except for the fid and coverage of generated images.',
-  );
   refuseIf(
     options.patience !== undefined && keepBest === undefined,
     '--patience requires --keep-best METRIC.',

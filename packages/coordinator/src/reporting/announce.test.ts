@@ -31,6 +31,12 @@ function linesOf(
     plan: {
       run: { batchSize: 64, shardCount: 4, seed: 1 },
       totalSteps: 937,
+      values: {
+        batchSize: { value: 64, origin: 'typed' },
+        epochs: { value: 1, origin: 'recipe' },
+        steps: { value: 937, origin: 'derived', from: ['epochs', 'batchSize'] },
+        learningRate: { value: 0.001, origin: 'recipe' },
+      },
       resolvedFlags: { set, learningRate: options.learningRate },
     },
   } as unknown as Announcement['prepared'];
@@ -56,6 +62,7 @@ function linesOf(
 test('a run with everything as usual begins with what is trained, and where to see it', () => {
   assert.deepEqual(linesOf({}), [
     'INFO Recipe digits: 937 steps of batch 64 in 4 shards, 60000 samples, seed 1.',
+    'INFO Plan: batch size 64 (typed), epochs 1 (recipe), steps 937 (from epochs and batch size), learning rate 0.001 (recipe). --dry-run shows all of it.',
     'INFO Live page at http://127.0.0.1:9464/',
   ]);
 });
@@ -83,7 +90,7 @@ test('what is not as usual has its line', () => {
     [{ bind: 'tcp://127.0.0.1:0' }, listening],
     [{ data: 'pictures' }, 'INFO Data: MNIST: image 28 x 28'],
   ] as const)
-    assert.equal(linesOf(options)[1], line);
+    assert.equal(linesOf(options)[2], line);
   assert.match(linesOf({}, { isOpenToRead: true }).at(-1)!, /^WARN .*--metrics-token/);
 });
 

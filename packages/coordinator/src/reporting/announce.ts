@@ -17,6 +17,7 @@ import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
+import { summarizePlan } from './plan-table.ts';
 
 export interface Addresses {
   /** Address at which workers connect. */
@@ -56,6 +57,7 @@ export function announce(announcement: Announcement): void {
       ? ''
       : `, --set ${prepared.plan.resolvedFlags.set.join(' ')}`;
   log.info(`Recipe ${recipe.name}: ${length}${rate}${settings}, seed ${run.seed}.${resuming}`);
+  log.info(summarizePlan(prepared.plan.values));
   if (data !== undefined)
     log.info(`Data: ${describeData(dataset, prepared.plan.recipeFile !== undefined)}`);
   if (

@@ -1,14 +1,23 @@
 /** Decides how many workers a session has, and with which backend and where the local ones run. */
-import type { Gpu, Logger, RunSettings } from '@lockstep/shared';
+import { type Gpu, type Logger, type RunSettings, system, usableCores } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
+import type { Cores } from '../setup/advice/workers.ts';
 import { chooseBackend } from './local-workers/backend-check.ts';
-import { type Devices, findDevices, planLocalWorkers } from './local-workers/plan-local-workers.ts';
+import {
+  type Devices,
+  findDevices,
+  offersThreads,
+  workersOnCpu,
+  planLocalWorkers,
+} from './local-workers/plan-local-workers.ts';
 
 export interface Placement {
   /** The session's options, with the backend that was chosen. */
   readonly options: Options;
   readonly devices: Devices;
+  /** Given if local workers compute on the CPU, and no option says on how many cores. */
+  readonly cores?: Cores;
   /** The file that workers get as `--recipe`; undefined for a built-in recipe. */
   readonly recipeFile: string | undefined;
 }
@@ -46,5 +55,13 @@ export async function placeWorkers(
   );
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
-  return { options, devices, recipeFile };
+  if (devices.threads === undefined || (options.workers ?? options.workerThreads) !== undefined)
+    return { options, devices, recipeFile };
+  const cores = {
+    count: usableCores(),
+    threadsPerWorker: devices.threads,
+    mostWorkers: workersOnCpu(options, { shards: Infinity, weightBytes, workerBytes }),
+    needsNative: system.hasNativeBackends && !(await offersThreads(options.backend)),
+  };
+  return { options, devices, cores, recipeFile };
 }

@@ -1,14 +1,16 @@
 /** Gathers what the planner needs to know of this machine and of earlier runs, and calls it. */
 import { type DeviceKind, type Logger, silentLogger } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import { refuseWithAdvice } from '../setup/advice/refusals.ts';
+import { checkSources } from '../setup/check-resume.ts';
 import { checkEvaluated } from '../setup/evaluations.ts';
 import { inheritOptions } from '../setup/fine-tuning/earlier-run.ts';
 import { localPath, resolveInitFrom } from '../setup/initial-weights/source.ts';
 import type { OpenRun } from '../setup/open-run.ts';
-import { runsNear } from '../setup/origin.ts';
+import { type Origin, runsNear } from '../setup/origin.ts';
 import { planRun } from '../setup/plan-run.ts';
 import type { PlanContext, PreparedRun } from '../setup/plan.ts';
-import type { RunRequest } from '../setup/request.ts';
+import { type RunRequest, traceOptions } from '../setup/request.ts';
 import { readRunMetadata } from '../setup/run-metadata.ts';
 import { openSecret } from '../storage/run/privacy-secret.ts';
 import type { Cleanups } from './cleanups.ts';
@@ -29,10 +31,12 @@ export interface PlannedTraining extends RunRequest {
  * may take minutes to read the data and to download a model.
  */
 export async function planTraining(
-  { commandLine, origin, options: asked }: RunRequest,
+  request: RunRequest,
   program: Pick<TrainingProgram, 'log' | 'stop' | 'confirm'>,
   cleanups: Cleanups,
 ): Promise<PlannedTraining | undefined> {
+  const { commandLine, origin, options: asked } = request;
+  const { dryRun: isDryRun = false } = commandLine;
   const { log } = program;
   const unlessStopped = <T>(work: Promise<T>): Promise<T | 'stopped'> =>
     Promise.race([work, program.stop.then(() => 'stopped' as const)]);
@@ -41,29 +45,51 @@ export async function planTraining(
   const resumed = origin.resumes === undefined ? undefined : origin.base;
   const source = await unlessStopped(resolveInitFrom(asked, resumed, log));
   if (source === 'stopped') return undefined;
-  const options = resumed === undefined ? await inheritOptions(asked, source, log) : asked;
+  const isRepeat = origin.base?.file.about !== undefined;
+  const options =
+    resumed === undefined ? await inheritOptions(asked, source, log, isRepeat) : asked;
   if (commandLine.resume && resumed === undefined) log.warn(await describeMissing(options));
-  const offer = createNativeOffer(options, origin.base?.file.about === undefined, program);
+  const offer = createNativeOffer(options, !isRepeat, program);
   await offer.atStart();
   const expected = await expectDevices(options, origin, log);
   const context: PlanContext = {
     devices: expected.kind,
     stored: resumed && readRunMetadata(resumed.file),
     source,
+    given: traceOptions(request, options),
+    isDryRun,
     secret: await openSecret(options, origin.resumes),
     log,
   };
-  const preparing = planRun(options, context);
+  const preparing = planChecked(options, origin, context).catch((error: unknown) =>
+    refuseWithAdvice(error, commandLine, origin),
+  );
   const prepared = await unlessStopped(preparing);
   if (prepared === 'stopped') return void preparing.then(({ close }) => close()).catch(() => {});
   cleanups.defer(prepared.close);
-  checkEvaluated(prepared);
   // The model of --init-from is downloaded once all else is known to be fine.
-  const downloads = source !== undefined && resumed === undefined;
+  const downloads = source !== undefined && resumed === undefined && !isDryRun;
   if (downloads && (await unlessStopped(localPath(source, log).then(() => {}))) === 'stopped')
     return undefined;
   await offer.before({ ...prepared.plan, dataset: prepared.dataset });
   return { commandLine, origin, options, context, expected, prepared };
+}
+
+/** Plans a run, and refuses a plan that cannot be trained, or is not that of the resumed run. */
+async function planChecked(
+  options: Options,
+  { resumes }: Origin,
+  context: PlanContext,
+): Promise<PreparedRun> {
+  const prepared = await planRun(options, context);
+  try {
+    checkEvaluated(prepared);
+    if (resumes !== undefined) checkSources(context.stored!, resumes, prepared);
+    return prepared;
+  } catch (error) {
+    await prepared.close();
+    throw error;
+  }
 }
 
 /** Plans a run again, for the kind of device that its first worker has. */

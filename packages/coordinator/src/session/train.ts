@@ -1,9 +1,7 @@
 /**
  * One run from its options to its end. What can be refused is refused before workers can connect.
  */
-import type { Logger } from '@lockstep/shared';
 import { checkSecret } from '../setup/check-resume.ts';
-import { describeScores } from '../setup/evaluations.ts';
 import { openRun, type OpenRun } from '../setup/open-run.ts';
 import type { RunRequest } from '../setup/request.ts';
 import { openMirror } from '../storage/mirror/mirror.ts';
@@ -12,8 +10,6 @@ import { listCallbacks } from './callbacks/index.ts';
 import { type Cleanups, withCleanups } from './cleanups.ts';
 import { conclude, finishRun } from './conclude.ts';
 import { createHost, readAccess } from './host.ts';
-import { sharingNote } from './local-workers/plan-local-workers.ts';
-import type { Placement } from './place-workers.ts';
 import {
   placeTraining,
   type PlannedTraining,
@@ -23,7 +19,6 @@ import {
 import type { TrainingProgram } from './program.ts';
 import { openSession } from './session.ts';
 import { createTrainJob } from './train-job.ts';
-import { unsuitableSchedules, workNote } from './warnings.ts';
 
 /** The content of summary.json, and the run directory that it is in. */
 export interface TrainingResult extends Summary {
@@ -52,12 +47,9 @@ export function train(
       if (step === prepared.plan.totalSteps && isEvaluated)
         return finish(await finishRun({ prepared, run, callbacks, log }));
 
-      const scoresNote = describeScores(planned.options, prepared);
-      if (scoresNote !== undefined) log.info(scoresNote);
       checkSecret(prepared, planned.options, step);
       const placement = await placeTraining(planned, run, log);
       for (const each of callbacks) each.onPlan?.(placement);
-      warnOfUnsuitableOptions(planned, placement, log);
 
       const job = createTrainJob(planned, run, placement, program);
       const session = await openSession(job, createHost(placement, access, program), callbacks);
@@ -94,11 +86,12 @@ interface RunFiles {
 
 /** Opens the run directory, with its log, its privacy secret and its mirror. */
 async function openFiles(
-  { origin, options, context, prepared }: PlannedTraining,
+  planned: PlannedTraining,
   { log, logFile }: TrainingProgram,
   cleanups: Cleanups,
 ): Promise<RunFiles> {
-  const run = await openRun(origin, options, context.source, prepared, log);
+  const { options, context, prepared } = planned;
+  const run = await openRun(planned, context.source, prepared, log);
   cleanups.defer(run.close);
   const { path, logPath } = run.directory;
   logFile.openAt(logPath);
@@ -119,24 +112,4 @@ async function openFiles(
 function endingAt(planned: PlannedTraining, totalSteps: number): PlannedTraining {
   const { prepared } = planned;
   return { ...planned, prepared: { ...prepared, plan: { ...prepared.plan, totalSteps } } };
-}
-
-/** Warns of shared devices, of workers without enough work, and of schedules that do not fit. */
-function warnOfUnsuitableOptions(
-  { prepared, origin }: PlannedTraining,
-  { options, devices }: Placement,
-  log: Logger,
-): void {
-  const { learningRate } = prepared.plan.resolvedFlags;
-  const isDefaultBatch = options.batchSize === undefined && options.shards === undefined;
-  const isTrial = options.steps !== undefined && prepared.plan.recipeFile === undefined;
-  const notes = [
-    sharingNote(options, devices),
-    workNote(
-      { ...options, ...prepared.plan.run, ...devices, isDefaultBatch },
-      origin.resumes !== undefined,
-    ),
-    ...unsuitableSchedules({ ...prepared.plan, recipe: prepared.recipe }, learningRate, isTrial),
-  ];
-  for (const note of notes) if (note !== undefined) log.warn(note);
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Manifest, Recipe, Schedule, StateParameter } from '@lockstep/shared';
 import type { RunPlan } from '../setup/plan.ts';
-import { unsuitableSchedules, unsuitableShards, workNote } from './warnings.ts';
+import { unsuitableSchedules, unsuitableShards } from './warnings.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
 const mean: StateParameter = {
@@ -92,23 +92,5 @@ test('networks with the same problem of their learning rate share one warning', 
       'The learning rate of a, c still rises when the run ends: its warm-up has 20 steps, and the run 5.',
       'The learning rate of b still rises when the run ends: its warm-up has 30 steps, and the run 5.',
     ],
-  );
-});
-
-test('a row of a pretrained language model is enough for a GPU, and each GPU needs one', () => {
-  const gpus = [{ index: 0, uuid: 'GPU-0', name: 'A' }];
-  const sharing = {
-    batchSize: 4,
-    shardCount: 4,
-    shards: undefined,
-    spawn: true,
-    backend: 'auto',
-    gpus,
-    bases: {},
-  } as const;
-  assert.equal(workNote({ ...sharing, workers: 4 }, false), undefined);
-  assert.match(
-    workNote({ ...sharing, workers: 8 }, false)!.print(),
-    /--batch-size 8 --shards 8 would use all/,
   );
 });

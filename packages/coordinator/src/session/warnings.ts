@@ -4,15 +4,11 @@ import {
   type UserMessage,
   msg,
   option,
-  type OptionValues,
   type RunSettings,
   shardSizes,
   stepsUntilZero,
-  defaultShardSamples,
 } from '@lockstep/shared';
-import type { Options } from '../options/option-table.ts';
 import type { PreparedRun, RunPlan } from '../setup/plan.ts';
-import type { Devices } from './local-workers/plan-local-workers.ts';
 
 /**
  * Warnings about learning rates that are 0 before the run ends, or whose warm-up is longer than the
@@ -76,49 +72,4 @@ export function unsuitableShards(
   return [
     msg`Batch normalization (${networks.join(', ')}) uses the statistics of a shard, and shards of ${size} are too small for it: lower ${option({ shards: shardCount })}, or raise ${option({ batchSize })}.`,
   ];
-}
-
-interface ShardSettings
-  extends Pick<RunSettings, 'batchSize' | 'shardCount'>, Pick<Options, 'spawn' | 'backend'> {
-  readonly workers: number;
-  readonly gpus: Devices['gpus'];
-  /** Whether the batch and its shards are the recipe's, which suit how it learns. */
-  readonly isDefaultBatch?: boolean;
-  /** With a pretrained base, one sample can keep a GPU busy. */
-  readonly bases?: RunSettings['bases'] | undefined;
-}
-
-/**
- * The fewest samples that keep a GPU busy: a shard with fewer takes it about as long as a larger
- * one.
- */
-const fewestGpuSamples = defaultShardSamples / 2;
-
-/**
- * Warns if workers would have no shards, or GPUs too small ones. `isResumed`: the run keeps its
- * batch and its shards.
- */
-export function workNote(sharing: ShardSettings, isResumed: boolean): UserMessage | undefined {
-  const { workers, batchSize, shardCount, gpus } = sharing;
-  const idle = workers - shardCount;
-  const samples = Math.floor(batchSize / shardCount);
-  const isSmall = gpus.length > 0 && samples < fewestGpuSamples && sharing.bases === undefined;
-  if (idle <= 0 && (!isSmall || sharing.isDefaultBatch === true)) return undefined;
-  const problem =
-    idle > 0
-      ? `${idle} of ${workers} workers will have nothing to do, since a batch of ${batchSize} has ${shardCount} shard${shardCount === 1 ? '' : 's'}.`
-      : `Shards of ${samples} samples are too small to keep a GPU busy.`;
-  if (!isResumed)
-    return msg`${problem} ${option(remedy(sharing))} would use all of them, for a new run with other weights.`;
-  return idle > 0
-    ? msg`${problem} A resumed run keeps its shards: ${option({ workers: shardCount })} is enough.`
-    : undefined;
-}
-
-function remedy({ workers, batchSize, spawn, backend, gpus, bases }: ShardSettings): OptionValues {
-  if (bases !== undefined && batchSize < workers) return { batchSize: workers, shards: workers };
-  const isOnCpu = spawn && gpus.length === 0 && backend !== 'webgpu';
-  if (batchSize / workers >= (isOnCpu || bases !== undefined ? 1 : fewestGpuSamples))
-    return { shards: workers };
-  return { batchSize: workers * defaultShardSamples, shards: workers };
 }

@@ -24,14 +24,14 @@ test('on GPUs the batch grows with the data, by shards of the same size, while a
   assert.deepEqual(batchFor(1e9), [256, 32]);
 });
 
-test('but not on CPUs, against a flag, or without `mostShards`', () => {
+test('but not on CPUs, against --batch-size, or without `mostShards`', () => {
   assert.equal(batchFor(1e9, {}, 'cpu')[0], 8);
   assert.equal(batchFor(1e9, { batchSize: 16 })[0], 16);
-  assert.deepEqual(batchFor(1e9, { shards: 2 }), [32, 2]);
+  assert.deepEqual(batchFor(1e9, { shards: 2 }), [256, 2]);
   assert.deepEqual(batchFor(1e9, {}, 'gpu', { ...recipe, onGpu: { batchSize: 32 } }), [32, 4]);
 });
 
-test('the learning rate for GPUs grows with the square root of the batch, unless a flag gives the rate or the batch', () => {
+test('the learning rate for GPUs grows with the square root of the batch, unless a flag gives the rate', () => {
   const scaling = { ...recipe, onGpu: { ...recipe.onGpu!, learningRate: 1e-4 } };
   const rateFor = (
     samples: number,
@@ -44,7 +44,7 @@ test('the learning rate for GPUs grows with the square root of the batch, unless
     [1e-4, 1.41e-4, 2e-4, 2.83e-4],
   );
   assert.equal(rateFor(1e9, { learningRate: 3e-5 }), 3e-5);
-  assert.equal(rateFor(1e9, { batchSize: 256 }), undefined);
+  assert.equal(rateFor(1e9, { batchSize: 256 }), 2.83e-4);
   assert.equal(rateFor(1e9, {}, 'cpu'), undefined);
   assert.equal(rateFor(1e9, {}, 'gpu', recipe), undefined);
 });

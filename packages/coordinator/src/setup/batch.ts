@@ -16,53 +16,82 @@ import {
   memoryBytes,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import { derived, type Provenance } from './plan-values.ts';
 
 export type BatchFlags = Pick<Options, 'batchSize' | 'shards' | 'learningRate'>;
 
 export interface Batch {
   readonly batchSize: number;
   readonly shardCount: number;
-  /** The recipe's defaults on GPUs, if they hold. */
+  /** The batch size without `--batch-size`. */
+  readonly defaultBatchSize: number;
+  /** The recipe's defaults for GPUs, if the workers have GPUs. */
   readonly onGpu: Recipe['onGpu'];
   /** The most samples that a worker computes at a time. */
   readonly shardRows: number;
   /** The rate that replaces those of the recipe's optimizers. */
   readonly learningRate: number | undefined;
+  /** Where each value comes from, unless an option gives it. */
+  readonly origins: Readonly<Record<keyof BatchFlags, Provenance>>;
 }
 
 /** A batch grows only while an epoch keeps this many updates: a model learns less from fewer. */
 const fewestBatches = 128;
 
 /**
- * Whether a recipe's defaults for GPUs hold. They belong together, so `--batch-size` drops all
- * but the size of a shard.
+ * Chooses the batch. `samples` is the size of the training split, once that is known.
+ * `fittingRows`: the most samples of a shard, if the usual ones do not fit into a worker's memory.
  */
-export const takesGpuDefaults = (
-  { batchSize }: Pick<BatchFlags, 'batchSize'>,
-  devices: DeviceKind,
-): boolean => devices === 'gpu' && batchSize === undefined;
-
-/** Chooses the batch. `samples` is the size of the training split, once that is known. */
 export function chooseBatch(
   flags: BatchFlags,
   recipe: Recipe,
   devices: DeviceKind,
   samples = 0,
+  fittingRows?: number,
 ): Batch {
-  const onGpu = takesGpuDefaults(flags, devices) ? recipe.onGpu : undefined;
-  let batchSize = flags.batchSize ?? onGpu?.batchSize ?? recipe.batchSize;
-  let shardCount = flags.shards ?? countShards(batchSize, recipe, devices);
-  const mostShards = flags.shards ?? onGpu?.mostShards ?? 0;
-  while (2 * shardCount <= mostShards && 2 * batchSize * fewestBatches <= samples)
-    [batchSize, shardCount] = [2 * batchSize, 2 * shardCount];
-  const learningRate = flags.learningRate ?? (onGpu && scaledRate(onGpu, batchSize));
+  const onGpu = devices === 'gpu' ? recipe.onGpu : undefined;
+  const defaultBatchSize = onGpu === undefined ? recipe.batchSize : growBatch(onGpu, samples);
+  const batchSize = flags.batchSize ?? defaultBatchSize;
+  const shardCount =
+    flags.shards ??
+    (fittingRows === undefined
+      ? countShards(batchSize, recipe, devices)
+      : Math.ceil(batchSize / fittingRows));
+  const shardRows = Math.ceil(batchSize / shardCount);
+  // Only a recipe whose batch grows with the data has a rate that grows with the batch.
+  const scalesRate = onGpu?.learningRate !== undefined && onGpu.mostShards !== undefined;
+  const defaultRate = onGpu && scaledRate(onGpu, scalesRate ? batchSize : onGpu.batchSize);
+  const limit = fittingRows === undefined ? '' : ', which fit into memory';
   return {
     batchSize,
     shardCount,
+    defaultBatchSize,
     onGpu,
-    shardRows: Math.ceil(batchSize / shardCount),
-    learningRate,
+    shardRows,
+    learningRate: flags.learningRate ?? defaultRate,
+    origins: {
+      batchSize: { origin: onGpu === undefined ? 'recipe' : 'recipe on GPUs' },
+      shards: derived(['batchSize'], `micro-batches of ${shardRows}${limit}`),
+      learningRate: scalesRate
+        ? derived(['batchSize'], 'it grows with the square root')
+        : { origin: defaultRate === undefined ? 'recipe' : 'recipe on GPUs' },
+    },
   };
+}
+
+/** Doubles a recipe's batch for GPUs as often as its `mostShards` and the data allow. */
+function growBatch(
+  { batchSize, shards = minDefaultShards, mostShards = 0 }: NonNullable<Recipe['onGpu']>,
+  samples: number,
+): number {
+  const fewestShards = Math.min(shards, batchSize);
+  let factor = 1;
+  while (
+    2 * factor * fewestShards <= mostShards &&
+    2 * factor * batchSize * fewestBatches <= samples
+  )
+    factor *= 2;
+  return factor * batchSize;
 }
 
 /**

@@ -1,7 +1,8 @@
 /** Refuses to resume a run whose plan differs from the one that it began with. */
 import { isDeepStrictEqual } from 'node:util';
-import { formerPrecision, LockstepError, shellWord } from '@lockstep/shared';
+import { formerPrecision, LockstepError } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import { ResumeRefusal, type Reusable } from '../options/resume-refusal.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { PreparedRun } from './plan.ts';
 import type { RunMetadata } from './run-metadata.ts';
@@ -71,10 +72,10 @@ export function checkSources(
   { plan: { run, recipeFile, formerRecipe }, dataset }: PreparedRun,
 ): void {
   const { ownHash, formerHashes = [] } = formerRecipe;
-  const refuse = (what: string, remedy: string, remark = ''): never => {
-    throw new LockstepError(
-      'resume-invalid',
-      `${path} cannot be resumed: the ${what} is not the one that the run began with. ${remedy}, or start a new run.${remark}`,
+  const refuse = (what: string, remedy: string, reusable: Reusable): never => {
+    throw new ResumeRefusal(
+      `${path} cannot be resumed: the ${what} is not the one that the run began with. ${remedy}`,
+      reusable,
     );
   };
   if (
@@ -86,14 +87,11 @@ export function checkSources(
     refuse(
       `recipe '${run.recipe.name}'`,
       recipeFile === undefined ? ownVersion : 'Restore it, give its location with --recipe',
+      'nothing',
     );
   }
   if (was.datasetSha256 !== undefined && was.datasetSha256 !== dataset.sha256)
-    refuse(
-      'data set',
-      'Restore it, give its location with --data',
-      ` To go on with other data, such as more text, start a new run from its weights: --init-from ${shellWord(path)}.`,
-    );
+    refuse('data set', 'Restore it, give its location with --data', 'weights');
 }
 
 /** Refuses a private run that has steps to train after `step`, if its secret is gone. */

@@ -56,6 +56,7 @@ export function buildConfigFile(
     about: {
       lockstepVersion: version,
       runId,
+      plan: plan.values,
       recipeHash: run.recipe.hash,
       given: run.recipe.given,
       bases: run.bases,

@@ -52,9 +52,12 @@ export function asksForQuality(
 export function describeScores(
   { evaluateEvery, keepBest, qualityImages }: EvaluationFlags,
   { plan, dataset }: PreparedRun,
+  isResumed: boolean,
 ): string | undefined {
   if (qualityImages === 0 && !plan.evaluates && (evaluateEvery ?? keepBest) !== undefined)
-    return 'With --quality-images 0 nothing is evaluated any more. The best checkpoint so far is kept.';
+    return isResumed
+      ? 'With --quality-images 0 nothing is evaluated any more. The best checkpoint so far is kept.'
+      : 'With --quality-images 0 nothing is evaluated.';
   return plan.qualityImages > 0 && plan.qualityImages === dataset.count
     ? `fid and coverage compare ${dataset.count} generated images with as many real ones, which are all that the data has.`
     : undefined;
@@ -74,7 +77,9 @@ export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isN
     );
   if (evaluateEvery === undefined && keepBest === undefined) return;
   // The flags with which a run began stay in its config.json when its scores are turned off.
-  if (!isNew && flags.qualityImages === 0 && canScoreQuality(recipe)) return;
+  // The file of --config may have an interval too.
+  const isUnscored = flags.qualityImages === 0 && canScoreQuality(recipe);
+  if (isUnscored && (!isNew || keepBest === undefined)) return;
   const names = [...evaluations.map((each) => each.name), ...(hasQuality ? [qualityName] : [])];
   const flag = evaluateEvery === undefined ? '--keep-best' : '--evaluate-every';
   if (names.length === 0) {
@@ -83,13 +88,11 @@ export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isN
       refuse(`${lack}. Leave out ${flag}, or add them to the recipe (docs/reference/recipes.md).`);
     refuse(
       epsilon === undefined
-        ? `${lack}, and --quality-images 0 turns off the scores of its images. Leave out one of it and ${flag}, also in the file of --config.`
+        ? `${lack}, and --quality-images 0 turns off the scores of its images. Leave out one of it and --keep-best, also in the file of --config.`
         : `${lack}, and scores of its images would read the training data without noise. Leave out ${flag} in a private run.`,
     );
   }
   if (keepBest === undefined) return;
-  if (evaluateEvery === undefined && !hasQuality)
-    refuse('--keep-best requires --evaluate-every STEPS.');
   // Names of a recipe's metrics are only known after an evaluation. A resumed run may have gone on
   // without its metric, and is not refused.
   if (!isNew) return;

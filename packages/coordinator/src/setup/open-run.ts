@@ -20,6 +20,8 @@ import {
 } from '../storage/checkpoint/store.ts';
 import { acquireLease } from '../storage/disk/lease.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
+import { checkVacant } from './advice/refusals.ts';
+import type { RunRequest } from './request.ts';
 import { baseNamedBy } from './initial-weights/bases.ts';
 import type { Axis } from './initial-weights/axes.ts';
 import { changedAxes } from './initial-weights/recipe-axes.ts';
@@ -31,11 +33,12 @@ import { changedNumerics, changedSources, buildConfigFile, type Numerics } from 
 import { readRunMetadata } from './run-metadata.ts';
 import { hadCheckpoint } from '../storage/run/line-files.ts';
 import type { Origin } from './origin.ts';
-import { checkCheckpoint, checkSources } from './check-resume.ts';
+import { checkCheckpoint } from './check-resume.ts';
 import type { PreparedRun } from './plan.ts';
 import {
   claimRunDirectory,
   createRunDirectory,
+  removeUntrained,
   resumeRunDirectory,
   type RunDirectory,
   type RunDirectoryOptions,
@@ -67,8 +70,7 @@ interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
 }
 
 export async function openRun(
-  { resumes, step, base }: Origin,
-  asked: Options,
+  { commandLine, origin: { resumes, step, base }, options: asked }: RunRequest,
   source: InitSource | undefined,
   prepared: PreparedRun,
   log: Logger,
@@ -78,7 +80,6 @@ export async function openRun(
   const opening = { resumes, base, step, options, source, prepared, log };
   if (resumes !== undefined) {
     const about = readRunMetadata(base!.file);
-    checkSources(about, resumes, prepared);
     if (about.recipeHash !== undefined && about.recipeHash === prepared.plan.formerRecipe.ownHash)
       log.warn(
         'This run began with a Lockstep that did not note the files that a recipe imports: if they have changed, its weights differ.',
@@ -97,9 +98,13 @@ export async function openRun(
       ? await claimRunDirectory(prepared.plan.recipeFile ?? prepared.recipe.name, new Date())
       : undefined;
   const path = claimed?.path ?? resolve(options.runDir!);
-  return openLocked(path, opening, initialWeights?.sha256, (firstMade) =>
-    openNew(path, claimed?.firstMade ?? firstMade, opening, initialWeights),
-  );
+  return openLocked(path, opening, initialWeights?.sha256, async (firstMade) => {
+    if (await checkVacant(path, commandLine, prepared)) {
+      log.info(`The run in ${path} has not trained a step, so this one replaces it.`);
+      await removeUntrained(path);
+    }
+    return openNew(path, claimed?.firstMade ?? firstMade, opening, initialWeights);
+  });
 }
 
 /**

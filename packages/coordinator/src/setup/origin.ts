@@ -15,7 +15,7 @@ import {
   tokenizerName,
 } from '@lockstep/shared';
 import type { CommandLine } from '../options/command-line.ts';
-import { initFromFlag } from '../options/new-run-commands.ts';
+import { stepName } from '../options/step-name.ts';
 import { optionTable } from '../options/option-table.ts';
 import type { Base, ConfigFile } from '../options/resolve-options.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
@@ -53,9 +53,9 @@ export async function findOrigin(
   if (!resume && step !== undefined && typeof typed.initFrom === 'string')
     throw new LockstepError(
       'usage',
-      `--step requires --resume. To start a new run from that step, drop it and give ${initFromFlag(typed.initFrom, step)}`,
+      `--step requires --resume. To start a new run from that step, drop it and give --init-from ${shellWord(join(typed.initFrom, 'checkpoints', stepName(step)))}`,
     );
-  if (resumes === undefined && step !== undefined)
+  if (resume && resumes === undefined && step !== undefined)
     throw new LockstepError(
       'resume-invalid',
       `There is no run to take back to step ${step}. Name its directory with --run-dir.`,
@@ -177,13 +177,22 @@ const noRun: RunLookup = { resumes: undefined };
  * The run to resume: `--run-dir`, from its mirror if it is gone, or the newest in runs/, preferably
  * one with a checkpoint.
  */
-async function resumedDirectory({ typed: { runDir, mirrorTo } }: CommandLine): Promise<RunLookup> {
+async function resumedDirectory({
+  dryRun,
+  typed: { runDir, mirrorTo },
+}: CommandLine): Promise<RunLookup> {
   if (runDir !== undefined) {
     const directory = resolve(optionTable.runDir.check(flagOf('runDir'), runDir));
-    const isThere =
-      (await holdsRun(directory)) ||
-      (typeof mirrorTo === 'string' && (await restoreRun(directory, await openBucket(mirrorTo))));
-    return isThere ? { resumes: directory } : noRun;
+    if (await holdsRun(directory)) return { resumes: directory };
+    if (typeof mirrorTo !== 'string') return noRun;
+    if (dryRun === true)
+      return {
+        ...noRun,
+        choice: `A dry run does not look in ${mirrorTo}, which may hold a run to resume.`,
+      };
+    return (await restoreRun(directory, await openBucket(mirrorTo)))
+      ? { resumes: directory }
+      : noRun;
   }
   const dated = (await readdir('runs').catch(() => [])).map(async (name) => {
     const config = await stat(join('runs', name, 'config.json')).catch(() => undefined);

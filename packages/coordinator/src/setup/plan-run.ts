@@ -12,15 +12,14 @@ import { shardShape } from './memory.ts';
 import type {
   ConfiguredModel,
   LocatedData,
-  NumericsPlan,
   PlanContext,
   PreparedRun,
   RunPlan,
-  Schedule,
   TrainingData,
 } from './plan.ts';
 import { configureModel } from './stages/configure-model.ts';
 import { describeData } from './stages/describe-data.ts';
+import { explainPlan } from './stages/explain-plan.ts';
 import { locateData } from './stages/locate-data.ts';
 import { openPlan } from './stages/open-plan.ts';
 import { openTrainingData } from './stages/open-training-data.ts';
@@ -39,15 +38,21 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
   checkEvaluationFlags(recipe, flags, context.stored === undefined);
   const data = await openTrainingData(flags, model, located, context);
   try {
-    const schedule = planSchedule(flags, model, data, context);
-    const numerics = planNumerics(flags, model, data, schedule, context);
-    const privacy = await planPrivacy(flags, model, data, schedule, context);
+    const plan = assemblePlan(flags, model, data, context);
+    const privacy = await planPrivacy(flags, model, data, plan, context);
     // The bases come last, since they may take long to download.
     const sources = { recipe, recipeFile, source: context.source };
-    const bases = await findBases(sources, model.bases, context.log);
-    const run = { ...numerics.run, ...(bases && { bases }), ...(privacy && { privacy }) };
-    const plan = assemblePlan(model, data, schedule, { ...numerics, run }, context);
-    return await openPlan(flags, plan, recipe, data, context);
+    const bases = context.isDryRun ? undefined : await findBases(sources, model.bases, context.log);
+    const run = { ...plan.run, ...(bases && { bases }), ...(privacy && { privacy }) };
+    return {
+      ...(await openPlan(flags, { ...plan, run }, recipe, data, context)),
+      planWith(options, isResumed) {
+        checkEvaluationFlags(recipe, options, !isResumed);
+        const stored = isResumed ? context.stored : undefined;
+        const batch = data.batchFor(options);
+        return assemblePlan(options, model, { ...data, batch }, { ...context, stored });
+      },
+    };
   } catch (error) {
     await data.dataset.close();
     throw error;
@@ -93,13 +98,18 @@ function blameUnusableColumn(error: unknown, { set = [] }: Options, split: Train
     : new LockstepError('data-invalid', column.reason, { cause: error });
 }
 
+/** Runs the stages that read nothing. */
 function assemblePlan(
-  { file, given, needs, ownHash, formerHashes, description }: ConfiguredModel,
-  { request, spec, dataset, batch }: TrainingData,
-  schedule: Schedule,
-  { run, precision, dependsOnDevices }: NumericsPlan,
-  { stored }: PlanContext,
+  flags: Options,
+  model: ConfiguredModel,
+  data: TrainingData,
+  context: PlanContext,
 ): RunPlan {
+  const { file, given, needs, ownHash, formerHashes, description } = model;
+  const { request, spec, dataset, batch } = data;
+  const explained = planSchedule(flags, model, data, context);
+  const { schedule } = explained;
+  const { run, precision, dependsOnDevices } = planNumerics(flags, model, data, schedule, context);
   const decisions = [...(dataset.decisions ?? []), ...description.decisions];
   return {
     ...schedule,
@@ -108,8 +118,11 @@ function assemblePlan(
     formerRecipe: { ownHash, formerHashes },
     resolvedFlags: { ...description.resolvedFlags, precision, learningRate: batch.learningRate },
     request,
-    dataDecisions: { ...mergeDecisions(stored?.data, decisions), spec },
+    dataDecisions: { ...mergeDecisions(context.stored?.data, decisions), spec },
     workerBytes: given && needs.memory?.bytes(given, shardShape(given, batch.shardRows)),
     dependsOnDevices,
+    gpuBatchSize:
+      batch.onGpu === undefined ? model.recipe.onGpu?.batchSize : batch.defaultBatchSize,
+    values: explainPlan(flags, model, data, { ...explained, precision }, context),
   };
 }

@@ -25,8 +25,9 @@ import type { PlannedPhase } from '../training/core/plan.ts';
 import type { HeldOut } from '../training/data/held-out.ts';
 import type { OpenData, openData } from '../training/data/open-data.ts';
 import type { PoissonSampler } from '../training/privacy/mechanism.ts';
-import type { Batch } from './batch.ts';
+import type { Batch, BatchFlags } from './batch.ts';
 import type { InitSource } from './initial-weights/source.ts';
+import type { PlanValues, Provenance } from './plan-values.ts';
 import type { KeyFacts, RunMetadata } from './run-metadata.ts';
 import type { EarlierStage } from './fine-tuning/earlier-run.ts';
 
@@ -41,6 +42,10 @@ export interface PlanContext {
   readonly secret?: Secret | undefined;
   /** A replacement for `openData`, for commands that read no samples. */
   readonly open?: typeof openData | undefined;
+  /** The origin of each option that was given, by its name in `PlanValues`. */
+  readonly given?: Readonly<Record<string, Provenance>> | undefined;
+  /** Whether the plan is only shown. It then lacks its bases, which may take long to download. */
+  readonly isDryRun?: boolean | undefined;
   readonly log: Logger;
 }
 
@@ -78,8 +83,8 @@ export interface ConfiguredModel extends LoadedRecipe {
   readonly needs: Needs;
   /** The description of the data for which the recipe was made. */
   readonly description: DataDescription;
-  /** The number of shards, if the usual ones are too large for a worker's memory. */
-  readonly shards?: number | undefined;
+  /** The most samples of a shard, if the usual ones are too large for a worker's memory. */
+  readonly fittingRows?: number | undefined;
   /** The files of the frozen bases, if they are known already. */
   readonly bases?: RunBases | undefined;
 }
@@ -95,6 +100,8 @@ export interface LocatedData {
 export interface TrainingData extends LocatedData {
   readonly dataset: OpenData;
   readonly batch: Batch;
+  /** The batch that other options would give. Throws `usage` if they cannot work. */
+  batchFor(options: BatchFlags): Batch;
   openHeldOut(
     evaluations: NonNullable<Recipe['evaluations']>,
     qualityImages: number,
@@ -104,6 +111,8 @@ export interface TrainingData extends LocatedData {
 export interface Schedule {
   readonly phases: readonly PlannedPhase[];
   readonly totalSteps: number;
+  /** The steps of the recipe's own run on this data, without options for its batch and length. */
+  readonly defaultSteps: number;
   /** Whether the run has evaluations: those of the recipe, and perhaps `quality`. */
   readonly evaluates: boolean;
   /** The number of images that the evaluation `quality` generates; 0 for a run without it. */
@@ -112,6 +121,16 @@ export interface Schedule {
   readonly evaluateEvery: number;
   /** The steps that learning-rate schedules span, if they depend on the length of the run. */
   readonly scheduleSteps: number | undefined;
+}
+
+export interface ExplainedSchedule {
+  readonly schedule: Schedule;
+  /** The run's length in epochs, rounded for people. */
+  readonly epochs: number;
+  /** Where each value comes from, unless an option gives it. */
+  readonly origins: Readonly<
+    Record<'steps' | 'epochs' | 'qualityImages' | 'evaluateEvery', Provenance>
+  >;
 }
 
 export interface NumericsPlan extends Pick<RunPlan, 'run' | 'dependsOnDevices'> {
@@ -138,6 +157,10 @@ export interface RunPlan extends Schedule {
   readonly workerBytes: number | undefined;
   /** Whether the plan would differ on the other kind of device. */
   readonly dependsOnDevices: boolean;
+  /** The batch size that the recipe has for GPUs, if it has one. */
+  readonly gpuBatchSize: number | undefined;
+  /** The plan as `--dry-run` shows it. */
+  readonly values: PlanValues;
 }
 
 /** The key of a private run, which decides its batches and their noise. */
@@ -158,5 +181,10 @@ export interface PreparedRun {
   /** The tokenizer's settings and chat template, for a run that fine-tunes a language model. */
   readonly tokenizerConfig: string | undefined;
   readonly key: PrivacyKey | undefined;
+  /**
+   * The plan that other options for the batch, the length, the learning rate and the evaluations
+   * would give, without its bases and its noise. It reads nothing, and throws what a run would.
+   */
+  planWith(options: Options, isResumed: boolean): RunPlan;
   close(): Promise<void>;
 }

@@ -10,6 +10,7 @@ import {
 } from '@lockstep/shared';
 import { z } from 'zod';
 import type { ConfigFile } from '../options/resolve-options.ts';
+import { type PlanValues, planValuesSchema } from './plan-values.ts';
 
 /** How the key of a run follows from its secret. Neither field tells anything of the secret. */
 export interface KeyFacts {
@@ -34,6 +35,8 @@ const facts = [
 export interface RunMetadata extends Partial<Readonly<Record<(typeof facts)[number], string>>> {
   /** The arguments of the recipe, if that is a function. */
   readonly given?: RecipeArguments;
+  /** The main values of its plan, with their origins. */
+  readonly plan?: PlanValues;
   /** How the data is read. */
   readonly data?: StoredData;
   /** The files of the run's frozen bases, and where they last were. */
@@ -50,6 +53,7 @@ const keyFactsSchema = z.object({ salt: z.string(), check: z.string() });
 export function readRunMetadata({ about }: ConfigFile): RunMetadata {
   const values = (about ?? {}) as Readonly<Record<string, unknown>>;
   const args = argumentsSchema.safeParse(values['given']);
+  const plan = planValuesSchema.safeParse(values['plan']);
   const bases = runBasesSchema.safeParse(values['bases']);
   const fileMarks = z.array(z.string()).safeParse(values['fileMarks']);
   const privacy = privacySchema.safeParse(values['privacy']);
@@ -59,6 +63,7 @@ export function readRunMetadata({ about }: ConfigFile): RunMetadata {
       facts.flatMap((name) => (typeof values[name] === 'string' ? [[name, values[name]]] : [])),
     ),
     ...(args.success ? { given: args.data } : {}),
+    ...(plan.success ? { plan: plan.data } : {}),
     data: fromStored(values),
     ...(bases.success ? { bases: bases.data } : {}),
     ...(fileMarks.success ? { fileMarks: fileMarks.data } : {}),

@@ -21,8 +21,9 @@ import {
   planData,
 } from '@lockstep/data';
 import type { Options } from '../options/option-table.ts';
+import { namesSet } from '../options/settings.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
-import { describeInherited, type EarlierRun, namesSet } from './fine-tuning/earlier-run.ts';
+import { describeInherited, type EarlierRun } from './fine-tuning/earlier-run.ts';
 
 /**
  * The longest side, in pixels, of images whose size is chosen. Twice the side takes a network four

@@ -24,13 +24,13 @@ export function inferUnusable(
   problems: Problems,
   splits: readonly CheckedSplit[],
   noun: string,
-  { skipUnusable }: Pick<DataChoices, 'skipUnusable'>,
+  { skipUnusable, exclude }: Pick<DataChoices, 'skipUnusable' | 'exclude'>,
 ): UnusableFiles {
   const isUsable = ({ path }: ListedFile): boolean => !problems.has(path);
   const files = filesWith(problems, splits);
   const hasUsable = splits[0]!.files.some(isUsable);
   const isTolerated = skipUnusable === true ? hasUsable : areFew(splits, isUsable);
-  if (files.length > 0 && !isTolerated) refuseFiles(files, noun, hasUsable);
+  if (files.length > 0 && !isTolerated) refuseFiles(files, noun, hasUsable, exclude);
   return namesByProblem(files, ({ name }) => name);
 }
 

@@ -74,9 +74,14 @@ export function checkStillUsable(
 }
 
 /** Throws `data-invalid` for `problems` that show only after the samples have been counted. */
-export function refuseUnusable(problems: Problems, split: CheckedSplit, noun: string): void {
+export function refuseUnusable(
+  problems: Problems,
+  split: CheckedSplit,
+  noun: string,
+  excluded: string | undefined,
+): void {
   if (problems.size > 0)
-    refuseFiles(filesWith(problems, [split]), noun, problems.size < split.files.length);
+    refuseFiles(filesWith(problems, [split]), noun, problems.size < split.files.length, excluded);
 }
 
 interface NamedProblem {
@@ -108,15 +113,16 @@ function listOf(byProblem: Readonly<Record<string, readonly string[]>>): string 
   return [...named, ...(all.length > maximumProblems ? ['and others'] : [])].join('; ');
 }
 
+/** `excluded`: the user's own `--exclude`. The advised one replaces it, and so must contain it. */
 export function refuseFiles(
   files: readonly NamedProblem[],
   noun: string,
   canLeaveOut: boolean,
+  excluded?: string,
 ): never {
+  const patterns = [excluded ?? [], files.map(({ name }) => name.replaceAll(',', '*'))].flat();
   const option =
-    files.length > maximumNamed
-      ? '--skip-unusable'
-      : `--exclude ${shellWord(files.map(({ name }) => name.replaceAll(',', '*')).join())}`;
+    files.length > maximumNamed ? '--skip-unusable' : `--exclude ${shellWord(patterns.join())}`;
   const leaveOut = (them: string): string =>
     canLeaveOut ? `, or give ${option} to leave ${them} out` : '';
   const { path, problem } = files[0]!;

@@ -54,16 +54,20 @@ const decoding = 'reading 2';
  */
 const adjusted = 'upright, on white\n';
 
-/** Opens a split. The training split decides the words of captions, and the colours. */
+/**
+ * Opens a split. The training split decides the words of captions, and the colours. `excluded`:
+ * the user's `--exclude`, for advice on damaged images.
+ */
 export async function openImages(
   spec: ImagesSpec,
   set: SampleSet,
   { train, trainingHeaders }: ImageSets,
   readsCaptions: boolean,
+  excluded: string | undefined,
 ): Promise<Dataset> {
   const { directory, files } = set;
   const classes = set.labels?.classes;
-  const headers = set === train ? trainingHeaders : testHeadersOf(set, spec);
+  const headers = set === train ? trainingHeaders : testHeadersOf(set, spec, excluded);
   const isGrey = trainingHeaders.areGrey && headers.areGrey;
   const { image, isCropped, variant, notes } = scalingOf(spec, headers, isGrey);
   const decode = await createDecoder(headers.formats.map(formatWithEnding), !spec.adjustsPixels);
@@ -85,7 +89,7 @@ export async function openImages(
       ...files.map((file) => `${file.name} ${file.size} ${file.mtimeMs}`),
     ].join('\n'),
     computeSha256: (logLine) =>
-      hashImages(set, image, [image.shape.join(), ...variant].join(' '), read, logLine),
+      hashImages(set, image, [image.shape.join(), ...variant].join(' '), read, excluded, logLine),
     read(name, ids, out) {
       checkedField({ fields: [image], count: files.length }, name, ids, out);
       const bytes = fieldBytes(image);
@@ -98,10 +102,14 @@ export async function openImages(
 }
 
 /** Throws `data-invalid`, naming all images that cannot be used. */
-function testHeadersOf(set: SampleSet, spec: ImagesSpec): HeaderSummary {
+function testHeadersOf(
+  set: SampleSet,
+  spec: ImagesSpec,
+  excluded: string | undefined,
+): HeaderSummary {
   const problems = new Map<string, string>();
   const headers = readHeaders(set, problems);
-  refuseUnusable(problems, set, 'image');
+  refuseUnusable(problems, set, 'image', excluded);
   return summarizeHeaders(headers, spec);
 }
 
@@ -146,6 +154,7 @@ function hashImages(
   image: Field,
   variant: string,
   read: ReadImage,
+  excluded: string | undefined,
   logLine?: (sentence: string) => void,
 ): string {
   const hash = createHash('sha256').update(`${variant}\n`);
@@ -162,7 +171,7 @@ function hashImages(
       `Read ${(id + 1).toLocaleString('en')} of ${files.length.toLocaleString('en')} images.`,
     );
   });
-  refuseUnusable(problems, set, 'image');
+  refuseUnusable(problems, set, 'image', excluded);
   return hash.digest('hex');
 }
 

@@ -64,7 +64,13 @@ async function openSampleFiles(
     );
   const dataset =
     reader.kind === 'images'
-      ? await openImages(reader, set, found as FoundSamples & ImageSets, readsCaptions(plan))
+      ? await openImages(
+          reader,
+          set,
+          found as FoundSamples & ImageSets,
+          readsCaptions(plan),
+          'selection' in plan.spec.files ? plan.spec.files.selection.exclude : undefined,
+        )
       : openSampleArrays(set);
   const groups = set.groups && { keys: set.groups, classes: set.labels?.numbers };
   return {

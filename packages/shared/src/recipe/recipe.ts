@@ -396,10 +396,10 @@ export interface Recipe<
    */
   readonly normalizesAsModelFit?: true;
   /**
-   * Defaults on NVIDIA GPUs, which need more samples at a time than a CPU: they hold for a run
-   * without `--batch-size`. `shards`: 4. `mostShards`: with much data, batch and shards double up
-   * to this many. `learningRate`: the default of `--learning-rate`, which grows with the square
-   * root of the batch when that doubles.
+   * Defaults on NVIDIA GPUs, which need more samples at a time than a CPU. `shards`: 4. `epochs`:
+   * the length with this batch; another `--batch-size` trains as many steps. `mostShards`: with
+   * much data, batch and shards double up to this many. `learningRate`: the default of
+   * `--learning-rate`, which with `mostShards` grows with the square root of the batch.
    */
   readonly onGpu?: {
     readonly batchSize: number;

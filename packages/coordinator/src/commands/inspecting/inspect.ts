@@ -126,7 +126,10 @@ export async function inspect(argv: readonly string[]): Promise<number> {
   const resolved = resolveOptions(commandLine, origin.base);
   for (const warning of origin.warnings ?? []) log.warn(warning);
   const source = await resolveInitFrom(resolved, origin.base, log);
-  const options = about === undefined ? await inheritOptions(resolved, source, log) : resolved;
+  const options =
+    about === undefined
+      ? await inheritOptions(resolved, source, log, origin.base?.file.about !== undefined)
+      : resolved;
   const context = { devices: await kindOfThisMachine(), stored: about, source, log };
   const { model, located } = await planModel(options, context);
   const { request, tokenizer } = located;

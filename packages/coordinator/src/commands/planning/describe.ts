@@ -1,4 +1,5 @@
 import { sizeText, wireBytes } from '@lockstep/shared';
+import { formatFlags } from '../../options/advice.ts';
 import { costsWith } from './costs.ts';
 import { type Arrangement, type Cluster, type Estimate, estimate } from './estimate.ts';
 
@@ -23,6 +24,7 @@ export function describePlan(cluster: PlannedCluster, samples: number): string {
     ...batchTable(gpus, batches),
     '',
     advice(cluster, best, batches),
+    adviseDryRun(batches.at(-1)!, gpus),
     '',
     ...tableOf(cluster, options),
     '',
@@ -121,7 +123,13 @@ function batchTable(gpus: number, batches: readonly Batch[]): string[] {
 
 /** Flags that give each GPU one shard of the batch. */
 function flagsOf(batchSize: number, gpus: number): string {
-  return `--batch-size ${batchSize} --shards ${gpus}`;
+  return formatFlags({ batchSize, shards: gpus });
+}
+
+/** This command knows no recipe and no data, so it leaves the trial of its advice to the planner. */
+function adviseDryRun({ size }: Batch, gpus: number): string {
+  const flags = formatFlags({ dryRun: true, batchSize: size, shards: gpus });
+  return `If your recipe's own batch is larger, keep it. To see what else a batch changes, add to your command: ${flags}`;
 }
 
 function advice({ hosts, gpus, wire }: Cluster, best: Estimate, batches: readonly Batch[]): string {

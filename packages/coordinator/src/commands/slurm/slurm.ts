@@ -41,6 +41,7 @@ export async function slurm(
   // --backend is for workers. The coordinator refuses it without --spawn.
   const { backend = optionTable.backend.default, ...own } = typed;
   const commandLine = { ...source, typed: own };
+  if (commandLine.dryRun) return task.isCoordinator ? train(commandLine, true) : 0;
   const workerArgs = task.isWorker
     ? await argumentsOf(task, commandLine, optionTable.backend.check('--backend', backend))
     : [];

@@ -1,12 +1,31 @@
-/** Advice on a run's options, by where its time goes. */
+/** Advice on a run's options: by its plan, and by where its time goes. */
 import { hostname } from 'node:os';
 import type { Logger } from '@lockstep/shared';
-import { createGpuAdvice } from '../../reporting/gpu-advice.ts';
+import { measureGpuUtilization } from '../../reporting/gpu-utilization.ts';
 import { createNetworkAdvice } from '../../reporting/network-advice.ts';
-import type { Callback } from './callback.ts';
+import { advise, withoutPlanner } from '../../setup/advice/advise.ts';
+import { findWaitingGpus } from '../../setup/advice/workers.ts';
+import { reviewPlan, situationOf } from '../review-plan.ts';
+import type { Callback, Watched } from './callback.ts';
 
-export function adviseOnGpus(log: Logger): Callback {
-  return { onStart: ({ plan }) => createGpuAdvice(plan.run, log) };
+export function adviseOnPlan({ planned }: Watched, log: Logger): Callback {
+  return { onPlan: (placement) => reviewPlan(planned, placement, log) };
+}
+
+export function adviseOnGpus(
+  training: Pick<Watched, 'planned'> | undefined,
+  log: Logger,
+): Callback {
+  const gpuBatchSize = training?.planned.prepared.plan.gpuBatchSize;
+  let situation = withoutPlanner;
+  return {
+    onPlan: (placement) => void (situation = situationOf(training!.planned, placement)),
+    onStart: ({ plan: { run } }) =>
+      measureGpuUtilization(run.shardCount, (workers, share) => {
+        const finding = findWaitingGpus({ batchSize: run.batchSize, workers, gpuBatchSize }, share);
+        if (finding !== undefined) log.info(advise(finding, situation));
+      }),
+  };
 }
 
 export function adviseOnNetwork(log: Logger): Callback {

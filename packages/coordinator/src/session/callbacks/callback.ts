@@ -15,7 +15,7 @@ import type { PlannedTraining } from '../plan-training.ts';
 export interface Callback {
   /** Whether this callback had ended the run early at the step from which it is resumed. */
   hasEnded?(step: number): boolean;
-  /** Called before any port is open, if there is something left to compute. */
+  /** Called before any port is open, for a training that has something left to compute. */
   onPlan?(placement: Placement): void;
   /** Called before workers join. A sink that it returns is told all that happens in the session. */
   onStart?(started: StartedRun): RunSink | undefined;

@@ -1,9 +1,10 @@
 /** Tells of a run that has collapsed: once when it happens, and at its end with a way back. */
 import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
-import { continueCommand, repeatCommand } from '../../options/new-run-commands.ts';
+import type { Advice } from '../../options/advice.ts';
 import { sinkOf } from '../../reporting/fact.ts';
 import type { Metrics } from '../../reporting/metrics/metrics.ts';
+import { weightsPath } from '../../setup/advice/new-run.ts';
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
 import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
@@ -11,6 +12,7 @@ import { collapseSigns, findLastingCollapse, lowestFid } from '../../storage/run
 import { totalLoss } from '../../storage/run/line-files.ts';
 import type { RunJudges } from './best-checkpoints.ts';
 import type { Callback, Watched } from './callback.ts';
+import { adviseTrainingAgain } from './train-again.ts';
 
 export function watchCollapse(judges: RunJudges, training: Watched, log: Logger): Callback {
   const { best, watch } = judges;
@@ -82,15 +84,21 @@ async function adviseAfterCollapse(
   const verdict = `The last model has collapsed: ${collapse.facts}.`;
   // The flag sets the rate of all networks, and is to raise none.
   const rates = Object.values(recipe.optimizers).map(({ learningRate }) => learningRate);
-  const rate = resolvedFlags.learningRate ?? Math.min(...rates.filter((each) => each > 0));
-  const lower = `--learning-rate ${Number((rate / 2).toPrecision(3))}`;
+  const ownRate = Math.min(...rates.filter((each) => each > 0));
+  // Half of a rate that is far too high would collapse again.
+  const lower = Math.min(ownRate, (resolvedFlags.learningRate ?? ownRate) / 2);
+  const learningRate = Number(lower.toPrecision(3));
+  const warn = async (facts: string, lead: string, start: Advice['add'] = {}): Promise<void> => {
+    const finding = { topic: 'collapse', problem: `${verdict} ${facts}` } as const;
+    log.warn(await adviseTrainingAgain(training, finding, lead, { ...start, learningRate }));
+  };
   const [best] = findBestCheckpoints(judges, await checkpointNames(checkpointsPath));
   if (best?.isSound !== true)
-    return log.warn(
-      `${verdict} No checkpoint is from before. Train again at a lower rate: ${repeatCommand(path, lower)}`,
-    );
+    return warn('No checkpoint is from before.', 'Train again at a lower rate');
   const use = findOutputKind(recipe) === undefined ? 'export --to DIR' : 'sample';
-  log.warn(
-    `${verdict} The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(path)} --step ${best.step}'. Train on from there at a lower rate: ${continueCommand(path, best.step, lower)}`,
+  return warn(
+    `The checkpoint of step ${best.step} was kept, for commands such as '${commandFor('coordinator')} ${use} --run-dir ${shellWord(path)} --step ${best.step}'.`,
+    'Train on from there at a lower rate',
+    { initFrom: weightsPath(path, best.step), initOptimizer: true },
   );
 }

@@ -1,7 +1,7 @@
 /** The list of all callbacks. */
 import type { Options } from '../../options/option-table.ts';
 import type { TrainingProgram } from '../program.ts';
-import { adviseOnGpus, adviseOnNetwork } from './advice.ts';
+import { adviseOnGpus, adviseOnNetwork, adviseOnPlan } from './advice.ts';
 import { keepBestCheckpoints, openJudges } from './best-checkpoints.ts';
 import type { Callback, Watched } from './callback.ts';
 import { watchCollapse } from './collapse.ts';
@@ -24,7 +24,8 @@ export async function listCallbacks(
   const judges = training && (await openJudges(training, log));
   return [
     training && options.epsilon !== undefined && reportPrivacy(training, log),
-    adviseOnGpus(log),
+    training && adviseOnPlan(training, log),
+    adviseOnGpus(training, log),
     adviseOnNetwork(log),
     options.tensorboard && writeTensorBoard(log),
     training && onStep && feedSteps(training, onStep),

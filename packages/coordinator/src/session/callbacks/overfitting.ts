@@ -5,6 +5,7 @@ import { stepName } from '../../storage/checkpoint/name.ts';
 import { readEvaluations, readLosses } from '../../storage/run/line-files.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Callback, Watched } from './callback.ts';
+import { adviseTrainingAgain } from './train-again.ts';
 
 export interface Point {
   readonly step: number;
@@ -103,7 +104,8 @@ export async function verdictOn(
     : `The model has become worse: ${facts}, and ${training}. A lower --learning-rate may help.`;
 }
 
-export function warnOfOverfitting({ planned, run }: Watched, log: Logger): Callback {
+export function warnOfOverfitting(training: Watched, log: Logger): Callback {
+  const { planned, run } = training;
   const { path, checkpointsPath } = run.directory;
   // --keep-best has chosen the best model already, and epsilon would not cover the choice.
   const mayChoose = planned.options.keepBest === undefined && planned.options.epsilon === undefined;
@@ -117,7 +119,9 @@ export function warnOfOverfitting({ planned, run }: Watched, log: Logger): Callb
       if (!hasDeclined || !mayChoose) return log.warn(verdict);
       if (await exists(join(checkpointsPath, stepName(best.step))))
         return log.warn(`${verdict} Commands take the better model with --step ${best.step}.`);
-      log.warn(`${verdict} To get the better model, train again with --keep-best ${metric}.`);
+      const finding = { topic: 'overfitting', problem: verdict } as const;
+      const lead = 'To get the better model, train again';
+      log.warn(await adviseTrainingAgain(training, finding, lead, { keepBest: metric }));
     },
   };
 }

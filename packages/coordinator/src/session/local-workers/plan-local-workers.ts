@@ -121,7 +121,7 @@ export async function findDevices(
 }
 
 /** Whether a worker on the CPU with this --backend will have threads. */
-async function offersThreads(backend: BackendChoice): Promise<boolean> {
+export async function offersThreads(backend: BackendChoice): Promise<boolean> {
   return backend === 'auto'
     ? (await import('@lockstep/tensorflow')).isNativeInstalled()
     : hasThreads(backend);

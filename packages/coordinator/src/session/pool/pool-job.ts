@@ -10,6 +10,8 @@ import {
 import type { Options } from '../../options/option-table.ts';
 import { announceAddresses } from '../../reporting/announce.ts';
 import type { LogFile } from '../../reporting/log-file.ts';
+import { advise, withoutPlanner } from '../../setup/advice/advise.ts';
+import { findIdleCores, findIdleWorkers, findSmallShards } from '../../setup/advice/workers.ts';
 import type { Numerics } from '../../setup/config-file.ts';
 import { planPhases } from '../../setup/stages/plan-schedule.ts';
 import { type Checkpoint, checkpointManifests } from '../../storage/checkpoint/header.ts';
@@ -25,7 +27,7 @@ import type { Job, JobFiles, OpenJob } from '../job.ts';
 import { type Devices, sharingNote } from '../local-workers/plan-local-workers.ts';
 import type { Placement } from '../place-workers.ts';
 import { planWorkers } from '../plan-workers.ts';
-import { unsuitableShards, workNote } from '../warnings.ts';
+import { unsuitableShards } from '../warnings.ts';
 
 export interface PoolSetup extends Pick<OpenJob, 'intercept'> {
   readonly options: Options;
@@ -73,9 +75,19 @@ export function createPoolJob(
     },
     async begin(addresses) {
       announceAddresses({ addresses, options, log });
-      const sharing = { ...options, ...first.run, ...devices };
-      for (const note of [sharingNote(options, devices), workNote(sharing, false)])
-        if (note !== undefined) log.warn(note);
+      const shared = sharingNote(options, devices);
+      if (shared !== undefined) log.warn(shared);
+      const { batchSize, shardCount } = first.run;
+      const sharing = {
+        batchSize,
+        shardCount,
+        workers: devices.workers,
+        isOnGpus: devices.gpus.length > 0,
+      };
+      const finding = findIdleWorkers(sharing) ?? findSmallShards(sharing);
+      if (finding !== undefined) log.warn(advise(finding, withoutPlanner));
+      const idle = placement.cores && findIdleCores(sharing, placement.cores);
+      if (idle !== undefined) log.info(advise(idle, withoutPlanner));
       watched?.onBegin(addresses.link, devices);
     },
     prepareModels: (carriers) => prepareModels(setup, driver, carriers, log),

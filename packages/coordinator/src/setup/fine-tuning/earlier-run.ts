@@ -12,11 +12,12 @@ import {
   type Needs,
   type Logger,
   type Settings,
-  shellWord,
 } from '@lockstep/shared';
 import { defaultRecipes } from '@lockstep/models';
+import { formatFlags } from '../../options/advice.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
+import { namesSet } from '../../options/settings.ts';
 import { readRunConfig } from '../../storage/run/run-directory.ts';
 import { type RunMetadata, readRunMetadata } from '../run-metadata.ts';
 import type { InitSource } from '../initial-weights/source.ts';
@@ -79,13 +80,7 @@ export async function readEarlierStage(source: InitSource): Promise<EarlierStage
   };
 }
 
-export const namesSet = ({ set = [] }: Pick<Options, 'set'>): string[] =>
-  set.map((each) => each.split('=')[0]!);
-
-/**
- * Options that say what the files of the data mean. Those that choose among samples, such as
- * `--hold-out`, could not be taken back.
- */
+/** Options that say what the files of the data mean. A run on the same data inherits them. */
 const readingOptions = [
   'folders',
   'splits',
@@ -98,13 +93,20 @@ const readingOptions = [
 ] as const;
 
 /**
- * The options of a new run, with the recipe of the earlier one and, for data at the same place, how
- * that was read.
+ * Options that leave files out. No flag turns them off, so they are inherited only together with
+ * `--data`: whoever types that gets all of its files.
+ */
+const selectingOptions = ['include', 'exclude', 'skipUnusable'] as const;
+
+/**
+ * The options of a new run, with the recipe and the data of the earlier one, and how that was read.
+ * `isRepeat`: the options are from a run's config.json, in which no data means MNIST.
  */
 export async function inheritOptions(
   options: Options,
   source: InitSource | undefined,
   log: Logger,
+  isRepeat = false,
 ): Promise<Options> {
   if (source === undefined) return options;
   const earlier = (await readEarlierRun(source))?.options;
@@ -113,15 +115,18 @@ export async function inheritOptions(
     log.warn(
       `The run ${source.text} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
     );
-  // No recipe and no data mean MNIST, if the earlier recipe is a default for it.
-  const isForMnist =
-    earlier.recipe === defaultRecipes.mnist || earlier.recipe === defaultRecipes.denseMnist;
-  const takesData = options.recipe === undefined && options.data === undefined && !isForMnist;
+  const lacksData = options.data === undefined && earlier.data !== undefined && !isRepeat;
+  const obstacle = lacksData ? await whyMnist(options, earlier) : undefined;
+  if (obstacle !== undefined)
+    log.warn(
+      `This run trains on MNIST, and not on ${earlier.data} as ${source.text} did: ${obstacle}. Name its data with --data.`,
+    );
+  const takesData = lacksData && obstacle === undefined;
   const isSamePlace =
     takesData || (options.data !== undefined && resolve(options.data) === earlier.data);
   const names = [
     'recipe',
-    ...(takesData ? (['data'] as const) : []),
+    ...(takesData ? (['data', ...selectingOptions] as const) : []),
     ...(isSamePlace ? readingOptions : []),
   ] as const;
   const defaults = defaultsOf(optionTable);
@@ -129,13 +134,9 @@ export async function inheritOptions(
     (name) => options[name] === defaults[name] && earlier[name] !== defaults[name],
   );
   for (const name of taken) {
+    if (name !== 'recipe' && name !== 'data') continue;
     const nameOrPath = earlier[name]!;
-    if (
-      (name !== 'recipe' && name !== 'data') ||
-      !isAbsolute(nameOrPath) ||
-      (await exists(nameOrPath))
-    )
-      continue;
+    if (!isAbsolute(nameOrPath) || (await exists(nameOrPath))) continue;
     const flag = flagOf(name);
     throw new LockstepError(
       `${name}-invalid`,
@@ -147,14 +148,28 @@ export async function inheritOptions(
   return { ...options, ...inherited };
 }
 
+/**
+ * Says why a run without `--data` cannot take that of the earlier run, if MNIST may be meant: by a
+ * recipe that is named, or by one for MNIST.
+ */
+async function whyMnist(
+  { recipe, epsilon }: Options,
+  earlier: Options,
+): Promise<string | undefined> {
+  const isForMnist =
+    earlier.recipe === defaultRecipes.mnist || earlier.recipe === defaultRecipes.denseMnist;
+  if (recipe === undefined && !isForMnist) return undefined;
+  if (recipe !== undefined && ![recipe.toLowerCase(), resolve(recipe)].includes(earlier.recipe!))
+    return 'it has another recipe';
+  if (epsilon !== undefined) return 'a private run needs data that its weights have not seen';
+  return (await exists(earlier.data!)) ? undefined : 'that no longer exists';
+}
+
 export function describeInherited(
   { nameOrPath }: Pick<EarlierRun, 'nameOrPath'>,
-  inherited: Readonly<Record<string, string>>,
+  inherited: Partial<Options>,
 ): string {
-  const flags = Object.entries(inherited).map(
-    ([name, value]) => `${flagOf(name)} ${shellWord(value)}`,
-  );
-  return `As in the run ${nameOrPath}: ${flags.join(' ')}.`;
+  return `As in the run ${nameOrPath}: ${formatFlags(inherited)}.`;
 }
 
 /**

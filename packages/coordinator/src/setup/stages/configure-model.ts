@@ -43,10 +43,13 @@ export async function configureModel(
   const fit = needs.memory && (await fitShards(flags, needs.memory, trial, context));
   const sources = { recipe: trial.recipe, recipeFile: trial.file, source: context.source };
   const fitted = fit?.given ?? trial.given;
-  const rows = await planTokenRows(fitted, needs, sources, description.tokenizer, context.log);
+  // These are found in the weights of the base, which a dry run does not download.
+  const rows = context.isDryRun
+    ? {}
+    : await planTokenRows(fitted, needs, sources, description.tokenizer, context.log);
   const args = rows.given ?? fitted;
   const loaded = args === trial.given ? trial : definition.make(args);
-  return { ...loaded, needs, description, shards: fit?.shards, bases: rows.bases };
+  return { ...loaded, needs, description, fittingRows: fit?.rows, bases: rows.bases };
 }
 
 /**
@@ -93,10 +96,10 @@ async function fitShards(
   memory: MemoryNeed,
   trial: LoadedRecipe,
   { devices, log }: PlanContext,
-): Promise<{ readonly given: RecipeArguments; readonly shards: number | undefined }> {
-  const { batchSize, shardRows } = chooseBatch(flags, trial.recipe, devices);
+): Promise<{ readonly given: RecipeArguments; readonly rows: number | undefined }> {
+  const { shardRows } = chooseBatch(flags, trial.recipe, devices, trial.given!.samples);
   // A private run computes one sample at a time.
   const defaultRows = flags.epsilon === undefined ? shardRows : 1;
   const { given, rows } = await fitToMemory(memory, trial.given!, defaultRows, flags, log);
-  return { given, shards: rows < defaultRows ? Math.ceil(batchSize / rows) : undefined };
+  return { given, rows: rows < defaultRows ? rows : undefined };
 }

@@ -14,7 +14,7 @@ export async function openPlan(
   recipe: Recipe,
   { dataset, tokenizer, openHeldOut }: TrainingData,
   { secret, stored }: PlanContext,
-): Promise<PreparedRun> {
+): Promise<Omit<PreparedRun, 'planWith'>> {
   const { scheduleSteps, evaluates, qualityImages } = plan;
   const key = secret && derivePrivacyKey(secret, stored?.privacyKey, initFrom, plan, dataset);
   const tokenizerConfig =

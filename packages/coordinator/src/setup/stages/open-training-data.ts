@@ -4,6 +4,7 @@ import { copyAdvice } from '@lockstep/models';
 import { largestBatch, LockstepError, type Logger, loggerFrom, printed } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { checkBatch } from '../../options/resolve-options.ts';
+import { ResumeRefusal } from '../../options/resume-refusal.ts';
 import { openHeldOut } from '../../training/data/held-out.ts';
 import { openData } from '../../training/data/open-data.ts';
 import { type Batch, type BatchFlags, checkBatchMemory, chooseBatch } from '../batch.ts';
@@ -13,12 +14,12 @@ type Flags = BatchFlags & Pick<Options, 'data' | 'seed' | 'verifyData' | 'epsilo
 
 export async function openTrainingData(
   flags: Flags,
-  { recipe, file, description, shards = flags.shards }: ConfiguredModel,
+  { recipe, file, description, fittingRows }: ConfiguredModel,
   located: LocatedData,
   { devices, stored, open = openData, log }: PlanContext,
 ): Promise<TrainingData> {
-  const checkedBatch = (samples?: number): Batch => {
-    const chosen = chooseBatch({ ...flags, shards }, recipe, devices, samples);
+  const checkedBatch = (options: BatchFlags, samples?: number): Batch => {
+    const chosen = chooseBatch(options, recipe, devices, samples, fittingRows);
     checkBatch(chosen.batchSize, chosen.shardCount);
     checkBatchMemory(recipe, chosen.batchSize, description.resolvedFlags);
     return chosen;
@@ -39,8 +40,11 @@ export async function openTrainingData(
     log: withoutRepeats(log),
   };
   // A batch that is wrong for any data is refused before the data is read, which may take long.
-  let batch = checkedBatch();
-  const batchSizeFor = (samples: number): number => mostSamples((batch = checkedBatch(samples)));
+  // The default batch may yet grow with the data, and then have room for more shards.
+  const mayGrow = flags.batchSize === undefined && recipe.onGpu?.mostShards !== undefined;
+  let batch = checkedBatch(mayGrow ? { ...flags, shards: undefined } : flags);
+  const batchSizeFor = (samples: number): number =>
+    mostSamples((batch = checkedBatch(flags, samples)));
   const dataset = await open({ ...reading, batchSizeFor }).catch(rethrow);
   for (const decision of description.decisions)
     if (decision.isObvious !== true)
@@ -49,6 +53,7 @@ export async function openTrainingData(
     ...located,
     dataset,
     batch,
+    batchFor: (options) => checkedBatch(options, dataset.count),
     openHeldOut: (evaluations, qualityImages) =>
       openHeldOut(evaluations, { ...reading, batchSize: mostSamples(batch) }, qualityImages).catch(
         rethrow,
@@ -57,8 +62,8 @@ export async function openTrainingData(
 }
 
 /**
- * Says what to do about data that a built-in recipe cannot read. `resumed`: the data's path, if the
- * recipe was made for what it was before.
+ * Says what to do about data that a built-in recipe cannot read. `resumed`: the data's path in a
+ * resumed run, whose recipe was made for the data that was there when it began.
  */
 function withAdvice(
   error: UnfitDataError,
@@ -69,9 +74,9 @@ function withAdvice(
     return new LockstepError(error.code, `${error.message} ${copyAdvice(recipe)}`, {
       cause: error,
     });
-  return new LockstepError(
-    'resume-invalid',
-    `The run began with other data than ${resumed}. Restore it, or give its location with --data. To go on with this data, start a new run from the weights of this one: --init-from and its directory.`,
+  return new ResumeRefusal(
+    `The run began with other data than ${resumed}. Restore it, give its location with --data`,
+    'weights',
     { cause: error },
   );
 }

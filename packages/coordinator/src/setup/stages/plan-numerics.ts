@@ -1,8 +1,9 @@
 /** Collects the settings that decide a run's numbers, and chooses the precision. Pure. */
 import { type DeviceKind, formerPrecision, type Needs, type Precision } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import { countShards, takesGpuDefaults } from '../batch.ts';
+import { countShards } from '../batch.ts';
 import { findPlateauNetwork } from '../evaluations.ts';
+import { namesSet } from '../../options/settings.ts';
 import type {
   ConfiguredModel,
   NumericsPlan,
@@ -13,19 +14,21 @@ import type {
 
 type Flags = Pick<Options, 'seed' | 'execution' | 'onNonfinite' | 'wire' | 'arithmetic'> &
   Pick<Options, 'precision' | 'epsilon' | 'batchSize' | 'shards' | 'pictureSize'>;
+/** The further options whose defaults may be others on GPUs. */
+type GpuFlags = Flags & Pick<Options, 'set' | 'steps' | 'epochs' | 'learningRate'>;
 
 const defaultPrecision: Precision = 'tf32';
 
 export function planNumerics(
-  flags: Flags,
+  flags: GpuFlags,
   model: ConfiguredModel,
   { batch }: TrainingData,
   schedule: Schedule,
-  { devices }: PlanContext,
+  { devices, source }: PlanContext,
 ): NumericsPlan {
   const precision = choosePrecision(flags, model.needs, devices);
   const run = collectRunSettings({ ...flags, precision }, model, batch, schedule);
-  return { run, precision, dependsOnDevices: dependsOnDevices(flags, model) };
+  return { run, precision, dependsOnDevices: dependsOnDevices(flags, model, source === undefined) };
 }
 
 /** Returns the settings that workers get. A pool has no schedule. */
@@ -65,13 +68,26 @@ function choosePrecision(
   return precision ?? (takesHalf ? 'half' : defaultPrecision);
 }
 
-/** Whether batch, shards, settings, the size of images or the precision differ on GPUs and CPUs. */
-function dependsOnDevices(flags: Flags, { recipe, needs, description }: ConfiguredModel): boolean {
+/** Whether the plan differs on GPUs and CPUs. `isFromScratch`: no `--init-from` fixes its settings. */
+function dependsOnDevices(
+  flags: GpuFlags,
+  { recipe, needs, description }: ConfiguredModel,
+  isFromScratch: boolean,
+): boolean {
   const { batchSize = recipe.batchSize, shards } = flags;
+  const given = {
+    batchSize: flags.batchSize,
+    epochs: flags.steps ?? flags.epochs,
+    learningRate: flags.learningRate,
+  };
+  const gpuSettings = isFromScratch ? Object.keys(needs.settingsOnGpu ?? {}) : [];
   return (
     (shards === undefined &&
       countShards(batchSize, recipe, 'gpu') !== countShards(batchSize, recipe, 'cpu')) ||
-    (takesGpuDefaults(flags, 'gpu') && (recipe.onGpu ?? needs.settingsOnGpu) !== undefined) ||
+    Object.entries(given).some(
+      ([name, value]) => value === undefined && name in (recipe.onGpu ?? {}),
+    ) ||
+    gpuSettings.some((name) => !namesSet(flags).includes(name)) ||
     description.resolvedFlags.pictureSize !== flags.pictureSize ||
     choosePrecision(flags, needs, 'gpu') !== choosePrecision(flags, needs, 'cpu')
   );

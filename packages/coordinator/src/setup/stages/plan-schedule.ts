@@ -13,7 +13,8 @@ import { imagesPerStep } from '../../training/core/cursor.ts';
 import type { PlannedPhase } from '../../training/core/plan.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
 import { asksForQuality, type EvaluationFlags } from '../evaluations.ts';
-import type { ConfiguredModel, PlanContext, Schedule, TrainingData } from '../plan.ts';
+import { derived, type Provenance } from '../plan-values.ts';
+import type { ConfiguredModel, ExplainedSchedule, PlanContext, TrainingData } from '../plan.ts';
 
 type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps'>;
 
@@ -21,7 +22,7 @@ type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps
 const defaultQualityImages = 512;
 /**
  * By default, `quality` is evaluated after at least this much training, so that it takes a few
- * percent of the time. A run with less than ten times as much is not evaluated by default.
+ * percent of the time. A run with less than ten times as many samples is not evaluated by default.
  */
 const betweenScores = { steps: 100, samples: 24_000 };
 /** The most steps between two evaluations of `quality` by default, if these have enough samples. */
@@ -32,30 +33,114 @@ export function planSchedule(
   { recipe }: ConfiguredModel,
   { dataset, batch }: TrainingData,
   { stored }: Pick<PlanContext, 'stored'>,
-): Schedule {
+): ExplainedSchedule {
   const phases = planPhases(recipe);
   const stepSamples = imagesPerStep(phases, batch.batchSize);
-  const defaultEpochs = batch.onGpu?.epochs ?? recipe.epochs;
-  const totalSteps = flags.steps ?? countSteps(flags.epochs, defaultEpochs, dataset, stepSamples);
+  const length = planLength(flags, recipe, batch, dataset.expectedCount ?? dataset.count);
+  const { totalSteps } = length;
   const epochSteps = Math.max(1, Math.round(dataset.count / stepSamples));
   const fewestSteps = Math.max(betweenScores.steps, Math.ceil(betweenScores.samples / stepSamples));
+  // A recipe's other evaluations come with the scores, and may cost far more than these.
+  const isLongEnough =
+    recipe.evaluations === undefined
+      ? totalSteps * stepSamples >= 10 * betweenScores.samples
+      : totalSteps >= 10 * fewestSteps;
   // A resumed run has the number of images in its config.json, or began without these scores.
-  const suitsScores = stored === undefined && totalSteps >= 10 * fewestSteps;
+  const suitsScores = stored === undefined && isLongEnough;
   const qualityImages = countQualityImages(flags, recipe, dataset.count, suitsScores);
   const standardInterval =
     qualityImages > 0
       ? Math.max(fewestSteps, Math.min(mostStepsBetweenScores, Math.ceil(totalSteps / 10)))
       : defaultInterval(dataset, epochSteps, totalSteps);
   const interval = flags.evaluateEvery ?? standardInterval;
-  return {
+  const schedule = {
     phases,
     totalSteps,
+    defaultSteps: length.defaultSteps,
     evaluates: interval !== undefined && (recipe.evaluations !== undefined || qualityImages > 0),
     qualityImages,
     evaluateEvery: interval === 'epoch' ? epochSteps : (interval ?? 0),
     scheduleSteps: spansRun(recipe) ? (flags.scheduleSteps ?? totalSteps) : undefined,
   };
+  // The flags with which a run began stay in its config.json when its scores are turned off.
+  const hasDroppedScores = stored !== undefined && flags.qualityImages === 0;
+  if (flags.keepBest !== undefined && !schedule.evaluates && !hasDroppedScores)
+    throw new LockstepError('usage', '--keep-best requires --evaluate-every STEPS.');
+  const scores = qualityImages > 0 ? 'fid and coverage are computed' : 'fid and coverage are off';
+  const origins = {
+    ...length.origins,
+    qualityImages: derived(
+      flags.evaluateEvery === undefined ? ['steps', 'batchSize'] : ['evaluateEvery'],
+      scores,
+    ),
+    evaluateEvery:
+      !schedule.evaluates && recipe.qualityImages === undefined
+        ? { origin: 'default' as const }
+        : derived(['steps', 'batchSize', ...(canScoreQuality(recipe) ? ['qualityImages'] : [])]),
+  };
+  return { schedule, epochs: length.epochs, origins };
 }
+
+interface Length {
+  readonly totalSteps: number;
+  readonly defaultSteps: number;
+  readonly epochs: number;
+  readonly origins: Readonly<Record<'steps' | 'epochs', Provenance>>;
+}
+
+/**
+ * Another batch size keeps a run's epochs, as in PyTorch. But a recipe with more epochs for its
+ * larger batch on GPUs needs a number of updates, so there it keeps the steps.
+ */
+function planLength(
+  flags: Flags,
+  recipe: Recipe,
+  { batchSize, defaultBatchSize, onGpu }: TrainingData['batch'],
+  samples: number,
+): Length {
+  const phases = planPhases(recipe);
+  const stepSamples = imagesPerStep(phases, batchSize);
+  const defaultEpochs = onGpu?.epochs ?? recipe.epochs;
+  const defaultSteps = Math.floor(
+    (defaultEpochs * samples) / imagesPerStep(phases, defaultBatchSize),
+  );
+  const origin = onGpu?.epochs === undefined ? 'recipe' : 'recipe on GPUs';
+  const keepsSteps =
+    onGpu?.epochs !== undefined &&
+    flags.epochs === undefined &&
+    batchSize !== defaultBatchSize &&
+    defaultSteps > 0;
+  const steps = flags.steps ?? (keepsSteps ? defaultSteps : undefined);
+  if (steps !== undefined)
+    return {
+      totalSteps: steps,
+      defaultSteps,
+      epochs: rounded((steps * stepSamples) / samples),
+      origins: {
+        steps: { origin, reason: `as many as with its own batch of ${defaultBatchSize}` },
+        epochs: derived(
+          ['steps', 'batchSize'],
+          `${steps} steps x ${stepSamples} / ${samples} samples`,
+        ),
+      },
+    };
+  const epochs = flags.epochs ?? rounded(defaultEpochs);
+  return {
+    totalSteps: countSteps(flags.epochs, defaultEpochs, samples, stepSamples),
+    defaultSteps,
+    epochs,
+    origins: {
+      steps: derived(
+        ['epochs', 'batchSize'],
+        `${epochs} epochs x ${samples} samples / ${stepSamples} per step`,
+      ),
+      epochs: { origin },
+    },
+  };
+}
+
+const rounded = (epochs: number): number =>
+  epochs < 100 ? Number(epochs.toPrecision(3)) : Math.round(epochs);
 
 /**
  * Returns the number of images in the evaluation `quality`, or 0 for a run without it. `suits`:
@@ -104,10 +189,9 @@ export function planPhases(recipe: Recipe): PlannedPhase[] {
 function countSteps(
   epochs: number | undefined,
   defaultEpochs: number,
-  dataset: OpenData,
+  count: number,
   stepSamples: number,
 ): number {
-  const count = dataset.expectedCount ?? dataset.count;
   const steps = Math.floor(((epochs ?? defaultEpochs) * count) / stepSamples);
   if (steps > 0) return steps;
   const length =

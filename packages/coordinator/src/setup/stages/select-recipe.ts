@@ -3,14 +3,13 @@ import { openRecipe } from '@lockstep/models';
 import type { DeviceKind, Needs } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import type { DataFlags } from '../../training/data/open-data.ts';
-import { takesGpuDefaults } from '../batch.ts';
 import { chooseDefaultRecipe } from '../default-recipe.ts';
 import type { PlanContext, Pretrained, SelectedRecipe } from '../plan.ts';
 import { recipeNeeds } from '../recipe-needs.ts';
-import { namesSet } from '../fine-tuning/earlier-run.ts';
+import { namesSet } from '../../options/settings.ts';
 import type { TrainingSplit } from '../training-split.ts';
 
-type Flags = DataFlags & Pick<Options, 'recipe' | 'batchSize'>;
+type Flags = DataFlags & Pick<Options, 'recipe'>;
 
 export async function selectRecipe(
   flags: Flags,
@@ -35,7 +34,7 @@ function addGpuSettings(
   { settingsOnGpu = {} }: Needs,
   devices: DeviceKind,
 ): Flags['set'] {
-  if (!takesGpuDefaults(flags, devices)) return flags.set;
+  if (devices !== 'gpu') return flags.set;
   const added = Object.entries(settingsOnGpu).filter(([name]) => !namesSet(flags).includes(name));
   return added.length === 0
     ? flags.set

@@ -1,7 +1,7 @@
 /** Judges a stored run by its files, as its coordinator did while it trained. */
 import { join } from 'node:path';
 import { judgedMetric, LockstepError, type Logger } from '@lockstep/shared';
-import { stepName } from '../checkpoint/name.ts';
+import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import { type BestCheckpoint, findBestCheckpoints, type Judges } from './best-checkpoints.ts';
 import {
@@ -57,6 +57,19 @@ export async function nameBestCheckpoint(
   // In a healthy run, an earlier fid is often a little lower by chance.
   else if (best?.evaluation !== undefined && best.step !== newestStep)
     log[best.chosenBy === 'keep-best' ? keepBestLevel : 'info'](`${taking} ${offer(best)}`);
+}
+
+/**
+ * The checkpoint from which to train on: the newest, or after a collapse the best one before it.
+ * Undefined if there is none.
+ */
+export async function findSoundStep(directory: string): Promise<number | 'newest' | undefined> {
+  const names = await checkpointNames(join(directory, 'checkpoints'));
+  if (names.length === 0) return undefined;
+  const newestStep = Math.max(...names.map((name) => parseCheckpointName(name)!.step));
+  const judges = await readJudges(directory, newestStep);
+  if (findLastingCollapse(judges.watch) === undefined) return 'newest';
+  return findBestCheckpoints(judges, names).find(({ isSound }) => isSound)?.step;
 }
 
 function describeChoice({ chosenBy, evaluation }: BestCheckpoint): string {

@@ -17,7 +17,7 @@ import {
   writeFileAtomically,
 } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
-import { stepName } from '../checkpoint/name.ts';
+import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import { leaseName } from '../disk/lease.ts';
 import { type LineFile, openLineFile } from '../disk/line-file.ts';
@@ -219,6 +219,23 @@ export async function holdsRun(path: string): Promise<boolean> {
   for (const name of [configName, lossesName, eventsName, summaryName])
     if (await exists(join(path, name))) return true;
   return (await checkpointNames(join(path, 'checkpoints'))).length > 0;
+}
+
+/** Whether a run has completed a step, by its losses, its checkpoints or its summary. */
+export async function hasTrained(path: string): Promise<boolean> {
+  const losses = await stat(join(path, lossesName)).catch(() => undefined);
+  // Every run makes this file at its start, so somebody has tidied up.
+  if (losses?.size !== 0 || (await exists(join(path, summaryName)))) return true;
+  const names = await checkpointNames(join(path, 'checkpoints'));
+  return names.some((name) => parseCheckpointName(name)!.step > 0);
+}
+
+/** Makes room for a new run in the directory of one that has not trained. Its logs stay. */
+export async function removeUntrained(path: string): Promise<void> {
+  const checkpoints = await checkpointNames(join(path, 'checkpoints'));
+  const names = [evaluationsName, eventsName, lossesName, configName];
+  for (const name of [...checkpoints.map((each) => join('checkpoints', each)), ...names])
+    await onDisk(path, () => rm(join(path, name), { recursive: true, force: true }));
 }
 
 async function openRunDirectory(

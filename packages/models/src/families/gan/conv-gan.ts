@@ -80,12 +80,15 @@ function recipeFor(args: RecipeArguments<Settings>): Recipe {
   const epochs = 5 * Math.max(1, 60_000 / samples);
   // A batch larger than the data would hold the same images twice.
   const gpuBatchSize = Math.min(8192, Math.max(128, samples));
+  // More passes only overfit small data (docs/benchmarks/quality.md), but the networks need about
+  // a thousand updates. The half keeps that number from being rounded down.
+  const gpuEpochs = Math.max(960, (1000 * gpuBatchSize + 0.5) / samples);
   const recipe: Gan = {
     name: 'conv-gan',
     batchSize: 128,
     topology: 'star',
     epochs,
-    onGpu: { batchSize: gpuBatchSize, epochs: (3 * epochs * gpuBatchSize) / 128 },
+    onGpu: { batchSize: gpuBatchSize, epochs: gpuEpochs },
     real: { shape: [elementCount(shape)], range: [-1, 1] },
     inputs: { z: { shape: [noiseLength], distribution: 'normal' } },
     networks: {

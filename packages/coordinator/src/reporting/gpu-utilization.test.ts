@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { printed } from '@lockstep/shared';
+import { advise, withoutPlanner } from '../setup/advice/advise.ts';
+import { findWaitingGpus } from '../setup/advice/workers.ts';
 import type { Fact } from './fact.ts';
-import { createGpuAdvice } from './gpu-advice.ts';
+import { measureGpuUtilization } from './gpu-utilization.ts';
 
 function adviceFor(backend: string, workerCount: number, compute: number) {
   const lines: string[] = [];
-  const sink = createGpuAdvice(
-    { batchSize: 1024, shardCount: 4 },
-    { info: (line) => void lines.push(printed(line)) },
-  );
+  const sink = measureGpuUtilization(4, (workers, share) => {
+    const finding = findWaitingGpus({ batchSize: 1024, workers }, share);
+    if (finding !== undefined) lines.push(advise(finding, withoutPlanner).print());
+  });
   const workers = new Map(
     Array.from({ length: workerCount }, (_, index) => [String(index), { isReady: true, backend }]),
   );

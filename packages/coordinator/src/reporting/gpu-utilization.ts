@@ -1,0 +1,40 @@
+/**
+ * Measures once how much of the time GPUs compute. For the rest they wait for the coordinator,
+ * whose work does not shrink with their number.
+ */
+import { deviceKindOf } from '@lockstep/shared';
+import { type RunSink, sinkOf } from './fact.ts';
+
+/**
+ * Rounds that are left out, while graphs are built and memory is taken, and rounds that are
+ * measured after them.
+ */
+const warmUpRounds = 20;
+const measuredRounds = 100;
+
+export function measureGpuUtilization(
+  shardCount: number,
+  onMeasured: (gpus: number, share: number) => void,
+): RunSink {
+  let gpus = 0;
+  let rounds = 0;
+  let computeSeconds = 0;
+  let otherSeconds = 0;
+  return sinkOf({
+    'change-state'({ state }) {
+      if (rounds > warmUpRounds + measuredRounds) return;
+      const onGpus = [...state.workers.values()].filter(
+        ({ isReady, backend }) => isReady && deviceKindOf(backend) === 'gpu',
+      );
+      gpus = Math.min(shardCount, onGpus.length);
+    },
+    'time-round'({ seconds: { compute, wait, serialise, send, reduce, apply } }) {
+      rounds += 1;
+      if (rounds <= warmUpRounds) return;
+      computeSeconds += compute;
+      otherSeconds += wait + serialise + send + reduce + apply;
+      if (rounds === warmUpRounds + measuredRounds)
+        onMeasured(gpus, computeSeconds / (computeSeconds + otherSeconds));
+    },
+  });
+}

@@ -1,0 +1,106 @@
+/** The warnings and the advice with which a run begins, and with which `--dry-run` ends. */
+import { type Logger, msg } from '@lockstep/shared';
+import type { Options } from '../options/option-table.ts';
+import { advise, type Finding, type Situation } from '../setup/advice/advise.ts';
+import { findFewUpdates, findNoScores, findSpentSchedule } from '../setup/advice/length.ts';
+import {
+  findIdleCores,
+  findIdleWorkers,
+  findSmallShards,
+  type Sharing,
+} from '../setup/advice/workers.ts';
+import { describeScores } from '../setup/evaluations.ts';
+import type { RunPlan } from '../setup/plan.ts';
+import { sharingNote } from './local-workers/plan-local-workers.ts';
+import type { Placement } from './place-workers.ts';
+import type { PlannedTraining } from './plan-training.ts';
+import { unsuitableSchedules } from './warnings.ts';
+
+export function reviewPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
+  const { commandLine, origin, options, expected, prepared } = planned;
+  const { recipe, plan } = prepared;
+  const scores = describeScores(options, prepared, origin.resumes !== undefined);
+  if (scores !== undefined) log.info(scores);
+  const shared = sharingNote(placement.options, placement.devices);
+  if (shared !== undefined) log.warn(shared);
+
+  const situation = situationOf(planned, placement);
+  const { warnings, notes } = findProblems(planned, placement, options, plan);
+  // Workers may yet turn out to have other devices, or have fallen back to the CPU.
+  const mayDiffer = expected.isGuess || (expected.gpus?.length === 0 && options.backend === 'auto');
+  const scope =
+    mayDiffer && plan.dependsOnDevices
+      ? ` This holds for workers on ${expected.kind.toUpperCase()}s.`
+      : '';
+  for (const finding of warnings) log.warn(msg`${advise(finding, situation)}${scope}`);
+  for (const finding of notes) log.info(advise(finding, situation));
+
+  const spent = findSpentSchedule(recipe, plan, commandLine, origin);
+  if (spent !== undefined)
+    return log.warn(advise(spent, { commandLine, base: origin.base, prepared }));
+  const isTrial = options.steps !== undefined && plan.recipeFile === undefined;
+  for (const warning of unsuitableSchedules(
+    { ...plan, recipe },
+    plan.resolvedFlags.learningRate,
+    isTrial,
+  ))
+    log.warn(warning);
+}
+
+/** The situation in which advice must cure its problem, and bring no new warning. */
+export function situationOf(planned: PlannedTraining, placement: Placement): Situation {
+  const { commandLine, origin, prepared } = planned;
+  const present = findProblems(planned, placement, planned.options, prepared.plan).warnings;
+  return {
+    commandLine,
+    base: origin.base,
+    prepared,
+    isCured(topic, options, plan) {
+      const { warnings, notes } = findProblems(planned, placement, options, plan);
+      const remains = [...warnings, ...notes].some(
+        (each) => each.topic === topic && each.remedies.length > 0,
+      );
+      return (
+        !remains && warnings.every((each) => present.some((known) => known.topic === each.topic))
+      );
+    },
+  };
+}
+
+/** The problems of the run's own plan, or of the one that advice would give on the same machine. */
+function findProblems(
+  { origin, expected, prepared }: PlannedTraining,
+  { devices, cores }: Placement,
+  options: Options,
+  plan: RunPlan,
+): Record<'warnings' | 'notes', Finding[]> {
+  const { batchSize, shardCount } = plan.run;
+  const { recipe } = prepared;
+  const isResumed = origin.resumes !== undefined;
+  const defaultWorkers =
+    cores === undefined
+      ? devices.workers
+      : Math.max(devices.workers, Math.min(cores.mostWorkers, shardCount));
+  const { gpuBatchSize } = plan;
+  const sharing: Sharing = {
+    batchSize,
+    shardCount,
+    gpuBatchSize,
+    isResumed,
+    workers: options.workers ?? defaultWorkers,
+    isOnGpus: devices.gpus.length > 0 || expected.kind === 'gpu',
+    isDefaultBatch: batchSize === (gpuBatchSize ?? recipe.batchSize),
+    hasBase: recipe.bases !== undefined,
+  };
+  const warnings = [
+    findIdleWorkers(sharing),
+    devices.gpus.length > 0 && findSmallShards(sharing),
+    !isResumed && findFewUpdates(options, plan),
+  ];
+  const notes = [
+    cores && findIdleCores(sharing, cores),
+    !isResumed && findNoScores(options, plan, prepared),
+  ];
+  const isFound = (each: Finding | false | undefined): each is Finding => typeof each === 'object';
+  return { warnings: warnings.filter(isFound), notes: notes.filter(isFound) };
+}

@@ -1,0 +1,89 @@
+/** Findings about a run that is shorter or longer than its recipe and its schedule suit. */
+import {
+  canScoreQuality,
+  fewestQualityImages,
+  msg,
+  type Recipe,
+  stepsUntilZero,
+} from '@lockstep/shared';
+import type { CommandLine } from '../../options/command-line.ts';
+import type { Options } from '../../options/option-table.ts';
+import type { Origin } from '../origin.ts';
+import type { PreparedRun, RunPlan } from '../plan.ts';
+import type { Finding, Remedy } from './advise.ts';
+import { repeatRun } from './new-run.ts';
+
+/** A run with less than this share of its recipe's updates is warned of. */
+const leastShareOfSteps = 1 / 3;
+
+/** Whoever gives the steps knows them. In a private run, more steps would also mean more noise. */
+export function findFewUpdates(
+  { steps, epochs, epsilon }: Options,
+  { run, totalSteps, defaultSteps }: RunPlan,
+): Finding | undefined {
+  if ((steps ?? epsilon) !== undefined || totalSteps >= leastShareOfSteps * defaultSteps)
+    return undefined;
+  const problem = `The run has only ${totalSteps} steps, and ${run.recipe.name} is made for ${defaultSteps}, so it may learn little.`;
+  const longer: Remedy = {
+    add: { steps: defaultSteps },
+    remove: ['epochs'],
+    describe: ({ flags }) =>
+      msg`${problem} For as many updates, give ${flags}${epochs === undefined ? '' : ' instead of --epochs'}.`,
+  };
+  return { topic: 'few-updates', problem, remedies: [longer] };
+}
+
+/** Says why a run lacks the scores that its recipe has by default. */
+export function findNoScores(
+  options: Options,
+  plan: RunPlan,
+  { recipe, dataset }: Pick<PreparedRun, 'recipe' | 'dataset'>,
+): Finding | undefined {
+  const isExpected =
+    canScoreQuality(recipe) && (options.qualityImages ?? options.epsilon) === undefined;
+  if (recipe.qualityImages === undefined || !isExpected || plan.qualityImages > 0) return undefined;
+  const why =
+    dataset.count < fewestQualityImages
+      ? `they need ${fewestQualityImages} images, and the data has ${dataset.count}`
+      : 'they would take much of the time of so short a run';
+  const problem = `The scores fid and coverage are off: ${why}.`;
+  const scored: Remedy = {
+    add: { qualityImages: Math.min(recipe.qualityImages, dataset.count) },
+    describe: ({ flags }) => msg`${problem} ${flags} turns them on.`,
+  };
+  // The recipe's own evaluations would run too, on held-out data that may not exist.
+  return {
+    topic: 'no-scores',
+    problem,
+    remedies: recipe.evaluations === undefined ? [scored] : [],
+  };
+}
+
+/** Finds learning rates that reach 0 before the end of a run that `--resume` has made longer. */
+export function findSpentSchedule(
+  { optimizers }: Recipe,
+  { scheduleSteps, totalSteps, resolvedFlags }: RunPlan,
+  commandLine: CommandLine,
+  { resumes, base }: Origin,
+): Finding | undefined {
+  if (resumes === undefined || scheduleSteps === undefined) return undefined;
+  const spent = Object.entries(optimizers).flatMap(([name, { schedule, learningRate }]) => {
+    const steps =
+      schedule && stepsUntilZero(schedule, resolvedFlags.learningRate ?? learningRate, totalSteps);
+    return steps === scheduleSteps ? [name] : [];
+  });
+  if (spent.length === 0) return undefined;
+  const steps = totalSteps - scheduleSteps;
+  const problem = `The learning rate of ${spent.join(', ')} is 0 after ${scheduleSteps} steps, and the other ${steps} train nothing. They were planned when the run began.`;
+  const { add, remove = [] } = repeatRun(commandLine, base!, {
+    initFrom: resumes,
+    initOptimizer: true,
+    steps,
+  });
+  const anew: Remedy = {
+    add,
+    remove: [...remove, 'epochs'],
+    describe: ({ command }) => `${problem} To train on, start a new run: '${command}'.`,
+  };
+  return { topic: 'spent-schedule', problem, remedies: [anew] };
+}

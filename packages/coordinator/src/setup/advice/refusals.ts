@@ -1,0 +1,75 @@
+/** The way out of a refusal that concerns a stored run. */
+import { LockstepError, shellWord } from '@lockstep/shared';
+import type { CommandLine } from '../../options/command-line.ts';
+import { ResumeRefusal } from '../../options/resume-refusal.ts';
+import { findSoundStep } from '../../storage/run/review-run.ts';
+import { hasTrained, holdsRun } from '../../storage/run/run-directory.ts';
+import type { Origin } from '../origin.ts';
+import type { PreparedRun } from '../plan.ts';
+import { readRunMetadata } from '../run-metadata.ts';
+import { advise, type Remedy } from './advise.ts';
+import { findFreeSuffix, readBase, repeatRun, weightsPath } from './new-run.ts';
+
+/** Throws an error again. If it refuses a change to a resumed run, it gets the command for a new one. */
+export async function refuseWithAdvice(
+  error: unknown,
+  commandLine: CommandLine,
+  { resumes, base, step }: Origin,
+): Promise<never> {
+  if (!(error instanceof ResumeRefusal) || resumes === undefined || base === undefined) throw error;
+  const { problem, reusable } = error;
+  // A second run on the same data would spend a private run's budget again.
+  if (base.file.epsilon !== undefined) throw error;
+  const from = reusable === 'nothing' ? undefined : (step ?? (await findSoundStep(resumes)));
+  const weights = from !== undefined && {
+    initFrom: weightsPath(resumes, from === 'newest' ? undefined : from),
+    ...(reusable === 'weights and optimizers' && { initOptimizer: true }),
+  };
+  const way = weights ? 'continue from its weights in a new run' : 'start a new run';
+  const remedy: Remedy = {
+    ...repeatRun(commandLine, base, { ...weights }),
+    describe: ({ command }) => `${problem}, or ${way}: '${command}'.`,
+  };
+  const finding = { topic: 'changed-resume', problem: error.message, remedies: [remedy] } as const;
+  throw new LockstepError(error.code, advise(finding, { commandLine, base }), { cause: error });
+}
+
+/**
+ * Throws `run-exists` if a new run cannot have this directory. Returns whether it replaces a run
+ * that never trained a step, such as one that did not fit into its GPU.
+ */
+export async function checkVacant(
+  path: string,
+  commandLine: CommandLine,
+  { plan, dataset }: PreparedRun,
+): Promise<boolean> {
+  if (!(await holdsRun(path))) return false;
+  const base = await readBase(path).catch(() => undefined);
+  const file = base?.file ?? {};
+  const { recipeHash = plan.run.recipe.hash, datasetSha256 } = readRunMetadata(file);
+  // A secret or a mirror would outlive the run that it belongs to.
+  const isDisposable = datasetSha256 !== undefined && (file.epsilon ?? file.mirrorTo) === undefined;
+  if (isDisposable && !(await hasTrained(path))) return true;
+  const problem = `${path} holds a run already.`;
+  const isSameRun =
+    [plan.run.recipe.hash, ...(plan.formerRecipe.formerHashes ?? [])].includes(recipeHash) &&
+    (datasetSha256 ?? dataset.sha256) === dataset.sha256 &&
+    (commandLine.typed.initFrom === undefined || file.initFrom !== undefined);
+  const resuming: Remedy = {
+    add: { resume: true },
+    remove: ['config'],
+    describe: ({ command }) =>
+      commandLine.config === undefined
+        ? `${problem} Add --resume to continue it, or choose another --run-dir.`
+        : `${problem} Choose another --run-dir, or continue it: '${command}'.`,
+  };
+  const elsewhere = `${problem} These options cannot resume it. Give --run-dir ${shellWord(path + findFreeSuffix(path))} instead.`;
+  const remedies = base !== undefined && isSameRun ? [resuming] : [];
+  throw new LockstepError(
+    'run-exists',
+    advise(
+      { topic: 'taken-directory', problem: elsewhere, remedies },
+      { commandLine, base: base && { ...base, file } },
+    ),
+  );
+}
