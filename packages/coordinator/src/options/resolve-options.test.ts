@@ -263,7 +263,7 @@ describe('coordinator options', () => {
         await arithmeticOf({ about: {}, arithmetic: 2 }),
         await arithmeticOf({}),
       ],
-      [1, 2, 8],
+      [1, 2, 9],
     );
   });
 

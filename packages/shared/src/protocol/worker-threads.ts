@@ -11,7 +11,7 @@ const mostThreads = 16;
  * What each further thread may add to a worker's memory, as a share of it: more tensors are alive
  * at once (docs/benchmarks/cpu.md).
  */
-const memoryShareOfThread = 0.25;
+const memoryShareOfThread = 0.1;
 
 export type ThreadedRun = Pick<RunSettings, 'arithmetic' | 'execution' | 'generatesOnly'>;
 

@@ -107,7 +107,7 @@ describe('local workers', () => {
     assert.deepEqual(await plan({ cores: 10 }), [2, 2, 2, 2]);
     assert.deepEqual(await plan({ cores: 2 }), [1, 1]);
     assert.deepEqual(await plan({ cores: 128 }, { workers: 1 }), [16]);
-    assert.deepEqual(await plan({ workerBytes: 12e9 }), [2]);
+    assert.deepEqual(await plan({ workerBytes: 12e9 }), [4]);
     assert.deepEqual(await plan({ workerBytes: 16e9 }), [1]);
     assert.deepEqual(await plan({ cores: 2 }, { workerThreads: 3 }), [3, 3]);
     assert.deepEqual(await plan({ arithmetic: 8 }, { workerThreads: 3 }), [1, 1, 1, 1]);
