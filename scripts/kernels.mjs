@@ -26,7 +26,7 @@ const sourceFiles = [
   'attention',
   'vector',
   'product',
-  'patches',
+  'copies',
   'quantize',
   'more-optimizers',
 ].map((name) => `packages/shared/assembly/${name}.ts`);

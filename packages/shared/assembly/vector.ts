@@ -106,3 +106,14 @@ function addFour(sums: v128, from: usize, row: u32, factors: v128): v128 {
     ),
   );
 }
+
+/** target[i][j] = matrix[i][j] + bias[j]. Both matrices are dense, and `columns` is a multiple of 4. */
+export function addBias(target: usize, matrix: usize, bias: usize, rows: u32, columns: u32): void {
+  const row = columns * 4;
+  for (let left = rows; left > 0; left -= 1) {
+    for (let at: u32 = 0; at < row; at += 16)
+      v128.store(target + at, f32x4.add(v128.load(matrix + at), v128.load(bias + at)));
+    target += row;
+    matrix += row;
+  }
+}

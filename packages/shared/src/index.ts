@@ -105,7 +105,12 @@ export {
 } from './numbers/kernels/quantize.ts';
 export { roundFlat } from './numbers/kernels/rounding.ts';
 export { createDistanceBlocks } from './numbers/kernels/distances.ts';
-export { type Kernels, kernelsOver } from './numbers/kernels/module.ts';
+export {
+  compileKernels,
+  instantiateOver,
+  type Kernels,
+  kernelsOver,
+} from './numbers/kernels/module.ts';
 export type { UpdateKernel } from './numbers/kernels/resident.ts';
 export {
   normBlockLength,

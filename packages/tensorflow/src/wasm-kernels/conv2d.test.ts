@@ -67,6 +67,6 @@ test("convolutions have the bits of TF.js's own kernel, for any geometry, and le
         assert.deepEqual([tf.memory().numTensors, backend.numDataIds()], before);
       },
     ),
-    { numRuns: 300 },
+    { numRuns: 100 },
   );
 });

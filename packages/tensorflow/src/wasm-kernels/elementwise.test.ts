@@ -79,3 +79,13 @@ describe('Identity on wasm', () => {
     assert.deepEqual([tf.memory().numTensors, backend.numDataIds()], counts);
   });
 });
+
+it('Add on wasm broadcasts a bias, and shapes that only resemble one', () => {
+  const others = [[8], [1, 1, 8], [1, 1, 1, 8], [8, 1], [8, 8], [1], []];
+  for (const shape of [[3, 8, 8], [8], [8, 1]])
+    for (const other of others)
+      tf.tidy(() => {
+        const [a, b] = [normal(tf, shape, 0), normal(tf, other, 1)];
+        assert.deepEqual(tf.add(a, b).arraySync(), tf.sub(a, tf.neg(b)).arraySync());
+      });
+});

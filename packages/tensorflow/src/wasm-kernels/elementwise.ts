@@ -1,4 +1,4 @@
-/** Element-wise kernels on wasm: GELU, leaky ReLU, and arithmetic on bools. */
+/** Element-wise kernels on wasm: GELU, biases, leaky ReLU, and arithmetic on bools. */
 import { elementCount, type Tensor, type Tf } from '@lockstep/shared';
 import type { LeakyReluAttrs } from '@tensorflow/tfjs';
 import { countingKernels, onNumbers } from './arithmetic-on-bools.ts';
@@ -19,6 +19,25 @@ export function repairElementwise(tf: Tf): void {
       host.address(dy),
       elementCount(x.shape),
     );
+    return result;
+  });
+
+  // XNNPACK makes a call for each row, which takes longer than adding a few channels.
+  replaceKernel(tf, 'Add', (host, { a, b }: Inputs<'a' | 'b'>) => {
+    const columns = elementCount(b.shape);
+    const isBias =
+      b.shape.length <= a.shape.length && b.shape.at(-1) === columns && a.shape.at(-1) === columns;
+    if (
+      !isBias ||
+      columns === 0 ||
+      columns % 4 !== 0 ||
+      a.dtype !== 'float32' ||
+      b.dtype !== 'float32'
+    )
+      return undefined;
+    const result = host.allocate(a.shape);
+    const rows = elementCount(a.shape) / columns;
+    host.kernels.addBias(host.address(result), host.address(a), host.address(b), rows, columns);
     return result;
   });
 

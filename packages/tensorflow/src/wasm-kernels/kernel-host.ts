@@ -1,6 +1,7 @@
 import { type Kernels, kernelsOver, type Tf } from '@lockstep/shared';
 import type { TensorInfo } from '@tensorflow/tfjs';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
+import { createProductPlanner, type PlanProduct } from './direct/strided-product.ts';
 import { type Compute, findKernel, replaceKernelOn } from './replace-kernel.ts';
 
 const backendName = 'wasm';
@@ -34,6 +35,8 @@ export interface KernelHost {
   readonly kernels: Kernels;
   /** Address of the scratch memory for `kernels.multiply`. */
   readonly productScratch: number;
+  /** Generates kernels for a product of strided operands in the same heap. */
+  readonly planProduct: PlanProduct;
 }
 
 export function replaceKernel<In extends object, Attributes extends object>(
@@ -69,13 +72,14 @@ function hostOf(tf: Tf, backend: BackendWasm): KernelHost {
     },
     allocate: (shape) => backend.makeOutput([...shape], 'float32'),
     view: (info) => backend.typedArrayFromHeap(info) as Float32Array,
-    address: (info) => backend.typedArrayFromHeap(info).byteOffset,
+    address: (info) => backend.getMemoryOffset(info.dataId),
     share(info, shape) {
       backend.incRef(info.dataId);
       return { ...info, shape: [...shape] };
     },
     free: (info) => void backend.disposeData(info.dataId),
     kernels,
+    planProduct: createProductPlanner(asm.memory),
     // An address above 2 GiB comes as a negative number.
     productScratch: allocate(kernels.productScratchBytes()) >>> 0,
   };

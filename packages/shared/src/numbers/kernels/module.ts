@@ -61,7 +61,12 @@ export function kernelsOver(memory: object): Kernels {
   compiled ??= compileKernels(
     Uint8Array.from(atob(kernelsBase64), (character) => character.charCodeAt(0)),
   );
-  return new (engine().Instance)(compiled, { env: { memory } }).exports as Kernels;
+  return instantiateOver(compiled, memory) as Kernels;
+}
+
+/** Returns the exports of a compiled module that imports `env.memory`. */
+export function instantiateOver(module: object, memory: object): object {
+  return new (engine().Instance)(module, { env: { memory } }).exports;
 }
 
 /**
