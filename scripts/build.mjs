@@ -5,6 +5,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync 
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { hashFiles, stampBuild } from './build-stamp.mjs';
 import { zodAsOneFile } from './zod-as-one-file.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -12,6 +13,7 @@ if (!existsSync(join(root, 'node_modules/esbuild'))) {
   console.error(`What compiles Lockstep is not installed: run 'npm ci' in ${root} first.`);
   process.exit(1);
 }
+const filesBefore = hashFiles(root);
 // The compiler and the bundler are written in Go, and are faster if they collect garbage less often.
 process.env.GOGC ??= '400';
 const { build } = await import('esbuild');
@@ -196,6 +198,7 @@ copyFileSync(
   join(dirname(require.resolve('@tensorflow/tfjs-backend-wasm')), simd),
   join(drawingOut, simd),
 );
+stampBuild(root, filesBefore);
 
 /**
  * What earlier builds left. Another build may be under way, such as that of a program's first
