@@ -42,8 +42,6 @@ interface HereArguments extends Pick<RunArguments, 'args' | 'directory'> {
   readonly inherits?: boolean;
   /** What each worker computes with. Default: wasm. */
   readonly backendOf?: () => Promise<Backend>;
-  /** The inter-op threads of each worker. Default: 1. */
-  readonly threads?: number;
   /** Replaces the replicas' votes on buckets, which depend on their speed. */
   readonly ballot?: Ballot;
   /** Takes the warnings of the workers' computations. */
@@ -136,12 +134,7 @@ export function cacheIn(t: TestContext, directory: string): void {
  */
 async function work(
   name: string,
-  {
-    backendOf = wasm,
-    threads = 1,
-    ballot,
-    warn,
-  }: Pick<HereArguments, 'backendOf' | 'threads' | 'ballot' | 'warn'>,
+  { backendOf = wasm, ballot, warn }: Pick<HereArguments, 'backendOf' | 'ballot' | 'warn'>,
   endpoint: string,
   recipeFile: string | undefined,
   stopRequested: Promise<Stop>,
@@ -165,7 +158,7 @@ async function work(
     sharing: createSharing(),
     createCompute: async (run) =>
       createCompute({
-        backend: backendFor({ ...run, threads }, backend),
+        backend: backendFor(run, backend),
         recipe: await findRecipe(run.recipe, recipeFile),
         run,
         warn,
