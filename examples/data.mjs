@@ -16,7 +16,11 @@ import { choralesIn } from './chorales.mjs';
 
 const sets = {
   shapes: { path: 'shapes', make: shapes, about: '900 drawn circles, squares and triangles' },
-  'new-shapes': { path: 'new-shapes', make: (folder) => shapes(folder, 1, seeded(7_654_321)), about: 'another circle, square and triangle' },
+  'new-shapes': {
+    path: 'new-shapes',
+    make: (folder) => shapes(folder, 1, seeded(7_654_321)),
+    about: 'another circle, square and triangle',
+  },
   patients: { path: 'patients.csv', make: patients, about: '5,000 made-up patients' },
   emoji: { path: 'emoji', make: emojiByGroup, about: "Google's Noto Emoji (Apache-2.0), in a folder for each group" },
   moving: { path: 'moving', make: movingDigits, about: 'GIFs of bouncing digits from MNIST (CC BY-SA 3.0)' },
@@ -204,7 +208,9 @@ try {
     console.log(`${whole}: ${about}.`);
   }
 } catch (error) {
-  console.error(`${error.message}\nThe sets shapes, new-shapes, patients and moving need no network. Run the command again to get what is missing.`);
+  console.error(
+    `${error.message}\nThe sets shapes, new-shapes, patients and moving need no network. Run the command again to get what is missing.`,
+  );
   process.exitCode = 1;
 } finally {
   rmSync(downloads, { recursive: true, force: true });

@@ -243,7 +243,10 @@ describe('coordinator options', () => {
   });
 
   test('--set adds to the settings of a file, and a resume may repeat them in any order', async () => {
-    const base = { path: 'config.json', file: { set: ['width=32', 'depth=2'] } };
+    const base = {
+      path: 'config.json',
+      file: { recipe: 'conv-gan', set: ['width=32', 'depth=2'] },
+    };
     const set = async (line: string) =>
       resolveOptions(await parseCommandLine(line.split(' ')), base).set;
     assert.deepEqual(await set('--set classes=false width=8'), [
@@ -252,6 +255,7 @@ describe('coordinator options', () => {
       'classes=false',
     ]);
     assert.deepEqual(await set('--resume --set depth=2 width=32'), base.file.set);
+    assert.deepEqual(await set('--recipe pictures --set width=8'), ['width=8']);
   });
 
   test('a run keeps its arithmetic, and one whose file names none began with the first; a file that a person wrote is no run', async () => {

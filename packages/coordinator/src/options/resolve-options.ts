@@ -3,7 +3,7 @@
  * flags. Refuses contradictions.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import {
   backendsWhere,
   backendTable,
@@ -62,7 +62,9 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   // A mirror belongs to one run.
   else if (base?.file.about !== undefined) delete fromFile.mirrorTo;
   const typed = { ...checkOptionValues(optionTable, flags) };
-  if (typed.set !== undefined && fromFile.set !== undefined)
+  // The settings of another recipe would mean nothing, or be refused.
+  const keepsRecipe = resume || isSameRecipe(typed.recipe, fromFile.recipe as Options['recipe']);
+  if (keepsRecipe && typed.set !== undefined && fromFile.set !== undefined)
     typed.set = mergeSettings(fromFile.set as readonly string[], typed.set);
   refuseIf(
     typed.steps !== undefined && typed.epochs !== undefined,
@@ -174,6 +176,12 @@ const shapingOptions: (keyof Options)[] = [
   'scheduleSteps',
   'epsilon',
 ];
+
+/** Whether `--recipe` names the recipe of a file of options, or either names none. */
+export function isSameRecipe(typed: string | undefined, stored: string | undefined): boolean {
+  if (typed === undefined || stored === undefined) return true;
+  return typed.toLowerCase() === stored || resolve(typed) === resolve(stored);
+}
 
 /** Refuses a recipe that its name shows to be another. Two files are compared by their hashes. */
 function refuseOtherRecipe(

@@ -9,7 +9,7 @@ import type { RunRequest } from '../setup/request.ts';
 import { withCleanups } from './cleanups.ts';
 import type { Placement } from './place-workers.ts';
 import { placeTraining, type PlannedTraining, planTraining } from './plan-training.ts';
-import { reviewPlan } from './review-plan.ts';
+import { remarkOnPlan, warnOfPlan } from './review-plan.ts';
 
 export function dryRun(
   request: RunRequest,
@@ -23,7 +23,8 @@ export function dryRun(
     const placement = await placeTraining(planned, {}, log);
     print(formatPlan({ ...prepared.plan.values, ...explainWorkers(planned, placement) }));
     if (options.epsilon !== undefined) log.info(describePrivacy(prepared, options).guarantee);
-    reviewPlan(planned, placement, log);
+    warnOfPlan(planned, placement, log);
+    remarkOnPlan(planned, placement, log);
     if (origin.resumes === undefined && options.runDir !== undefined)
       await checkVacant(resolve(options.runDir), commandLine, prepared);
   });

@@ -16,7 +16,7 @@ import type { Placement } from './place-workers.ts';
 import type { PlannedTraining } from './plan-training.ts';
 import { unsuitableSchedules } from './warnings.ts';
 
-export function reviewPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
+export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
   const { commandLine, origin, options, expected, prepared } = planned;
   const { recipe, plan } = prepared;
   const scores = describeScores(options, prepared, origin.resumes !== undefined);
@@ -25,7 +25,7 @@ export function reviewPlan(planned: PlannedTraining, placement: Placement, log: 
   if (shared !== undefined) log.warn(shared);
 
   const situation = situationOf(planned, placement);
-  const { warnings, notes } = findProblems(planned, placement, options, plan);
+  const { warnings } = findProblems(planned, placement, options, plan);
   // Workers may yet turn out to have other devices, or have fallen back to the CPU.
   const mayDiffer = expected.isGuess || (expected.gpus?.length === 0 && options.backend === 'auto');
   const scope =
@@ -33,7 +33,6 @@ export function reviewPlan(planned: PlannedTraining, placement: Placement, log: 
       ? ` This holds for workers on ${expected.kind.toUpperCase()}s.`
       : '';
   for (const finding of warnings) log.warn(msg`${advise(finding, situation)}${scope}`);
-  for (const finding of notes) log.info(advise(finding, situation));
 
   const spent = findSpentSchedule(recipe, plan, commandLine, origin);
   if (spent !== undefined)
@@ -45,6 +44,12 @@ export function reviewPlan(planned: PlannedTraining, placement: Placement, log: 
     isTrial,
   ))
     log.warn(warning);
+}
+
+/** Logs what does no harm, but may surprise: cores that stay idle, and scores that are off. */
+export function remarkOnPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
+  const { notes } = findProblems(planned, placement, planned.options, planned.prepared.plan);
+  for (const finding of notes) log.info(advise(finding, situationOf(planned, placement)));
 }
 
 /** The situation in which advice must cure its problem, and bring no new warning. */

@@ -49,6 +49,7 @@ export async function openSession(
       const run = { recipe, plan, step: start.cursor.step, endpoint, runtime: () => runtime };
       recording = await startRecording(run, files, host, callbacks, cleanups);
       await job.begin(recording.addresses);
+      for (const each of callbacks) each.onBegin?.();
     }
     const carriers = host.createCarriers();
     const { restored, createModel } = job.prepareModels(carriers);

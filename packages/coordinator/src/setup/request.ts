@@ -34,7 +34,9 @@ export function traceOptions(
   const namesIn = (given: Partial<Record<keyof Options, unknown>> = {}): string[] => [
     // A file's steps give way to typed epochs.
     ...optionNames.filter((name) => given[name] !== undefined && options[name] !== undefined),
-    ...namesSet(given as Partial<Options>).map(settingKey),
+    ...namesSet(given as Partial<Options>)
+      .filter((name) => namesSet(options).includes(name))
+      .map(settingKey),
   ];
   const layers: readonly (readonly [readonly string[], Provenance])[] = [
     [namesIn(origin.base?.file), { origin: 'file', reason: origin.base?.path }],

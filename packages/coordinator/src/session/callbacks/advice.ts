@@ -5,11 +5,16 @@ import { measureGpuUtilization } from '../../reporting/gpu-utilization.ts';
 import { createNetworkAdvice } from '../../reporting/network-advice.ts';
 import { advise, withoutPlanner } from '../../setup/advice/advise.ts';
 import { findWaitingGpus } from '../../setup/advice/workers.ts';
-import { reviewPlan, situationOf } from '../review-plan.ts';
+import type { Placement } from '../place-workers.ts';
+import { remarkOnPlan, situationOf, warnOfPlan } from '../review-plan.ts';
 import type { Callback, Watched } from './callback.ts';
 
 export function adviseOnPlan({ planned }: Watched, log: Logger): Callback {
-  return { onPlan: (placement) => reviewPlan(planned, placement, log) };
+  let placed: Placement;
+  return {
+    onPlan: (placement) => warnOfPlan(planned, (placed = placement), log),
+    onBegin: () => remarkOnPlan(planned, placed, log),
+  };
 }
 
 export function adviseOnGpus(

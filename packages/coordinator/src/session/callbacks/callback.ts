@@ -19,6 +19,8 @@ export interface Callback {
   onPlan?(placement: Placement): void;
   /** Called before workers join. A sink that it returns is told all that happens in the session. */
   onStart?(started: StartedRun): RunSink | undefined;
+  /** Called once the log has said what is trained, and where to watch it. */
+  onBegin?(): void;
   onEvaluation?(line: EvaluationLine): Verdict;
   /** The steps whose checkpoints are kept however old they are. `names`: those that exist. */
   keptSteps?(names: readonly string[]): number[];

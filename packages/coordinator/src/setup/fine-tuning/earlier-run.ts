@@ -16,7 +16,7 @@ import {
 import { defaultRecipes } from '@lockstep/models';
 import { formatFlags } from '../../options/advice.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
-import { type ConfigFile, fileOptions } from '../../options/resolve-options.ts';
+import { type ConfigFile, fileOptions, isSameRecipe } from '../../options/resolve-options.ts';
 import { namesSet } from '../../options/settings.ts';
 import { readRunConfig } from '../../storage/run/run-directory.ts';
 import { type RunMetadata, readRunMetadata } from '../run-metadata.ts';
@@ -159,8 +159,7 @@ async function whyMnist(
   const isForMnist =
     earlier.recipe === defaultRecipes.mnist || earlier.recipe === defaultRecipes.denseMnist;
   if (recipe === undefined && !isForMnist) return undefined;
-  if (recipe !== undefined && ![recipe.toLowerCase(), resolve(recipe)].includes(earlier.recipe!))
-    return 'it has another recipe';
+  if (!isSameRecipe(recipe, earlier.recipe)) return 'it has another recipe';
   if (epsilon !== undefined) return 'a private run needs data that its weights have not seen';
   return (await exists(earlier.data!)) ? undefined : 'that no longer exists';
 }
