@@ -6,7 +6,7 @@ import { type Failure, printed } from '@lockstep/shared';
 import { startLocalWorkers } from './processes.ts';
 import type { End } from './worker-process.ts';
 
-const crash: End = { code: null, how: 'SIGABRT', failure: undefined };
+const crash: End = { code: null, how: 'SIGABRT', failure: undefined, lastLines: "'Aborted'" };
 
 /** Workers whose lives the test ends. */
 function supervised(count = 1) {
@@ -83,7 +83,7 @@ describe('supervision of local workers', () => {
     assert.equal(lives.length, 7);
     assert.match(
       failures[0]!.reason,
-      /^Worker local-0 cannot run \(SIGABRT\)\. See its log, [/\\]logs[/\\]local-0\.log\.$/,
+      /^Worker local-0 cannot run \(SIGABRT\)\. Its log \([/\\]logs[/\\]local-0\.log\) ends with 'Aborted'\.$/,
     );
     assert.equal(logged.length, 6);
   });

@@ -84,7 +84,12 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
     return supervise(worker, logPath, options, startProcess, (end) => {
       left -= 1;
       const wasStopped = end.code === 0 || end.code === errorTable.stopped.exitCode;
-      const defaultReason = wasStopped ? 'Somebody has stopped it.' : `See its log, ${logPath}.`;
+      // The cause is quoted, since the logs of `fit` are deleted when its script ends.
+      const logged =
+        end.lastLines === undefined
+          ? 'It has logged nothing.'
+          : `Its log (${logPath}) ends with ${end.lastLines}.`;
+      const defaultReason = wasStopped ? 'Somebody has stopped it.' : logged;
       const reason =
         (end.failure && fromReason(end.failure)) ??
         (end.lackedMemory === true ? memoryAdvice(left + 1) : defaultReason);
