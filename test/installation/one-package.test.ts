@@ -1,7 +1,7 @@
 /**
  * The whole of Lockstep as one package: installed from a tarball by pnpm, and from this
  * repository's git URL by npm, each into an empty project, where a recipe of several files trains.
- * The long form alone has the second, which downloads everything that builds it once more.
+ * The long form alone has the second, which downloads everything that builds it once more, and Yarn.
  *
  * Without optional dependencies, which are large, and none of which is needed here.
  */
@@ -18,6 +18,7 @@ import { root, type Summary } from '../support/harness.ts';
 import { lockedVersions } from './locked-versions.ts';
 
 const pnpm = ['--yes', '--package=pnpm@10.34.10', '--', 'pnpm'];
+const yarn = ['--yes', '--package=@yarnpkg/cli-dist@4.18.1', '--', 'yarn'];
 const timeout = 840_000;
 const train =
   '--workers 2 --spawn --backend wasm --steps 4 --grid-every 0 --bind tcp://127.0.0.1:0 --metrics-port 0 --run-dir run'.split(
@@ -88,6 +89,7 @@ const skip = process.platform === 'win32' && 'needs symbolic links';
 
 describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, skip }, () => {
   let weights: Summary['weightsSha256'];
+  let tarball: string;
 
   test('pnpm installs the tarball of a clean copy, whose programs train a recipe of two files', async () => {
     const copy = join(scratch, 'lockstep');
@@ -95,7 +97,7 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
     await copyProject(copy);
     await linkPackages(copy);
     // Builds it, as npm does with a git URL, and leaves the tarball here.
-    const tarball = await run(project, 'npm', ['pack', '--silent', copy]);
+    tarball = await run(project, 'npm', ['pack', '--silent', copy]);
     await run(project, 'npx', [
       ...pnpm,
       'add',
@@ -164,6 +166,41 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
     const page = /\((\S+data\.md)\)/.exec(help.replaceAll(/\n */g, ''))?.[1];
     await access(join(project, page!));
   });
+
+  test(
+    "under Yarn's Plug'n'Play it names the setting with which it trains",
+    { skip: longOnly },
+    async () => {
+      const project = await makeProject('yarn');
+      const registry = await run(project, 'npm', ['config', 'get', 'registry']);
+      const settings = (more: object): Promise<void> =>
+        writeFile(
+          join(project, '.yarnrc.yml'),
+          JSON.stringify({
+            npmRegistryServer: registry,
+            globalFolder: join(scratch, 'yarn-global'),
+            enableScripts: false,
+            enableTelemetry: false,
+            enableImmutableInstalls: false,
+            ...more,
+          }),
+        );
+      await settings({});
+      await writeFile(join(project, 'yarn.lock'), '');
+      await run(project, 'npx', [...yarn, 'add', `lockstep@${join(scratch, 'pnpm', tarball)}`]);
+      for (const program of ['coordinator', 'worker', 'lockstep-native'])
+        await assert.rejects(run(project, 'npx', [...yarn, program, '--help']), {
+          stderr: /^Lockstep cannot run .*'nodeLinker: node-modules'.*$/m,
+        });
+      for (const script of ["import('lockstep')", "import('lockstep/node')"])
+        await assert.rejects(run(project, 'npx', [...yarn, 'node', '--eval', script]), {
+          stderr: /^Error: Lockstep cannot run .*nodeLinker/m,
+        });
+      await settings({ nodeLinker: 'node-modules' });
+      await run(project, 'npx', [...yarn, 'install']);
+      assert.deepEqual(await trained(project), weights);
+    },
+  );
 
   test(
     'npm installs a commit of the git repository, which gives the same weights',
