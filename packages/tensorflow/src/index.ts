@@ -42,6 +42,7 @@ export {
   widen,
 } from './backends/frozen.ts';
 export {
+  isInStore,
   isNativeInstalled,
   nativeCommand,
   type NativeKind,

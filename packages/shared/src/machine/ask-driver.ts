@@ -66,7 +66,8 @@ export function unusableDriver(
   problem: string,
   cause?: Error,
 ): DriverError {
-  const sentence = msg`${problem}. Install or repair NVIDIA's driver, or ${cpuAdvice()}`;
+  const remedy = fault === 'missing' ? 'Install' : 'Install or repair';
+  const sentence = msg`${problem}. ${remedy} NVIDIA's driver, or ${cpuAdvice()}`;
   return new DriverError(fault, sentence, { cause });
 }
 
@@ -74,6 +75,15 @@ export function unusableDriver(
 export function quoteLines(lines: readonly string[]): string {
   const quoted = lines.slice(0, 4).map((line) => `'${line.slice(0, 200)}'`);
   return quoted.join(', ') || 'no output';
+}
+
+/**
+ * Whether a program was not found. The search's error need not be ENOENT: the PATH may have a folder
+ * that this user may not enter, a file, or a circular link.
+ */
+function isNotFound(error: unknown): boolean {
+  const code = (error as ExecFileException | undefined)?.code;
+  return ['ENOENT', 'EACCES', 'ENOTDIR', 'ELOOP'].includes(String(code));
 }
 
 /** Runs nvidia-smi. Throws DriverError if it is missing, or does not end in time. */
@@ -85,8 +95,11 @@ export async function askNvidiaSmi(
   const name = 'nvidia-smi';
   const offPath = findFiles(name, environment);
   for (const file of [name, ...offPath]) {
-    const answer = await run({ name, file, args }, environment, options);
-    if (answer.failure?.code !== 'ENOENT') return answer;
+    const answer = await run({ name, file, args }, environment, options).catch((error: unknown) => {
+      // Node throws some of these errors, and passes the others to the callback.
+      if (!isNotFound(error)) throw error;
+    });
+    if (answer !== undefined && !isNotFound(answer.failure)) return answer;
   }
   throw unusableDriver('missing', 'No NVIDIA GPU can be used: nvidia-smi is not on the PATH');
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -62,6 +62,19 @@ describe(
   'visibleGpus',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' },
   () => {
+    it('a PATH that cannot be searched is no broken driver', { skip: hasDriver }, async () => {
+      const at = (...names: string[]): string => path.join(folder, ...names);
+      // It gives EACCES as a closed folder does, and to root too.
+      await mkdir(at('closed', 'nvidia-smi'), { recursive: true });
+      await writeFile(at('file'), '');
+      await symlink('loop', at('loop'));
+      await machine(list);
+      for (const PATH of [at('closed'), at('file'), at('loop')]) {
+        await assert.rejects(visibleGpus({ PATH }), faulty('missing', /\. Install NVIDIA's/));
+        assert.equal((await visibleGpus({ PATH, LD_LIBRARY_PATH: folder })).length, 3);
+      }
+    });
+
     it('asks nvidia-smi for a list, and takes all of it without CUDA_VISIBLE_DEVICES', async () => {
       const gpus = await visibleGpus(await machine(`[ "$*" = -L ] || exit 9; ${list}`));
       assert.deepEqual(gpus[0], {

@@ -31,7 +31,8 @@ export const kernelEnvironment: Readonly<Record<string, string>> = usesOneDnn
 /** Whether this process gives XLA its flags for a GPU. */
 export const tunesXla = arithmeticHas(loadedArithmetic, 'tunesXla');
 
-const pinsEngine = arithmeticHas(loadedArithmetic, 'pinsCudnnEngine');
+/** Whether this process takes only the first engine that cuDNN proposes for a convolution. */
+export const pinsEngine = arithmeticHas(loadedArithmetic, 'pinsCudnnEngine');
 /**
  * The variables that make cuDNN's engines depend on the model of GPU and on the shapes alone. With
  * autotuning, TensorFlow tries the first deterministic engine, and silently takes another, with other

@@ -56,6 +56,8 @@ export async function loadCuda(gpu: Gpu): Promise<Backend> {
   delete process.env['NVIDIA_TF32_OVERRIDE'];
   // The driver reads them when it starts.
   Object.assign(process.env, cudaEnvironment, gpuEnvironment(gpu));
+  // Only the default since CUDA 12.2 (driver 535), and `reserveMemory` relies on it.
+  process.env['CUDA_MODULE_LOADING'] ??= 'LAZY';
   const installation = findInstallation('cuda');
   const refuse = async (problem: unknown): Promise<never> => {
     throw await gpuRefusal(gpu, problem);
@@ -99,8 +101,8 @@ export async function loadCuda(gpu: Gpu): Promise<Backend> {
 
 /**
  * TensorFlow leaves 1 to 1.8 GiB of a GPU to NVIDIA's libraries, which is half of what a laptop's card
- * has free. Since CUDA 12 they load only the kernels that are used. So they get a fifth of the free
- * memory instead, where that is less. Below 2 GiB, TensorFlow's own reserve is smaller still.
+ * has free. With lazy loading they hold only the kernels that are used. So they get a fifth of the
+ * free memory instead, where that is less. Below 2 GiB, TensorFlow's own reserve is smaller still.
  */
 function reserveMemory({ freeMebibytes }: GpuMemory): void {
   const capability = computeCapability();

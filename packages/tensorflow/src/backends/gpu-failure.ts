@@ -6,12 +6,15 @@
 import {
   type Gpu,
   installedGpus,
+  lastArithmeticWithout,
   LockstepError,
   msg,
   newerDriverNeeded,
   option,
   type UserMessage,
 } from '@lockstep/shared';
+import { isInStore, nativeCommand } from '../store/installation.ts';
+import { pinsEngine } from './arithmetic.ts';
 import type { Backend } from './backend.ts';
 import { CudaError, driverFault } from './cuda-driver.ts';
 
@@ -19,6 +22,9 @@ import { CudaError, driverFault } from './cuda-driver.ts';
 const outOfMemory =
   /OOM when allocating tensor[^\n]*GPU|(?:TF_Status: 8\b|RESOURCE_EXHAUSTED)[^]*(?:failed to allocate memory|Out of memory)|CUDA_ERROR_OUT_OF_MEMORY|_STATUS_\w*ALLOC\w*_FAILED/;
 const noWorkspace = /scratch space/;
+/** The failures of cuDNN that may be those of one engine, where another would work. */
+const engineRefuses =
+  /CUDNN_STATUS_(?:NOT_SUPPORTED|EXECUTION_FAILED|BAD_PARAM|INTERNAL_ERROR)|No algorithm worked/;
 
 /** The words by which a failure is known as that of one of NVIDIA's libraries. */
 const libraries = [
@@ -66,7 +72,12 @@ export function gpuFailure(
   }
   const [problem] = libraries.find(([, words]) => words.test(message)) ?? [];
   if (problem === undefined) return undefined;
-  const sentence = `${problem} (${quoteError(cause)}). Check it with 'nvidia-smi -q', also for other processes that fill its memory, and start this worker again.`;
+  const arithmetic = lastArithmeticWithout('pinsCudnnEngine');
+  const otherEngine =
+    pinsEngine && engineRefuses.test(message)
+      ? msg` If it fails again, start a new run with ${option({ arithmetic })}, which tries cuDNN's other engines too. Its weights may then depend on the GPU's free memory.`
+      : '';
+  const sentence = msg`${problem} (${quoteError(cause)}). Check it with 'nvidia-smi -q', also for other processes that fill its memory, and start this worker again.${otherEngine}`;
   return new LockstepError('compute-failed', sentence, { cause });
 }
 
@@ -115,5 +126,7 @@ async function findRemedy({ uuid }: Gpu, problem: unknown): Promise<string> {
   const fault = driverFault();
   if (fault !== undefined)
     return `NVIDIA's driver does not start (${fault}): repair it, or give the container its GPUs.`;
+  if (!isInStore('cuda'))
+    return `This is the TensorFlow of @tensorflow/tfjs-node-gpu's own addon, which needs CUDA 11 and cuDNN 8. Run '${nativeCommand('cuda')}' for a current one, which brings its CUDA.`;
   return 'With TF_CPP_MIN_LOG_LEVEL=0, TensorFlow logs what it misses.';
 }

@@ -45,10 +45,12 @@ export function nativeCommand(kind: NativeKind): string {
  * script. Nothing is loaded.
  */
 export function isNativeInstalled(kind: NativeKind = 'tensorflow'): boolean {
-  return (
-    resolves(`${tfjsNodePackages[kind]}/lib/napi-v8/tfjs_binding.node`) ||
-    existsSync(join(storeDirectory(), kind))
-  );
+  return isInStore(kind) || resolves(`${tfjsNodePackages[kind]}/lib/napi-v8/tfjs_binding.node`);
+}
+
+/** Whether `lockstep-native` has installed a TensorFlow of this kind. */
+export function isInStore(kind: NativeKind): boolean {
+  return existsSync(join(storeDirectory(), kind));
 }
 
 /** The build.json of a folder of the store, given by name or by path. Undefined if unreadable. */

@@ -78,18 +78,27 @@ describe(
       await assert.rejects(gpusOf('exit 6', 'cuda', 4), LockstepError);
     });
 
-    test('of several models the most frequent one computes, since bits must be equal', () => {
-      const named = ['T4', 'L4', 'L4'].map((name, index) => ({
-        index,
-        uuid: `GPU-${index}`,
-        name,
-      }));
+    test('the card for the screen stays idle, although it is the first', async () => {
+      const script = `#!/bin/sh
+        if [ "$1" = -L ]; then echo 'GPU 0: T400 (UUID: GPU-0a)'; echo 'GPU 1: L4 (UUID: GPU-0b)'
+        else echo 'GPU-0a, T400, 575.57, 2048, [N/A], 7.5'; echo 'GPU-0b, L4, 575.57, 23034, [N/A], 8.9'; fi`;
+      await writeFile(join(folder, 'nvidia-smi'), script, { mode: 0o755 });
       const logged: string[] = [];
       const log = { info: (sentence: string) => void logged.push(sentence) } as Logger;
-      assert.deepEqual(gpusOfOneModel(named, log), named.slice(1));
-      assert.match(logged.join('\n'), /^Only the GPUs named L4 are used/);
-      for (const equal of [named.slice(1), []]) assert.deepEqual(gpusOfOneModel(equal, log), equal);
-      assert.equal(logged.length, 1);
+      const choose = async (CUDA_VISIBLE_DEVICES?: string) => {
+        const environment = { PATH: folder, CUDA_VISIBLE_DEVICES };
+        return gpusOfOneModel(
+          await gpusForWorkers({ backend: 'cuda', workers: undefined }, environment, log),
+          log,
+        );
+      };
+      assert.deepEqual(await choose(), [{ index: 1, uuid: 'GPU-0b', name: 'L4' }]);
+      assert.deepEqual(await choose('0'), [{ index: 0, uuid: 'GPU-0a', name: 'T400' }]);
+      assert.deepEqual(await choose(''), []);
+      assert.match(
+        logged.join('\n'),
+        /^Only the GPUs named L4 are used, and not GPU 0 \(T400\).*$/,
+      );
     });
 
     test('other backends do not ask the driver', async () => {

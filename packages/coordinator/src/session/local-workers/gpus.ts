@@ -36,19 +36,19 @@ export async function gpusForWorkers(
 }
 
 /**
- * The largest group of GPUs with the same name: others would compute other bits, and their workers
- * would be refused.
+ * The GPUs of the model that is listed first, which is the best for training. Others would compute
+ * other bits, and their workers would be refused.
  */
 export function gpusOfOneModel(gpus: readonly Gpu[], log: Logger): readonly Gpu[] {
-  const models = [...new Set(gpus.map(({ name }) => name))].map((model) =>
-    gpus.filter(({ name }) => name === model),
-  );
-  const [largest = []] = models.toSorted((a, b) => b.length - a.length);
-  if (largest.length < gpus.length)
+  const model = gpus[0]?.name;
+  const idle = gpus
+    .filter(({ name }) => name !== model)
+    .map(({ index, name }) => `GPU ${index} (${name})`);
+  if (idle.length > 0)
     log.info(
-      `Only the GPUs named ${largest[0]!.name} are used: other models compute other bits (--allow-mixed-numerics uses all).`,
+      `Only the GPUs named ${model} are used, and not ${idle.join(', ')}: other models compute other bits. CUDA_VISIBLE_DEVICES chooses others, and --allow-mixed-numerics uses all.`,
     );
-  return largest;
+  return gpus.filter(({ name }) => name === model);
 }
 
 async function gpusIfListed(environment: NodeJS.ProcessEnv, log: Logger): Promise<readonly Gpu[]> {

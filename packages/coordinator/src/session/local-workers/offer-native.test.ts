@@ -20,12 +20,21 @@ interface Situation {
   /** What the user answers. Undefined without a terminal. */
   readonly answer?: boolean;
   readonly fails?: boolean;
+  readonly hasFailingAddon?: boolean;
 }
 
 /** What is asked, installed and logged, in its order. */
 async function happenings(
   run: typeof long,
-  { options, isNew = true, hasGpu = false, installed = [], answer, fails }: Situation,
+  {
+    options,
+    isNew = true,
+    hasGpu = false,
+    installed = [],
+    answer,
+    fails,
+    hasFailingAddon = false,
+  }: Situation,
 ): Promise<string> {
   const seen: string[] = [];
   const note = (line: string): void => void seen.push(line);
@@ -47,6 +56,7 @@ async function happenings(
     {
       hasGpu: async () => hasGpu,
       isInstalled: (kind) => installed.includes(kind),
+      hasFailingAddon: async () => hasFailingAddon,
       downloadBytes: (kind) => (kind === 'cuda' ? 900e6 : 274e6),
       install: async (kind) =>
         seen.push(`install ${kind}`) > 0 && fails !== true && installed.push(kind) > 0,
@@ -105,4 +115,13 @@ test('nothing is said to who would gain nothing, or has chosen', async () => {
       '|',
       JSON.stringify(situation),
     );
+});
+
+test('CUDA is offered beside an addon of tfjs-node-gpu, unless that works', async () => {
+  const machine: Situation = { answer: true, hasGpu: true, installed: ['cuda'] };
+  assert.equal(await happenings(short, machine), '|');
+  assert.equal(
+    await happenings(short, { ...machine, hasFailingAddon: true }),
+    'ask 900 MB, install cuda, |',
+  );
 });

@@ -8,11 +8,13 @@ import { createRequire } from 'node:module';
 import { elementCount, type Logger, sizeText, visibleGpus } from '@lockstep/shared';
 import {
   downloadBytes,
+  isInStore,
   isNativeInstalled,
   nativeCommand,
   type NativeKind,
 } from '@lockstep/tensorflow';
 import type { Options } from '../../options/option-table.ts';
+import { whyNot } from './backend-check.ts';
 
 /** Asks the user for yes or no. */
 export type Confirm = (question: string) => Promise<boolean>;
@@ -45,6 +47,9 @@ interface OfferOptions {
 const thisMachine = {
   hasGpu: async (): Promise<boolean> => (await visibleGpus(process.env).catch(() => [])).length > 0,
   isInstalled: (kind: NativeKind): boolean => isNativeInstalled(kind),
+  /** Whether `cuda` has only the addon of tfjs-node-gpu, and that fails, as it does without CUDA 11. */
+  hasFailingAddon: async (): Promise<boolean> =>
+    !isInStore('cuda') && (await whyNot('cuda', process.env)) !== undefined,
   downloadBytes,
   install: runInstaller,
 };
@@ -75,9 +80,11 @@ export function createNativeOffer(
   machine = thisMachine,
 ): NativeOffer {
   const offered = new Set<NativeKind>();
+  const isMissing = async (kind: NativeKind): Promise<boolean> =>
+    !machine.isInstalled(kind) || (kind === 'cuda' && (await machine.hasFailingAddon()));
   const offer = async (kind: NativeKind, why: string): Promise<void> => {
     const bytes = machine.downloadBytes(kind);
-    if (offered.has(kind) || bytes === undefined || machine.isInstalled(kind)) return;
+    if (offered.has(kind) || bytes === undefined || !(await isMissing(kind))) return;
     offered.add(kind);
     const command = `'${nativeCommand(kind)}' installs it (${sizeText(bytes)} to download).`;
     // Who looks for a GPU, or for a backend by its name, says by itself what is missing.
@@ -98,7 +105,7 @@ export function createNativeOffer(
   const offerForCpu = async (): Promise<void> => {
     if (
       machine.isInstalled('tensorflow') ||
-      (machine.isInstalled('cuda') && (await machine.hasGpu()))
+      (machine.isInstalled('cuda') && (await machine.hasGpu()) && !(await isMissing('cuda')))
     )
       return;
     await offer(
@@ -111,10 +118,7 @@ export function createNativeOffer(
       if (!spawns || !isNew) return;
       if (backend === 'tensorflow')
         return offer(backend, '--backend tensorflow needs TensorFlow, which is not installed.');
-      const mayUseGpu =
-        confirm !== undefined &&
-        (backend === 'auto' || backend === 'cuda') &&
-        !machine.isInstalled('cuda');
+      const mayUseGpu = confirm !== undefined && (backend === 'auto' || backend === 'cuda');
       if (mayUseGpu && (await machine.hasGpu()))
         await offer('cuda', 'This machine has an NVIDIA GPU, which needs TensorFlow with CUDA.');
       if (backend === 'auto' && initFrom !== undefined && steps >= manySteps) await offerForCpu();

@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { rankGpus } from './rank-gpus.ts';
+
+const models = {
+  T400: [2048, '7.5'],
+  RTX3090: [24_576, '8.6'],
+  RTX4090: [24_564, '8.9'],
+  K80: [11_441, '3.7'],
+  MIG: [undefined, undefined],
+} as const;
+
+for (const [names, order] of [
+  [
+    ['T400', 'RTX4090'],
+    [1, 0],
+  ],
+  [
+    ['T400', 'T400', 'RTX4090'],
+    [2, 0, 1],
+  ],
+  [
+    ['RTX3090', 'RTX4090'],
+    [1, 0],
+  ],
+  [
+    ['RTX3090', 'RTX4090', 'RTX3090'],
+    [0, 2, 1],
+  ],
+  [
+    ['K80', 'K80', 'T400'],
+    [2, 0, 1],
+  ],
+  [
+    ['T400', 'MIG', 'MIG'],
+    [1, 2, 0],
+  ],
+] as const)
+  test(`of ${names.join(', ')}, the ${names[order[0]]} trains`, () => {
+    const gpus = names.map((name, index) => {
+      const [mebibytes, computeCapability] = models[name];
+      const memoryBytes = mebibytes && mebibytes * 2 ** 20;
+      return { index, uuid: `GPU-${index}`, name, memoryBytes, computeCapability };
+    });
+    assert.deepEqual(
+      rankGpus(gpus, gpus).map(({ index }) => index),
+      order,
+    );
+  });
