@@ -4,7 +4,10 @@ import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import { initialFlat, mnistArguments, newestArithmetic } from '@lockstep/shared';
 import { loadBackend } from '@lockstep/tensorflow';
+import { gpuRefusal } from '../../../packages/tensorflow/src/backends/gpu-failure.ts';
+import { storeDirectory } from '../../../packages/tensorflow/src/store/store-directory.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { gpuUuid } from './nvidia-smi.ts';
 import { breakGpu, oneA100, takeMemory } from './stand-in.ts';
 
 const directory = process.env['STAND_IN_DIRECTORY']!;
@@ -18,7 +21,7 @@ const job = { phase: 1, round: 1, shards: [0], samples: new Uint8Array(0) };
 await compute.gradient(job);
 
 for (const [part, message] of [
-  ['cudnn', /^cuDNN has failed on this GPU \(.*CUDNN_STATUS_EXECUTION_FAILED/],
+  ['cudnn', /^cuDNN has failed on this GPU \(.*CUDNN_STATUS_EXECUTION_FAILED.* --arithmetic 7,/],
   ['cublas', /^The GPU may have failed \(.*failed to launch/],
 ] as const)
   test(`${part} fails in a round, and in the checks before the first`, async (t) => {
@@ -27,6 +30,21 @@ for (const [part, message] of [
     await assert.rejects(compute.gradient(job), { code: 'compute-failed', message });
     await assert.rejects(compute.fingerprint(), { code: 'compute-failed', message });
   });
+
+test('CUDA is told to load its kernels lazily', () => {
+  assert.equal(process.env['CUDA_MODULE_LOADING'], 'LAZY');
+});
+
+test("a TensorFlow that takes no GPU names the installer, unless it is the installer's", async (t) => {
+  const refuse = async (): Promise<string> =>
+    (await gpuRefusal({ index: 0, uuid: gpuUuid(0), name: oneA100.name }, 'it takes the CPU'))
+      .message;
+  assert.match(await refuse(), /TF_CPP_MIN_LOG_LEVEL=0/);
+  const store = storeDirectory();
+  t.after(() => (process.env['LOCKSTEP_NATIVE_DIR'] = store));
+  process.env['LOCKSTEP_NATIVE_DIR'] = directory;
+  assert.match(await refuse(), /own addon.*lockstep-native\S* --cuda'/);
+});
 
 test('another process takes the memory, and the failed round leaves no tensor', async () => {
   takeMemory(directory, process.pid, oneA100.memoryMebibytes - 200);

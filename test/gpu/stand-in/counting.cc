@@ -7,8 +7,10 @@
 
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <map>
 #include <mutex>
+#include <string>
 
 #include "machine.h"
 #include "timing.h"
@@ -89,9 +91,35 @@ struct Library {
  * need a workspace, and that of the fallback list, which needs none.
  */
 struct Descriptor {
-  bool isFallback;
+  int kind;
+  bool isFallback = false;
+  /** Its attributes as JSON, if convolutions are recorded. */
+  std::string attributes;
+
+  std::string json() const {
+    return "{\"kind\":" + std::to_string(kind) + ",\"attributes\":[" + attributes + "]}";
+  }
 };
 constexpr int descriptorType = 15;
+
+/** The file that gets TensorFlow's questions to cuDNN's heuristics, for real-cudnn.ts; or null. */
+const char *const convolutionsFile = getenv("STAND_IN_CONVOLUTIONS");
+
+/** Notes an attribute as [name, type, values, count]. The values are descriptors, or else bytes. */
+void recordAttribute(Descriptor &descriptor, int which, int type, int64_t count, void *values) {
+  enum { handleType = 0, boolType = 2, int64Type = 3, doubleType = 5, pointerType = 6 };
+  if (type == handleType || type == pointerType) return;
+  const bool areChildren = type == descriptorType;
+  const int bytes = type == boolType ? 1 : type == int64Type || type == doubleType ? 8 : 4;
+  std::string &text = descriptor.attributes;
+  text += (text.empty() ? "[" : ",[") + std::to_string(which) + "," + std::to_string(type) + ",[";
+  for (int64_t at = 0; at < (areChildren ? count : count * bytes); at++) {
+    if (at > 0) text += ",";
+    text += areChildren ? static_cast<Descriptor **>(values)[at]->json()
+                        : std::to_string(static_cast<uint8_t *>(values)[at]);
+  }
+  text += "]," + std::to_string(count) + "]";
+}
 
 int productOn(Library *library, int type) {
   return timing::queueKernel(library->stream), product(type);
@@ -229,11 +257,20 @@ int cudnnCreateFilterDescriptor(Handle *descriptor) { return newHandle(descripto
 int cudnnCreateConvolutionDescriptor(Handle *descriptor) { return newHandle(descriptor); }
 int cudnnCreatePoolingDescriptor(Handle *descriptor) { return newHandle(descriptor); }
 int cudnnCreateActivationDescriptor(Handle *descriptor) { return newHandle(descriptor); }
-int cudnnBackendCreateDescriptor(int, Handle *descriptor) { return newHandle(descriptor); }
-int cudnnBackendDestroyDescriptor(Handle descriptor) { return free(descriptor), success; }
+int cudnnBackendCreateDescriptor(int kind, Descriptor **descriptor) {
+  return *descriptor = new Descriptor{kind}, success;
+}
+int cudnnBackendDestroyDescriptor(Descriptor *descriptor) { return delete descriptor, success; }
+int cudnnBackendFinalize(Descriptor *descriptor) {
+  enum { heuristics = 4 };
+  if (convolutionsFile != nullptr && descriptor->kind == heuristics && !descriptor->isFallback)
+    std::ofstream(convolutionsFile, std::ios::app) << descriptor->json() + "\n";
+  return success;
+}
 int cudnnBackendSetAttribute(Descriptor *descriptor, int which, int type, int64_t count,
                              void *values) {
   enum { heuristicMode = 200, fallbackList = 2 };
+  if (convolutionsFile != nullptr) recordAttribute(*descriptor, which, type, count, values);
   if (which == heuristicMode) descriptor->isFallback = *static_cast<int *>(values) == fallbackList;
   else if (type == descriptorType && count > 0)
     descriptor->isFallback |= (*static_cast<Descriptor **>(values))->isFallback;
@@ -245,12 +282,15 @@ int cudnnBackendGetAttribute(Descriptor *descriptor, int which, int type, int64_
   describeOnlyEngine(which, type, room, count, values);
   if (room == 0 || values == nullptr) return success;
   if (type == descriptorType && *values != 0)
-    *reinterpret_cast<Descriptor *>(*values) = *descriptor;
+    reinterpret_cast<Descriptor *>(*values)->isFallback = descriptor->isFallback;
   if (which == workspaceBytes && !descriptor->isFallback)
     *values = int64_t(numberSetting("STAND_IN_WORKSPACE_MEBIBYTES")) << 20;
   return success;
 }
 int cudnnBackendExecute(Library *library, Descriptor *plan) {
+  enum { executionFailed = 5000 };
+  static const bool firstEngineFails = numberSetting("STAND_IN_FIRST_ENGINE_FAILS");
+  if (firstEngineFails && !plan->isFallback) return executionFailed;
   counter(fallbackConvolutions) += plan->isFallback;
   return timing::queueKernel(library->stream), launch(Part::cudnn);
 }

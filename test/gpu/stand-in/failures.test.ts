@@ -1,13 +1,18 @@
 /** GPUs that are small, shared or broken: a run trains, or says what is wrong and what helps. */
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { defaultRecipes } from '@lockstep/models';
 import { start, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { isLong, longOnly } from '../../support/form.ts';
+import { type Card, otherCards, rtx3050 } from './cards.ts';
+import { chooseEngines } from './real-cudnn.ts';
 import { assertPassesOnStandIn } from './run-test-file.ts';
 import { countsOf, type Machine, standIn, withoutCuda } from './stand-in.ts';
 
 const laptop = { computeCapability: '8.6', memoryMebibytes: 4096, takenMebibytes: 906 };
+/** The workspace with which the default GAN is seen to fit that card. */
+const workspaceMebibytes = 448;
 
 /** Trains the default GAN with `worker --gpu 0`, until that worker has ended. */
 async function train(t: TestContext, machine: Partial<Machine>, flags: string) {
@@ -18,6 +23,18 @@ async function train(t: TestContext, machine: Partial<Machine>, flags: string) {
   const worker = start(t, 'worker', ['--gpu', '0', '--connect', await run.endpoint()], environment);
   const { code } = await worker.exited;
   return { run, code, output: worker.output(), counts: countsOf(directory, worker.child.pid!) };
+}
+
+/** Asks the real cuDNN for a deterministic engine for each convolution, whose workspace must fit. */
+function assertEnginesFit(t: TestContext, convolutionsFile: string, card: Card): void {
+  const engines = chooseEngines(convolutionsFile, card);
+  const largest = Math.max(...engines.map((engine) => engine.workspaceMebibytes));
+  const replacing = engines.filter((engine) => engine.replacesNondeterministic);
+  const slow = replacing.filter((engine) => !engine.usesTensorCores);
+  t.diagnostic(
+    `${card.name}: ${engines.length} convolutions, with workspaces of up to ${Math.ceil(largest)} MiB. ${replacing.length} engines replace one that is not deterministic, ${slow.length} of them without tensor cores`,
+  );
+  assert.ok(engines.length >= 20 && largest > 0 && largest <= workspaceMebibytes);
 }
 
 describe('on the stand-in', { skip: withoutCuda }, () => {
@@ -42,10 +59,11 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     ['mesh', longOnly],
   ] as const)
     test(
-      `the default GAN and a workspace fit a card of 4 GB that pins no read-only memory (${topology})`,
+      `the default GAN and the real cuDNN's workspaces fit a card of 4 GB that pins no read-only memory (${topology})`,
       { skip },
       async (t) => {
-        const machine = { ...laptop, workspaceMebibytes: 448, pinsReadOnly: false };
+        const convolutionsFile = join(await temporaryDirectory(t), 'convolutions.jsonl');
+        const machine = { ...laptop, workspaceMebibytes, convolutionsFile, pinsReadOnly: false };
         const { run, code, output, counts } = await train(
           t,
           machine,
@@ -54,6 +72,21 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         assert.deepEqual([code, counts.fallbackConvolutions], [0, 0], output);
         assert.doesNotMatch(output, /WARN/);
         assert.match(run.output(), /batch 8192 in 4 shards/);
+        assertEnginesFit(t, convolutionsFile, rtx3050);
+      },
+    );
+
+  for (const card of otherCards)
+    test(
+      `the real cuDNN has engines for the default GAN on the ${card.name}`,
+      { skip: longOnly },
+      async (t) => {
+        const convolutionsFile = join(await temporaryDirectory(t), 'convolutions.jsonl');
+        // TensorFlow chooses the layout of tensors by the compute capability.
+        const machine = { computeCapability: card.computeCapability, convolutionsFile };
+        const { code, output } = await train(t, machine, '--steps 2 --evaluate-every 2');
+        assert.equal(code, 0, output);
+        assertEnginesFit(t, convolutionsFile, card);
       },
     );
 
@@ -91,6 +124,18 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     const { code, output, counts } = await train(t, neverFits, `${oneSmallStep} --arithmetic 7`);
     assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
   });
+
+  test(
+    'a first engine that fails names the option with which the run trains',
+    { skip: longOnly },
+    async (t) => {
+      const machine = { firstEngineFails: true };
+      const failed = await train(t, machine, oneSmallStep);
+      const [advice] = /--arithmetic \d+/.exec(failed.output) ?? assert.fail(failed.output);
+      const { code, output, counts } = await train(t, machine, `${oneSmallStep} ${advice}`);
+      assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
+    },
+  );
 
   test("failures of cuBLAS, cuDNN and memory are the GPU's, at the start and in a round", (t) =>
     assertPassesOnStandIn(t, 'test/gpu/stand-in/broken-libraries.ts', { computes: false }));

@@ -42,6 +42,10 @@ export interface Machine {
   readonly takenMebibytes?: number;
   /** The workspace that cuDNN's first engine needs, on a GPU that does not compute. */
   readonly workspaceMebibytes?: number;
+  /** Whether that engine fails to execute, while the one of the fallback list works. */
+  readonly firstEngineFails?: boolean;
+  /** A file in which a GPU that does not compute records its convolutions, for real-cudnn.ts. */
+  readonly convolutionsFile?: string;
   readonly broken?: Part;
   /** The errors of cuda.h with which the driver refuses to start, and to give a context. */
   readonly initError?: number;
@@ -166,6 +170,10 @@ export async function standIn(
     STAND_IN_BUSY_GPUS: machine.busyGpus.join(),
     STAND_IN_TAKEN_MEBIBYTES: String(machine.takenMebibytes ?? 0),
     STAND_IN_WORKSPACE_MEBIBYTES: String(machine.workspaceMebibytes ?? 0),
+    STAND_IN_FIRST_ENGINE_FAILS: machine.firstEngineFails === true ? '1' : '0',
+    ...(machine.convolutionsFile !== undefined && {
+      STAND_IN_CONVOLUTIONS: machine.convolutionsFile,
+    }),
     STAND_IN_BROKEN_PART: String(parts.indexOf(machine.broken)),
     STAND_IN_INIT_ERROR: String(machine.initError ?? 0),
     STAND_IN_CONTEXT_ERROR: String(machine.contextError ?? 0),
