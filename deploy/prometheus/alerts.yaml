@@ -2,9 +2,16 @@
 groups:
   - name: lockstep-alerts
     rules:
+      # The `up` of a static target has no run_id, so it gets that of the newest run at its address.
       - alert: LockstepCoordinatorDown
         expr: >-
-          up{job="lockstep", role="coordinator"} == 0
+          (
+            up{job="lockstep", role="coordinator"}
+            or
+            (up{job="lockstep"} unless up{job="lockstep", role!=""})
+            * on (job, instance) group_left (run_id, role)
+            topk by (job, instance) (1, max_over_time(process_start_time_seconds{job="lockstep", role="coordinator"}[1h]))
+          ) == 0
           and on (job, run_id)
           (last_over_time(lockstep_run_step[1h]) < last_over_time(lockstep_run_planned_steps[1h]))
           unless on (job, run_id, instance)

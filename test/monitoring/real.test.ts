@@ -7,6 +7,7 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { stringify } from 'yaml';
 import {
   needsSignals,
   pauseVariable,
@@ -18,6 +19,7 @@ import {
   tinyRecipe,
   within,
 } from '../support/harness.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { recipeFile, stepsDone } from '../support/scenarios.ts';
 import { noGrafana } from './grafana-data.ts';
 import {
@@ -26,6 +28,7 @@ import {
   type Prometheus,
   type Series,
   skipWithoutPrometheus,
+  startOwnPrometheus,
   startPrometheus,
 } from '../support/prometheus.ts';
 import { createReader } from './reader.ts';
@@ -164,6 +167,8 @@ const redOf = (legends: readonly string[]): string[] =>
 
 const noData = 'No data (plain)';
 const aNumber = /^(?!0 )[\d.]+( K)? \(plain\)$/;
+const needsDiscovery =
+  /: (Processes down|Worker processes|Workers' own view|Answers per second|Connected|Copied to)/;
 const podRun = 'lockstep/lockstep';
 
 test(
@@ -182,6 +187,15 @@ test(
       tokenFile,
       firesAtOnce: 'LockstepWorkerLost',
     });
+    const staticJob = {
+      job_name: 'lockstep',
+      scrape_interval: '2s',
+      authorization: { credentials_file: tokenFile },
+      static_configs: [{ targets: [metricsUrl.host] }],
+    };
+    const withStaticTarget = isLong
+      ? await startOwnPrometheus(t, stringify({ scrape_configs: [staticJob] }))
+      : undefined;
     const has = (expr: string): Promise<void> =>
       prometheus.until(expr, async () => (await prometheus.instant(expr)).length > 0);
     const training = dashboards.find(({ uid }) => uid === 'lockstep-training')!;
@@ -291,6 +305,22 @@ test(
         assert.equal(health, 'ok', `${name}: ${lastError}`);
     });
 
+    await t.test('targets that have their labels get no second ones', async () => {
+      assert.deepEqual(await prometheus.instant('{exported_role!=""}'), []);
+    });
+
+    await t.test(
+      'a static target fills the panels too, but those that need the workers as targets',
+      { skip: longOnly },
+      () =>
+        answered(
+          withStaticTarget!,
+          questionsAbout(runId).filter(
+            ({ where }) => where.includes('.json: ') && !needsDiscovery.test(where),
+          ),
+        ),
+    );
+
     await prometheus.scrapePods([]);
     run.child.kill('SIGTERM');
     await within(run, 'its end', run.exited);
@@ -345,10 +375,19 @@ test(
       },
     );
 
+    await withStaticTarget?.until(
+      'the next run',
+      async () =>
+        (await withStaticTarget.instant(`lockstep_run_step{run_id="${nextId}"}`)).length > 0,
+    );
     next.child.kill('SIGKILL');
     await next.exited;
     await reads('a coordinator that died is red', () =>
       reader.sees('training', { Stage: 'no answer (red)', Alerts: noData }),
+    );
+
+    await t.test('it is red as a static target too', { skip: longOnly || noGrafana }, () =>
+      createReader(withStaticTarget!).sees('training', { Stage: 'no answer (red)' }),
     );
 
     const resumed = startNext('--resume');

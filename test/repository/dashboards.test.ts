@@ -28,6 +28,10 @@ describe("the rules of Grafana's dashboard linter", () => {
     assert.deepEqual(uids.toSorted(), ['lockstep-fleet', 'lockstep-runbook', 'lockstep-training']);
     for (const { id, uid, editable, links } of dashboards) {
       assert.deepEqual({ id, editable }, { id: null, editable: false });
+      assert.ok(
+        links.every((link) => !('placement' in link)),
+        `${uid} hides a link in a menu`,
+      );
       assert.deepEqual(
         links.map(({ url }) => url).toSorted(),
         uids

@@ -19,6 +19,7 @@ const introduction = `# Metrics
 | \`/sd\` of the coordinator | the list of both for Prometheus's \`http_sd_configs\` ([set it up](../guides/monitoring.md#prometheus-and-grafana)) |
 
 - **Types.** Names that end in \`_total\` are counters, metrics with buckets are histograms, all others gauges. Counters start at 0 with each process; \`lockstep_run_step\` is the step of the whole run. Gauges are absent until they have a value.
+- **Labels of the run.** \`/sd\` gives each target \`run_id\` and \`role\`. If Prometheus scrapes the coordinator without it, the coordinator adds both to every series, except at \`/metrics?labels=none\`. It knows Prometheus by the header \`X-Prometheus-Scrape-Timeout-Seconds\`, so \`curl\` does not see them.
 - **Units** are seconds, bytes and images.
 - **Limits.** Values are renewed at most four times a second. More than twenty requests a second from one address are answered with 429.
 - **Process metrics** (\`process_*\`, \`nodejs_*\`) come from [prom-client](https://github.com/prometheus/client_js), without its gauges in \`_total\`, and begin with the first scrape. Of the event loop's delay there is \`nodejs_eventloop_lag_p99_seconds\`, from the second scrape on, without the 100 ms between two samples.

@@ -117,6 +117,8 @@ interface PodMonitor {
   };
 }
 
+const podsFileIn = (directory: string): string => join(directory, 'pods.json');
+
 export async function startPrometheus(
   t: TestContext,
   serviceDiscovery: string,
@@ -140,12 +142,26 @@ export async function startPrometheus(
     ...each,
     http_sd_configs: each.http_sd_configs.map((one) => ({ ...one, url: serviceDiscovery })),
   }));
-  const podsFile = join(directory, 'pods.json');
   const config = {
     ...committed,
-    scrape_configs: [...scrapes, podMonitorScrape(podsFile, tokenFile)],
+    scrape_configs: [...scrapes, podMonitorScrape(podsFileIn(directory), tokenFile)],
   };
-  await writeFile(join(directory, 'prometheus.yaml'), stringify(config));
+  return launchPrometheus(t, directory, stringify(config));
+}
+
+/** Starts a user's own Prometheus, with the text of its configuration and Lockstep's rules. */
+export async function startOwnPrometheus(t: TestContext, config: string): Promise<Prometheus> {
+  const rules = ['recording.yaml', 'alerts.yaml'].map((file) => join(deploy, 'prometheus', file));
+  const added = stringify({ global: { evaluation_interval: '2s' }, rule_files: rules });
+  return launchPrometheus(t, await temporaryDirectory(t), `${config}\n${added}`);
+}
+
+async function launchPrometheus(
+  t: TestContext,
+  directory: string,
+  config: string,
+): Promise<Prometheus> {
+  await writeFile(join(directory, 'prometheus.yaml'), config);
   const program = launch(t, [
     'prometheus',
     `--config.file=${directory}/prometheus.yaml`,
@@ -159,7 +175,7 @@ export async function startPrometheus(
   );
   // It listens before it can answer.
   await eventually(program, 'readiness', async () => (await fetch(`http://${address}/-/ready`)).ok);
-  return client(`http://${address}/api/v1`, program, podsFile);
+  return client(`http://${address}/api/v1`, program, podsFileIn(directory));
 }
 
 function client(api: string, program: Program, podsFile: string): Prometheus {

@@ -61,6 +61,8 @@ export function dashboard(
   }
   const built = adapt(builder).build();
   built.panels?.forEach((panel, index) => (panel.id = index + 1));
+  // The SDK's default puts links into a menu. Without a placement, they stand above the panels.
+  for (const link of built.links ?? []) delete link.placement;
   return built;
 }
 

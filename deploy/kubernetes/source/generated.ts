@@ -200,6 +200,13 @@ const relabelings = [
     targetLabel: 'worker',
     replacement: 'worker-$1',
   },
+  // So the coordinator need not add them, as it does for a static target.
+  {
+    sourceLabels: ['role'],
+    regex: 'coordinator',
+    targetLabel: '__param_labels',
+    replacement: 'none',
+  },
 ];
 
 /** Of pods, since those of Jobs are behind no Service. */

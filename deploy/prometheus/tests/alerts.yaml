@@ -26,6 +26,35 @@ tests:
               summary: The coordinator of r does not answer, and its run was not complete.
               runbook_url: docs/reference/runbook.md#lockstepcoordinatordown
 
+  - name: a static target whose second run dies
+    interval: 15s
+    input_series:
+      - series: up{job="lockstep", instance="c:1"}
+        values: 1x7 0x20
+      - series: process_start_time_seconds{job="lockstep", run_id="first", instance="c:1", role="coordinator"}
+        values: 1x3 stale
+      - series: lockstep_run_step{job="lockstep", run_id="first", instance="c:1", role="coordinator"}
+        values: 10x3 stale
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="first", instance="c:1", role="coordinator"}
+        values: 1000x3 stale
+      - series: process_start_time_seconds{job="lockstep", run_id="second", instance="c:1", role="coordinator"}
+        values: _x4 60x3 stale
+      - series: lockstep_run_step{job="lockstep", run_id="second", instance="c:1", role="coordinator"}
+        values: _x4 10x3 stale
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="second", instance="c:1", role="coordinator"}
+        values: _x4 1000x3 stale
+    alert_rule_test:
+      - alertname: LockstepCoordinatorDown
+        eval_time: 3m
+        exp_alerts: []
+      - alertname: LockstepCoordinatorDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: lockstep, run_id: second, instance: 'c:1', role: coordinator }
+            exp_annotations:
+              summary: The coordinator of second does not answer, and its run was not complete.
+              runbook_url: docs/reference/runbook.md#lockstepcoordinatordown
+
   - name: a coordinator that ended because its run is complete
     interval: 15s
     input_series:

@@ -34,7 +34,12 @@ export const isItTraining: Row = {
         { name: 'stopped', color: colors.neutral, expr: endedAs(run, 'stopped') },
         { name: 'failed', color: colors.trouble, expr: endedAs(run, 'failed') },
         { name: 'ending', color: colors.neutral, expr: inStage('ended') },
-        { name: 'no answer', color: colors.trouble, expr: `up{${coordinator}} == 0` },
+        {
+          name: 'no answer',
+          color: colors.trouble,
+          // The `up` of a static target names no run. The alert finds the run, and is pending at once.
+          expr: `up{${coordinator}} == 0 or ALERTS{${run}, alertname="LockstepCoordinatorDown"}`,
+        },
         {
           name: 'gone',
           color: colors.unknown,

@@ -28,3 +28,8 @@ spec:
           regex: worker;(\d+)
           targetLabel: worker
           replacement: worker-$1
+        - sourceLabels:
+            - role
+          regex: coordinator
+          targetLabel: __param_labels
+          replacement: none

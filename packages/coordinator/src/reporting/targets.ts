@@ -7,6 +7,10 @@ import { hostAndPort, reachableAddress } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
 import { readyWorkers, type State } from '../training/core/state.ts';
 
+export function coordinatorLabels(runId: string): { run_id: string; role: string } {
+  return { run_id: runId, role: 'coordinator' };
+}
+
 export function targetsOf(
   { runId }: Pick<Plan, 'runId'>,
   own: { readonly host: string; readonly port: number },
@@ -40,7 +44,7 @@ export function targetsOf(
   );
   // Prometheus turns `__param_run` into /metrics?run=ID.
   return [
-    { targets: [ownAddress], labels: { run_id: runId, role: 'coordinator', __param_run: runId } },
+    { targets: [ownAddress], labels: { ...coordinatorLabels(runId), __param_run: runId } },
     ...workers,
   ];
 }

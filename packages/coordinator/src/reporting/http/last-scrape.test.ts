@@ -7,18 +7,28 @@ const neverMs = 2 ** 31 - 1;
 
 test('a run that nobody has scraped does not wait', () => createLastScrape(neverMs).wait());
 
-test('a run that was scraped waits until one more scrape is answered', async () => {
+test('a run waits until each server has had one more answer', async () => {
   const lastScrape = createLastScrape(neverMs);
-  assert.equal(lastScrape.begin(), undefined);
+  for (const server of ['fast', 'slow']) assert.equal(lastScrape.begin(server), undefined);
   const waiting = lastScrape.wait().then(() => 'ended');
-  const sent = lastScrape.begin()!;
+  for (const server of ['fast', 'fast', 'new']) lastScrape.begin(server)!();
+  const sent = lastScrape.begin('slow')!;
   assert.equal(await Promise.race([waiting, nextTurn('waits')]), 'waits');
   sent();
   assert.equal(await waiting, 'ended');
 });
 
+test('a run does not wait for a server that stopped scraping long ago', async () => {
+  const lastScrape = createLastScrape(neverMs);
+  lastScrape.begin('gone');
+  for (let scrape = 0; scrape < 32; scrape += 1) lastScrape.begin('present');
+  const waiting = lastScrape.wait().then(() => 'ended');
+  lastScrape.begin('present')!();
+  assert.equal(await Promise.race([waiting, nextTurn('waits')]), 'ended');
+});
+
 test('a run ends without the last scrape if Prometheus is gone', async () => {
   const lastScrape = createLastScrape(1);
-  lastScrape.begin();
+  lastScrape.begin('gone');
   await lastScrape.wait();
 });

@@ -1,34 +1,43 @@
 /**
- * Keeps a run's port open until Prometheus has its final values. Without them, a complete run looks
- * like one that died shortly before its end.
+ * Keeps a run's port open until every Prometheus has its final values. Without them, a complete run
+ * looks like one that died shortly before its end.
+ *
+ * Servers are told apart by their connections, which they keep between scrapes. One that connects
+ * anew each time, as through some proxies, counts as many, and so gets the whole wait.
  */
 
-/** Longest wait for the last scrape. The Prometheus of deploy/ comes every two seconds. */
+/** Longest wait for the last scrapes. The Prometheus of deploy/ comes every two seconds. */
 const defaultTimeoutMs = 6_000;
+/** A server that made none of the latest scrapes is taken to be gone. */
+const rememberedScrapes = 32;
 
 export type LastScrape = ReturnType<typeof createLastScrape>;
 
 export function createLastScrape(timeoutMs: number = defaultTimeoutMs) {
-  let isScraped = false;
-  let end: (() => void) | undefined;
+  let latest: readonly string[] = [];
+  let answered: ((connection: string) => void) | undefined;
   return {
     /**
-     * Notes that a scrape begins. Returns the function to call when its answer is sent, if it is
-     * the last one.
+     * Notes that a scrape begins on a connection. Returns the function to call when its answer is
+     * sent, if the run has ended.
      */
-    begin(): (() => void) | undefined {
-      isScraped = true;
-      return end;
+    begin(connection: string): (() => void) | undefined {
+      latest = [...latest, connection].slice(-rememberedScrapes);
+      return answered?.bind(undefined, connection);
     },
     /**
-     * Resolves when a scrape that begins from now on is answered, or is overdue; at once if there
-     * never was one.
+     * Resolves when each server has the answer to a scrape that begins from now on, or is overdue;
+     * at once if there never was a scrape.
      */
     async wait(): Promise<void> {
-      if (!isScraped) return;
+      const awaited = new Set(latest);
+      if (awaited.size === 0) return;
       let timer: NodeJS.Timeout | undefined;
       await new Promise<void>((resolve) => {
-        end = resolve;
+        answered = (connection) => {
+          awaited.delete(connection);
+          if (awaited.size === 0) resolve();
+        };
         timer = setTimeout(resolve, timeoutMs);
       });
       clearTimeout(timer);

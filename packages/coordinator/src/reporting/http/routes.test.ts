@@ -33,10 +33,19 @@ function create(current: () => Status = () => status) {
     targets: () => [{ targets: ['127.0.0.1:9464'] }],
     nowMs: () => clock.nowMs,
   });
-  const answer = async (path: string, query?: string): Promise<Answer & { body: string }> => {
+  const answer = async (
+    path: string,
+    query?: string,
+    isPrometheus = false,
+  ): Promise<Answer & { body: string }> => {
+    const client = {
+      asked: undefined,
+      query: new URLSearchParams(query),
+      connection: 'one',
+      isPrometheus,
+    };
     const { body, ...rest } =
-      (await routes[path]?.answer?.(path, undefined, new URLSearchParams(query))) ??
-      assert.fail(`no route ${path}`);
+      (await routes[path]?.answer?.(path, client)) ?? assert.fail(`no route ${path}`);
     return { ...rest, body: String(body) };
   };
   return { registry, counter, clock, lastScrape, routes, answer };
@@ -61,6 +70,14 @@ test('/metrics refuses a scrape that is meant for another run', async () => {
   const { answer } = create();
   assert.equal((await answer('/metrics', 'run=run-0')).code, 404);
   assert.equal((await answer('/metrics', 'run=run-1')).code, 200);
+});
+
+test('/metrics labels its series only for a Prometheus whose target has no labels', async () => {
+  const { answer } = create();
+  const { body } = await answer('/metrics', '', true);
+  assert.match(body, /^lockstep_test_total\{run_id="run-1",role="coordinator"\} 0$/m);
+  for (const query of ['run=run-1', 'labels=none'])
+    assert.match((await answer('/metrics', query, true)).body, /^lockstep_test_total 0$/m);
 });
 
 test('the last scrape has the final values, however recent the one before is', async () => {

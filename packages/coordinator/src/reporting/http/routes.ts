@@ -2,7 +2,9 @@
 import type { ServerResponse } from 'node:http';
 import { createMetricsText, createRateLimit, scrapesPerSecond } from '@lockstep/shared';
 import type { Registry } from 'prom-client';
+import { addLabels } from '../metrics/add-labels.ts';
 import type { Status } from '../status.ts';
+import { coordinatorLabels } from '../targets.ts';
 import type { LastScrape } from './last-scrape.ts';
 
 export interface Answer {
@@ -15,17 +17,23 @@ export interface Answer {
   readonly sent?: () => void;
 }
 
+/** What a route knows of a request, beside its path. */
+export interface Client {
+  /** The HOST:PORT by which the client knows this server. */
+  readonly asked: string | undefined;
+  readonly query: URLSearchParams;
+  /** The client's own address and port. */
+  readonly connection: string;
+  /** Whether the client is Prometheus, or a collector that scrapes as it does. */
+  readonly isPrometheus: boolean;
+}
+
 export interface Route {
   /**
    * A description of the route. The server answers a request for an unknown path with these texts.
    */
   readonly about: string;
-  /** Answers a request. `asked` is the HOST:PORT by which the client knows this server. */
-  readonly answer?: (
-    path: string,
-    asked?: string,
-    query?: URLSearchParams,
-  ) => Answer | Promise<Answer>;
+  readonly answer?: (path: string, client: Client) => Answer | Promise<Answer>;
   /**
    * Replaces `answer` for a response that stays open. Returns false, and does nothing, if too many
    * are open.
@@ -69,22 +77,23 @@ export function createRoutes({
       about: 'metrics in the Prometheus text format',
       byAnyName: true,
       allows: createRateLimit(scrapesPerSecond, nowMs),
-      async answer(_path, _asked, query) {
+      async answer(_path, { query, connection, isPrometheus }) {
         // A Prometheus that follows /sd names the run. It goes on asking for an ended one, and
         // would store this run's values under that name.
-        const run = query?.get('run') ?? undefined;
+        const run = query.get('run') ?? undefined;
         if (run !== undefined && run !== runId)
           return plain(404, `that run has ended; this is ${runId}`);
-        const sent = run === undefined ? undefined : lastScrape.begin();
-        const answer = { code: 200, type: registry.contentType };
-        return sent === undefined
-          ? { ...answer, body: await render() }
-          : { ...answer, body: await registry.metrics(), sent };
+        const sent = isPrometheus || run !== undefined ? lastScrape.begin(connection) : undefined;
+        const text = await (sent === undefined ? render() : registry.metrics());
+        // A static target lacks the labels of /sd, by which dashboards and alerts select a run.
+        const needsLabels = isPrometheus && run === undefined && query.get('labels') !== 'none';
+        const body = needsLabels ? addLabels(text, coordinatorLabels(runId)) : text;
+        return { code: 200, type: registry.contentType, body, ...(sent && { sent }) };
       },
     },
     '/sd': {
       about: 'everybody who serves metrics, for http_sd_configs of Prometheus',
-      answer: (_, asked) => json(targets(asked)),
+      answer: (_, { asked }) => json(targets(asked)),
       byAnyName: true,
     },
     '/healthz': {

@@ -405,3 +405,29 @@ test(
     await again.close();
   },
 );
+
+test('a proxy may keep or strip the path of the public URL', timeLimit, async (context) => {
+  const routes = { '/': { about: 'a page', answer: () => plain(200, 'page') } };
+  for (const prefix of ['/train', '/user/a%20b/proxy/9464', '/status']) {
+    const { url } = await start(context, { routes, publicUrl: `http://localhost${prefix}/` });
+    const read = async (path: string): Promise<string> => (await fetch(url + path)).text();
+    for (const kept of [prefix, '']) {
+      assert.equal(await read(`${kept}/`), 'page\n');
+      assert.deepEqual(JSON.parse(await read(`${kept}/status`)), status);
+      assert.match(await read(`${kept}/metrics?run=run-0`), /^that run has ended/);
+    }
+    assert.match(await read(`${prefix}s/`), /^nothing is served/);
+  }
+});
+
+test('below a kept path, the token is needed and the link works', timeLimit, async (context) => {
+  const token = 'a-token-of-some-length';
+  const server = await start(context, { token, publicUrl: 'http://localhost/train' });
+  const ask = (path: string, cookie = ''): Promise<Response> =>
+    fetch(server.url + path, { redirect: 'manual', headers: { cookie } });
+  const { pathname, search } = new URL(server.link());
+  assert.equal((await ask('/train/status')).status, 401);
+  assert.equal((await ask(`/train${search}`)).headers.get('location'), pathname + search);
+  const cookie = (await ask(pathname + search)).headers.get('set-cookie')!.split(';')[0];
+  assert.equal((await ask('/train/status', cookie)).status, 200);
+});

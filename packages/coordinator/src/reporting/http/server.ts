@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { createHttpServer, hostAndPort, listenHttp, reachableAddress } from '@lockstep/shared';
 import { createTokenAccess, type TokenAccess } from './token-access.ts';
 import { addressIn, isOwnHost } from './hosts.ts';
-import { type Answer, plain, type Route, type Routes } from './routes.ts';
+import { type Answer, type Client, plain, type Route, type Routes } from './routes.ts';
 
 const defaultLimits = {
   connections: 64,
@@ -92,12 +92,14 @@ function answerer(
 ): (request: IncomingMessage, response: ServerResponse) => Promise<void> {
   const routes = new Map(Object.entries(options.routes));
   const names = [host, ...(publicUrl === undefined ? [] : [new URL(publicUrl).hostname])];
+  const prefix = publicUrl === undefined ? '' : new URL(publicUrl).pathname.replace(/\/$/, '');
   /** Paths whose failure was logged: a client must not fill the log. */
   const warned = new Set<string>();
   return async (request, response) => {
     const overdue = setTimeout(() => request.socket.destroy(), answerMs).unref();
     response.on('close', () => clearTimeout(overdue));
-    const path = (request.url ?? '').split('?', 1)[0] ?? '';
+    const { path, search } = parseTarget(request.url ?? '/', prefix, routes);
+    if (path === '') return send(request, response, redirectToFolder(prefix, search));
     const [served, route] = routeOf(routes, path);
     if (route?.allows?.(request.socket.remoteAddress ?? '') === false) {
       // Until the refusal, nothing else that this client sends is read.
@@ -109,7 +111,7 @@ function answerer(
     }
     const refusal =
       refusalOf(request, route, names) ??
-      (route?.isOpen === true ? undefined : access?.stop(request));
+      (route?.isOpen === true ? undefined : access?.stop(request, path + search));
     if (refusal !== undefined) return send(request, response, refusal);
     if (route?.stream !== undefined) {
       clearTimeout(overdue);
@@ -117,9 +119,7 @@ function answerer(
     }
     let answer: Answer;
     try {
-      const query = new URLSearchParams(request.url?.slice(path.length));
-      answer =
-        (await route?.answer?.(path, addressIn(request.headers.host), query)) ?? notServed(routes);
+      answer = (await route?.answer?.(path, describeClient(request, search))) ?? notServed(routes);
     } catch (error) {
       if (!warned.has(served))
         warn(
@@ -129,6 +129,34 @@ function answerer(
       answer = plain(500, 'this cannot be served; the log of the coordinator says why');
     }
     if (!response.destroyed) send(request, response, answer);
+  };
+}
+
+/**
+ * Splits the target of a request. A reverse proxy may strip the path of the public URL (`prefix`), or
+ * pass it on: then it is removed here.
+ */
+function parseTarget(
+  target: string,
+  prefix: string,
+  routes: ReadonlyMap<string, Route>,
+): { readonly path: string; readonly search: string } {
+  const path = target.split('?', 1)[0]!;
+  const hasPrefix = `${path}/`.startsWith(`${prefix}/`) && routeOf(routes, path)[1] === undefined;
+  return { path: hasPrefix ? path.slice(prefix.length) : path, search: target.slice(path.length) };
+}
+
+/** The live page's links are relative, so its address needs a final slash. */
+function redirectToFolder(prefix: string, search: string): Answer {
+  return { ...plain(307, 'this way'), headers: { location: `${prefix}/${search}` } };
+}
+
+function describeClient({ headers, socket }: IncomingMessage, search: string): Client {
+  return {
+    asked: addressIn(headers.host),
+    query: new URLSearchParams(search),
+    connection: `${socket.remoteAddress} ${socket.remotePort}`,
+    isPrometheus: headers['x-prometheus-scrape-timeout-seconds'] !== undefined,
   };
 }
 

@@ -57,16 +57,16 @@ export function createTokenAccess(token: string, used: () => void) {
     link: () => `?link=${next}`,
     /**
      * Refuses a request without access, or gives a cookie to a browser with the link. Undefined for
-     * requests that have access.
+     * requests that have access. `target`: the path and the query, without a proxy's prefix.
      */
-    stop(request: IncomingMessage): Answer | undefined {
+    stop(request: IncomingMessage, target: string): Answer | undefined {
       if (
         request.headers.authorization !== undefined &&
         showsToken(request.headers.authorization, token)
       )
         return undefined;
       if (hasCookie(request)) return undefined;
-      const link = /^\/\?link=([\w-]{43})$/.exec(request.url ?? '')?.[1];
+      const link = /^\/\?link=([\w-]{43})$/.exec(target)?.[1];
       if (link !== undefined && request.method === 'GET' && isSame(link, next))
         return letIn(request);
       const sentence =

@@ -3,10 +3,17 @@ import { test } from 'node:test';
 import type { LiveFeed } from './live-feed.ts';
 import { pageRoutes } from './page-routes.ts';
 
+const browser = {
+  asked: undefined,
+  query: new URLSearchParams(),
+  connection: 'one',
+  isPrometheus: false,
+};
+
 test('the page asks for nothing at the top of its host, since a proxy may serve it below a path', async () => {
   const routes = pageRoutes([], { connect: () => true } as unknown as LiveFeed);
   const textOf = async (path: string): Promise<string> =>
-    String((await routes[path]!.answer!(path)).body);
+    String((await routes[path]!.answer!(path, browser)).body);
   const html = await textOf('/');
   const addresses = [...html.matchAll(/(?:href|src)="([^"]+)"/g)].map(([, address]) => address!);
   assert.equal(addresses.length, 3);

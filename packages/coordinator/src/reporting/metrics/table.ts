@@ -103,7 +103,7 @@ export const metricTable = {
   ),
   runOutcome: gauge(
     'lockstep_run_outcome',
-    'Whether (1 or 0) the run has ended this way. A coordinator that Prometheus found at /sd waits up to six seconds for a last scrape, which has it.',
+    'Whether (1 or 0) the run has ended this way. The coordinator waits up to six seconds for a last scrape by each Prometheus, which has it.',
     { outcome: outcomes },
   ),
   runCollapsed: gauge(
