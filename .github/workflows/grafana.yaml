@@ -24,9 +24,7 @@ jobs:
           node-version: 26
           cache: npm
       - run: npm ci && npm run build
-      - run: docker compose -f deploy/compose/monitoring.yaml up --detach
-      - name: Grafana answers
-        run: curl --fail --silent --show-error --max-time 10 --retry 30 --retry-delay 4 --retry-all-errors http://127.0.0.1:3000/api/health
+      - run: docker compose -f deploy/compose/monitoring.yaml up --wait
       - name: The default password opens nothing
         run: |
           status() { curl --silent --output /dev/null --write-out '%{http_code}' "$@"; }

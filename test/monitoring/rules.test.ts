@@ -189,7 +189,9 @@ describe('compose and provisioning', () => {
     // refers to them.
     const schema = JSON.parse(readFileSync(schemaPath, 'utf8'), (key, value: unknown) =>
       ['id', '$schema'].includes(key) && typeof value === 'string' ? undefined : value,
-    ) as object;
+    ) as { properties: Record<string, object> };
+    // The specification has gained `name` since this copy of it.
+    schema.properties['name'] = { type: 'string' };
     const validate = new Ajv2019({ strict: false, validateFormats: false }).compile(schema);
     const files = readdirSync(join(deploy, 'compose'));
     assert.deepEqual(files.toSorted(), ['gpu.yaml', 'monitoring.yaml', 'training.yaml']);
@@ -210,7 +212,7 @@ describe('compose and provisioning', () => {
     assert.ok(mounts.length >= 3);
     for (const [source, , mode] of mounts) {
       assert.ok(existsSync(join(deploy, 'compose', source!)), source);
-      assert.equal(mode, 'ro', source);
+      assert.equal(mode, 'ro,z', source);
     }
     const [provider] = (
       readYaml(join(deploy, 'grafana/provisioning/dashboards/lockstep.yaml')) as {
@@ -269,7 +271,12 @@ describe('compose and provisioning', () => {
       { type: 'prometheus', isDefault: true, scrape: global.scrape_interval },
     );
     const { command } = compose.services['prometheus'] as unknown as { command: string[] };
-    assert.ok(command.includes(`--web.listen-address=${url.replace('http://', '')}`));
+    const { hostname, port } = new URL(url);
+    assert.ok(command.includes(`--web.listen-address=${hostname}:\${PROMETHEUS_PORT:-${port}}`));
+    assert.deepEqual(readYaml(join(deploy, 'grafana/compose-datasources/lockstep.yaml')), {
+      apiVersion: 1,
+      datasources: [{ ...datasources[0], url: `http://${hostname}:$PROMETHEUS_PORT` }],
+    });
     assert.ok(command.includes('--config.file=/etc/prometheus/prometheus.yaml'));
   });
 });
