@@ -84,7 +84,7 @@ export function createNativeOffer(
     !machine.isInstalled(kind) || (kind === 'cuda' && (await machine.hasFailingAddon()));
   const offer = async (kind: NativeKind, why: string): Promise<void> => {
     const bytes = machine.downloadBytes(kind);
-    if (offered.has(kind) || bytes === undefined || !(await isMissing(kind))) return;
+    if (offered.has(kind) || bytes === undefined) return;
     offered.add(kind);
     const command = `'${nativeCommand(kind)}' installs it (${sizeText(bytes)} to download).`;
     // Who looks for a GPU, or for a backend by its name, says by itself what is missing.
@@ -116,10 +116,10 @@ export function createNativeOffer(
   return {
     async atStart() {
       if (!spawns || !isNew) return;
-      if (backend === 'tensorflow')
+      if (backend === 'tensorflow' && (await isMissing(backend)))
         return offer(backend, '--backend tensorflow needs TensorFlow, which is not installed.');
       const mayUseGpu = confirm !== undefined && (backend === 'auto' || backend === 'cuda');
-      if (mayUseGpu && (await machine.hasGpu()))
+      if (mayUseGpu && (await isMissing('cuda')) && (await machine.hasGpu()))
         await offer('cuda', 'This machine has an NVIDIA GPU, which needs TensorFlow with CUDA.');
       if (backend === 'auto' && initFrom !== undefined && steps >= manySteps) await offerForCpu();
     },
