@@ -51,7 +51,7 @@ const prints = (line: string, expected: RegExp) => async (checkout: Checkout) =>
 const trainsMedium = (data: string, recipe: string, settings: string, more = '') =>
   prints(
     `coordinator --spawn --data data/${data} --set ${settings} --workers 1 ${spawned} ${more}`,
-    new RegExp(`training the recipe ${recipe}`),
+    new RegExp(`using the recipe ${recipe}`),
   );
 
 /**
@@ -169,7 +169,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
       `coordinator --spawn --data data/emoji ${smallDiffusion}`,
     );
     assert.equal(code, 0, output);
-    assert.match(output, /images in 9 folders: training the recipe pictures/);
+    assert.match(output, /images in 9 folders: using the recipe pictures/);
   },
   'coordinator sample --class flags --count 16': async (checkout) => {
     const { code, output } = await checkout.run('coordinator sample --class flags --count 16');
@@ -195,7 +195,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
       `coordinator --spawn --data data/book.txt --workers 1 ${spawned} --steps 1`,
     );
     assert.equal(code, 0, output);
-    assert.match(output, /training the recipe gpt/);
+    assert.match(output, /using the recipe gpt/);
   },
   'coordinator sample --prompt "The whale"': async (checkout) => {
     const { code, output } = await checkout.run(
@@ -232,7 +232,7 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
       `coordinator --spawn --data examples/cars.csv --workers 1 ${spawned}`,
     );
     assert.equal(code, 0, output);
-    assert.match(output, /training the recipe numbers/);
+    assert.match(output, /using the recipe numbers/);
   },
   'coordinator predict --data examples/cars.csv': async (checkout) => {
     const { code, output } = await checkout.run('coordinator predict --data examples/cars.csv');

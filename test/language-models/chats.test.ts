@@ -67,7 +67,7 @@ test('a model learns its chats, shows its answers beside those of the base, and 
   assert.equal(trained.code, 0, trained.output);
   assert.match(
     trained.output,
-    /training the recipe llama[^]*assistant\\n⟦\w+<\|im_end\|>⟧[^]*Evaluation test after step 100: .* accuracy 1\./,
+    /using the recipe llama[^]*assistant\\n⟦\w+<\|im_end\|>⟧[^]*Evaluation test after step 100: .* accuracy 1\./,
   );
   const texts = join(folder, 'runs/a/texts');
   const shown = await Promise.all(

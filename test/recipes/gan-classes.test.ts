@@ -89,7 +89,12 @@ const everyFourth = (index: number): number => Number(index % 4 === 0);
 
 for (const [name, label, bounds, said] of [
   ['uneven classes', labels([], everyFourth), [0.67], /learns 2 classes/],
-  ['labels from 1 on', labels([], (index) => 1 + (index % 2)), [-7, 0], /learns 3 classes/],
+  [
+    'labels from 1 on',
+    labels([], (index) => 1 + (index % 2)),
+    [0],
+    /'label': 1, 2 [^]*learns 2 classes/,
+  ],
   ['a column of labels', labels([1], everyFourth), [0.67], /learns 2 classes/],
   [
     'one-hot rows',
@@ -97,9 +102,9 @@ for (const [name, label, bounds, said] of [
     [0.67],
     /learns 2/,
   ],
-  ['several tags an image', labels([3], () => 1), undefined, /labels are not used: they do not/],
-  ['-1 for no label', labels([], (index) => (index % 3) - 1), undefined, /labels are not used/],
-  ['identifiers', labels([], (index) => 1000 * index), undefined, /at most 1000 classes/],
+  ['several tags an image', labels([3], () => 1), undefined, /WARN.*not one-hot/],
+  ['-1 for no label', labels([], (index) => (index % 3) - 1), undefined, /WARN.*its -1 may mark/],
+  ['identifiers', labels([], (index) => 1000 * index), undefined, /WARN.*no two images/],
   ['no labels', undefined, undefined, /^(?![^]*labels)/],
 ] as const)
   test(`it trains on ${name}`, async (t) => {
@@ -108,15 +113,48 @@ for (const [name, label, bounds, said] of [
     assert.deepEqual(await readBounds(run), bounds);
   });
 
-test('it trains on hundreds of classes', async (t) => {
-  const run = await train(
+test('it trains on hundreds of classes, and warns that they are small', async (t) => {
+  const directory = await temporaryDirectory(t);
+  await writeFiles(directory, {
+    'x.npy': npy('|u1', [2000, side, side], new Uint8Array(2000 * pixels)),
+    'y.npy': npy(
+      '<i4',
+      [2000],
+      Int32Array.from({ length: 2000 }, (_, index) => 5 * (index >> 1)),
+    ),
+  });
+  const run = await train(t, directory);
+  assert.equal((await readBounds(run))!.length, 999);
+  assert.match(run.output(), /WARN 1,000 classes have too few .*: 0 \(2 images\), 5 \(2 images\)/);
+});
+
+test('a fine-tuning matches the labels of arrays with folders that have their numbers', async (t) => {
+  const aboutOf = async ({ directory }: Finished) =>
+    JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')).about;
+  const first = await train(
     t,
     await saveArrays(
       t,
-      labels([], (index) => 999 - 20 * index),
+      labels([], (index) => index % 4),
     ),
   );
-  assert.equal((await readBounds(run))!.length, 999);
+  const second = await train(
+    t,
+    await saveFolders(t, { '01': 2, '03': 6 }),
+    '--init-from',
+    first.directory,
+  );
+  const { given, rows } = await aboutOf(second);
+  assert.deepEqual(given.data.label.names, ['0', '01', '2', '03']);
+  assert.deepEqual(given.data.label.counts, [0, 2, 0, 6]);
+  assert.deepEqual([...new Set(rows)], ['01', '03']);
+  const third = await train(
+    t,
+    await saveArrays(t, labels([], everyFourth)),
+    '--init-from',
+    second.directory,
+  );
+  assert.deepEqual((await aboutOf(third)).given.data.label.counts, [30, 10, 0, 0]);
 });
 
 test('a private run does not reveal the sizes of its classes', async (t) => {

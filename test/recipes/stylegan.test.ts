@@ -45,7 +45,7 @@ test('two workers, killed in the warm start and resumed as three, give the weigh
     (await alone.completed()).weightsSha256,
   );
   assert.deepEqual(await resumed.losses(), await alone.losses());
-  assert.doesNotMatch(alone.output(), /WARN/);
+  assert.doesNotMatch(alone.output(), /WARN(?!.*too few training images)/);
 
   const sample = (...more: string[]) =>
     refusal(t, 'coordinator', ['sample', '--run-dir', directory, '--backend', 'wasm', ...more]);

@@ -49,6 +49,7 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'text',
     'media',
     'images',
+    'labels',
     'layouts',
     'tables',
     'arrays',

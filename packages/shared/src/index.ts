@@ -443,9 +443,20 @@ export {
 } from './recipe/arguments.ts';
 export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';
 export {
+  className,
+  type DataClass,
+  findClass,
+  hasSamples,
+  listClasses,
+  maximumClassNameCharacters,
+  respellClasses,
+} from './recipe/classes.ts';
+export {
+  conditionClasses,
   conditionOf,
   defaultCondition,
   conditionRows,
+  generatedClasses,
   gridColumns,
   gridPictures,
   rowNames,

@@ -158,7 +158,7 @@ const fixedTable = {
   labels: {
     defaultDescription: 'what is found',
     describe:
-      'Where the classes of images come from: folders, subfolders, names, [FILE:]COLUMN, or none',
+      'Where the classes of images come from: folders, subfolders, names, [FILE:]COLUMN, an array, or none',
     placeholder: 'SOURCE',
     check: text,
   },

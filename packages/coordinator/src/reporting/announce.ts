@@ -9,6 +9,7 @@ import {
   msg,
   option,
   conditionOf,
+  generatedClasses,
   type ImageStatistics,
   mostCountedClasses,
   type Recipe,
@@ -75,7 +76,8 @@ export function announce(announcement: Announcement): void {
 /** Says what has become of the labels, for a recipe that uses them if they are classes. */
 function describeClasses(recipe: Recipe, { classCounts }: ImageStatistics): string {
   const { classes } = conditionOf(recipe);
-  if (classes !== undefined) return `It learns ${classes.classes} classes, from the labels.`;
+  if (classes !== undefined)
+    return `It learns ${generatedClasses(recipe).length} classes, from the labels.`;
   return classCounts === undefined
     ? `The labels are not used: they do not give each image one of at most ${mostCountedClasses} classes.`
     : 'The labels are not used.';

@@ -26,7 +26,7 @@ export async function chooseDefaultRecipe(
 ): Promise<string> {
   const { data } = options;
   const chosen = (name: string, why: string): string => {
-    log.info(`${why}: training the recipe ${name} (--recipe takes another).`);
+    log.info(`${why}: using the recipe ${name} (--recipe takes another).`);
     return name;
   };
   if (isLlamaFamily(base?.config))
@@ -54,7 +54,7 @@ export async function chooseDefaultRecipe(
       ? ofMedium!
       : kind === 'text'
         ? defaultRecipes.text
-        : recipeForFields(await split.open(options), kind);
+        : recipeForFields(await split.open(options, kind === 'pictures'), kind);
   return chosen(name === defaultRecipes.mnist ? await forMnist() : name, `${data} holds ${why}`);
 }
 

@@ -24,6 +24,7 @@ import type { Options } from '../options/option-table.ts';
 import { namesSet } from '../options/settings.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../training/data/open-data.ts';
 import { describeInherited, type EarlierRun } from './fine-tuning/earlier-run.ts';
+import { needsClasses } from './recipe-needs.ts';
 
 /**
  * The longest side, in pixels, of images whose size is chosen. Twice the side takes a network four
@@ -42,8 +43,8 @@ type FilledInFlags = Partial<Pick<Options, 'pictureSize' | 'target' | 'columns'>
 
 export interface TrainingSplit {
   readonly listings: Listings;
-  /** Opens the data as a recipe gets it that predicts a column. Later calls return the same. */
-  open(flags: DataFlags): Promise<Dataset>;
+  /** Opens the data as a recipe gets it that predicts a column or class. Later calls return the same. */
+  open(flags: DataFlags, findsClasses?: boolean): Promise<Dataset>;
   /**
    * Opens it for a recipe function, in the form that an earlier run gave to its data. Returns the
    * flags that the data or that run has filled in.
@@ -65,22 +66,22 @@ export function createTrainingSplit(
   let spec: DatasetSpec | undefined;
   const open = async (
     options: DataFlags,
-    needs: Pick<Needs, 'target' | 'columns'> = { target: true },
-    sizes: Pick<DataRequest, 'largestImage' | 'earlierImages' | 'medium'> = {},
+    needs: Pick<Needs, 'target' | 'columns'>,
+    reading: Pick<DataRequest, 'largestImage' | 'earlierImages' | 'medium' | 'findsClasses'> = {},
   ): Promise<Dataset> => {
-    if (sizes.medium !== undefined && options.data === undefined)
+    if (reading.medium !== undefined && options.data === undefined)
       throw new LockstepError(
         'usage',
-        `The recipe learns ${sizes.medium.kind}: give --data a folder of ${mediumNamed(sizes.medium.kind!).nouns.source}s.`,
+        `The recipe learns ${reading.medium.kind}: give --data a folder of ${mediumNamed(reading.medium.kind!).nouns.source}s.`,
       );
-    const largestImage = sizes.largestImage ?? defaultLargestSide[devices];
+    const largestImage = reading.largestImage ?? defaultLargestSide[devices];
     const request = {
       ...requestOf(options, 'train'),
       table: {
         ...tableChoicesOf(options, Boolean(needs.target)),
         isGenerated: needs.columns === 'counts',
       },
-      ...sizes,
+      ...reading,
       largestImage,
     };
     if (dataset !== undefined) return dataset;
@@ -94,18 +95,21 @@ export function createTrainingSplit(
   };
   return {
     listings,
-    open,
+    open: (flags, findsClasses) => open(flags, { target: true }, { findsClasses }),
     async openFor({ flags, needs, settings }, earlier) {
       const isResized =
         typeof needs.largestSide === 'string' && namesSet(flags).includes(needs.largestSide);
       const before = isResized ? undefined : earlier;
       const sized = { ...flags, pictureSize: flags.pictureSize ?? before?.options.pictureSize };
-      const sizes = {
+      const reading = {
         largestImage: readLargestSide(needs, settings),
         earlierImages: before?.about.given?.data.image,
         medium: chooseMedium(needs, settings, earlier),
+        findsClasses: needsClasses(needs, settings),
       };
-      const first = await open(sized, needs, sizes);
+      // To choose a recipe, the data was opened with its classes.
+      if (!reading.findsClasses && spec?.labels !== undefined) close();
+      const first = await open(sized, needs, reading);
       const choices = before === undefined ? {} : tableOptionsAsIn(before, first, spec!, sized);
       const filledIn = { ...choices, pictureSize: first.pictureSize ?? sized.pictureSize };
       if (Object.keys(choices).length === 0) return { dataset: first, filledIn };

@@ -8,12 +8,19 @@ import type { Entry, ZipFile } from 'yauzl';
 import { elementCount, LockstepError } from '@lockstep/shared';
 import { adviceToRead } from '../common/cache.ts';
 import { type DataFile, maximumResidentBytes, partOf, residentFile } from '../common/data-file.ts';
-import { type Dataset, distinguished, type Split, type UnusableField } from '../common/dataset.ts';
+import {
+  type Dataset,
+  distinguished,
+  type Split,
+  type StringArray,
+  type UnusableField,
+} from '../common/dataset.ts';
 import { type Column, fileDataset, withFiles } from '../common/file-dataset.ts';
 import { isNpy } from '../common/file-kinds.ts';
 import { refuseData, shortList } from '../common/refuse-data.ts';
 import { type Part, partFor, partIn, partOfArray } from '../common/split-names.ts';
 import { NoSamples, readNpyHeader } from './npy.ts';
+import { openNpyStrings } from './npy-strings.ts';
 import type { ArraysSpec } from './spec.ts';
 
 interface NamedArray {
@@ -150,6 +157,24 @@ function noSplit(path: string, split: Split, names: readonly string[], advice: s
   );
 }
 
+/** Reads the headers of the arrays of numbers, and says why the others cannot be fields. */
+function readHeaders(arrays: readonly (readonly [NamedArray, DataFile])[]) {
+  const unusable: UnusableField[] = [];
+  const stringArrays: StringArray[] = [];
+  const read = arrays.flatMap(([{ name, storedName }, file]) => {
+    try {
+      return [{ name, storedName, file, ...readNpyHeader(file) }];
+    } catch (error) {
+      if (!(error instanceof LockstepError) || arrays.length === 1) throw error;
+      unusable.push({ name, reason: error.message, mayBeImages: !(error instanceof NoSamples) });
+      const strings = openNpyStrings(file);
+      if (strings !== undefined) stringArrays.push({ name, storedName, ...strings });
+      return [];
+    }
+  });
+  return { read, unusable, stringArrays };
+}
+
 /**
  * Makes a data set of arrays. The largest one gives the number of samples, and arrays with another
  * number are unusable.
@@ -160,16 +185,7 @@ function datasetOf(
   files: readonly DataFile[],
   spec: ArraysSpec,
 ): Dataset {
-  const unusable: UnusableField[] = [];
-  const read = arrays.flatMap(([{ name, storedName }, file]) => {
-    try {
-      return [{ name, storedName, file, ...readNpyHeader(file) }];
-    } catch (error) {
-      if (!(error instanceof LockstepError) || arrays.length === 1) throw error;
-      unusable.push({ name, reason: error.message, mayBeImages: !(error instanceof NoSamples) });
-      return [];
-    }
-  });
+  const { read, unusable, stringArrays } = readHeaders(arrays);
   const largest = read.toSorted(
     (left, right) => elementCount(right.shape) - elementCount(left.shape),
   )[0];
@@ -207,6 +223,7 @@ function datasetOf(
   return {
     ...fileDataset({ source, count, files, columns }),
     unusable,
+    stringArrays,
     decisions,
     ...(isDark && { formerReading: 'true as 1' }),
   };

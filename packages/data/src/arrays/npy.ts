@@ -52,14 +52,20 @@ const types: Readonly<Record<string, ElementType>> = {
 /** Matches the types whose elements need no conversion. */
 const native = /^(.[bu]1|[^>][if]4)$/;
 
-export function readNpyHeader(file: DataFile): NpyHeader {
-  const { path, size } = file;
-  const fail = (problem: string, Refusal = LockstepError): never => {
+const failureOf =
+  ({ path }: DataFile) =>
+  (problem: string, Refusal = LockstepError): never => {
     throw new Refusal(
       'data-invalid',
       `${path} cannot be used: ${problem}. Save it again, or point --data elsewhere.`,
     );
   };
+
+/** Reads the header of an array of any plain type. `descr` is that type, such as `<f4`. */
+export function parseNpyHeader(
+  file: DataFile,
+): Pick<NpyHeader, 'shape' | 'offset'> & { readonly descr: string } {
+  const fail = failureOf(file);
   const { text, offset } = headerText(file, fail);
   // A Python dictionary, of which NumPy writes these three entries.
   const descr = /'descr'\s*:\s*'([^']*)'/.exec(text)?.[1];
@@ -74,8 +80,13 @@ export function readNpyHeader(file: DataFile): NpyHeader {
   if (order === undefined || dimensions === undefined)
     return fail('its header does not say shape and order');
   if (order === 'True') fail('it is in Fortran order. Save numpy.ascontiguousarray(x)');
+  return { descr, shape: shapeOf(dimensions, fail), offset };
+}
 
-  const shape = shapeOf(dimensions, fail);
+/** Reads the header of an array of numbers. */
+export function readNpyHeader(file: DataFile): NpyHeader {
+  const fail = failureOf(file);
+  const { descr, shape, offset } = parseNpyHeader(file);
   const type =
     /^[<>|=]/.test(descr) && Object.hasOwn(types, descr.slice(1))
       ? types[descr.slice(1)]
@@ -88,7 +99,7 @@ export function readNpyHeader(file: DataFile): NpyHeader {
   const { dtype, get } = type;
   const bytes = Number(descr[2]);
   const wanted = elementCount(shape) * bytes;
-  const found = size - offset;
+  const found = file.size - offset;
   if (found !== wanted)
     fail(
       `its shape ${shape.join(' x ')} needs ${wanted} bytes after the header, found ${found}${found < wanted ? ': it is truncated' : ''}`,

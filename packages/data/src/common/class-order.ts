@@ -2,9 +2,10 @@
  * Classes that are numbered as an earlier run or a recipe has them, and not in the data's own
  * order.
  */
-import type { DataSpecs } from '@lockstep/shared';
+import { className, type DataSpecs } from '@lockstep/shared';
 import type { Dataset, Field } from './dataset.ts';
-import { numbersIn } from './reading.ts';
+import { readLabelNumbers } from './label-values.ts';
+import { numbersIn, readField } from './reading.ts';
 
 /** The names of classes in the order of their numbers, by field. */
 export type ClassOrder = Readonly<Record<string, readonly string[]>>;
@@ -27,8 +28,10 @@ export function withClassOrder(dataset: Dataset, order: ClassOrder = {}): Datase
  * change the numbers of all after it.
  */
 export function withNamedCategories(dataset: Dataset, { data = {} }: DataSpecs): Dataset {
+  const hasNames = (field: string): boolean =>
+    dataset.fields.some(({ name, names }) => name === field && names !== undefined);
   const named = Object.entries(data).flatMap(([field, spec]) =>
-    'range' in spec || spec.names === undefined || spec.missing === undefined
+    !hasNames(field) || 'range' in spec || spec.names === undefined || spec.missing === undefined
       ? []
       : [[field, spec.names] as const],
   );
@@ -40,18 +43,25 @@ export function withNamedCategories(dataset: Dataset, { data = {} }: DataSpecs):
  * fields that had no missing values.
  */
 function renumbered(dataset: Dataset, order: ClassOrder, missing?: Field['missing']): Dataset {
-  const numbers = new Map<string, Int32Array>();
-  const fields = dataset.fields.map((field) => {
-    const names = order[field.name];
-    if (names === undefined || field.names === undefined) return field;
+  const readers = new Map<string, (ids: Uint32Array, random?: Uint32Array) => number[]>();
+  const fields = dataset.fields.map((field): Field => {
+    const names = Object.hasOwn(order, field.name) ? order[field.name] : undefined;
+    if (names === undefined) return field;
     const indices = new Map(names.map((name, index) => [name, index]));
-    numbers.set(
-      field.name,
-      Int32Array.from(field.names, (name) => indices.get(name) ?? -1),
+    const own = field.names?.map((name) => indices.get(name));
+    readers.set(field.name, (ids, random) =>
+      own === undefined
+        ? readLabelNumbers(dataset, field, ids).map(
+            (value) => indices.get(className(field, value)) ?? -1,
+          )
+        : Array.from(readField(dataset, field, ids, random), (value) => own[value] ?? -1),
     );
+    const { values: _inFormerOrder, ...kept } = field;
     return {
       ...(missing && { missing }),
-      ...field,
+      ...kept,
+      dtype: 'int32',
+      ...(own === undefined && { shape: [] }),
       names,
       ...(field.vocabulary !== undefined && { vocabulary: names.length }),
     };
@@ -60,12 +70,9 @@ function renumbered(dataset: Dataset, order: ClassOrder, missing?: Field['missin
     ...dataset,
     fields,
     read(name, ids, out, random) {
-      dataset.read(name, ids, out, random);
-      const own = numbers.get(name);
-      if (own !== undefined)
-        numbersIn('int32', out).forEach(
-          (value, index, values) => (values[index] = own[value] ?? -1),
-        );
+      const reader = readers.get(name);
+      if (reader === undefined) dataset.read(name, ids, out, random);
+      else numbersIn('int32', out).set(reader(ids, random));
     },
   };
 }

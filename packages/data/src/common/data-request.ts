@@ -59,7 +59,7 @@ export interface DataChoices {
   readonly skipUnusable?: boolean | undefined;
   /**
    * `--splits`, `--labels`, `--captions`: where these come from, for data with a file for each
-   * sample.
+   * sample. `--labels` may also name an array.
    */
   readonly splits?: string | undefined;
   readonly labels?: string | undefined;
@@ -104,6 +104,11 @@ export interface DataRequest extends DataChoices {
    * its spec.
    */
   readonly classOrder?: ClassOrder | undefined;
+  /**
+   * Whether the recipe takes its classes from the data. Only then are the labels in arrays searched
+   * for and renumbered: other recipes get every array under its own name, with its own values.
+   */
+  readonly findsClasses?: boolean | undefined;
   /** `--fields`: new names for fields. `image=x,label=y` reads the field x as `image`. */
   readonly fields?: string | undefined;
   /** `--tokenizer`: the path of a tokenizer. Without it, the tokens of text are its bytes. */

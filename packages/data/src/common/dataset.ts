@@ -24,6 +24,8 @@ export interface Field {
   /** The files give the field no name, so a recipe may call it anything. */
   readonly isUnnamed?: true;
   readonly names?: readonly string[];
+  /** The label in the file for each of `names`, if it is neither its index nor the name. */
+  readonly values?: readonly (number | string)[];
   /** The field is the column of a table that is predicted from the others. */
   readonly isTarget?: true;
   /**
@@ -85,6 +87,13 @@ export interface UnusableField {
   readonly mayBeImages?: boolean;
 }
 
+/** An array of strings. It is no field, but may hold labels, or the names of classes. */
+export interface StringArray extends Pick<Field, 'name' | 'storedName'> {
+  readonly count: number;
+  /** Throws `data-invalid`. */
+  readonly read: () => string[];
+}
+
 /** One split of a data set, whose samples are read by their ids. */
 export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   /** The decisions about the data. The run stores them. */
@@ -98,6 +107,8 @@ export interface Dataset extends Omit<DatasetInfo, 'sha256'> {
   readonly notes?: readonly string[];
   /** Fields that cannot be read. This is an error only if the recipe reads them. */
   readonly unusable?: readonly UnusableField[];
+  /** Those of `unusable` that hold strings. */
+  readonly stringArrays?: readonly StringArray[];
   /**
    * Whether the data is in memory. Other data is read in a thread of its own (`data-thread.ts`).
    */

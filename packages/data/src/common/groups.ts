@@ -26,7 +26,10 @@ export const decisionOnGroups = (groupBy: string, summary: string): Decision => 
 });
 
 /** Closes a training split and throws `data-invalid`, if its reader did not use `--group-by`. */
-export function checkGroupBy({ groupBy = noGroups, holdOut }: DataChoices, dataset: Dataset): void {
+export function checkGroupBy(
+  { groupBy = noGroups, holdOut }: Pick<DataChoices, 'groupBy' | 'holdOut'>,
+  dataset: Dataset,
+): void {
   const { source, decisions = [] } = dataset;
   if (groupBy === noGroups || decisions.some(({ topic }) => topic === groupsTopic)) return;
   dataset.close();

@@ -3,6 +3,8 @@ import {
   type DataInput,
   dataInputs,
   elementCount,
+  hasSamples,
+  listClasses,
   type NumberSpec,
   realName,
   type Recipe,
@@ -11,6 +13,7 @@ import {
 } from '@lockstep/shared';
 import { type Dataset, type Field, idsInPortions } from './dataset.ts';
 import { textField } from './data-kind.ts';
+import { labelsTopic } from './label-values.ts';
 import { isConverted, isOneHot, isSameOrder, numbersIn, readAs } from './reading.ts';
 import { refuseData, refuseForRecipe, shortList } from './refuse-data.ts';
 
@@ -113,7 +116,10 @@ const isSameShape = (one: readonly number[], other: readonly number[] | undefine
 /**
  * Finds a field by its name, by its name in the file, or in another letter case if that is unique.
  */
-export function named(name: string, fields: readonly Field[]): Field | undefined {
+export function named<Named extends Pick<Field, 'name' | 'storedName'>>(
+  name: string,
+  fields: readonly Named[],
+): Named | undefined {
   const exact =
     fields.find((field) => field.name === name) ??
     fields.find(({ storedName }) => storedName === name);
@@ -207,12 +213,15 @@ function orderAdvice(found: readonly number[], wanted: readonly number[], key: s
 const maxSamples = 65_536;
 const maxBytes = 2 ** 24;
 
-type SampleSource = Pick<Dataset, 'source' | 'count' | 'fields' | 'read' | 'isResident'>;
+type SampleSource = Pick<
+  Dataset,
+  'source' | 'count' | 'fields' | 'read' | 'isResident' | 'decisions'
+>;
 
 /**
  * Checks values that a recipe reads: all classes, and other numbers if they are in memory. Throws
  * `data-invalid`, and calls `warn` for numbers that are not finite. Returns notes on classes
- * without samples.
+ * without samples, and on labels that are not read.
  */
 export function checkValues(
   recipe: string,
@@ -222,9 +231,13 @@ export function checkValues(
 ): string[] {
   const notes: string[] = [];
   for (const input of distinct(inputs)) {
-    const { classes, missing }: Partial<NumberSpec> = 'range' in input.spec ? {} : input.spec;
+    const { classes, counts, missing }: Partial<NumberSpec> =
+      'range' in input.spec ? {} : input.spec;
     const field = fieldOf(input, dataset);
-    if (field === undefined) continue;
+    if (field === undefined) {
+      notes.push(...noteUnreadLabels(recipe, input, dataset));
+      continue;
+    }
     if (field.vocabulary !== undefined && (classes ?? Infinity) >= field.vocabulary) continue;
     const isChecked =
       dataset.isResident && (input.dtype === 'float32' || isConverted(field, input));
@@ -248,12 +261,33 @@ export function checkValues(
         `${dataset.source}, field '${field.name}': sample ${sample} has the value ${numbers[bad]}, and the recipe '${recipe}' has ${classes} classes, 0 to ${classes - 1}. Change data.${input.name}.classes in the recipe, or the data.`,
       );
     }
-    if (classes !== undefined && field.shape.length === 0 && highest + 1 < classes)
+    if (counts !== undefined && counts.length === classes) notes.push(...noteGaps(recipe, input));
+    else if (classes !== undefined && field.shape.length === 0 && highest + 1 < classes)
       notes.push(
         `The recipe '${recipe}' has ${classes} classes, and the field '${field.name}' only ${highest + 1}, 0 to ${highest}: the model learns nothing of the others.`,
       );
   }
   return notes;
+}
+
+/** For a recipe that has one class because the data has no field of the name that it reads. */
+function noteUnreadLabels(recipe: string, { name }: DataInput, dataset: SampleSource): string[] {
+  const other = dataset.fields.find(({ shape }) => elementCount(shape) === 1);
+  if (other === undefined || dataset.decisions?.some(({ topic }) => topic === labelsTopic))
+    return [];
+  return [
+    `The recipe '${recipe}' gets no classes, since the data has no field '${name}'. If '${other.name}' holds the labels, add ${name}=${other.name} to --fields.`,
+  ];
+}
+
+/** For a recipe that takes labels as they are, although some numbers never occur. */
+function noteGaps(recipe: string, { name, spec }: DataInput): string[] {
+  if ('range' in spec || spec.names !== undefined) return [];
+  const empty = listClasses(spec).flatMap((each) => (hasSamples(each) ? [] : [each.name]));
+  if (empty.length === 0) return [];
+  return [
+    `The recipe '${recipe}' has ${spec.classes} classes, and the field '${name}' has no training sample of ${shortList(empty)}: the model learns nothing of these.`,
+  ];
 }
 
 function distinct(inputs: readonly DataInput[]): DataInput[] {

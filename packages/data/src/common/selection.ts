@@ -12,14 +12,21 @@ import { named } from './samples.ts';
 
 /**
  * Renames fields: `image=x` reads the field x as `image`. They come first, since recipes read the
- * first images as `real`.
+ * first images as `real`. An array of strings can only become `label`.
  */
 export function withNames(dataset: Dataset, renames: string): Dataset {
-  const { source, fields, unusable = [] } = dataset;
+  const { source, fields, unusable = [], stringArrays = [] } = dataset;
   const stored = new Map<string, string>();
-  const renamed = renames.split(',').map((pair): Field => {
+  const ofStrings = new Map<string, string>();
+  const renamed = renames.split(',').flatMap((pair): Field | [] => {
     const [name, from] = pair.split('=') as [string, string];
     const field = named(from, fields);
+    const strings = field === undefined && name === 'label' ? named(from, stringArrays) : undefined;
+    if (strings !== undefined) {
+      stored.set(name, strings.name);
+      ofStrings.set(strings.name, name);
+      return [];
+    }
     if (field === undefined) {
       const there = fields.map((each) => each.name).join(', ');
       const reason = unusable.find((each) => each.name === from)?.reason;
@@ -35,13 +42,16 @@ export function withNames(dataset: Dataset, renames: string): Dataset {
   const others = fields.filter(
     ({ name }) => !stored.has(name) && ![...stored.values()].includes(name),
   );
+  const renameStrings = <Named extends { readonly name: string }>(all: readonly Named[]): Named[] =>
+    all
+      .filter(({ name }) => ofStrings.has(name) || !stored.has(name))
+      .map((each) => ({ ...each, name: ofStrings.get(each.name) ?? each.name }));
   return {
     ...distinguished(dataset, `with ${renames}`),
     fields: [...renamed, ...others],
     // `--fields` says which array holds the images, so it is none of the damaged ones.
-    unusable: unusable
-      .filter(({ name }) => !stored.has(name))
-      .map((each) => ({ ...each, mayBeImages: false })),
+    unusable: renameStrings(unusable).map((each) => ({ ...each, mayBeImages: false })),
+    stringArrays: renameStrings(stringArrays),
     read: (name, ids, out, random) => dataset.read(stored.get(name) ?? name, ids, out, random),
   };
 }
@@ -64,19 +74,25 @@ export function withHeldOut(
     refuseData(
       `--hold-out ${share} of ${dataset.count} samples leaves a split without any. Choose another share${dataset.groups === undefined ? '' : ', or --group-by none'}.`,
     );
-  const chosen = splits[split];
   return {
     ...distinguished(
-      dataset,
+      selectSamples(dataset, splits[split]),
       `without ${share}${dataset.groups === undefined ? '' : ` in groups ${sha256(splits.test.join())}`}`,
     ),
     groups: undefined,
     source: `${dataset.source}, ${split === 'test' ? 'the' : 'without the'} ${heldOut} samples that are held out`,
-    count: chosen.length,
     ...(isByContent &&
       split === 'train' && {
         expectedCount: expectedTrainingCount(dataset.expectedCount ?? dataset.count, share),
       }),
+  };
+}
+
+/** Returns a data set of the samples with the ids `chosen`. */
+export function selectSamples(dataset: Dataset, chosen: Uint32Array): Dataset {
+  return {
+    ...dataset,
+    count: chosen.length,
     ...(dataset.nameOf && { nameOf: (id) => dataset.nameOf!(chosen[id]!) }),
     read(name, ids, out, random) {
       checkedField({ fields: dataset.fields, count: chosen.length }, name, ids, out);

@@ -1,6 +1,7 @@
 /** Says what was decided about data with a file for each sample, and warns of what was not used. */
 import { nameFirst } from '@lockstep/shared';
 import type { FileList, ListedFile } from '../common/file-list.ts';
+import { labelsTopic } from '../common/label-values.ts';
 import { shortList } from '../common/refuse-data.ts';
 import type { Decision } from '../common/understanding.ts';
 import { counted, fileGroups, present, shownName, someFiles } from '../common/wording.ts';
@@ -116,7 +117,7 @@ function onLabels({ labels: source, areAlbums }: LayoutSpec, { train, classes }:
     labels,
     all: { samples },
   } = train;
-  const decision = { topic: 'labels', option: '--labels' };
+  const decision = { topic: labelsTopic, option: '--labels' };
   const why = areAlbums ? ', since each split has folders of its own' : '';
   if (source === 'none') return { ...decision, summary: `Classes: none${why}.` };
   const counts = new Map<string, number>();

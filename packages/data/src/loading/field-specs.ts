@@ -6,6 +6,7 @@ import {
   type ClassSpec,
   type DataSpec,
   elementCount,
+  maximumClassNameCharacters,
   maximumStandardized,
   type NumberSpec,
   type RealSpec,
@@ -18,11 +19,6 @@ import { refuseData } from '../common/refuse-data.ts';
 
 /** The most characters of a data set's description, which travels in the header of a message. */
 const maximumData = 50_000;
-/**
- * The most characters of a field's classes. If their names are longer together, they are left out
- * of the description.
- */
-const maximumNames = 24_000;
 /** Number of a field's values that are read at once, to compute their mean or to count classes. */
 const portion = 65_536;
 
@@ -96,18 +92,18 @@ function targetOf(field: Field, dataset: ReadableDataset): NonNullable<RecipeArg
 }
 
 function specOf(field: Field, dataset: ReadableDataset): DataSpec {
-  const { shape, dtype, vocabulary, names } = field;
+  const { shape, dtype, vocabulary, names, values } = field;
   if (dtype === 'uint8' && shape.length > 0)
     return { shape: shape.length === 2 ? [...shape, 1] : shape, range: [0, 1] };
   if (dtype === 'float32') return { shape, dtype, ...momentsOf(field, dataset) };
   const classes =
     names?.length ?? vocabulary ?? (shape.length === 0 ? countClasses(field, dataset) : undefined);
-  const hasNames = names !== undefined && names.join('').length <= maximumNames;
+  const hasNames = names !== undefined && names.join('').length <= maximumClassNameCharacters;
   return {
     shape,
     dtype: 'int32',
     ...(classes === undefined ? {} : { classes }),
-    ...(hasNames ? { names } : {}),
+    ...(hasNames ? { names, ...(values && { values }) } : {}),
   };
 }
 

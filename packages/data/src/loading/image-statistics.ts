@@ -25,11 +25,10 @@ export interface MeasuredImages {
 export function measureImages(dataset: Dataset, given: DataSpec): MeasuredImages {
   const meanPixel = estimateMeanPixel(dataset);
   const label = classesOfRows(dataset) ?? given;
-  if (!isCountable(label)) return { statistics: { meanPixel } };
   const classCounts = countClasses(dataset, label);
   return classCounts === undefined
     ? { statistics: { meanPixel } }
-    : { statistics: { meanPixel, classCounts }, label };
+    : { statistics: { meanPixel, classCounts }, label: label as ClassSpec };
 }
 
 function isCountable(spec: DataSpec): spec is ClassSpec {
@@ -47,10 +46,13 @@ function estimateMeanPixel(dataset: Dataset): number {
   return sum / (255 * pixels.length);
 }
 
-/** Undefined without labels, and for labels that are no classes, such as several tags an image. */
-function countClasses(dataset: Dataset, label: ClassSpec): number[] | undefined {
+/**
+ * Counts the samples of each class. Undefined without labels, for too many classes, and for labels
+ * that are no classes, such as several tags an image.
+ */
+export function countClasses(dataset: Dataset, label: DataSpec): number[] | undefined {
   const field = dataset.fields.find(({ name }) => name === 'label');
-  if (field === undefined) return undefined;
+  if (field === undefined || !isCountable(label)) return undefined;
   const [input] = dataInputs({ data: { label } });
   const counts = Array<number>(label.classes).fill(0);
   for (const ids of idsInPortions(dataset.count, labelsAtATime)) {

@@ -68,14 +68,17 @@ export async function inferFiles(search: Search): Promise<GuessedFiles> {
   return guessed;
 }
 
-/** Flags that only sample files have are a hint at those, and an error for other data. */
+/**
+ * These flags are a hint at sample files, and an error for other data, except that `--labels` may
+ * name an array.
+ */
 async function inferByFlags(search: Search): Promise<GuessedFiles> {
-  const flag = (['labels', 'captions', 'splits'] as const).find(
+  const flag = (['captions', 'splits', 'labels'] as const).find(
     (name) => search[name] !== undefined,
   );
   if (flag === undefined) return inferAny(search);
   const guessed = await inferAny({ ...search, wanted: search.wanted ?? 'pictures' });
-  if (guessed.files.kind === 'samples') return guessed;
+  if (guessed.files.kind === 'samples' || flag === 'labels') return guessed;
   return refuseData(
     `--${flag} is for data with a file for each sample, and ${search.path} holds texts, tables or arrays. Drop it.`,
   );

@@ -9,6 +9,7 @@ import type { DataRequest } from '../common/data-request.ts';
 import type { Listings } from '../common/listings.ts';
 import { refuseData } from '../common/refuse-data.ts';
 import { inferImages } from '../images/infer-images.ts';
+import { inferLabels } from '../labels/infer-labels.ts';
 import { inferMedia } from '../media/infer-media.ts';
 import { mediumNamed } from '../media/recipe-medium.ts';
 import { inferTable } from '../tables/infer-table.ts';
@@ -18,6 +19,7 @@ import { type FoundSplits, textsOfSplit } from './find-splits.ts';
 import { inferFiles } from './infer-files.ts';
 import { isPacked, searchFor } from './infer-search.ts';
 import type { GuessedFiles } from './infer-splits.ts';
+import { openDataset } from './open-dataset.ts';
 import type { DatasetSpec, FilesSpec, ReaderSpec } from './spec.ts';
 
 /** Throws `data-invalid` if the training split cannot be read, or `disk`. */
@@ -25,7 +27,38 @@ export async function inferSpec(request: DataRequest, listings: Listings): Promi
   const guessed = await inferFilesAt(request, listings);
   const found = await findGuessed(guessed, request, listings);
   const reader = await inferReader(guessed, found, request, listings);
-  return { files: guessed.files, reader, ...specOfFlags(request) };
+  const spec = { files: guessed.files, reader, ...specOfFlags(request) };
+  if (found.kind === 'samples' || request.path === undefined) return spec;
+  const labels = await inferArrayLabels(spec, found, request, listings);
+  if (labels === undefined && request.labels !== undefined)
+    refuseData(
+      `--labels is for data with a file for each sample, and for arrays of images if the recipe takes its classes from them and the run is not private. Drop it: --fields label=NAME names the labels in ${request.path}.`,
+    );
+  return { ...spec, ...(labels && { labels }) };
+}
+
+/**
+ * A data module names its fields and classes itself. In a private run, one sample of a new class
+ * must not change the indices of all others.
+ */
+async function inferArrayLabels(
+  { files, reader, fields, isPrivate }: DatasetSpec,
+  found: FoundSplits,
+  request: DataRequest,
+  listings: Listings,
+): Promise<DatasetSpec['labels']> {
+  const hasArrays =
+    reader.kind === 'pixel-table' || (reader.kind === 'arrays' && found.train.format !== 'module');
+  if (request.findsClasses !== true || !hasArrays || isPrivate) return undefined;
+  const spec = { files, reader, fields, isPrivate, isIndependent: false };
+  return listings.once(['labels', request.path, spec, request.labels], async () => {
+    const dataset = await openDataset({ ...request, split: 'train', spec, found });
+    try {
+      return inferLabels(dataset, request);
+    } finally {
+      dataset.close();
+    }
+  });
 }
 
 export const inferFilesAt = async (

@@ -10,6 +10,7 @@ import { withGroupsOfField, withHeldOut, withNames } from '../common/selection.t
 import { readsCaptions } from '../images/caption-field.ts';
 import { type ImageSets, openImages } from '../images/image-dataset.ts';
 import { openSampleArrays } from '../images/sample-arrays.ts';
+import { withClassLabels } from '../labels/class-labels.ts';
 import { openMedia } from '../media/media-dataset.ts';
 import { openTable } from '../tables/table-dataset.ts';
 import { openText } from '../text/text-dataset.ts';
@@ -104,9 +105,11 @@ async function openSplitFiles(
   );
 }
 
-/** Applies `--fields`, and the order of classes of an earlier run. */
-const renamed = (dataset: Dataset, { fields, classOrder }: DatasetSpec): Dataset =>
-  withClassOrder(fields === undefined ? dataset : withNames(dataset, fields), classOrder);
+/** Applies `--fields`, reads labels as classes, and gives these the order of an earlier run. */
+function renamed(dataset: Dataset, { fields, labels, classOrder }: DatasetSpec): Dataset {
+  const named = fields === undefined ? dataset : withNames(dataset, fields);
+  return withClassOrder(labels === undefined ? named : withClassLabels(named, labels), classOrder);
+}
 
 /** Renames fields, and takes the plan's split if a share is held out. */
 function selected(dataset: Dataset, { spec, split, recipe }: DataPlan): Dataset {

@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { arraysSpecSchema } from '../arrays/spec.ts';
 import { chatsSpecSchema } from '../chats/spec.ts';
 import { imagesSpecSchema } from '../images/spec.ts';
+import { labelsSpecSchema } from '../labels/spec.ts';
 import { conventionsSchema, dialectsSchema, layoutSpecSchema } from '../layouts/spec.ts';
 import { mediaSpecSchema } from '../media/spec.ts';
 import { tableSpecSchema } from '../tables/spec.ts';
@@ -125,6 +126,8 @@ export const datasetSpecSchema = z.object({
   fields: z.string().optional(),
   holdOut: z.number().optional(),
   groupBy: z.string().optional(),
+  /** How arrays become images and classes. Without it, they are read as they are stored. */
+  labels: labelsSpecSchema.optional(),
   /** The names of classes in the order of an earlier run, by field. */
   classOrder: z.record(z.string(), z.array(z.string()).readonly()).optional(),
   /** For differential privacy: chats are not packed, and the recipe numbers categories. */

@@ -2,7 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
-import { type ClassSpec, createLogger, mnistArguments, type Recipe } from '@lockstep/shared';
+import {
+  type ClassSpec,
+  conditionRows,
+  createLogger,
+  mnistArguments,
+  type Recipe,
+} from '@lockstep/shared';
 import { readCondition } from './condition.ts';
 
 const log = createLogger({ level: 'error' });
@@ -32,4 +38,26 @@ test('a model of images without classes has none to choose from', () => {
       () => readCondition(learned({}), asked, log),
       /has learned images without (classes|captions)\. Drop it\.$/,
     );
+});
+
+test('a number is the name or the value of a class, and an index only among words', () => {
+  const read = (typed: string, label: Partial<ClassSpec>) =>
+    readCondition(learned({ classes: 2, ...label }), { class: typed }, log);
+  const stored = { names: ['coat', 'bag'], values: [4, 8] };
+  assert.equal(read('1', { names: ['1', '2'] }), 0);
+  assert.equal(read('7', { names: ['003', '007'] }), 1);
+  assert.equal(read('-1', { names: ['-1', '1'] }), 0);
+  assert.equal(read('8', stored), 1);
+  assert.equal(read('1', { names: ['cat', 'dog'] }), 1);
+  for (const label of [{ names: ['1', '2'] }, { names: ['7', 'other'] }, stored])
+    assert.throws(() => read('0', label), /no such class/);
+});
+
+test('a class without samples is drawn only on request, and with a warning', () => {
+  const recipe = learned({ classes: 4, counts: [0, 5, 0, 5] });
+  assert.deepEqual([...new Set(conditionRows(recipe, 0, 64)['label'])], [1, 3]);
+  const warnings: unknown[] = [];
+  const warn = (sentence: unknown): void => void warnings.push(sentence);
+  assert.equal(readCondition(recipe, { class: '2' }, { ...log, warn }), 2);
+  assert.match(warnings.join(), /no training samples of this class.* Its classes are 1, 3\./);
 });

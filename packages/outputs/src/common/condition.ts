@@ -2,13 +2,17 @@
 import { mediumOf } from '@lockstep/data';
 import {
   type CaptionSpec,
-  type ClassSpec,
   closestNames,
+  conditionClasses,
   conditionOf,
+  type DataClass,
+  findClass,
+  hasSamples,
   LockstepError,
   type Logger,
   nameFirst,
   type Recipe,
+  type RecipeArguments,
   tokensOf,
   type Wanted,
   wordsOf,
@@ -25,6 +29,7 @@ export function readCondition(
     prompt,
   }: { readonly class?: string | undefined; readonly prompt?: string | undefined },
   log: Logger,
+  given?: RecipeArguments,
 ): Wanted | undefined {
   const { classes: learned, captions } = conditionOf(recipe);
   // Data without classes counts as one class, which has no name.
@@ -42,7 +47,7 @@ export function readCondition(
         'classes',
         captions === undefined ? 'Drop it.' : "Use --prompt 'TEXT'.",
       );
-    if (prompt === undefined) return findClass(className, classes);
+    if (prompt === undefined) return readClass(className, conditionClasses(recipe, given), log);
   }
   if (prompt === undefined) return undefined;
   if (captions === undefined)
@@ -68,16 +73,18 @@ function encodeCaption(prompt: string, captions: CaptionSpec, log: Logger): read
   return tokensOf(words, captions);
 }
 
-function findClass(wanted: string, { names = [], classes }: ClassSpec): number {
-  const exact = names.indexOf(wanted);
-  // macOS stores accents as separate characters.
-  const plain = (name: string): string => name.normalize('NFC').toLowerCase();
-  const found = exact >= 0 ? exact : names.findIndex((name) => plain(name) === plain(wanted));
-  if (found >= 0) return found;
-  if (/^\d+$/.test(wanted) && Number(wanted) < classes) return Number(wanted);
-  const known = names.length > 0 ? nameFirst(names, 32) : `0 to ${classes - 1}`;
-  throw new LockstepError(
-    'usage',
-    `--class ${wanted}: the model has no such class. Its classes are ${known}.`,
-  );
+/** Returns the index of the class that --class means. Throws `usage`. */
+function readClass(typed: string, classes: readonly DataClass[], log: Logger): number {
+  const found = findClass(classes, typed);
+  const names = classes.filter(hasSamples).map(({ name }) => name);
+  const areIndices = names.every((name, index) => name === String(index));
+  const known = `Its classes are ${areIndices ? `0 to ${names.length - 1}` : nameFirst(names, 32)}.`;
+  if (found === undefined)
+    throw new LockstepError('usage', `--class ${typed}: the model has no such class. ${known}`);
+  if (found.name !== typed) log.info(`--class ${typed} is the class '${found.name}'.`);
+  if (!hasSamples(found))
+    log.warn(
+      `--class ${typed}: the run has no training samples of this class, so the model knows it only if it started from weights that did. ${known}`,
+    );
+  return found.index;
 }

@@ -27,6 +27,7 @@ import { checkLoads } from '../predict/load-model.ts';
 import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
 import { fillDirectory } from './export-directory.ts';
+import { classesFile, describeClasses, encodeClasses, explainClasses } from './exported-classes.ts';
 import { packageFile } from './package-file.ts';
 
 /** Files of the exported page beside index.html. */
@@ -36,9 +37,15 @@ const recipeFile = 'recipe.js';
 
 export async function exportForTfjs(directory: string, run: StoredRun, log: Logger): Promise<void> {
   for (const [name, encode] of run.layersModels) await checkLoads(name, encode());
-  const { hasPage } = await fillDirectory(directory, (staging) => writeExport(staging, run));
+  const classes = describeClasses(run, 'tfjs');
+  const { hasPage } = await fillDirectory(directory, async (staging) => {
+    if (classes !== undefined)
+      await writeFileAtomically(join(staging, classesFile), encodeClasses(classes));
+    return writeExport(staging, run);
+  });
   for (const name of run.layersModels.keys())
     log.info(`Model: ${join(directory, 'model', name, 'model.json')}`);
+  if (classes !== undefined) log.info(explainClasses(classes));
   log.info(
     hasPage
       ? `Page: ${join(directory, 'index.html')}, for a web server: ${system.python} -m http.server --directory ${shellWord(directory)}`

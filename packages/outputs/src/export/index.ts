@@ -33,6 +33,13 @@ export async function exportRun(
 ): Promise<void> {
   const defaultFormat = defaultFormatOf(run);
   const format = asked ?? defaultFormat ?? 'tfjs';
+  if (dtype === 'q8_0' && defaultFormat === undefined)
+    throw new LockstepError(
+      'usage',
+      `--dtype q8_0 is for GGUF files of a fine-tuned Llama, and ${run.path} has trained the recipe '${run.recipe.name}'. Leave out --dtype${format === 'tfjs' || format === 'onnx' ? '' : ' and --format'}.`,
+    );
+  if (dtype === 'q8_0' && format !== 'gguf')
+    throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
   if (format !== 'tfjs' && format !== 'onnx')
     await exportLanguageModel(run, { directory, format, dtype }, log);
   else if (defaultFormat !== undefined)

@@ -3,6 +3,7 @@
  * model and of the data.
  */
 import {
+  className,
   dataInputs,
   elementCount,
   LockstepError,
@@ -173,7 +174,7 @@ async function computeScores(
       ...(names[label] === undefined ? {} : { label: names[label] }),
       value,
       unit: 'share',
-      method: `Share of the images that the classifier assigns to class ${label}; of the test split ${(100 * sharesOfTest[label]!).toFixed(1)} %.`,
+      method: `Share of the images that the classifier assigns to class ${className({ names }, label)}; of the test split ${(100 * sharesOfTest[label]!).toFixed(1)} %.`,
       source: sources.inception,
     })),
   ];

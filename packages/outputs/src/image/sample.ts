@@ -1,5 +1,6 @@
 /** `coordinator sample` for images. */
-import { defaultCondition, LockstepError } from '@lockstep/shared';
+import { defaultCondition, generatedClasses, gridColumns, LockstepError } from '@lockstep/shared';
+import { logClassesLeftOut } from '../common/class-coverage.ts';
 import { readCondition } from '../common/condition.ts';
 import { joinSuffix, slugify } from '../common/file-names.ts';
 import { checkSampleFlags } from '../common/flags.ts';
@@ -10,15 +11,18 @@ import { sampleFlags } from './flags.ts';
 import { imageLayout } from './layout.ts';
 import { planStyles } from './styles.ts';
 
+/** A row of images for each class, within bounds: a diffusion model takes long for each image. */
+const defaultCount = (classes: number): number =>
+  Math.min(128, Math.max(64, classes * gridColumns));
+
 export async function planImages(
-  { model, log }: CommandContext,
+  context: CommandContext,
   flags: TypedFlags<typeof sampleFlags>,
 ): Promise<SamplingPlan> {
+  const { model, log } = context;
   const { recipe } = model;
   const styles = planStyles(recipe, flags);
-  const { count = styles?.count ?? 64 } = flags;
-  const layout = imageLayout(model, count);
-  const named = readCondition(recipe, flags, log);
+  const named = readCondition(recipe, flags, log, model.settings.recipe.given);
   checkSampleFlags(flags, Object.keys(sampleFlags), recipe, 'images');
   const editing = await planEditing(model, flags);
   if (styles !== undefined && editing !== undefined)
@@ -28,9 +32,14 @@ export async function planImages(
     );
   const isPlain = styles === undefined && editing === undefined;
   const pictureClass = named ?? (isPlain ? defaultCondition(recipe) : undefined);
+  const rows = pictureClass === undefined ? generatedClasses(recipe).length : 0;
+  const { count = styles?.count ?? defaultCount(rows) } = flags;
+  const layout = imageLayout(model, count);
+  const request = { count, pictureClass, styling: styles?.styling, ...editing?.request };
+  logClassesLeftOut(context, request);
   return {
     noun: 'images',
-    request: { count, pictureClass, styling: styles?.styling, ...editing?.request },
+    request,
     suffix: joinSuffix(slugify(flags.prompt ?? flags.class ?? ''), styles?.suffix, editing?.suffix),
     files: (values) => (styles?.files ?? imageFiles)(values, layout),
   };

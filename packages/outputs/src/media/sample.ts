@@ -9,6 +9,7 @@ import {
   type Recipe,
   textGenerator,
 } from '@lockstep/shared';
+import { logClassesLeftOut } from '../common/class-coverage.ts';
 import { readCondition } from '../common/condition.ts';
 import { joinSuffix, padIndex, slugify, slugifyStem } from '../common/file-names.ts';
 import { classFlag, decodingFlags, editingFlags, refuseOtherFlags } from '../common/flags.ts';
@@ -30,10 +31,11 @@ const defaultSequences = 4;
 const mostInGrid = 256;
 
 export async function planMedia(
-  { model, log }: CommandContext,
+  context: CommandContext,
   media: RecipeMedia,
   flags: Flags,
 ): Promise<SamplingPlan> {
+  const { model, log } = context;
   const { recipe } = model;
   const noun = `${media.medium.nouns.sample}s`;
   const explain = (): string => `is not for the ${noun} that the recipe '${recipe.name}' makes`;
@@ -43,6 +45,7 @@ export async function planMedia(
     textGenerator(recipe) === undefined
       ? levelsRequest(recipe, flags, start, log)
       : tokensRequest(recipe, media, flags, start);
+  logClassesLeftOut(context, request);
   async function* files(values: Float32Array): OutputFiles {
     const samples = media.samplesIn(values, request.count, prompt);
     yield* mediaFiles(samples, media);

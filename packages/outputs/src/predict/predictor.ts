@@ -3,6 +3,7 @@
  * `loadPredictor` share.
  */
 import {
+  className,
   commandFor,
   dataInputs,
   elementCount,
@@ -197,22 +198,19 @@ export async function loadBatchPredictor(
  * Turns a network's output for one sample into a prediction. `numbers`: the probability of each
  * class, or the one number that the network gives.
  */
-export function answerOf(
-  { classes, names, standardize, mean, deviation }: NumberSpec,
-  numbers: Float32Array,
-): Omit<Prediction, 'unread'> {
+export function answerOf(target: NumberSpec, numbers: Float32Array): Omit<Prediction, 'unread'> {
+  const { classes, standardize, mean, deviation } = target;
   if (classes === undefined)
     return {
       prediction:
         standardize === true ? numbers[0]! * Number(deviation) + Number(mean) : numbers[0]!,
     };
-  const nameOf = (index: number): string => names?.[index] ?? String(index);
   const best = numbers.reduce(
     (highest, number, index) => (number > numbers[highest]! ? index : highest),
     0,
   );
   const probabilities = Object.fromEntries(
-    Array.from(numbers, (number, index) => [nameOf(index), number]),
+    Array.from(numbers, (number, index) => [className(target, index), number]),
   );
-  return { prediction: nameOf(best), probability: numbers[best]!, probabilities };
+  return { prediction: className(target, best), probability: numbers[best]!, probabilities };
 }

@@ -22,7 +22,7 @@ export async function evaluateTable(
   flags: TypedFlags<typeof evaluateFlags>,
 ): Promise<Evaluation> {
   const { recipe, settings, dataset, dataRequest: request } = model;
-  if (recipe.columns === undefined) refuseCommand(recipe, 'numbers');
+  if (recipe.columns === undefined) refuseCommand(model, 'numbers');
   refuseOtherFlags(flags, ['target', ...ignoredFlags], () => 'is not for tables');
   const { count = 10_000 } = flags;
   const generated = recipe.columns;

@@ -29,6 +29,7 @@ export function checkNeeds(
     settingsOnGpu: someSettings,
     formerSettings: someSettings,
     classes: z.boolean(),
+    optionalClasses: z.union([z.boolean(), setting('boolean')]),
     statistics: z.boolean(),
     target: z.union([z.boolean(), setting('string')]),
     columns: z.union([z.boolean(), z.literal('counts')]),

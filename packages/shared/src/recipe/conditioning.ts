@@ -1,6 +1,7 @@
 /** Conditional models (`conditionedOn`): the class or the caption of each image that they draw. */
 import { captionOf } from './captions.ts';
-import type { CaptionSpec, ClassSpec, Recipe } from './recipe.ts';
+import { className, type DataClass, hasSamples, listClasses } from './classes.ts';
+import type { CaptionSpec, ClassSpec, Recipe, RecipeArguments } from './recipe.ts';
 
 /** The number of images in each row of a grid. */
 export const gridColumns = 8;
@@ -45,21 +46,36 @@ export function conditionOf({
 }
 
 /**
+ * All classes of `conditionedOn`. With the recipe's arguments, they have their numbers of samples
+ * also where only `statistics` has counted them.
+ */
+export function conditionClasses(recipe: ConditionedRecipe, given?: RecipeArguments): DataClass[] {
+  const { classes } = conditionOf(recipe);
+  const counts = recipe.conditionedOn === 'label' ? given?.statistics?.classCounts : undefined;
+  return classes === undefined ? [] : listClasses({ ...(counts && { counts }), ...classes });
+}
+
+/** The classes that grids, menus and exports show: those with training samples. */
+export function generatedClasses(recipe: ConditionedRecipe, given?: RecipeArguments): DataClass[] {
+  return conditionClasses(recipe, given).filter(hasSamples);
+}
+
+/** The classes or example captions that the rows of a grid take in turn. At least one. */
+function rowConditions(recipe: ConditionedRecipe): readonly Wanted[] {
+  const { captions } = conditionOf(recipe);
+  const conditions = captions?.examples ?? generatedClasses(recipe).map(({ index }) => index);
+  return conditions.length === 0 ? [[]] : conditions;
+}
+
+/**
  * The number of images in a grid: by default, each class or example caption has the same number of
  * rows.
  */
 export function gridPictures(recipe: ConditionedRecipe): number {
-  const { classes, captions } = conditionOf(recipe);
-  const kinds = classes?.classes ?? Math.max(1, captions?.examples?.length ?? 0);
+  const kinds = rowConditions(recipe).length;
   const rows =
     kinds > defaultRows ? Math.min(kinds, mostRows) : kinds * Math.floor(defaultRows / kinds);
   return (recipe.gridRows ?? rows) * gridColumns;
-}
-
-function wantedInRow({ classes, captions }: Condition, row: number): Wanted {
-  if (classes !== undefined) return row % classes.classes;
-  const { examples = [] } = captions!;
-  return examples[row % examples.length] ?? [];
 }
 
 /**
@@ -76,9 +92,9 @@ export function conditionRows(
   if (conditionedOn === undefined || (isClassOptional && [wanted].flat().length === 0)) return {};
   const length = data![conditionedOn]!.shape[0] ?? 1;
   const values = new Int32Array(count * length);
+  const rows = wanted === undefined ? rowConditions(recipe) : [wanted];
   for (let index = 0; index < count; index += 1) {
-    const own =
-      wanted ?? wantedInRow(conditionOf(recipe), Math.floor((start + index) / gridColumns));
+    const own = rows[Math.floor((start + index) / gridColumns) % rows.length]!;
     values.set([own].flat().slice(0, length), index * length);
   }
   return { [conditionedOn]: values };
@@ -86,14 +102,12 @@ export function conditionRows(
 
 /** Names of the rows of a grid: their classes or captions. Undefined if all rows show the same. */
 export function rowNames(recipe: ConditionedRecipe): readonly string[] | undefined {
-  const condition = conditionOf(recipe);
-  const { classes, captions } = condition;
+  const { classes, captions } = conditionOf(recipe);
   if ((classes === undefined || classes.classes < 2) && captions?.examples === undefined)
     return undefined;
+  const rows = rowConditions(recipe);
   return Array.from({ length: gridPictures(recipe) / gridColumns }, (_, row) => {
-    const wanted = wantedInRow(condition, row);
-    return typeof wanted === 'number'
-      ? (classes!.names?.[wanted] ?? String(wanted))
-      : captionOf(wanted, captions!);
+    const wanted = rows[row % rows.length]!;
+    return typeof wanted === 'number' ? className(classes!, wanted) : captionOf(wanted, captions!);
   });
 }

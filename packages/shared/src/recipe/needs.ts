@@ -11,10 +11,15 @@ import type { RecipeArguments, Settings } from './recipe.ts';
  */
 export interface Needs<S extends Settings = Settings> {
   /**
-   * The recipe classifies by `data.label`: one-hot labels are read as classes, and data with a
-   * single class is refused.
+   * The recipe classifies by `data.label`: labels are read as with `optionalClasses`, and data with
+   * a single class is refused.
    */
   readonly classes?: boolean;
+  /**
+   * The recipe learns the classes of `data.label` if the images have labels. These are found under
+   * their usual names, such as `y`, and the values that occur become the classes 0, 1, 2 and so on.
+   */
+  readonly optionalClasses?: boolean | (keyof S & string);
   /** The recipe gets the mean pixel of the images and the sizes of the classes, `args.statistics`. */
   readonly statistics?: boolean;
   /**

@@ -107,6 +107,8 @@ const field = z
     dtype: z.enum(['int32', 'float32']).optional(),
     classes: whole(1, 2 ** 31).optional(),
     names: z.array(z.string().max(256)).optional(),
+    values: z.array(z.union([z.int(), z.string()])).optional(),
+    counts: z.array(z.int().min(0)).optional(),
     examples: z
       .array(z.array(z.int().min(0)).max(mostWords))
       .max(16)
@@ -267,6 +269,12 @@ const fields = z.strictObject({
   predict: predict.optional(),
   conditionedOn: z.string().optional(),
   isClassOptional: z.boolean().optional(),
+  classSelector: z
+    .strictObject({
+      input: z.string(),
+      intervals: z.array(z.strictObject({ start: z.number(), median: z.number() })),
+    })
+    .optional(),
   columns: z
     .array(
       z.strictObject({
@@ -388,6 +396,12 @@ function checkSampling(recipe: Fields, fail: Fail): void {
     if (!isClass && !isCaption)
       fail('conditionedOn', `names neither classes nor captions: '${conditionedOn}' ${wanted}`);
   }
+  const { classSelector, inputs } = recipe;
+  if (classSelector === undefined) return;
+  if (!Object.hasOwn(inputs, classSelector.input))
+    fail('classSelector.input', `names no random input: '${classSelector.input}'`);
+  if (classSelector.intervals.length !== data[conditionedOn ?? '']?.classes)
+    fail('classSelector.intervals', 'must have an interval for each class of conditionedOn');
 }
 
 /** Throws unless networks and optimizers belong together, one to one. */

@@ -79,6 +79,10 @@ export interface NumberSpec {
    */
   readonly classes?: number;
   readonly names?: readonly string[];
+  /** The label that the data's files have for each class, if it is neither its index nor its name. */
+  readonly values?: readonly (number | string)[];
+  /** The training samples of each class, if they were counted. Grids skip classes with none. */
+  readonly counts?: readonly number[];
   /** Captions that grids are generated for, one for each row, as the classes of their words. */
   readonly examples?: readonly (readonly number[])[];
   /**
@@ -450,6 +454,14 @@ export interface Recipe<
    * itself. `sample` without `--class`, `evaluate` and the ONNX export call it that way.
    */
   readonly isClassOptional?: boolean;
+  /**
+   * With `isClassOptional`, if the first number of a random input selects the class: the interval
+   * of that number for each class, in ascending order. Exports list each `median` as what to feed.
+   */
+  readonly classSelector?: {
+    readonly input: string;
+    readonly intervals: readonly { readonly start: number; readonly median: number }[];
+  };
   readonly styles?: StylesSpec<NoInfer<N>, NoInfer<I>, NoInfer<C>, NoInfer<B>>;
   /**
    * Whether each grid is compared with the training images, for a warning when the model begins to

@@ -33,7 +33,7 @@ export async function evaluate(argv: readonly string[]): Promise<number> {
   const { options, flags } = await readCommandFlags('evaluate', argv, evaluateTable, usage);
   return withTrained({ ...options, readsData: true }, async ({ kind, context, directoryIn }) => {
     const { model, log } = context;
-    if (kind?.evaluate === undefined) refuseCommand(model.recipe, kind?.name);
+    if (kind?.evaluate === undefined) refuseCommand(model, kind?.name);
     const { results, page, summary } = await kind.evaluate(context, flags);
     const directory = directoryIn('evaluation');
     await makeDirectory(directory);

@@ -63,8 +63,6 @@ export async function exportModel(argv: readonly string[]): Promise<number> {
   const log = createLogger({ level: logLevel });
   const directory = resolve(to);
   await checkEmpty(directory);
-  if (dtype === 'q8_0' && format !== 'gguf')
-    throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');
   const run = toStoredRun(await readTrainedRun(request, log));
   await exportRun(run, { directory, format, dtype }, log);
   return 0;

@@ -7,6 +7,7 @@ import {
   checkOptionValues,
   dataInputs,
   filePath,
+  listClasses,
   LockstepError,
   type OptionTable,
   parseCommandLine,
@@ -20,6 +21,7 @@ import {
   type Dataset,
   type Decision,
   formerRulesOf,
+  labelsTopic,
   mediumOf,
   loadDataset,
   sentenceOf,
@@ -28,6 +30,7 @@ import {
 import { optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { kindOfThisMachine } from '../../session/expected-devices.ts';
+import { describeClass } from '../../setup/class-sizes.ts';
 import { mergeDecisions } from '../../setup/data-decisions.ts';
 import { type RunMetadata, readRunMetadata } from '../../setup/run-metadata.ts';
 import { findOrigin } from '../../setup/origin.ts';
@@ -141,12 +144,12 @@ export async function inspect(argv: readonly string[]): Promise<number> {
       ...(dataset.decisions ?? []),
       ...model.description.decisions,
     ]).decisions)
-      printDecision(decision);
+      printDecision(withClassSizes(decision, model));
     printFormerRules(about);
     for (const note of dataset.notes ?? []) print(note);
     const inputs = dataInputs(model.recipe);
     print(
-      `\n${await describeTestSplit(request)}\nThe training split has ${dataset.count.toLocaleString('en')} samples, with these fields:`,
+      `\n${await describeTestSplit(request, dataset)}\nThe training split has ${dataset.count.toLocaleString('en')} samples, with these fields:`,
     );
     for (const { name, shape, dtype } of dataset.fields)
       print(`    ${name}: ${[shape.join(' x '), dtype].join(' ').trim()}`);
@@ -200,6 +203,15 @@ function printFormerRules(about: RunMetadata | undefined): void {
   for (const rule of rules) print(`    ${rule}`);
 }
 
+/** Lists the classes as the model has them, below the decision on where they come from. */
+function withClassSizes(decision: Decision, { given }: ConfiguredModel): Decision {
+  return decision.topic === labelsTopic &&
+    decision.details === undefined &&
+    given?.data.label.counts
+    ? { ...decision, details: listClasses(given.data.label).map(describeClass) }
+    : decision;
+}
+
 function printDecision(decision: Decision): void {
   const { isWarning, details = [] } = decision;
   print(`${isWarning === true ? 'Warning: ' : ''}${sentenceOf(decision)}`);
@@ -207,7 +219,7 @@ function printDecision(decision: Decision): void {
   if (details.length > mostDetails) print(`    and ${details.length - mostDetails} more`);
 }
 
-async function describeTestSplit(request: PlanRequest): Promise<string> {
+async function describeTestSplit(request: PlanRequest, training: Dataset): Promise<string> {
   let heldOut: Dataset;
   try {
     heldOut = await loadDataset({ ...request, split: 'test' });
@@ -216,5 +228,6 @@ async function describeTestSplit(request: PlanRequest): Promise<string> {
     return error.message;
   }
   heldOut.close();
-  return `The test split has ${heldOut.count.toLocaleString('en')} samples.`;
+  const notes = heldOut.notes?.filter((note) => training.notes?.includes(note) !== true) ?? [];
+  return [`The test split has ${heldOut.count.toLocaleString('en')} samples.`, ...notes].join('\n');
 }

@@ -7,7 +7,7 @@ import { readCommandFlags, samplingTable, withTrained } from '../trained/with-tr
 const sampleTable = {
   ...samplingTable,
   count: {
-    defaultDescription: '64 images, 1000 rows of numbers, one text, or some to play',
+    defaultDescription: '64 to 128 images, 1000 rows of numbers, one text, or some to play',
     describe: 'Number of samples',
     check: whole(1, 50_000),
   },
@@ -46,7 +46,7 @@ export async function sample(argv: readonly string[]): Promise<number> {
   const { options, flags } = await readCommandFlags('sample', argv, sampleTable, usage);
   return withTrained({ ...options, mayPrint: true }, async ({ kind, context, directoryIn }) => {
     const { model, seed, log } = context;
-    if (kind === undefined) refuseCommand(model.recipe, undefined);
+    if (kind === undefined) refuseCommand(model, undefined);
     const { noun, request, suffix, files } = await kind.planSamples(context, flags);
     const { count } = request;
     log.info(

@@ -8,8 +8,12 @@ import {
   type DataSpec,
   type RecipeArguments,
   type GivenColumn,
+  listClasses,
+  maximumClassNameCharacters,
+  mostCountedClasses,
   nameFirst,
   type NumberSpec,
+  respellClasses,
 } from '@lockstep/shared';
 import type { ClassOrder } from '@lockstep/data';
 
@@ -23,9 +27,7 @@ export interface InheritedData {
   readonly warnings: readonly string[];
 }
 
-/** The most characters of a field's names of classes, which travel in the header of a message. */
-const maximumNames = 24_000;
-
+const namesOf = (spec: NumberSpec): string[] => listClasses(spec).map(({ name }) => name);
 const listed = (names: readonly string[]): string => nameFirst(names, 12);
 
 /**
@@ -63,15 +65,11 @@ export function inheritData(earlier: RecipeArguments, now: RecipeArguments): Inh
       specs[field] = was;
       scaled.push(field);
     } else if (was.names !== undefined || spec.names !== undefined) {
-      const { names, warning } = mergeClasses(
-        field,
-        was.names,
-        spec.names,
-        field === (now.target?.field ?? 'label'),
-      );
+      const isLearned = field === (now.target?.field ?? 'label');
+      const { names, warning } = mergeClasses(field, was, spec, isLearned);
       if (warning !== undefined) warnings.push(warning);
       if (names === undefined) continue;
-      specs[field] = { ...spec, classes: names.length, names };
+      specs[field] = reorderClasses(spec, names);
       classified.push(field);
       if (!isDeepStrictEqual(names, spec.names)) classOrder[field] = names;
     }
@@ -115,14 +113,18 @@ export function inheritData(earlier: RecipeArguments, now: RecipeArguments): Inh
  */
 function mergeClasses(
   field: string,
-  known: readonly string[] | undefined,
-  found: readonly string[] | undefined,
+  was: NumberSpec,
+  spec: NumberSpec,
   isLearned: boolean,
 ): { readonly names?: readonly string[]; readonly warning?: string } {
-  if (known === undefined || found === undefined)
+  const isListed = ({ names, classes = Infinity }: NumberSpec): boolean =>
+    names !== undefined || (isLearned && classes <= mostCountedClasses);
+  if (!isListed(was) || !isListed(spec))
     return {
-      warning: `The classes of ${field} have names in only one of the two runs, so they are matched by their numbers.`,
+      warning: `The classes of ${field} have names in only one of the two runs, so they are matched by position: the first with the first, and so on.`,
     };
+  const found = namesOf(spec);
+  const known = isLearned ? respellClasses(namesOf(was), found) : namesOf(was);
   const knownSet = new Set(known);
   const foundSet = new Set(found);
   const added = found.filter((name) => !knownSet.has(name));
@@ -132,7 +134,7 @@ function mergeClasses(
     return {
       warning: `All classes of ${field} are new: they replace those of the earlier run, ${listed(known)}.`,
     };
-  if (names.join('').length > maximumNames)
+  if (names.join('').length > maximumClassNameCharacters)
     return {
       warning: `${field} has too many classes in the two runs together: they are numbered anew, and must be learned again.`,
     };
@@ -170,6 +172,20 @@ function changedColumns(
   ];
 }
 
+/** Gives a field the classes `names`. Those that its data lacks have no samples. */
+function reorderClasses(spec: NumberSpec, names: readonly string[]): NumberSpec {
+  const { values, counts, ...others } = spec;
+  const own = new Map(listClasses(spec).map((each) => [each.name, each]));
+  // A recipe's hash depends on the order of these keys, which is that of `argumentsSchema`.
+  return {
+    ...others,
+    classes: names.length,
+    names,
+    ...(values && { values: names.map((name) => own.get(name)?.value ?? name) }),
+    ...(counts && { counts: names.map((name) => own.get(name)?.samples ?? 0) }),
+  };
+}
+
 /** Puts the counts of a field's classes, in a target or in statistics, into their new order. */
 function reorderCounts<Counted extends { readonly classCounts?: readonly number[] }>(
   counted: Counted,
@@ -177,10 +193,9 @@ function reorderCounts<Counted extends { readonly classCounts?: readonly number[
   names: readonly string[] | undefined,
 ): Counted {
   const { classCounts } = counted;
-  const { names: own = [] } = spec as NumberSpec;
-  return classCounts === undefined || names === undefined
-    ? counted
-    : { ...counted, classCounts: names.map((name) => classCounts[own.indexOf(name)] ?? 0) };
+  if (classCounts === undefined || names === undefined) return counted;
+  const own = namesOf(spec as NumberSpec);
+  return { ...counted, classCounts: names.map((name) => classCounts[own.indexOf(name)] ?? 0) };
 }
 
 /**

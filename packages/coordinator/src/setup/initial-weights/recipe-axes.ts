@@ -7,8 +7,10 @@ import {
   dataInputs,
   type DataSpec,
   elementCount,
+  listClasses,
   type RecipeArguments,
   type Recipe,
+  respellClasses,
 } from '@lockstep/shared';
 import type { Axis } from './axes.ts';
 
@@ -22,7 +24,7 @@ interface RecipeWithArguments {
 export function changedAxes(earlier: RecipeWithArguments, now: RecipeWithArguments): Axis[] {
   const ofFields = Object.entries(now.given.data).map(([field, spec]): Axis => ({
     kind: field === now.recipe?.conditionedOn ? 'condition' : 'classes',
-    there: classesOf(earlier.given.data[field]),
+    there: respellClasses(classesOf(earlier.given.data[field]), classesOf(spec)),
     here: classesOf(spec),
   }));
   const features: Axis = {
@@ -41,12 +43,7 @@ export function changedAxes(earlier: RecipeWithArguments, now: RecipeWithArgumen
  */
 function classesOf(spec: DataSpec | undefined): readonly string[] {
   if (spec === undefined || 'range' in spec) return [];
-  return (
-    spec.names ??
-    Array.from({ length: spec.shape.length === 0 ? (spec.classes ?? 0) : 0 }, (_, index) =>
-      String(index),
-    )
-  );
+  return spec.shape.length === 0 ? listClasses(spec).map(({ name }) => name) : (spec.names ?? []);
 }
 
 function featuresOf(recipe: Recipe | undefined): readonly string[] {

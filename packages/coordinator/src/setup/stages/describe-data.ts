@@ -1,11 +1,14 @@
 /** Describes the data to a recipe function, as its needs ask, in the terms of any earlier run. */
 import {
   classesOfRows,
+  countClasses,
   type Dataset,
+  type Decision,
   type Listings,
   formatTopic,
   givenData,
   isCaption,
+  leftOutLabelsTopic,
   loadDataset,
   measureImages,
   planData,
@@ -23,6 +26,7 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
+import { warnOfSmallClasses } from '../class-sizes.ts';
 import { describeTable } from '../describe-table.ts';
 import type {
   DataDescription,
@@ -31,6 +35,7 @@ import type {
   ResolvedDataFlags,
   SelectedRecipe,
 } from '../plan.ts';
+import { needsClasses } from '../recipe-needs.ts';
 import { findTokenizer } from '../resources.ts';
 import { inheritSettings } from '../fine-tuning/earlier-run.ts';
 import { inherit } from '../fine-tuning/inherit.ts';
@@ -111,8 +116,11 @@ async function describeSamples(
     return {
       given: { ...args, settings: { ...withFieldNames(settings, dataset), ...targetSetting } },
       resolvedFlags: pickResolved(flags),
-      // From now on the recipe has the format of media, so no later opening says how it was chosen.
-      decisions: (dataset.decisions ?? []).filter(({ topic }) => topic === formatTopic),
+      decisions: [
+        // From now on the recipe has the format of media, so no later opening says how it was chosen.
+        ...(dataset.decisions ?? []).filter(({ topic }) => topic === formatTopic),
+        ...warnOfLabels(dataset, args, request),
+      ],
       statisticsNoise,
     };
   } finally {
@@ -120,7 +128,7 @@ async function describeSamples(
   }
 }
 
-/** Reads labels as classes and adds the statistics of images, for a recipe that needs them. */
+/** Reads labels as classes and counts them. Adds the statistics of images if the recipe needs them. */
 function describeLabels(
   dataset: Dataset,
   args: Omit<RecipeArguments, 'settings'>,
@@ -128,12 +136,53 @@ function describeLabels(
 ): Omit<RecipeArguments, 'settings'> {
   const isMeasured = needs.statistics === true && flags.epsilon === undefined;
   const measured = isMeasured ? measureImages(dataset, args.data.label) : undefined;
-  const label = needs.classes === true ? classesOfRows(dataset) : measured?.label;
+  const label =
+    (needs.classes === true ? classesOfRows(dataset) : measured?.label) ?? args.data.label;
+  // Counts are part of a recipe's hash, which stays the same for the bundled MNIST.
+  const isCounted =
+    flags.data !== undefined &&
+    flags.epsilon === undefined &&
+    label.classes > 1 &&
+    findImages(dataset) !== undefined;
+  const counts = isCounted
+    ? (measured?.statistics.classCounts ?? countClasses(dataset, label))
+    : undefined;
   return {
     ...args,
-    ...(label && { data: { ...args.data, label } }),
+    data: { ...args.data, label: { ...label, ...(counts && { counts }) } },
     ...(measured && { statistics: measured.statistics }),
   };
+}
+
+const findImages = ({ fields }: Dataset) =>
+  fields.find(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) > 1);
+
+/** Names a field that may hold the labels, from its shape alone. */
+function adviseFields(dataset: Dataset): string | undefined {
+  const image = findImages(dataset);
+  const label = dataset.fields.find(
+    ({ name, shape }) => name !== 'label' && elementCount(shape) === 1,
+  );
+  return (
+    image &&
+    label &&
+    `If ${label.name} holds them, give --fields ${shellWord(`image=${image.storedName ?? image.name},label=${label.name}`)}.`
+  );
+}
+
+/** Warns of classes that are too small, and of labels that a private run does not search for. */
+function warnOfLabels(
+  dataset: Dataset,
+  { data }: Pick<RecipeArguments, 'data'>,
+  { needs, settings, flags }: DescriptionRequest,
+): Decision[] {
+  // A generator learns captions in place of classes.
+  const learnsCaptions = needs.classes !== true && dataset.fields.some(isCaption);
+  if (!needsClasses(needs, settings) || learnsCaptions) return [];
+  if (flags.epsilon === undefined) return warnOfSmallClasses(data.label);
+  const advice = data.label.classes === 1 ? adviseFields(dataset) : undefined;
+  const summary = `A private run does not search for labels. ${advice}`;
+  return advice === undefined ? [] : [{ topic: leftOutLabelsTopic, summary, isWarning: true }];
 }
 
 /** Describes chats or texts that are packed into rows for the pretrained model `base`. */
@@ -169,17 +218,14 @@ async function describePackedRows(
 }
 
 /** Refuses a classifier with one class, whose every answer would be right. */
-function refuseOneClass({ source, fields, decisions = [] }: Dataset): never {
-  const unused = decisions.find(({ topic }) => topic === 'unused')?.summary;
-  const image = fields.find(({ dtype, shape }) => dtype === 'uint8' && elementCount(shape) > 1);
-  const label = fields.find(({ name, shape }) => name !== 'label' && elementCount(shape) === 1);
-  const inFields =
-    image &&
-    label &&
-    `If ${label.name} holds them, give --fields ${shellWord(`image=${image.name},label=${label.name}`)}.`;
+function refuseOneClass(dataset: Dataset): never {
+  const { source, decisions = [] } = dataset;
+  const unused = decisions.find(({ topic }) =>
+    ['unused', leftOutLabelsTopic].includes(topic),
+  )?.summary;
   throw new LockstepError(
     'data-invalid',
-    `A classifier needs two classes or more, and ${source} has fewer. ${unused ?? inFields ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
+    `A classifier needs two classes or more, and ${source} has fewer. ${unused ?? adviseFields(dataset) ?? 'Put the samples of each class into a folder, or say where the labels are with --labels or --fields label=NAME.'}`,
   );
 }
 

@@ -1,14 +1,16 @@
 /** Gets the spec of the data for the recipe, and finds its files and the tokenizer. */
 import { type Listings, planData, type PlanRequest } from '@lockstep/data';
+import type { NumberSpec, Recipe, RecipeArguments } from '@lockstep/shared';
 import { type DataFlags, requestOf, tableChoicesOf } from '../../training/data/open-data.ts';
 import { firstNamedBase } from '../initial-weights/bases.ts';
 import { locateModel } from '../initial-weights/source.ts';
 import type { ConfiguredModel, LocatedData, PlanContext } from '../plan.ts';
+import { needsClasses } from '../recipe-needs.ts';
 import { findTokenizer } from '../resources.ts';
 
 export async function locateData(
   flags: DataFlags,
-  { recipe, file, given, description }: ConfiguredModel,
+  { recipe, file, given, needs, description }: ConfiguredModel,
   listings: Listings,
   { source, stored, open, log }: PlanContext,
 ): Promise<LocatedData> {
@@ -27,9 +29,17 @@ export async function locateData(
       isGenerated: given?.columns?.[0]?.counts !== undefined,
     },
     classOrder: description.classOrder,
+    findsClasses:
+      given !== undefined && needsClasses(needs, given.settings) && !hasOwnClasses(recipe, given),
   };
   // A command that reads no samples must work when the files are gone.
   if (open !== undefined) return { request, spec: stored?.data?.spec, tokenizer };
   const plan = await planData(request, listings);
   return { request: plan, spec: plan.spec, tokenizer };
+}
+
+/** Whether a recipe sets a number of classes itself, and so expects the labels of the files. */
+function hasOwnClasses({ data }: Recipe, given: RecipeArguments): boolean {
+  const label = data?.['label'] as NumberSpec | undefined;
+  return label !== undefined && label.classes !== given.data.label.classes;
 }

@@ -6,7 +6,15 @@
  * Unlike in the paper, the reconstruction error is that of pixels, not of the discriminator's
  * features, and all networks get the label.
  */
-import { defineRecipe, elementCount, type Scalar, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  defineRecipe,
+  elementCount,
+  type Recipe,
+  type RecipeArguments,
+  type Scalar,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
 
 const codeLength = 8;
@@ -38,9 +46,12 @@ const optimizer = {
   schedule: { kind: 'cosine', to: 0.01 },
 } as const;
 
-export const digits = defineRecipe(({ data: { image, label }, samples }) => {
+export const digits = defineRecipe(recipeFor, {}, { optionalClasses: true });
+
+function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe {
   const pixels = elementCount(image.shape);
-  const { classes } = label;
+  // `tf.oneHot` needs two classes, and the data may have one.
+  const classes = Math.max(2, label.classes);
   const withLabel = (tf: Tf, rows: Tensor, label: Tensor): Tensor =>
     tf.concat([rows, tf.mul(tf.cast(tf.oneHot(label, classes), 'float32'), labelScale)], 1);
   return defineRecipe({
@@ -115,7 +126,7 @@ export const digits = defineRecipe(({ data: { image, label }, samples }) => {
     generate: ({ tf, networks, noise, label }) =>
       networks.generator(withLabel(tf, tf.mul(noise, noiseScale), label)),
   });
-});
+}
 
 /**
  * Computes the KL divergence between the distribution of the codes and the normal distribution that

@@ -20,6 +20,8 @@ import {
   iterate,
   type LayersModel,
   type Scalar,
+  type Recipe,
+  type RecipeArguments,
   type Tensor,
   type Tensor4D,
   type Tf,
@@ -86,7 +88,9 @@ const defaults = {
 /** Predicts from mixtures of image and noise, their angles [n, 1], and classes or captions. */
 type Predict = (mixture: Tensor, angle: Tensor, condition: Tensor) => Tensor;
 
-export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings }) => {
+export const pictures = defineRecipe(recipeFor, defaults, { optionalClasses: true });
+
+function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>): Recipe {
   const { label } = data;
   // Stored runs may lack these two settings.
   const { temperature = 1, gate = false } = settings as Partial<typeof defaults>;
@@ -169,7 +173,7 @@ export const pictures = defineRecipe<typeof defaults>(({ data, samples, settings
     edit: ({ tf, networks, noise, ...others }, source) =>
       draw(tf, predictor(tf, networks), noise, conditionFrom(tf, others[field]), sampling, source),
   });
-}, defaults);
+}
 
 /**
  * In a flat area, the network has to return the noise that it was given, amplified the more the

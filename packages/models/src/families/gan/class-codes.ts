@@ -12,6 +12,8 @@ export type SymbolicTensor = ReturnType<Tf['input']>;
 
 export interface ClassCodes {
   readonly classes: number;
+  /** For each class, the values of the noise's first number that select it. */
+  readonly intervals: readonly { readonly start: number; readonly median: number }[];
   /** Applies the frozen layers that add to the noise the code of the class that it selects. */
   addCode(tf: Tf, noise: SymbolicTensor): SymbolicTensor;
   /** Encodes labels for a projection discriminator, [n, 1 + classes]: a 1, and the one-hot class. */
@@ -53,6 +55,7 @@ export function createClassCodes(counts: readonly number[], length: number): Cla
     );
   return {
     classes,
+    intervals,
     addCode(tf, noise) {
       const kernel = new Float32Array(length * classes).fill(steepness, 0, classes);
       const bounds = tf.layers.dense({

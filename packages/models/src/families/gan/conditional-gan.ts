@@ -2,7 +2,14 @@
  * A GAN like `gan` that draws images of a given class (Mirza & Osindero 2014, arXiv:1411.1784):
  * both networks also get the label.
  */
-import { defineRecipe, elementCount, type Tensor, type Tf } from '@lockstep/shared';
+import {
+  defineRecipe,
+  elementCount,
+  type Recipe,
+  type RecipeArguments,
+  type Tensor,
+  type Tf,
+} from '@lockstep/shared';
 import { denseNetwork } from '../../layers/dense-network.ts';
 
 const noiseLength = 100;
@@ -14,9 +21,12 @@ const labelScale = 10;
 const slope = 0.2;
 const optimizer = { kind: 'adam', learningRate: 1e-3, beta1: 0.5 } as const;
 
-export const conditionalGan = defineRecipe(({ data: { image, label }, samples }) => {
+export const conditionalGan = defineRecipe(recipeFor, {}, { optionalClasses: true });
+
+function recipeFor({ data: { image, label }, samples }: RecipeArguments): Recipe {
   const pixels = elementCount(image.shape);
-  const { classes } = label;
+  // `tf.oneHot` needs two classes, and the data may have one.
+  const classes = Math.max(2, label.classes);
   const withLabel = (tf: Tf, rows: Tensor, label: Tensor): Tensor =>
     tf.concat([rows, tf.mul(tf.cast(tf.oneHot(label, classes), 'float32'), labelScale)], 1);
   return defineRecipe({
@@ -75,4 +85,4 @@ export const conditionalGan = defineRecipe(({ data: { image, label }, samples })
     qualityImages: 1024,
     generate: ({ tf, networks, z, label }) => networks.generator(withLabel(tf, z, label)),
   });
-});
+}

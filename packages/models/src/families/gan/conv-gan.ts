@@ -66,7 +66,12 @@ const unstrided = { kernelSize: 3, padding: 'same', kernelInitializer } as const
 export const convGan = defineRecipe<Settings>(
   recipeFor,
   { width: 16, depth: 1, decay: true, classes: true },
-  { statistics: true, settingsOnGpu: { width: 32 }, formerSettings: { classes: false } },
+  {
+    optionalClasses: 'classes',
+    statistics: true,
+    settingsOnGpu: { width: 32 },
+    formerSettings: { classes: false },
+  },
 );
 
 function recipeFor(args: RecipeArguments<Settings>): Recipe {
@@ -176,10 +181,11 @@ function project(tf: Tf, logits: Tensor, encoded: Tensor | undefined): Tensor {
  */
 function conditionalSampling(
   codes: ClassCodes,
-): Pick<Gan, 'conditionedOn' | 'isClassOptional' | 'generate' | 'styles'> {
+): Pick<Gan, 'conditionedOn' | 'isClassOptional' | 'classSelector' | 'generate' | 'styles'> {
   return {
     conditionedOn: 'label',
     isClassOptional: true,
+    classSelector: { input: 'z', intervals: codes.intervals },
     generate({ tf, networks, z, label }) {
       if (label === undefined) return networks.generator(z);
       const center = codes.center(tf, label);

@@ -73,7 +73,10 @@ const optimizers = {
   discriminator: adam(0.002, 0),
 };
 
-export const stylegan = defineRecipe(recipeFor, defaults, { largestSide: 'largestSide' });
+export const stylegan = defineRecipe(recipeFor, defaults, {
+  optionalClasses: true,
+  largestSide: 'largestSide',
+});
 
 function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>): Recipe {
   const { shape } = data.image;

@@ -28,6 +28,7 @@ import {
 import { loadNetworks } from '../../predict/load-networks.ts';
 import type { StoredRun } from '../../common/stored-run.ts';
 import { fillDirectory } from '../export-directory.ts';
+import { classesFile, encodeClasses, explainClasses } from '../exported-classes.ts';
 import { exampleOf } from './example.ts';
 import { type ExportedFunction, functionsOf } from './functions.ts';
 import { tensorsOf } from './inputs.ts';
@@ -49,6 +50,7 @@ export async function exportForOnnx(directory: string, run: StoredRun, log: Logg
             folderOf(directory, each),
             await write(folderOf(staging, each), tf, run, each),
           ),
+          ...(each.classes === undefined ? [] : [explainClasses(each.classes)]),
         );
       return written;
     });
@@ -78,6 +80,7 @@ async function write(
   const files = {
     'model.onnx': model.bytes,
     'example.json': example,
+    ...(exported.classes && { [classesFile]: encodeClasses(exported.classes) }),
     ...programsFor(exported.reads),
   };
   for (const [name, content] of Object.entries(files))
@@ -110,11 +113,11 @@ function compute(
 /**
  * Returns the metadata of an exported model. `classes`: for each input or output that has named
  * classes, their names in order. `table`: the schema of the run's table, and as `inputs` the column
- * that each input of the model is read from.
+ * that each input of the model is read from. `generatedClasses`: the content of classes.json.
  */
 function metadataOf(
   run: StoredRun,
-  { inputs, outputs = [], origins = [] }: ExportedFunction,
+  { inputs, outputs = [], origins = [], classes }: ExportedFunction,
 ): Record<string, string> {
   const schema = exportedSchemaOf(knownTableOf(run.dataDecisions), run.recipe);
   const read = Object.values(inputs).flatMap(({ port }, index) => {
@@ -129,6 +132,7 @@ function metadataOf(
     runId: run.runId,
     step: String(run.step),
     classes: JSON.stringify(Object.fromEntries(named)),
+    ...(classes && { generatedClasses: JSON.stringify(classes) }),
     ...((schema !== undefined || read.length > 0) && {
       table: JSON.stringify({ ...schema, inputs: Object.fromEntries(read) }),
     }),

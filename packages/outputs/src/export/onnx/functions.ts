@@ -22,6 +22,7 @@ import { imageLayout } from '../../image/layout.ts';
 import { predictionOf } from '../../predict/predictor.ts';
 import type { LoadedNetworks } from '../../predict/load-networks.ts';
 import type { StoredRun } from '../../common/stored-run.ts';
+import { describeClasses, type ExportedClasses } from '../exported-classes.ts';
 import { conditionInput, dataInput, type Input, noiseInput, plainInput } from './inputs.ts';
 import {
   classOutputs,
@@ -45,6 +46,8 @@ export interface ExportedFunction {
   readonly reads?: 'table' | 'images' | undefined;
   /** The origin in the data of each input of such a model, in their order. */
   readonly origins?: readonly InputOrigin[];
+  /** The classes that a model which generates can be asked for. */
+  readonly classes?: ExportedClasses | undefined;
 }
 
 interface Source {
@@ -143,6 +146,7 @@ function sampler({ tf, run, call }: Source): ExportedFunction {
       };
     },
     outputs: outputsOf(),
+    classes: describeClasses(run, 'onnx'),
   };
 }
 

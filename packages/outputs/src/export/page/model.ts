@@ -7,9 +7,13 @@ import {
   type Apply,
   conditionOf,
   conditionRows,
+  type DataClass,
+  generatedClasses,
   gridColumns,
+  listClasses,
   pictureGenerator,
   type Recipe,
+  type RecipeArguments,
   type Tensor,
   type Wanted,
 } from '@lockstep/shared';
@@ -29,17 +33,17 @@ import { drawStyledWith } from './styles.ts';
 export type Model = Awaited<ReturnType<typeof loadModel>>;
 
 /**
- * The number of classes that can be drawn: those of `conditionedOn`, or one for each row of a grid
- * if a field has as many; 0 for none.
+ * The classes that can be drawn: those of `conditionedOn`, or one for each row of a grid if a field
+ * has as many.
  */
-export function classesOf(recipe: Recipe): number {
+export function classesOf(recipe: Recipe, given?: RecipeArguments): DataClass[] {
   const { classes, captions } = conditionOf(recipe);
-  if (captions !== undefined || classes?.classes === 1) return 0;
-  if (classes !== undefined) return classes.classes;
+  if (captions !== undefined || classes?.classes === 1) return [];
+  if (classes !== undefined) return generatedClasses(recipe, given);
   const { data = {}, gridRows = 0 } = recipe;
   return Object.values(data).some((field) => 'classes' in field && field.classes === gridRows)
-    ? gridRows
-    : 0;
+    ? listClasses({ classes: gridRows })
+    : [];
 }
 
 export async function loadModel(recipe: Recipe, { networks: paths }: ExportedRun, latent: Latent) {
@@ -121,7 +125,7 @@ async function loadNetwork(path: string): Promise<Apply> {
 function drawWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, latent: Latent) {
   // If the row of the grid decides the class, one row is drawn at a time, after the rows of the
   // classes before it.
-  const hasClasses = recipe.conditionedOn === undefined && classesOf(recipe) > 0;
+  const hasClasses = recipe.conditionedOn === undefined && classesOf(recipe).length > 0;
   return (vectors: readonly Float32Array[], wanted: Wanted): Float32Array[] => {
     const before = hasClasses
       ? Array<Float32Array>(Number(wanted) * gridColumns).fill(vectors[0]!)

@@ -9,6 +9,7 @@ import {
   captionOf,
   type CaptionSpec,
   conditionOf,
+  type DataClass,
   isRecipeFunction,
   type Recipe,
   recipeFor,
@@ -65,8 +66,9 @@ async function start(): Promise<void> {
   }
   const latent = latentOf(recipe, run.seed);
   const model = await loadModel(recipe, run, latent);
-  showControls(recipe, latent, model, pictures);
-  const hasClasses = classesOf(recipe) > 0;
+  const classes = classesOf(recipe, run.given);
+  showControls(recipe, classes, latent, model, pictures);
+  const hasClasses = classes.length > 0;
   const option =
     conditionOf(recipe).captions === undefined
       ? hasClasses
@@ -103,6 +105,7 @@ function showModels({ networks }: ExportedRun): void {
 
 function showControls(
   recipe: Recipe,
+  classes: readonly DataClass[],
   latent: Latent,
   model: Model,
   images: NonNullable<ExportedRun['pictures']>,
@@ -110,7 +113,7 @@ function showControls(
   const seed = byId('seed') as HTMLInputElement;
   const label = byId('class') as HTMLSelectElement;
   const caption = byId('caption') as HTMLInputElement;
-  const { classes, captions } = conditionOf(recipe);
+  const { captions } = conditionOf(recipe);
   const canvas = byId('image') as HTMLCanvasElement;
   let vector = latent.vectorOf(0);
   /**
@@ -128,13 +131,11 @@ function showControls(
     waiting = setTimeout(draw, 50);
   });
 
-  const classNames = Array.from(
-    { length: classesOf(recipe) },
-    (_, each) => classes?.names?.[each] ?? String(each),
-  );
-  const styles = model.drawStyled && showStyleControls(latent, classNames, draw);
+  const styles = model.drawStyled && showStyleControls(latent, classes, draw);
   const wanted = (): Wanted =>
-    captions === undefined ? label.selectedIndex : tokensOf(wordsOf(caption.value), captions);
+    captions === undefined
+      ? (classes[label.selectedIndex]?.index ?? 0)
+      : tokensOf(wordsOf(caption.value), captions);
 
   function draw(): void {
     const amounts = ranges.map(({ valueAsNumber }) => valueAsNumber);
@@ -161,7 +162,7 @@ function showControls(
     for (const range of ranges) setSlider(range, 0);
     draw();
   }
-  for (const name of classNames) label.add(new Option(name));
+  for (const { name } of classes) label.add(new Option(name));
   byId('class-field').hidden = label.length === 0;
   label.addEventListener('change', draw);
   if (captions !== undefined) caption.value = captionOf(captions.examples?.[0] ?? [], captions);

@@ -1,7 +1,7 @@
 /** The part of the exported page that generates music, sound or video, and plays it. */
 import type { Sample } from '@lockstep/data';
 import { playableTypes, type RecipeMedia } from '@lockstep/outputs';
-import { conditionOf, type Recipe, textGenerator } from '@lockstep/shared';
+import { type Recipe, textGenerator } from '@lockstep/shared';
 import type { ExportedRun } from '../exported-run.ts';
 import { latentOf } from './latent.ts';
 import { classesOf, loadModel } from './model.ts';
@@ -34,9 +34,8 @@ export async function showPlaying(
   );
   const seed = byId('media-seed') as HTMLInputElement;
   const label = byId('media-class') as HTMLSelectElement;
-  const { names } = conditionOf(recipe).classes ?? {};
-  for (let each = 0; each < classesOf(recipe); each += 1)
-    label.add(new Option(names?.[each] ?? String(each)));
+  const classes = classesOf(recipe);
+  for (const { name } of classes) label.add(new Option(name));
   byId('media-class-field').hidden = label.length === 0;
   const noun = media.medium.nouns.sample;
   byId('media-new').textContent = `New ${noun}`;
@@ -50,7 +49,7 @@ export async function showPlaying(
       // Lets the browser show that first.
       await new Promise((resolve) => setTimeout(resolve));
       await present(
-        await generator.generate(number, Math.max(0, label.selectedIndex)),
+        await generator.generate(number, classes[label.selectedIndex]?.index ?? 0),
         media,
         `${noun}-${number}`,
         plays,

@@ -5,6 +5,7 @@
 import {
   type Apply,
   conditionRows,
+  type DataClass,
   eased,
   framesPerLeg,
   lerp,
@@ -94,7 +95,7 @@ export function drawStyledWith(
  */
 export function showStyleControls(
   latent: Latent,
-  classNames: readonly string[],
+  classes: readonly DataClass[],
   changed: () => void,
 ): (seed: number) => StyleChoice {
   const input = (id: string): HTMLInputElement => document.getElementById(id) as HTMLInputElement;
@@ -103,8 +104,8 @@ export function showStyleControls(
   const coarse = input('coarse');
   const fine = input('fine');
   const otherClass = document.getElementById('other-class') as HTMLSelectElement;
-  for (const name of classNames) otherClass.add(new Option(name));
-  document.getElementById('other-class-field')!.hidden = classNames.length === 0;
+  for (const { name } of classes) otherClass.add(new Option(name));
+  document.getElementById('other-class-field')!.hidden = classes.length === 0;
   const play = document.getElementById('play')!;
   let playing: ReturnType<typeof setInterval> | undefined;
   const stop = (): void => {
@@ -132,7 +133,7 @@ export function showStyleControls(
       seed,
       Math.min(Number(other.max), Math.max(0, Math.floor(other.valueAsNumber) || 0)),
     ),
-    otherClass: otherClass.selectedIndex > 0 ? otherClass.selectedIndex - 1 : undefined,
+    otherClass: classes[otherClass.selectedIndex - 1]?.index,
     coarse: coarse.valueAsNumber,
     fine: fine.valueAsNumber,
   });

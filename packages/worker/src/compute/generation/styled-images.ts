@@ -5,9 +5,9 @@
 import {
   type Blend,
   blendsOf,
-  conditionOf,
   conditionRows,
   elementCount,
+  generatedClasses,
   gridPictures,
   joinRows,
   lerp,
@@ -91,14 +91,16 @@ function createSources(
     });
     return splitRows(styles!, count);
   };
-  const { classes } = conditionOf(recipe);
+  const classes = generatedClasses(recipe);
   const means = new Map<string, Float32Array>();
   return async (image: number): Promise<Source> => {
     // Eight images of each class in turn, as in a grid, would keep a whole arrangement within the
     // first class.
     const wanted =
       job.pictureClass ??
-      (arrangement === undefined || classes === undefined ? undefined : image % classes.classes);
+      (arrangement === undefined || classes.length === 0
+        ? undefined
+        : classes[image % classes.length]!.index);
     const condition = conditionRows(recipe, image, 1, wanted);
     const words = [...(Object.values(condition)[0] ?? [])];
     if (!means.has(words.join())) {

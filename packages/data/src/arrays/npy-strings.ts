@@ -1,0 +1,55 @@
+/** Reads NumPy's arrays of strings, which have a fixed width and are padded with zeros. */
+import { isUtf8 } from 'node:buffer';
+import { elementCount } from '@lockstep/shared';
+import { type DataFile, maximumResidentBytes } from '../common/data-file.ts';
+import type { StringArray } from '../common/dataset.ts';
+import { asRefusal, refuseData } from '../common/refuse-data.ts';
+import { parseNpyHeader } from './npy.ts';
+
+const highestCodePoint = 0x10ffff;
+const replacementCharacter = 0xfffd;
+
+/** Undefined unless the file is an intact array of `str`, `bytes` or objects, one in each row. */
+export function openNpyStrings(file: DataFile): Pick<StringArray, 'count' | 'read'> | undefined {
+  let header: ReturnType<typeof parseNpyHeader>;
+  try {
+    header = parseNpyHeader(file);
+  } catch (error) {
+    asRefusal(error);
+    return undefined;
+  }
+  const { descr, shape, offset } = header;
+  const [, order, kind, length] = /^([<>|=])([US])([1-9]\d*)$/.exec(descr) ?? [];
+  const [count] = shape;
+  if (elementCount(shape) !== count) return undefined;
+  // pandas keeps strings as objects, which NumPy saves with pickle.
+  const pickled = `${file.path} holds pickled Python objects. Save it as numpy.array(labels, dtype=str).`;
+  if (descr === '|O') return { count, read: () => refuseData(pickled) };
+  const rowBytes = Number(length) * (kind === 'U' ? 4 : 1);
+  const isIntact = count * rowBytes === file.size - offset;
+  if (!isIntact || file.size > maximumResidentBytes) return undefined;
+  return {
+    count,
+    read() {
+      const bytes = Buffer.alloc(count * rowBytes);
+      file.read(offset, bytes);
+      if (kind === 'U' && order === '>') bytes.swap32();
+      return Array.from({ length: count }, (_, index) => {
+        const row = bytes.subarray(index * rowBytes, (index + 1) * rowBytes);
+        return kind === 'U' ? decodeUtf32(row) : decodeBytes(row);
+      });
+    },
+  };
+}
+
+const lengthWithoutPadding = (row: Buffer): number => row.findLastIndex((byte) => byte !== 0) + 1;
+
+const decodeBytes = (row: Buffer): string =>
+  row.toString(isUtf8(row) ? 'utf8' : 'latin1', 0, lengthWithoutPadding(row));
+
+function decodeUtf32(row: Buffer): string {
+  return Array.from({ length: Math.ceil(lengthWithoutPadding(row) / 4) }, (_, index) => {
+    const point = row.readUInt32LE(4 * index);
+    return String.fromCodePoint(point > highestCodePoint ? replacementCharacter : point);
+  }).join('');
+}

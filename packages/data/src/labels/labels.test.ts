@@ -1,0 +1,165 @@
+/** Labels beside images in arrays: where they are found, and the class that each sample gets. */
+import assert from 'node:assert/strict';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test, type TestContext } from 'node:test';
+import { listClasses } from '@lockstep/shared';
+import type { Dataset } from '../common/dataset.ts';
+import { givenData } from '../loading/field-specs.ts';
+import { loadDataset, planData, type PlanRequest } from '../plan-data.ts';
+import { idx, npy, refused, said, storedOf, valuesOf, warnings, writeFiles } from '../testing.ts';
+
+type Files = Readonly<Record<string, Uint8Array | string>>;
+
+const pixels = Uint8Array.from({ length: 4 * 64 }, (_, index) => index >> 6);
+const images = npy('|u1', [4, 8, 8], pixels);
+const integers = (...values: number[]) =>
+  npy('<i8', [values.length], BigInt64Array.from(values, BigInt));
+const floats = (...values: number[]) => npy('<f8', [values.length], Float64Array.from(values));
+function strings(...values: string[]): Buffer {
+  const points = new Uint32Array(6 * values.length);
+  values.forEach((value, row) =>
+    points.set(
+      Array.from(value, (each) => each.codePointAt(0)!),
+      6 * row,
+    ),
+  );
+  return npy('<U6', [values.length], points);
+}
+const beside = (arrays: Files): Files =>
+  Object.fromEntries(
+    Object.entries({ x_train: images, ...arrays }).map(([name, bytes]) => [`${name}.npy`, bytes]),
+  );
+
+async function requestFor(t: TestContext, files: Files): Promise<PlanRequest> {
+  const path = await mkdtemp(join(tmpdir(), 'lockstep-labels-'));
+  t.after(() => rm(path, { recursive: true }));
+  await writeFiles(path, files);
+  return { path, split: 'train', findsClasses: true };
+}
+
+const open = async (t: TestContext, files: Files, more: Partial<PlanRequest> = {}) =>
+  loadDataset({ ...(await requestFor(t, files)), ...more });
+const classesOf = (dataset: Dataset) => listClasses(givenData(dataset).data.label);
+const labelsOf = (dataset: Dataset): string =>
+  valuesOf(dataset, 'label')
+    .map((index) => classesOf(dataset)[index]!.name)
+    .join(' ');
+
+const digits = Uint8Array.of(7, 3, 10, 3);
+const oneHot = Uint8Array.of(0, 0, 1, 1, 0, 0, 0, 0, 1, 1, 0, 0);
+const table = [
+  ['label', ...Array.from({ length: 64 }, (_, index) => `pixel${index}`)].join(),
+  ...Array.from(digits, (digit) => [digit, ...pixels.subarray(64, 128)].join()),
+].join('\n');
+
+for (const [name, files, labels, classes] of [
+  ["Keras' names", beside({ y_train: integers(...digits) }), '7 3 10 3', '3 7 10'],
+  ['a column', beside({ labels: npy('|u1', [4, 1], digits) }), '7 3 10 3', '3 7 10'],
+  [
+    'floats',
+    beside({ target: floats(2020, 1999, 2020, 1999) }),
+    '2020 1999 2020 1999',
+    '1999 2020',
+  ],
+  ['signs', beside({ Y: integers(1, -1, 1, 1) }), '1 -1 1 1', '-1 1'],
+  ['one-hot rows', beside({ label: npy('|u1', [4, 3], oneHot) }), '2 0 2 0', '0 2'],
+  ['strings', beside({ label: strings('🐕', 'Käfer', 'a', 'a') }), '🐕 Käfer a a', 'Käfer a 🐕'],
+  ['bytes', beside({ y: npy('|S2', [4], Buffer.from('109\x00109\x00')) }), '10 9 10 9', '9 10'],
+  [
+    'IDX files',
+    {
+      'train-images-idx3-ubyte': idx([4, 8, 8], pixels),
+      'train-labels-idx1-ubyte': idx([4], digits),
+    },
+    '7 3 10 3',
+    '3 7 10',
+  ],
+  ['a table of pixels', { 'train.csv': table }, '7 3 10 3', '3 7 10'],
+] as const)
+  test(`the classes are the values that occur: ${name}`, async (t) => {
+    const dataset = await open(t, files);
+    assert.deepEqual(
+      dataset.fields.map((field) => field.name),
+      ['image', 'label'],
+    );
+    assert.equal(labelsOf(dataset), labels);
+    assert.equal(
+      classesOf(dataset)
+        .map((each) => each.name)
+        .join(' '),
+      classes,
+    );
+  });
+
+test('a list names the classes, which keep their values', async (t) => {
+  const dataset = await open(
+    t,
+    beside({ targets: integers(2, 0, 2, 2), classes: strings('coat', 'hat', 'bag') }),
+  );
+  assert.equal(labelsOf(dataset), 'bag coat bag bag');
+  assert.deepEqual(
+    classesOf(dataset).map(({ value }) => value),
+    [0, 2],
+  );
+});
+
+test('an array that is left out is named, with the flag that takes it', async (t) => {
+  for (const [labels, array, expected] of [
+    ['species', strings('b', 'a', 'b', 'a'), 'b a b a'],
+    ['y', integers(-1, 0, 1, 0), '-1 0 1 0'],
+  ] as const) {
+    const request = await requestFor(t, beside({ [labels]: array }));
+    assert.match(
+      warnings(await loadDataset(request)).join(),
+      new RegExp(`--labels ${labels} takes`),
+    );
+    for (const flag of [{ labels }, { fields: `label=${labels}` }])
+      assert.equal(labelsOf(await loadDataset({ ...request, ...flag })), expected);
+  }
+});
+
+test('labels that are no classes give a warning, and an error if a flag names them', async (t) => {
+  for (const [y, reason] of [
+    [floats(1, 0.5, 1, 1), /sample 1 holds the float 0\.5/],
+    [floats(20_240_101, 20_240_100, 1, 1), /sample 0 holds the float/],
+    [strings('a', 'a', '', 'b'), /sample 2 has a string of 0 characters/],
+    [npy('|O', [4], digits), /pickled.*dtype=str/],
+    [integers(0, 1), /counts 4 samples, but .* counts 2/],
+  ] as const) {
+    const request = await requestFor(t, beside({ y }));
+    assert.match(warnings(await loadDataset(request)).join(), reason);
+    await assert.rejects(loadDataset({ ...request, labels: 'y' }), refused(reason));
+  }
+});
+
+test('the test split has the classes of the training split', async (t) => {
+  const files = beside({
+    y_train: integers(...digits),
+    x_test: images,
+    y_test: integers(1, 10, 5, 7),
+  });
+  const dataset = await open(t, files, { split: 'test' });
+  assert.equal(labelsOf(dataset), '10 7');
+  assert.deepEqual([...new Set(valuesOf(dataset, 'image'))], [1, 3]);
+  assert.match(said(dataset), /2 samples are left out, whose classes are not trained: 1, 5\./);
+});
+
+test('other recipes, private runs and stored runs read the arrays as they are', async (t) => {
+  const request = await requestFor(t, beside({ y_train: integers(...digits) }));
+  const stored = storedOf(await planData({ ...request, findsClasses: false }));
+  const found = await loadDataset({ ...request, stored: storedOf(await planData(request)) });
+  assert.equal(labelsOf(found), '7 3 10 3');
+  for (const more of [{ findsClasses: false }, { isPrivate: true }, { stored }]) {
+    const dataset = await loadDataset({ ...request, ...more });
+    assert.deepEqual(valuesOf(dataset, 'y'), [...digits]);
+    assert.notEqual(dataset.computeSha256(), found.computeSha256());
+  }
+});
+
+test('labels in bytes take the order of an earlier run', async (t) => {
+  const files = beside({ label: npy('|u1', [4], Uint8Array.of(0, 1, 2, 1)) });
+  const dataset = await open(t, files, { classOrder: { label: ['2', '9', '0', '1'] } });
+  assert.deepEqual(valuesOf(dataset, 'label'), [2, 3, 0, 3]);
+});
