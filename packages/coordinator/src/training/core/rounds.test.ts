@@ -389,6 +389,16 @@ function completeStep(state: State): void {
   step(state, result(state, 'a', [0, 1, 2, 3], {}, 'evaluate'), 0);
 }
 
+test('a checkpoint that hangs does not hold up the best step for ever', () => {
+  const state = evaluated();
+  step(state, { type: 'tallied', isBest: true }, 0);
+  step(state, { type: 'checkpoint-taken' }, 0);
+  completeStep(state);
+  step(state, { type: 'tallied', isBest: true }, 0);
+  step(state, result(state, 'a', [0, 1, 2, 3]), 0);
+  assert.ok(kinds(step(state, { type: 'tick' }, nextDeadlineMs(state)!)).includes('commit'));
+});
+
 test('the best step is checkpointed before anything is committed, also while another checkpoint is being written', () => {
   const state = evaluated();
   assert.deepEqual(kinds(step(state, { type: 'tallied', isBest: true }, 0)), [

@@ -109,6 +109,8 @@ export function completeBoundary(state: State): void {
     nowMs - state.checkpointedMs >= checkpointEveryMs
   )
     state.checkpointDue = true;
+  state.bestHeldUntilMs =
+    state.bestDue && state.checkpointUnderway ? nowMs + modelHoldMs : undefined;
   if (!(state.checkpointDue || state.bestDue) || state.checkpointUnderway) return;
   state.checkpointDue = false;
   state.bestDue = false;

@@ -321,6 +321,8 @@ export class State {
    * change before its checkpoint is taken.
    */
   bestDue = false;
+  /** Until when the best step waits for an earlier checkpoint to be written. Then it is not saved. */
+  bestHeldUntilMs: number | undefined;
   checkpointUnderway = false;
   /**
    * Until when updates of the weights wait for a checkpoint that is reading them; undefined while

@@ -139,6 +139,10 @@ function expire(state: State): void {
     state.modelHeldUntilMs = undefined;
     state.effects.push({ do: 'give-up-checkpoint' });
   }
+  if (state.bestHeldUntilMs !== undefined && state.bestHeldUntilMs <= state.nowMs) {
+    state.bestHeldUntilMs = undefined;
+    state.bestDue = false;
+  }
   if (isWaiting(state) && state.joinDeadlineMs <= state.nowMs) endWaiting(state);
 }
 
@@ -157,6 +161,7 @@ export function nextDeadlineMs(state: State): number | undefined {
     ...deadlines,
     nextLateMs(state) ?? Infinity,
     state.modelHeldUntilMs ?? Infinity,
+    state.bestHeldUntilMs ?? Infinity,
   );
   return earliest === Infinity ? undefined : earliest;
 }
