@@ -332,3 +332,22 @@ test(
     assert.deepEqual(await readdir(folder), []);
   },
 );
+
+test(
+  'a stored run stays on its model of GPU, where a new one takes another',
+  { skip: needsShell },
+  async (t) => {
+    const { directory } = await train(t, smallGan);
+    const events = join(directory, 'events.jsonl');
+    await writeFile(
+      events,
+      (await readFile(events, 'utf8')).replace('wasm (SIMD)', 'NVIDIA A10 (GPU 0)'),
+    );
+    await listGpus(t, 3, 'A10');
+    const modelFor = async (line: string) =>
+      find(await plan(`${line} --spawn --backend cuda`), /^devices .* NVIDIA (.*)$/m);
+    assert.equal(await modelFor(smallGan), 'A100');
+    assert.equal(await modelFor(`--resume --run-dir ${directory}`), 'A10');
+    assert.equal(await modelFor(`--config ${directory}/config.json --workers 1`), 'A10');
+  },
+);

@@ -7,11 +7,12 @@ import { afterwards, temporaryDirectory } from './harness.ts';
 export const needsShell = process.platform === 'win32' && 'needs a shell script as nvidia-smi';
 
 /** Gives this process, and those that it starts, so many GPUs until the test ends. */
-export async function listGpus(t: TestContext, count: number): Promise<void> {
+export async function listGpus(t: TestContext, count: number, lastName = 'A100'): Promise<void> {
   const folder = await temporaryDirectory(t);
   const lines = Array.from(
     { length: count },
-    (_, index) => `echo 'GPU ${index}: NVIDIA A100 (UUID: GPU-0000000${index})'`,
+    (_, index) =>
+      `echo 'GPU ${index}: NVIDIA ${index === count - 1 ? lastName : 'A100'} (UUID: GPU-0000000${index})'`,
   );
   const script = ['#!/bin/sh', '[ "$1" = -L ] || exit 1', ...lines, ''].join('\n');
   await writeFile(join(folder, 'nvidia-smi'), script, { mode: 0o755 });

@@ -1,6 +1,6 @@
 /** `coordinator --dry-run`: plans a run as `train` does, and prints the plan instead of training. */
 import { resolve } from 'node:path';
-import { describeGpus, type Logger } from '@lockstep/shared';
+import type { Logger } from '@lockstep/shared';
 import { formatPlan } from '../reporting/plan-table.ts';
 import { checkVacant } from '../setup/advice/refusals.ts';
 import { derived, type PlanValues } from '../setup/plan-values.ts';
@@ -51,7 +51,12 @@ function explainWorkers(
       gpus.length > 0 || options.backend === 'webgpu'
         ? {
             value: 'GPUs',
-            ...derived(['this machine'], gpus.length > 0 ? describeGpus(gpus) : 'WebGPU'),
+            ...derived(
+              ['this machine'],
+              gpus.length > 0
+                ? [...new Set(gpus.slice(0, workers).map(({ name }) => name))].join(', ')
+                : 'WebGPU',
+            ),
           }
         : { value: 'CPUs', ...derived(['this machine'], onCpus) },
     workers: {

@@ -4,6 +4,7 @@ import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
 import type { Cores } from '../setup/advice/workers.ts';
 import { chooseBackend } from './local-workers/backend-check.ts';
+import { gpusForWorkers, preferModelOf } from './local-workers/gpus.ts';
 import {
   type Devices,
   findDevices,
@@ -30,6 +31,8 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
   readonly workerBytes?: number | undefined;
   /** The backends with which the model has been computed so far. */
   readonly backends: Parameters<typeof chooseBackend>[1];
+  /** The device on which it has been trained so far. */
+  readonly device?: string | undefined;
   /** The GPUs for local workers, if they were looked for already. */
   readonly gpus?: readonly Gpu[] | undefined;
 }
@@ -37,7 +40,7 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
 /** Throws for options that cannot work. */
 export async function placeWorkers(
   asked: Options,
-  { recipeFile, run, weights, workerBytes, backends, gpus }: Workload,
+  { recipeFile, run, weights, workerBytes, backends, device, gpus }: Workload,
   log: Logger,
 ): Promise<Placement> {
   const options = { ...asked, backend: await chooseBackend(asked, backends, log.info) };
@@ -51,7 +54,7 @@ export async function placeWorkers(
     process.env,
     log,
     { run, weightBytes, workerBytes },
-    gpus,
+    preferModelOf(device, gpus ?? (await gpusForWorkers(options, process.env, log))),
   );
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);

@@ -1,4 +1,5 @@
 /** Gathers what the planner needs to know of this machine and of earlier runs, and calls it. */
+import { dirname } from 'node:path';
 import { type DeviceKind, type Logger, silentLogger } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { refuseWithAdvice } from '../setup/advice/refusals.ts';
@@ -12,6 +13,7 @@ import { planRun } from '../setup/plan-run.ts';
 import type { PlanContext, PreparedRun } from '../setup/plan.ts';
 import { type RunRequest, traceOptions } from '../setup/request.ts';
 import { readRunMetadata } from '../setup/run-metadata.ts';
+import { readFirstDevice } from '../storage/run/line-files.ts';
 import { openSecret } from '../storage/run/privacy-secret.ts';
 import type { Cleanups } from './cleanups.ts';
 import { expectDevices, type ExpectedDevices } from './expected-devices.ts';
@@ -106,7 +108,7 @@ export async function replanTraining(
 }
 
 /** Decides on the workers of a training, by its plan and by the weights that it starts with. */
-export function placeTraining(
+export async function placeTraining(
   { options, origin, expected, prepared: { plan } }: PlannedTraining,
   { checkpoint, initialWeights }: Partial<Pick<OpenRun, 'checkpoint' | 'initialWeights'>>,
   log: Logger,
@@ -122,6 +124,10 @@ export function placeTraining(
       checkpoint: checkpoint?.backend,
       config: origin.base && readRunMetadata(origin.base.file).backend,
     },
+    device:
+      origin.base?.file.about === undefined
+        ? undefined
+        : await readFirstDevice(dirname(origin.base.path)),
     gpus: expected.gpus,
   };
   return placeWorkers(options, workload, log);

@@ -161,6 +161,15 @@ export async function hadCheckpoint(directory: string): Promise<boolean> {
   return false;
 }
 
+/** The device of the first worker that joined a run, as events.jsonl names it. */
+export async function readFirstDevice(directory: string): Promise<string | undefined> {
+  for await (const line of linesOf(join(directory, eventsName))) {
+    const { event, device } = parseLine(line) ?? {};
+    if (event === 'worker-joined' && typeof device === 'string') return device;
+  }
+  return undefined;
+}
+
 /**
  * The highest term of earlier coordinators (0 if there were none), and the workers that an audit
  * found wrong, by events.jsonl.
