@@ -14,7 +14,7 @@ import { parseCommandLine } from '../../packages/coordinator/src/options/command
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { planModel } from '../../packages/coordinator/src/setup/plan-run.ts';
 import { idx, npy, said, writeFiles } from '../../packages/data/src/testing.ts';
-import { temporaryDirectory } from '../support/harness.ts';
+import { root, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn } from '../support/here.ts';
 
 /**
@@ -230,18 +230,19 @@ const cases: Readonly<Record<string, Case>> = {
     },
     outcomes: ['numbers 2+0'],
   },
-  'images under another name': {
+  'images under another name, for a recipe file': {
     files: { 'x.npy': npy('|u1', [2, 4, 4, 3], new Uint8Array(96)) },
+    args: ['--recipe', join(root, 'examples/picture-classifier.mjs')],
     fill: { 'image=NAME': 'image=x' },
-    outcomes: ['pictures 2+0'],
+    outcomes: ['picture-classifier 2+0'],
   },
   'labels in rows, under another name': {
     files: {
       'images.npy': npy('|u1', [2, 8, 8], new Uint8Array(128)),
-      'labels.npy': npy('|u1', [2, 1], Uint8Array.of(0, 2)),
+      'kinds.npy': npy('|u1', [2, 1], Uint8Array.of(0, 2)),
     },
     args: ['--recipe', 'classifier'],
-    outcomes: ['classifier 2+0'],
+    outcomes: ['classifier 2+0 0 2'],
   },
   'a table without a test split': {
     files: { 'a.csv': homes() },
