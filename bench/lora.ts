@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetchModel } from '@lockstep/models';
 import { plainLogger } from '@lockstep/shared';
+import { canRun, type Processes, rowName, withAllCores } from './all-cores.ts';
 import { backendFault, build, serve, type Serving, temporaryDirectory } from './coordinator.ts';
 import { backendArgs, type BackendChoice, type Options } from './options.ts';
 import { memoryBytes, processorSeconds } from './process-usage.ts';
@@ -50,19 +51,30 @@ export async function lora(options: Options, logLine: (line: string) => void): P
       : versions === undefined
         ? 'Install them: pip install transformers peft.'
         : undefined;
-  const contestants = (options.workers ?? [1, 2]).flatMap((workers): Contestant<Sample>[] => [
-    ...options.backends.map((choice) => ({
-      name: `Lockstep ${choice}`,
-      workers,
-      burnIn: () => backendFault(backendArgs[choice][1]),
-      measure: () => inLockstep(model, choice, workers, steps),
-    })),
+  const settings = withAllCores((options.workers ?? [1, 2]).map((workers) => ({ workers })));
+  // In each group, PEFT is the last.
+  const groups = settings.map(({ workers, threads }): Contestant<Sample>[] => [
+    ...options.backends
+      .filter((choice) => canRun(choice, { workers, threads }))
+      .map((choice) => ({
+        name: rowName(`Lockstep ${choice}`, { threads }),
+        workers,
+        burnIn: () => backendFault(backendArgs[choice][1]),
+        measure: () => inLockstep(model, choice, { workers, threads }, steps),
+      })),
     {
-      name: peerName,
+      name: rowName(peerName, { threads }),
       workers,
       burnIn: async () => peerFault,
       async measure() {
-        const flags = flagsOf({ model, workers, steps, ...shape, started: Date.now() / 1000 });
+        const flags = flagsOf({
+          model,
+          workers,
+          threads,
+          steps,
+          ...shape,
+          started: Date.now() / 1000,
+        });
         return JSON.parse(
           (await run(python, [peer('pytorch_lora.py'), ...flags], { timeoutMs: killAfterMs }))
             .trim()
@@ -72,7 +84,13 @@ export async function lora(options: Options, logLine: (line: string) => void): P
       },
     },
   ]);
-  const { measured, skipped } = await takeTurns(contestants, options.repeats, logLine);
+  const { measured, skipped } = await takeTurns(groups.flat(), options.repeats, logLine);
+  const rows = groups.flatMap((group) => {
+    const results = group.map(({ name, workers }) =>
+      measured.find((each) => each.name === name && each.workers === workers),
+    );
+    return results.flatMap((each) => (each === undefined ? [] : [rowOf(each, results.at(-1))]));
+  });
   const columns = [
     '',
     'workers',
@@ -84,10 +102,8 @@ export async function lora(options: Options, logLine: (line: string) => void): P
   ];
   return {
     name: 'training-llama',
-    title: `LoRA of rank 8 on SmolLM2-135M in float32: ${shape.rows} rows of ${shape.length} tokens a step, logits for ${shape.predictions} of each row, one thread a worker; ${steps} steps after the first.`,
-    tables: [
-      { caption: 'Medians (range)', columns, rows: measured.map((each) => rowOf(each, measured)) },
-    ],
+    title: `LoRA of rank 8 on SmolLM2-135M in float32: ${shape.rows} rows of ${shape.length} tokens a step, logits for ${shape.predictions} of each row, one thread a worker unless it has all cores; ${steps} steps after the first.`,
+    tables: [{ caption: 'Medians (range)', columns, rows }],
     notes: [
       ...(typeof pyTorch === 'string' || versions === undefined
         ? []
@@ -100,12 +116,11 @@ export async function lora(options: Options, logLine: (line: string) => void): P
 
 function rowOf(
   { name, workers, samples }: Measured<Sample>,
-  all: readonly Measured<Sample>[],
+  other: Measured<Sample> | undefined,
 ): string[] {
   const rates = (each: readonly Sample[]): number[] =>
     each.map(({ stepSeconds }) => (shape.rows * shape.length) / stepSeconds);
   const middle = (figure: keyof Sample): number => median(samples.map((sample) => sample[figure]));
-  const other = all.find((each) => each.name === peerName && each.workers === workers);
   return [
     name,
     String(workers),
@@ -120,7 +135,7 @@ function rowOf(
 async function inLockstep(
   model: string,
   choice: BackendChoice,
-  workers: number,
+  { workers, threads }: Processes,
   steps: number,
 ): Promise<Sample> {
   const { path, remove } = await temporaryDirectory();
@@ -136,6 +151,7 @@ async function inLockstep(
     'init-from': model,
     data: join(path, 'chats.jsonl'),
     workers,
+    'worker-threads': threads,
     steps: 1000,
   });
   const startMs = performance.now();

@@ -47,6 +47,7 @@ export async function privacy(
           epsilon: 3,
           'batch-size': batch,
           workers,
+          'worker-threads': 1,
           steps,
         });
         return (await train(['--spawn', ...backendArgs[choice], ...flags])).imagesPerSecond;

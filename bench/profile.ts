@@ -86,6 +86,7 @@ async function spansOf(
       ...(await flagsFor(recipe)),
       workers,
       topology: 'star',
+      'worker-threads': 1,
       shards: workers,
       'batch-size': batchPerWorker * workers,
       steps: tracedSteps,

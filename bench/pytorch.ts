@@ -59,6 +59,8 @@ export interface DdpRun {
   readonly width?: number;
   readonly side?: number;
   readonly workers: number;
+  /** The intra-op threads of each worker. Default: 1. */
+  readonly threads?: number;
   readonly batchPerWorker: number;
   readonly steps: number;
   readonly compile: boolean;
@@ -78,6 +80,7 @@ export async function trainWithDdp(options: DdpRun): Promise<number> {
     width,
     side,
     workers,
+    threads = 1,
     batchPerWorker,
     steps,
     compile,
@@ -93,6 +96,7 @@ export async function trainWithDdp(options: DdpRun): Promise<number> {
     recipe,
     device,
     workers,
+    threads,
     'batch-per-worker': batchPerWorker,
     steps,
     data: images,

@@ -9,6 +9,7 @@
  */
 import { cpus } from 'node:os';
 import { builtInRecipe, defaultRecipes } from '@lockstep/models';
+import { canRun, type Processes, rowName, withAllCores } from './all-cores.ts';
 import { backendFault, build, train } from './coordinator.ts';
 import { efficiency, efficiencyOnCores } from './efficiency.ts';
 import { lora } from './lora.ts';
@@ -23,6 +24,7 @@ import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts
 const usualBatchPerWorker = 128;
 const strongBatch = 512;
 const burnInSteps = 20;
+const peerName = 'PyTorch DDP';
 
 interface Setting {
   readonly workers: number;
@@ -39,7 +41,7 @@ export async function training(options: Options, logLine: (line: string) => void
     batchSize: batchPerWorker * workers,
     shards: workers,
   }));
-  const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
+  const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker unless it has all cores; ${options.steps} steps after a burn-in of ten.`;
   return compare('training', title, settings, options, logLine);
 }
 
@@ -49,7 +51,7 @@ export async function strong(options: Options, logLine: (line: string) => void):
     batchSize: strongBatch,
     shards: Math.max(4, workers),
   }));
-  const title = `Images per second of training ${subjects[options.recipe].about} with ${strongBatch} images a step, whatever the number of workers, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
+  const title = `Images per second of training ${subjects[options.recipe].about} with ${strongBatch} images a step, whatever the number of workers, one thread a worker unless it has all cores; ${options.steps} steps after a burn-in of ten.`;
   return compare('strong', title, settings, options, logLine);
 }
 
@@ -61,7 +63,7 @@ export async function mainJob(options: Options, logLine: (line: string) => void)
     batchSize,
     shards: Math.max(4, workers),
   }));
-  const title = `Images per second of training ${subjects[recipe].about} with its own batch of ${batchSize} images, which the workers share, one thread a worker; ${options.steps} steps after a burn-in of ten.`;
+  const title = `Images per second of training ${subjects[recipe].about} with its own batch of ${batchSize} images, which the workers share, one thread a worker unless it has all cores; ${options.steps} steps after a burn-in of ten.`;
   return compare('main-job', title, settings, { ...options, recipe }, logLine);
 }
 
@@ -74,18 +76,25 @@ async function compare(
 ): Promise<Report> {
   await build();
   const pyTorch = await findPyTorch(options.python);
+  const all = withAllCores(settings);
   const lockstep = await Promise.all(
     options.backends.map(async (choice) =>
-      lockstepContestants(settings, choice, await backendFault(backendArgs[choice][1]), options),
+      lockstepContestants(all, choice, await backendFault(backendArgs[choice][1]), options),
     ),
   );
   const peers = (options.torchCompile ? [false, true] : [false]).map((compiled) =>
-    pyTorchContestants(settings, compiled, pyTorch, options),
+    pyTorchContestants(all, compiled, pyTorch, options),
   );
   // Ordered by number of workers first: those that are compared with each other run next to each
   // other.
-  const contestants = settings.flatMap((_, index) =>
-    [...lockstep, ...peers].map((each) => each[index]!),
+  const groups = all.map((_, index) =>
+    [...lockstep, ...peers].flatMap((each) => each[index] ?? []),
+  );
+  const contestants = groups.flat();
+  const peerNames = new Map(
+    groups.flatMap((group, index) =>
+      group.map((each) => [each.name, rowName(peerName, all[index]!)] as const),
+    ),
   );
   const { measured, skipped } = await takeTurns(contestants, options.repeats, logLine);
   const workers = settings.map((setting) => setting.workers);
@@ -94,8 +103,11 @@ async function compare(
       ? []
       : [
           rateTable(measured, workers),
-          ratioTable(measured, workers),
-          efficiencyTable(measured, workers),
+          ratioTable(measured, workers, peerNames),
+          efficiencyTable(
+            measured.filter((each) => peerNames.get(each.name) === peerName),
+            workers,
+          ),
         ];
   return {
     // Each recipe's tables have a place of their own in the document.
@@ -113,17 +125,22 @@ async function compare(
   };
 }
 
+/** One for each setting; undefined if the backend cannot have its threads. */
 function lockstepContestants(
-  settings: readonly Setting[],
+  settings: readonly (Setting & Processes)[],
   choice: BackendChoice,
   fault: string | undefined,
   { recipe, steps }: Options,
-): Contestant<number>[] {
+): (Contestant<number> | undefined)[] {
   const given = flagsFor(recipe);
-  const rate = async ({ workers, batchSize, shards }: Setting, count: number): Promise<number> => {
+  const rate = async (
+    { workers, threads, batchSize, shards }: Setting & Processes,
+    count: number,
+  ): Promise<number> => {
     const flags = flagsOf({
       ...(await given),
       workers,
+      'worker-threads': threads,
       shards,
       'batch-size': batchSize,
       steps: count,
@@ -138,33 +155,35 @@ function lockstepContestants(
     }
     return summary.imagesPerSecond;
   };
-  return settings.map((setting) => ({
-    name: `Lockstep ${backendArgs[choice].join(' ').replace('--backend ', '')}`,
+  const contestantFor = (setting: Setting & Processes): Contestant<number> => ({
+    name: rowName(`Lockstep ${backendArgs[choice].join(' ').replace('--backend ', '')}`, setting),
     workers: setting.workers,
     burnIn: async () => fault ?? (await rate(setting, burnInSteps), undefined),
     // The summary leaves out the first ten steps, as the peer does.
     measure: () => rate(setting, steps + 10),
-  }));
+  });
+  return settings.map((setting) => (canRun(choice, setting) ? contestantFor(setting) : undefined));
 }
 
 function pyTorchContestants(
-  settings: readonly Setting[],
+  settings: readonly (Setting & Processes)[],
   compiled: boolean,
   found: PyTorch | string,
   { python, recipe, steps }: Options,
 ): Contestant<number>[] {
-  return settings.map(({ workers, batchSize }) => {
+  return settings.map(({ workers, threads, batchSize }) => {
     const rate = (count: number): Promise<number> =>
       trainWithDdp({
         python,
         ...subjects[recipe].peer,
         workers,
+        threads,
         batchPerWorker: Math.floor(batchSize / workers),
         steps: count,
         compile: compiled,
       });
     return {
-      name: compiled ? 'PyTorch DDP, torch.compile' : 'PyTorch DDP',
+      name: rowName(compiled ? `${peerName}, torch.compile` : peerName, { threads }),
       workers,
       burnIn: async () => {
         if (typeof found === 'string') return found;
@@ -213,21 +232,24 @@ function rateTable(rates: Rates, workers: readonly number[]): Table {
 
 /**
  * A table of Lockstep's rates divided by those of PyTorch's plain step, without torch.compile: the
- * one that people run.
+ * one that people run. `peerNames`: for each row, that of PyTorch with as many threads.
  */
-function ratioTable(rates: Rates, workers: readonly number[]): Table {
-  const peerOf = (count: number): number | undefined => {
-    const peer = rates.find(({ name, workers: each }) => name === 'PyTorch DDP' && each === count);
-    return peer === undefined ? undefined : median(peer.samples);
-  };
-  const compared = rates.filter(
-    ({ name, workers: count }) => name !== 'PyTorch DDP' && peerOf(count) !== undefined,
-  );
+function ratioTable(
+  rates: Rates,
+  workers: readonly number[],
+  peerNames: ReadonlyMap<string, string>,
+): Table {
+  const peerOf = (own: Measured<number>): Measured<number> | undefined =>
+    rates.find(
+      (each) =>
+        each !== own && each.name === peerNames.get(own.name) && each.workers === own.workers,
+    );
+  const compared = rates.filter((each) => peerOf(each) !== undefined);
   return grid(
     'Times the rate of PyTorch DDP (medians)',
     compared,
     workers,
-    ({ samples, workers: count }) => (median(samples) / peerOf(count)!).toFixed(2),
+    (each) => (median(each.samples) / median(peerOf(each)!.samples)).toFixed(2),
     'ratio',
   );
 }

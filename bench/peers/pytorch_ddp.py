@@ -1,7 +1,7 @@
 """A network in PyTorch, data-parallel with DistributedDataParallel: what `npm run bench -- training` and `npm run test:gpu` compare Lockstep with.
 
 The same work as Lockstep's recipe `conv-gan`, `gan`, `gan-seed` or `dcgan`: architecture, losses (from logits, non-saturating), optimizer, 128 images a
-worker, one process a worker with one thread each, MNIST drawn without replacement, fresh noise for each phase. `large` is the autoencoder of
+worker, one process a worker with one thread each (or `--threads`), MNIST drawn without replacement, fresh noise for each phase. `large` is the autoencoder of
 `large-recipe.ts`, and `pictures` and `captions` the recipe `pictures`, for random pixels of `--side` x `--side` in colour, with classes or captions; `stylegan` is that recipe, for 64 x 64. On CPUs gradients are summed by Gloo, in float32; with `--device cuda` by NCCL, one GPU for each worker, and products are
 in TF32, as Lockstep's are there unless a run says otherwise.
 
@@ -21,7 +21,7 @@ import os
 import tempfile
 import time
 
-# One thread a process, as Lockstep's workers have it. Read by OpenMP and MKL when torch is imported.
+# Read by OpenMP and MKL when torch is imported. Each worker then sets its own number, from --threads.
 os.environ["OMP_NUM_THREADS"] = "1"
 os.environ["MKL_NUM_THREADS"] = "1"
 
@@ -271,7 +271,7 @@ TRAINERS = {"conv-gan": ConvGan, "large": Autoencoder, "pictures": Pictures, "ca
 
 
 def work(rank, options, rendezvous):
-    torch.set_num_threads(1)
+    torch.set_num_threads(options.threads)
     torch.set_num_interop_threads(1)
     device = torch.device(f"cuda:{rank}" if options.device == "cuda" else "cpu")
     if options.device == "cuda":
@@ -319,6 +319,7 @@ def main():
     parser.add_argument("--device", choices=["cpu", "cuda"], default="cpu")
     parser.add_argument("--layout", choices=["channels-last", "channels-first"], default="channels-last")
     parser.add_argument("--workers", type=int, required=True)
+    parser.add_argument("--threads", type=int, default=1, help="intra-op threads of each worker")
     parser.add_argument("--batch-per-worker", type=int, default=128)
     parser.add_argument("--steps", type=int, default=600)
     parser.add_argument("--burn-in", type=int, default=10)

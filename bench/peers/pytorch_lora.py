@@ -18,7 +18,7 @@ from transformers import AutoModelForCausalLM
 
 
 def train(rank, options, rendezvous):
-    torch.set_num_threads(1)
+    torch.set_num_threads(options.threads)
     base = AutoModelForCausalLM.from_pretrained(options.model, dtype=torch.float32)
     model = get_peft_model(base, LoraConfig(r=8, lora_alpha=16, target_modules="all-linear")).train()
     trained = [weight for weight in model.parameters() if weight.requires_grad]
@@ -51,7 +51,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--model", required=True)
     parser.add_argument("--started", type=float, required=True, help="when this program was started, in seconds since 1970")
-    for name in ("workers", "rows", "length", "predictions", "steps"):
+    for name in ("workers", "threads", "rows", "length", "predictions", "steps"):
         parser.add_argument(f"--{name}", type=int, required=True)
     given = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
