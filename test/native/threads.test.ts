@@ -76,7 +76,7 @@ test("TensorFlow's AddN depends on which buffer is free, and an ordered sum has 
     tf.tidy(() => {
       const inputs = Array.from({ length: count }, (_, index) => noise(tf, [999], index));
       // Only the last term is the graph's own, and may be overwritten.
-      const sum = (): Tensor[] => [tf.addN(inputs.with(-1, tf.neg(inputs.at(-1)!)))];
+      const sum = (): Tensor[] => [tf.addN(inputs.with(count - 1, tf.neg(inputs.at(-1)!)))];
       const graph = trace(backend, inputs, sum);
       const sessions = [openSession(backend, graph, false), openThreaded(tf, graph, 8)];
       const [plain, ordered] = sessions.map((session) => session.run(inputs)[0]!.dataSync());
@@ -107,9 +107,7 @@ test('the other operations that overwrite an input have the same bits if they ca
   ];
   const phase = backend.compile(({ inputs }) => {
     const { value, grad } = tf.valueAndGrad((x) =>
-      tf.addN(
-        layers.map((layer, index) => tf.sum(tf.square(layer(tf.add(x, index / 8) as never)))),
-      ),
+      tf.addN(layers.map((layer, index) => tf.sum(tf.square(layer(tf.add(x, index / 8)))))),
     )(inputs['x']!);
     return { gradient: grad, loss: value, metrics: {} };
   });

@@ -68,6 +68,12 @@ interface SavedModel {
   readonly ports: Map<string, Ports>;
 }
 
+/** The TF_Buffers with a run's RunOptions, and for its RunMetadata. */
+interface RunBuffers {
+  readonly options?: Pointer | null;
+  readonly metadata?: Pointer | null;
+}
+
 /** An encoded RunOptions whose field 5, `output_partition_graphs`, is true. */
 const withGraphs = Uint8Array.of(5 << 3, 1);
 
@@ -88,7 +94,7 @@ function filledBuffer({ c, copy }: CApi, fill: (buffer: Pointer) => void): Uint8
 }
 
 export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
-  const { c, status, checked, guarded } = runtime;
+  const { c, status, checked } = runtime;
   const models = new Map<number, SavedModel>();
   let lastId = -1;
 
@@ -98,53 +104,13 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
     return model;
   };
 
-  const portsOf = ({ graph, ports }: SavedModel, names: string): Ports => {
-    if (!ports.has(names)) ports.set(names, findPorts(runtime, graph, names));
-    return ports.get(names)!;
-  };
-
-  function prepare(
-    [id, inputs, inputNames, outputNames]: Parameters<Sessions['prepareRun']>,
-    options: Pointer | null = null,
-    metadata: Pointer | null = null,
-  ): { readonly run: () => Pointer[]; readonly close: () => void } {
-    const model = modelOf(id);
-    const from = portsOf(model, inputNames);
-    const to = portsOf(model, outputNames);
-    if (from.count !== inputs.length)
-      throw new Error(`The graph takes ${from.count} inputs, and is given ${inputs.length}.`);
-    const fed = new BigUint64Array(from.count);
-    const results = new BigUint64Array(to.count);
-    const feeds = [from.array, fed, from.count];
-    const fetches = [to.array, results, to.count];
-    const close = (): void => fed.forEach((tensor) => c.TF_DeleteTensor(tensor));
-    try {
-      inputs.forEach(
-        (handle, index) => (fed[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
-      );
-    } catch (error) {
-      close();
-      throw error;
-    }
-    return {
-      run() {
-        guarded(() =>
-          c.TF_SessionRun(model.session, options, ...feeds, ...fetches, null, 0, metadata, status),
-        );
-        checked(undefined, 'Session fail to run with error: ');
-        return Array.from(results, (tensor) => handleOf(runtime, tensor));
-      },
-      close,
-    };
-  }
-
   function run(
     [id, inputIds, ...names]: Parameters<Sessions['runSavedModel']>,
-    options?: Pointer,
-    metadata?: Pointer,
+    buffers?: RunBuffers,
   ): Description[] {
     const inputs = inputIds.map(tensors.get);
-    const call = prepare([id, inputs.map(({ handle }) => handle), ...names], options, metadata);
+    const handles = inputs.map(({ handle }) => handle);
+    const call = prepareRun(runtime, modelOf(id), handles, names, buffers);
     try {
       return call.run().map((handle) => tensors.adopt(handle, inputs));
     } finally {
@@ -162,7 +128,7 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
 
     loadGraphDef: (...call) => add(createSession(runtime, ...call)),
 
-    prepareRun: (...call) => prepare(call),
+    prepareRun: (id, inputs, ...names) => prepareRun(runtime, modelOf(id), inputs, names),
 
     runSavedModel: (...call) => run(call),
 
@@ -170,7 +136,7 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
       filledBuffer(runtime, (metadata) => {
         const options = c.TF_NewBufferFromString(withGraphs, withGraphs.length);
         try {
-          for (const { id } of run(call, options, metadata)) tensors.remove(id);
+          for (const { id } of run(call, { options, metadata })) tensors.remove(id);
         } finally {
           c.TF_DeleteBuffer(options);
         }
@@ -185,6 +151,48 @@ export function createSessions(runtime: Runtime, tensors: Tensors): Sessions {
     },
 
     getNumOfSavedModels: () => models.size,
+  };
+}
+
+/** Feeds a session's graph. */
+function prepareRun(
+  runtime: Runtime,
+  model: SavedModel,
+  inputs: readonly Pointer[],
+  [inputNames, outputNames]: readonly [string, string],
+  { options = null, metadata = null }: RunBuffers = {},
+): { readonly run: () => Pointer[]; readonly close: () => void } {
+  const { c, status, checked, guarded } = runtime;
+  const portsOf = (names: string): Ports => {
+    if (!model.ports.has(names)) model.ports.set(names, findPorts(runtime, model.graph, names));
+    return model.ports.get(names)!;
+  };
+  const from = portsOf(inputNames);
+  const to = portsOf(outputNames);
+  if (from.count !== inputs.length)
+    throw new Error(`The graph takes ${from.count} inputs, and is given ${inputs.length}.`);
+  const fed = new BigUint64Array(from.count);
+  const results = new BigUint64Array(to.count);
+  const feeds = [from.array, fed, from.count];
+  const fetches = [to.array, results, to.count];
+  const close = (): void => fed.forEach((tensor) => c.TF_DeleteTensor(tensor));
+  try {
+    inputs.forEach(
+      (handle, index) => (fed[index] = checked(c.TFE_TensorHandleResolve(handle, status))),
+    );
+  } catch (error) {
+    close();
+    throw error;
+  }
+  return {
+    run() {
+      guarded(() =>
+        c.TF_SessionRun(model.session, options, ...feeds, ...fetches, null, 0, metadata, status),
+      );
+      checked(undefined, 'Session fail to run with error: ');
+      return Array.from(results, (tensor) => handleOf(runtime, tensor));
+    },
+    close,
   };
 }
 
