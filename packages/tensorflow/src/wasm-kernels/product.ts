@@ -10,7 +10,7 @@ import type { _FusedMatMulAttrs, BatchMatMulAttrs, TensorInfo } from '@tensorflo
 import { batchPlan } from './batch-plan.ts';
 import { type Inputs, type KernelHost, replaceKernel } from './kernel-host.ts';
 
-export interface Matrix {
+interface Matrix {
   readonly address: number;
   readonly rows: number;
   readonly columns: number;
@@ -22,7 +22,7 @@ export interface Matrix {
  * Matrix `index` of a batch that begins at the address `start`. `rows` and `columns` are those of
  * the stored matrix.
  */
-export function matrixAt(
+function matrixAt(
   start: number,
   rows: number,
   columns: number,
@@ -39,7 +39,7 @@ export function matrixAt(
  * Writes the product of two matrices to the address `target`. `bias`: address of the numbers that
  * columns' sums begin with; 0: none.
  */
-export function multiply(
+function multiply(
   { kernels, productScratch }: KernelHost,
   target: number,
   a: Matrix,
