@@ -38,7 +38,7 @@ export function builtInHash(recipe: Recipe, recipeSettings: Settings = {}): stri
   const { name, data, real, inputs, phases, optimizers, spectralNormalization } = recipe;
   const settings = {
     name,
-    data,
+    data: data && withoutCounts(data),
     real,
     inputs,
     networks: Object.keys(recipe.networks),
@@ -65,4 +65,14 @@ export function areDefaults(name: string, stored: Settings, present: Settings): 
   const defaults: Settings =
     name === 'conv-gan' && !('decay' in stored) ? { width: 16, depth: 0 } : present;
   return Object.entries(stored).every(([setting, value]) => defaults[setting] === value);
+}
+
+/**
+ * The fields of data as a hash covers them. The number of samples in each class is left out: the
+ * data's own hash covers it, and a repeat of a run that lacks it has the same recipe.
+ */
+export function withoutCounts(data: Readonly<Record<string, object>>): Record<string, object> {
+  return Object.fromEntries(
+    Object.entries(data).map(([name, spec]) => [name, { ...spec, counts: undefined }]),
+  );
 }

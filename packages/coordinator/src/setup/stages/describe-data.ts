@@ -138,7 +138,7 @@ function describeLabels(
   const measured = isMeasured ? measureImages(dataset, args.data.label) : undefined;
   const label =
     (needs.classes === true ? classesOfRows(dataset) : measured?.label) ?? args.data.label;
-  // Counts are part of a recipe's hash, which stays the same for the bundled MNIST.
+  // The bundled MNIST has no small or empty class, and a private run must not tell of one.
   const isCounted =
     flags.data !== undefined &&
     flags.epsilon === undefined &&
