@@ -8,7 +8,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fetchModel } from '@lockstep/models';
-import { plainLogger } from '@lockstep/shared';
+import { plainLogger, type RecipeArguments } from '@lockstep/shared';
 import { canRun, type Processes, rowName, withAllCores } from './all-cores.ts';
 import { backendFault, build, serve, type Serving, temporaryDirectory } from './coordinator.ts';
 import { backendArgs, type BackendChoice, type Options } from './options.ts';
@@ -162,10 +162,11 @@ async function inLockstep(
   );
   try {
     const firstMs = await whenStep(coordinator, 1);
-    assert.match(
-      coordinator.output(),
-      new RegExp(`tokens ${shape.length} int32.*targets ${shape.predictions} int32`),
-    );
+    const { about } = JSON.parse(await readFile(join(path, 'run', 'config.json'), 'utf8')) as {
+      readonly about: { readonly given: RecipeArguments };
+    };
+    const { tokens, targets } = about.given.data;
+    assert.deepEqual([tokens?.shape, targets?.shape], [[shape.length], [shape.predictions]]);
     const events = await readFile(join(path, 'run', 'events.jsonl'), 'utf8');
     const pids = [...events.matchAll(/"worker-joined".*"pid":(\d+)/g)].map(([, pid]) =>
       Number(pid),
