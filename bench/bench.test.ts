@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { encryptionChoices } from '@lockstep/shared';
 import { parseOptions } from './options.ts';
 import { carrierFault, carriers } from './carriers.ts';
-import { isLong, longOnly } from '../test/support/form.ts';
+import { isLong } from '../test/support/form.ts';
 
 /**
  * The ways for tensors to travel that these tests measure: all of them only in long tests, since
@@ -98,35 +98,6 @@ test('measures, skips PyTorch by name where it is absent, and writes JSON and Ma
   );
   assert.ok(!page.includes(directory), 'the page shows whose machine it was');
 });
-
-test('shows in which kernels a step on wasm spends its time', { skip: longOnly }, async () => {
-  const { code, output } = await bench(['wasm', '--quick', '--repeats', '1']);
-  assert.equal(code, 0, output);
-  assert.match(output, /^Lockstep +[\d,]+ \([\d,]+-[\d,]+\) +[\d.]+$/m);
-  assert.match(output, /^BatchMatMul +[\d.]+ +\d+ %$/m);
-  assert.match(output, /^outside kernels +[\d.]+ +\d+ %$/m);
-});
-
-test(
-  'compares a coordinator that is watched with one that is not',
-  { skip: longOnly },
-  async () => {
-    const { code, output } = await bench([
-      'observation',
-      '--quick',
-      '--repeats',
-      '1',
-      '--steps',
-      '5',
-      '--workers',
-      '1',
-      '--carriers',
-      'inline-tcp',
-    ]);
-    assert.equal(code, 0, output);
-    assert.match(output, /^inline-tcp, 1 workers( +[\d.]+){3} +-?[\d.]+ % +-?[\d.]+ ms$/m);
-  },
-);
 
 test('a mistake on the command line gives one sentence and exit code 2', async () => {
   for (const [args, sentence] of [

@@ -1,6 +1,6 @@
 /**
  * The ways tensors travel between a coordinator and workers on one machine: one entry each, used by
- * `synchronisation` and `scaling`.
+ * `synchronisation` and `stragglers`.
  *
  * A new way is a new entry here and nothing else.
  */

@@ -131,12 +131,10 @@ export async function serve(
   bind: string,
   directory: string,
   {
-    node = [],
     enter = [],
     checkpointEvery = 0,
     watchesLoop = false,
   }: {
-    readonly node?: readonly string[];
     /** Words put before the coordinator's command, to run it on another host. */
     readonly enter?: readonly string[] | undefined;
     readonly checkpointEvery?: number;
@@ -159,7 +157,6 @@ export async function serve(
   const [file, ...all] = [
     ...enter,
     process.execPath,
-    ...node,
     ...before,
     bins.coordinator,
     ...args,

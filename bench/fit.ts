@@ -23,33 +23,6 @@ const models = [
 ] as const;
 const ways = ['model.fit', 'fit'] as const;
 
-const callsScript = fileURLToPath(new URL('fit-calls.mjs', import.meta.url));
-const calls = {
-  pause: 'after a pause of 1.5 s',
-  sizes: 'with a batch size that changes',
-  models: 'on twenty new models of the same layers',
-} as const;
-type CallSeconds = Record<keyof typeof calls, number[]>;
-
-/** Measures calls on one small batch, as reinforcement learning and searches make them. */
-async function tableOfCalls(repeats: number): Promise<Report['tables'][number]> {
-  const results: Record<Sample['way'], CallSeconds[]> = { fit: [], 'model.fit': [] };
-  for (let repeat = 0; repeat < repeats; repeat += 1)
-    for (const way of repeat % 2 === 0 ? ways : ways.toReversed()) {
-      const output = await run(process.execPath, [callsScript, way]);
-      results[way].push(JSON.parse(output.trim().split('\n').at(-1)!) as CallSeconds);
-    }
-  const rows = Object.entries(calls).map(([name, shown]) => [
-    shown,
-    ...ways.map((way) => {
-      const seconds = results[way].flatMap((each) => each[name as keyof CallSeconds]);
-      return withRange(spreadOf(seconds.map((each) => 1000 * each)));
-    }),
-  ]);
-  const columns = ['a call', '`model.fit`', '`fit`'];
-  return { caption: 'Milliseconds for a call on one batch, after the first', columns, rows };
-}
-
 const loopScript = fileURLToPath(new URL('fit-loop.mjs', import.meta.url));
 const loops = [
   { name: 'dense', shown: 'dense GAN of the example, batch 128, two workers', steps: 40 },
@@ -152,13 +125,10 @@ export async function fit(
   ];
   return {
     ...about,
-    // The table of calls alone has a place of its own in the document.
-    name: chosen.length === 0 ? 'fit-calls' : about.name,
     tables: [
       ...(chosen.length > 0
         ? [{ caption: 'Samples per second: median (range)', columns, rows: table }]
         : []),
-      ...((rows?.includes('calls') ?? true) ? [await tableOfCalls(repeats)] : []),
       ...((rows?.includes('loops') ?? true) ? [await measureLoops(repeats, quick)] : []),
     ],
     notes: chosen.length > 0 ? ['Rates are those of the second and third epoch.'] : [],

@@ -1,10 +1,9 @@
 /**
  * Preloaded into a worker on a timed stand-in: tells it what each function of TensorFlow is
  * predicted to take (`roofline.ts`). It listens where the worker calls TensorFlow's C interface, so
- * the worker is the program that users run. It also notes in the stand-in's file `graphs` after how many
- * steps each graph of a network was compiled.
+ * the worker is the program that users run.
  */
-import { appendFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import type { LibraryHandle } from 'koffi';
@@ -46,13 +45,6 @@ function endsOf(kernels: readonly Kernel[]): Float64Array {
   return Float64Array.from([0, ...kernels.map(({ seconds }) => (endNs += 1e9 * seconds))]);
 }
 
-function noteGraph(): void {
-  const directory = process.env['STAND_IN_DIRECTORY']!;
-  const losses = join(directory, 'run/losses.jsonl');
-  const steps = existsSync(losses) ? readFileSync(losses, 'utf8').split('\n').length - 1 : 0;
-  appendFileSync(join(directory, 'graphs'), `${steps}\n`);
-}
-
 function predict(api: CApi, bytes: Uint8Array): TimedFunction {
   const { node: nodes } = graphDef.decode(bytes) as unknown as { node: Node[] };
   const sources = nodes.flatMap(({ name, op, input }) => (op === 'NoOp' ? [] : [name, ...input]));
@@ -64,7 +56,6 @@ function predict(api: CApi, bytes: Uint8Array): TimedFunction {
     (source) => shapes.get(source)!.map(Math.abs),
     ({ attr }) => ['SrcT', 'DstT'].map((key) => (attr[key] ?? attr['T'])?.type),
   );
-  if (nodes.some(({ op }) => /MatMul|Conv2D/.test(op))) noteGraph();
   const isCompiled = nodes.some(({ attr }) => '_XlaCompile' in attr);
   return { kernels, isCompiled, endsNs: endsOf(kernels), launches: 0 };
 }

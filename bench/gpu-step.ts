@@ -111,11 +111,7 @@ function startWorkers(
   );
 }
 
-export function startTimedWorker(
-  gpu: number,
-  connect: string,
-  environment: NodeJS.ProcessEnv,
-): Program {
+function startTimedWorker(gpu: number, connect: string, environment: NodeJS.ProcessEnv): Program {
   const clock = ['--import', 'tsx', '--import', fileOf('gpu-clock.ts')];
   return start(process.execPath, [...clock, bins.worker, ...flagsOf({ gpu, connect })], {
     environment,

@@ -25,7 +25,6 @@ import { flagsFor } from './subjects.ts';
  */
 const subjects = {
   'conv-gan': 450,
-  'conv-gan-64': 300,
   'conv-gan-unconditional': 450,
   gan: 450,
   'pictures-64': 150,
@@ -217,7 +216,6 @@ const hasModule = async (python: string, name: string): Promise<boolean> =>
   (await start(python, ['-c', `import ${name}`]).ended.catch(() => undefined))?.code === 0;
 
 async function flagsOfSubject(subject: Subject, directory: string): Promise<string[]> {
-  if (subject === 'conv-gan-64') return flagsOf({ set: 'width=64', 'quality-images': 0 });
   if (subject === 'conv-gan-unconditional')
     return flagsOf({ set: 'classes=false', 'quality-images': 0 });
   if (isMnistGan(subject)) return flagsOf({ recipe: subject, 'quality-images': 0 });

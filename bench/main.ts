@@ -10,21 +10,16 @@ import { runProgram } from '@lockstep/shared';
 import { hasBlock, replaceBlock } from './document.ts';
 import { fit } from './fit.ts';
 import { gpu, gpuLlama } from './gpu.ts';
-import { gpuRun, gpuSweep } from './gpu-sweep.ts';
 import { kernels } from './kernels.ts';
 import { large } from './large.ts';
 import { describeMachine, machineLine, untilQuiet } from './machine.ts';
-import { observation } from './observation.ts';
 import { links } from './links.ts';
 import { type Options, parseOptions } from './options.ts';
 import { markdownOf, type Report, textOf } from './report.ts';
 import { privacy } from './privacy.ts';
-import { profile } from './profile.ts';
-import { scaling } from './scaling.ts';
 import { stragglers } from './stragglers.ts';
 import { synchronisation } from './synchronisation.ts';
-import { mainJob, strong, training } from './training.ts';
-import { wasm } from './wasm.ts';
+import { mainJob, training } from './training.ts';
 
 type Benchmark = (options: Options, logLine: (line: string) => void) => Promise<Report>;
 
@@ -37,20 +32,11 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
     about: 'images/s of Lockstep and of PyTorch DDP, 128 images a worker',
     run: training,
   },
-  strong: { about: 'images/s of both with one global batch of 512', run: strong },
   privacy: { about: 'images/s of DP-SGD (--epsilon) in Lockstep and in Opacus', run: privacy },
   fit: { about: "samples/s of a script with Lockstep's fit and with model.fit", run: fit },
-  profile: {
-    about: 'where a step of training goes: computing, waiting, messages, updates',
-    run: profile,
-  },
   synchronisation: {
     about: "one round's gather, sum and scatter, against Gloo's all_reduce",
     run: synchronisation,
-  },
-  scaling: {
-    about: 'cost of a step with 1 to 64 workers that sleep instead of computing',
-    run: scaling,
   },
   links: { about: "what a star, a mesh and Gloo's all_reduce need over slow links", run: links },
   stragglers: {
@@ -61,28 +47,15 @@ const benchmarks: Readonly<Record<string, { readonly about: string; readonly run
     about: 'the time of a step on a stand-in whose kernels take as long as predicted for an A100',
     run: gpu,
   },
-  'gpu-sweep': {
-    about: 'the default GAN there with other batches and shards, a kill, a join and a slow GPU',
-    run: gpuSweep,
-  },
-  'gpu-run': { about: 'the whole default run there, from its start to its end', run: gpuRun },
   'gpu-llama': {
     about: 'as gpu, for LoRA on Llamas of 1B and 8B, with and without XLA, beside PEFT',
     run: gpuLlama,
-  },
-  wasm: {
-    about: "a worker's step on Lockstep's wasm backend against TF.js's own, and by kernel",
-    run: wasm,
   },
   large: {
     about: 'a round with networks of 100 MB and 1 GB: time, longest wait for /healthz, memory',
     run: large,
   },
   kernels: { about: "the coordinator's sum and optimizer", run: kernels },
-  observation: {
-    about: "what metrics, page and trace add to the coordinator's processor time",
-    run: observation,
-  },
 };
 
 const help = `npm run bench -- [names...] [options]
@@ -97,14 +70,12 @@ ${Object.entries(benchmarks)
   --threads N,N,...  threads for which kernels measures what coordinator plan counts with [none]
   --constants FILE   write that for coordinator plan
   --steps N          training steps that are measured [600]
-  --compute-ms N     how long a phase takes the workers of observation [2]
   --slowdown F       gpu predicts for a host that is so many times as fast as this one [1]
   --speeds N,N,...   megabits a second of the links [100,1000]
   --rows NAMES       rows of links [star,star-fp8,mesh,mesh-bf16,mesh-fp8,zeromq,gloo,computing,ddp,ddp-16] or
-                     large [star,checkpoints,mesh], models of gpu and fit, or settings of
-                     gpu-sweep [128,1024,default,spares,star,mesh,slow-star,slow-mesh]
-  --recipe NAME      what training, strong and profile train: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
-                     pictures-64 or stylegan; for training also llama [conv-gan]
+                     large [star,checkpoints,mesh], or models of gpu and fit
+  --recipe NAME      what training trains: conv-gan, gan-seed, dcgan, pictures-32, captions-32,
+                     pictures-64, stylegan or llama [conv-gan]
   --backends NAMES   Lockstep's backends to measure; tensorflow-eager is tensorflow with --execution eager,
                      tensorflow-star and tensorflow-mesh with that --topology [wasm,tensorflow]
   --carriers NAMES   ways for tensors to travel [shm,inline-ipc,inline-tcp]

@@ -24,15 +24,13 @@ export interface Options {
   readonly threads: readonly number[] | undefined;
   /** Number of measured training steps. */
   readonly steps: number;
-  /** How long a worker of `observation` sleeps for each phase, instead of computing. */
-  readonly computeMs: number;
   /** How many times slower this host is than the one for which `gpu` predicts. */
   readonly slowdown: number;
   /** Speeds of the links that `links` measures, in megabits a second. */
   readonly speeds: readonly number[];
-  /** Names of the rows that `links`, `large`, `fit`, `gpu` and `gpu-sweep` measure; undefined: all. */
+  /** Names of the rows that `links`, `large`, `fit` and `gpu` measure; undefined: all. */
   readonly rows: readonly string[] | undefined;
-  /** Name of the network that the benchmarks `training`, `strong` and `profile` train. */
+  /** Name of the network that the benchmark `training` trains. */
   readonly recipe: SubjectName;
   /** Lockstep's backends to measure: keys of `backendArgs`. */
   readonly backends: readonly BackendChoice[];
@@ -64,7 +62,6 @@ const maximum = {
   workers: 256,
   threads: 64,
   steps: 1_000_000,
-  computeMs: 10_000,
   speed: 100_000,
 };
 
@@ -90,7 +87,6 @@ export function parseOptions(args: readonly string[], known: readonly string[]):
     workers: values.workers?.split(',').map((each) => whole('--workers', each, maximum.workers)),
     threads: values.threads?.split(',').map((each) => whole('--threads', each, maximum.threads)),
     steps: whole('--steps', values.steps ?? (quick ? '40' : '600'), maximum.steps),
-    computeMs: whole('--compute-ms', values['compute-ms'] ?? '2', maximum.computeMs),
     slowdown: factor('--slowdown', values.slowdown ?? '1'),
     speeds: (values.speeds ?? '100,1000')
       .split(',')
@@ -117,7 +113,6 @@ function parse(args: readonly string[]) {
     workers: text,
     threads: text,
     steps: text,
-    'compute-ms': text,
     slowdown: text,
     speeds: text,
     rows: text,

@@ -1,9 +1,9 @@
 /**
- * One measurement of `scaling.ts`: a real coordinator, N workers that sleep, and what the
- * coordinator's metrics say meanwhile.
+ * One measurement of `links` or `stragglers`: a real coordinator, N workers that sleep, and what
+ * the coordinator's metrics say meanwhile.
  *
  * The coordinator trains without end; its /metrics page is read once the burn-in is over and again
- * some steps later, and the difference is what counts. Memory and processor time come from /proc.
+ * some steps later, and the difference is what counts. Processor time comes from /proc.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WireFormat } from '@lockstep/shared';
@@ -11,7 +11,7 @@ import type { CarrierEntry } from './carriers.ts';
 import type { Hosts } from '../test/support/hosts.ts';
 import { type Serving, serve, temporaryDirectory } from './coordinator.ts';
 import { flagsOf, forkFile } from './processes.ts';
-import { childOf, memoryBytes, processorSeconds } from './process-usage.ts';
+import { childOf, processorSeconds } from './process-usage.ts';
 import { type Page, total } from './prometheus.ts';
 
 export interface WorkerProcess {
@@ -49,30 +49,12 @@ export interface ScalingSetting {
   readonly minimumSeconds: number;
 }
 
-export const parts = ['compute', 'wait', 'reduce', 'apply'] as const;
-/**
- * Parts of a step that count as waiting for workers, which the coordinator's sending of work does,
- * too.
- */
-const partsOfWait = ['data', 'serialise', 'send', 'wait'] as const;
-
-/** Figures of one measurement: per step and in milliseconds, unless they say otherwise. */
+/** Figures of one measurement: per step and in milliseconds. */
 export interface ScalingSample {
   readonly step: number;
-  /** Time of each part of a step, as the coordinator's metrics say. */
-  readonly parts: Readonly<Record<(typeof parts)[number], number>>;
   readonly coordinatorProcessor: number;
   /** Processor time of all workers together: on this machine they share its cores. */
   readonly workersProcessor: number | undefined;
-  /** Memory of the coordinator's process at the end of measuring; its peak is the next field. */
-  readonly residentMegabytes: number | undefined;
-  readonly peakMegabytes: number | undefined;
-  /**
-   * Megabytes of messages that the coordinator sends in a step; the next field has what it
-   * receives.
-   */
-  readonly sentMegabytes: number;
-  readonly receivedMegabytes: number;
 }
 
 /**
@@ -163,34 +145,15 @@ async function measureFrom(
   await sleep(1000 * setting.minimumSeconds);
   const after = await scrapeAfter(serving, total(before, stepCount) + setting.steps);
   const workersAfter = await processorSeconds(pids);
-  const memory = await memoryBytes(serving.pid);
   const steps = total(after, stepCount) - total(before, stepCount);
-  const perStep = (name: string, label?: string): number =>
-    (total(after, name, label) - total(before, name, label)) / steps;
-  const megabytes = (bytes: number | undefined): number | undefined =>
-    bytes === undefined ? undefined : bytes / 1e6;
+  const perStep = (name: string): number => (total(after, name) - total(before, name)) / steps;
   return {
     step: 1000 * perStep('lockstep_step_duration_seconds_sum'),
-    parts: Object.fromEntries(
-      parts.map((part) => {
-        const measured = part === 'wait' ? partsOfWait : [part];
-        const seconds = measured.map((each) =>
-          perStep('lockstep_phase_time_seconds_total', `part="${each}"`),
-        );
-        return [part, 1000 * seconds.reduce((sum, each) => sum + each, 0)];
-      }),
-    ) as ScalingSample['parts'],
     coordinatorProcessor: 1000 * perStep('process_cpu_seconds_total'),
     workersProcessor:
       workersBefore === undefined || workersAfter === undefined
         ? undefined
         : (1000 * (workersAfter - workersBefore)) / steps,
-    residentMegabytes: megabytes(memory?.now),
-    peakMegabytes: megabytes(memory?.peak),
-    sentMegabytes:
-      perStep('lockstep_transferred_bytes_total', 'carrier="inline",direction="sent"') / 1e6,
-    receivedMegabytes:
-      perStep('lockstep_transferred_bytes_total', 'carrier="inline",direction="received"') / 1e6,
   };
 }
 

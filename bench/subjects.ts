@@ -1,4 +1,4 @@
-/** What `training`, `strong` and `profile` can train, in Lockstep and in PyTorch (`--recipe`). */
+/** What `training` can train, in Lockstep and in PyTorch (`--recipe`). */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LockstepError } from '@lockstep/shared';

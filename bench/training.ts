@@ -1,11 +1,10 @@
 /**
- * Benchmarks `main-job`, `training` and `strong`: images per second of Lockstep and of PyTorch DDP
+ * Benchmarks `main-job` and `training`: images per second of Lockstep and of PyTorch DDP
  * over Gloo, on the same network (`--recipe`), batch and process count.
  *
  * `main-job` has the networks and the batch that `coordinator --workers N` trains on CPUs.
- * `training` gives each worker 128 images (weak scaling); `strong` divides one global batch of 512
- * (strong scaling). Responsible for: contestants and tables. Lockstep is measured from outside: the
- * real coordinator with --spawn, read from summary.json.
+ * `training` gives each worker 128 images (weak scaling). Responsible for: contestants and tables.
+ * Lockstep is measured from outside: the real coordinator with --spawn, read from summary.json.
  */
 import { cpus } from 'node:os';
 import { builtInRecipe, defaultRecipes } from '@lockstep/models';
@@ -22,7 +21,6 @@ import { flagsFor, type Subject, subjects } from './subjects.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
 const usualBatchPerWorker = 128;
-const strongBatch = 512;
 const burnInSteps = 20;
 const peerName = 'PyTorch DDP';
 
@@ -43,16 +41,6 @@ export async function training(options: Options, logLine: (line: string) => void
   }));
   const title = `Images per second of training ${subjects[options.recipe].about} with ${batchPerWorker} images a worker and step, one thread a worker unless it has all cores; ${options.steps} steps after a burn-in of ten.`;
   return compare('training', title, settings, options, logLine);
-}
-
-export async function strong(options: Options, logLine: (line: string) => void): Promise<Report> {
-  const settings = (options.workers ?? [1, 2, 4]).map((workers) => ({
-    workers,
-    batchSize: strongBatch,
-    shards: Math.max(4, workers),
-  }));
-  const title = `Images per second of training ${subjects[options.recipe].about} with ${strongBatch} images a step, whatever the number of workers, one thread a worker unless it has all cores; ${options.steps} steps after a burn-in of ten.`;
-  return compare('strong', title, settings, options, logLine);
 }
 
 export async function mainJob(options: Options, logLine: (line: string) => void): Promise<Report> {

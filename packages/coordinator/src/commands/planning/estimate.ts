@@ -75,10 +75,7 @@ export interface Estimate extends Arrangement {
   readonly coordinatorBytes: number;
 }
 
-/**
- * Round trip between the coordinator and a worker of the same host
- * (docs/benchmarks/communication.md, `scaling`).
- */
+/** Round trip between the coordinator and a worker of the same host, through shared memory. */
 const secondsPerTrip = 0.003;
 const programBytes = 0.15e9;
 /**
