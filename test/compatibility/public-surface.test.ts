@@ -70,7 +70,7 @@ test('programs have their flags', async () => {
   has('config.json', [...optionNames, 'about'], released.runDirectory['config.json']);
   has(
     'coordinator train',
-    [...optionNames, 'resume', 'step', 'config'].map(flagOf),
+    [...optionNames, 'resume', 'step', 'config', 'dryRun'].map(flagOf),
     released.flags['coordinator train']!,
   );
 });
