@@ -22,6 +22,7 @@ import {
   optionTable,
   sourceTable,
 } from '../../packages/coordinator/src/options/option-table.ts';
+import { dryRunTable } from '../../packages/coordinator/src/options/command-line.ts';
 import { optionTable as workerTable } from '../../packages/worker/src/options/option-table.ts';
 import { bins, root } from '../support/harness.ts';
 import { tables } from '../repository/metrics-document.ts';
@@ -76,7 +77,10 @@ test('programs have their flags', async () => {
 });
 
 test('--help all lists every option, and --help a few', async () => {
-  const tables = { 'coordinator train': { ...sourceTable, ...optionTable }, worker: workerTable };
+  const tables = {
+    'coordinator train': { ...sourceTable, ...dryRunTable, ...optionTable },
+    worker: workerTable,
+  };
   for (const [program, table] of Object.entries(tables)) {
     const flagsIn = async (line: string): Promise<Set<string>> =>
       new Set((await outputOf(line)).match(/(?<=^ {2})--[a-z-]+/gm));

@@ -16,7 +16,7 @@ import { commandPurposes } from './commands.ts';
 import { formerNamesIn, formerTable, withPresentNames } from './former-names.ts';
 import { type Options, optionTable, sourceTable } from './option-table.ts';
 
-const dryRunTable = {
+export const dryRunTable = {
   dryRun: {
     describe: 'Print the plan of the run, and where each value comes from. Train nothing',
     check: truth,
