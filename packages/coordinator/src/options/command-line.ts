@@ -78,8 +78,9 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable | 'dry
   },
   {
     title: 'Progress',
-    common: ['evaluateEvery', 'keepBest'],
+    common: ['evaluateEvery'],
     others: [
+      'keepBest',
       'qualityImages',
       'patience',
       'gridEvery',
