@@ -437,9 +437,11 @@ export { checkNeeds } from './recipe/check-needs.ts';
 export {
   mnistArguments,
   hashWith,
+  hashWithArguments,
   isRecipeFunction,
   recipeFor,
   settingsOf,
+  withoutCounts,
 } from './recipe/arguments.ts';
 export { captionOf, exampleCount, mostWords, tokensOf, wordsOf } from './recipe/captions.ts';
 export {

@@ -5,7 +5,7 @@
  * It covers the settings of the recipe, not its functions. If these give other numbers than before,
  * its hash needs another edition than 1.
  */
-import { type Recipe, type Settings, sha256 } from '@lockstep/shared';
+import { type Recipe, type Settings, sha256, withoutCounts } from '@lockstep/shared';
 
 /**
  * Hashes that recipes got from Lockstep 0.1.0, by their hashes now. They are kept while the recipes
@@ -65,14 +65,4 @@ export function areDefaults(name: string, stored: Settings, present: Settings): 
   const defaults: Settings =
     name === 'conv-gan' && !('decay' in stored) ? { width: 16, depth: 0 } : present;
   return Object.entries(stored).every(([setting, value]) => defaults[setting] === value);
-}
-
-/**
- * The fields of data as a hash covers them. The number of samples in each class is left out: the
- * data's own hash covers it, and a repeat of a run that lacks it has the same recipe.
- */
-export function withoutCounts(data: Readonly<Record<string, object>>): Record<string, object> {
-  return Object.fromEntries(
-    Object.entries(data).map(([name, spec]) => [name, { ...spec, counts: undefined }]),
-  );
 }

@@ -15,6 +15,7 @@ import {
   type Give,
   mnistArguments,
   hashWith,
+  hashWithArguments,
   invalidRecipe,
   isRecipeFunction,
   LockstepError,
@@ -27,7 +28,7 @@ import {
 import * as authoring from './authoring.ts';
 import { linkedText, readRecipeModules, type RecipeModule } from './recipe-modules.ts';
 import { importable, rule, whereHint } from './recipe-source.ts';
-import { areDefaults, builtInHash, withoutCounts } from './built-in-hash.ts';
+import { areDefaults, builtInHash } from './built-in-hash.ts';
 import { builtIn } from '../families/index.ts';
 
 export interface LoadedRecipe {
@@ -143,10 +144,9 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
     const made = recipeFor(exported, args, subject, (error) =>
       lineOf(error, pathToFileURL(file).href),
     );
-    const hashed = { ...args, data: withoutCounts(args.data) };
     const hashes = {
-      hash: hashWith(hash, hashed),
-      formerHashes: formerHashes.map((each) => hashWith(each, hashed)),
+      hash: hashWithArguments(hash, args),
+      formerHashes: formerHashes.map((each) => hashWithArguments(each, args)),
     };
     return { recipe: checkRecipe(made, subject), ...hashes, file, given: args };
   };

@@ -6,7 +6,7 @@ import { recipeModules } from '@lockstep/models';
 import {
   type BaseSpec,
   exists,
-  hashWith,
+  hashWithArguments,
   imageInput,
   LockstepError,
   type Logger,
@@ -108,7 +108,7 @@ function copy(source: string, target: string): Promise<void> {
 async function writeRecipe(directory: string, source: string, run: StoredRun): Promise<void> {
   const { texts, hash } = await recipeModules(source, recipeFile, `./${lockstepModule}`);
   const { given } = run.settings.recipe;
-  if ((given === undefined ? hash : hashWith(hash, given)) !== run.settings.recipe.hash)
+  if ((given === undefined ? hash : hashWithArguments(hash, given)) !== run.settings.recipe.hash)
     throw new LockstepError(
       'recipe-invalid',
       `${source} has changed while the export was made: export again.`,

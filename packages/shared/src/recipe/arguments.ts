@@ -121,6 +121,21 @@ export function hashWith(hash: string, args: unknown): string {
   return sha256(`${hash} given ${JSON.stringify(sorted(args))}`);
 }
 
+/** The hash of the recipe that the function in a file makes of `args`. */
+export function hashWithArguments(fileHash: string, args: RecipeArguments): string {
+  return hashWith(fileHash, { ...args, data: withoutCounts(args.data) });
+}
+
+/**
+ * The fields of data as a hash covers them. The number of samples in each class is left out: the
+ * data's own hash covers it, and a repeat of a run that lacks it has the same recipe.
+ */
+export function withoutCounts(data: Readonly<Record<string, object>>): Record<string, object> {
+  return Object.fromEntries(
+    Object.entries(data).map(([name, spec]) => [name, { ...spec, counts: undefined }]),
+  );
+}
+
 function sorted(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(sorted);
   if (typeof value !== 'object' || value === null) return value;
