@@ -17,7 +17,7 @@ import { type ErrorCode, errorTable, LockstepError, version } from '@lockstep/sh
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
-import { train } from '../../packages/coordinator/src/session/train.ts';
+import { runTraining } from '../../packages/coordinator/src/session/train.ts';
 import { readRequest } from '../../packages/coordinator/src/setup/request.ts';
 import { isLong } from '../support/form.ts';
 import type { lateCodes } from '../support/exit-codes.ts';
@@ -562,7 +562,7 @@ async function refuseHere(args: readonly string[]): Promise<Ending> {
     const commandLine = await parseCommandLine([...args, '--join-timeout', '1']);
     const console = createConsole('error', logFile);
     const stop = new Promise<never>(() => {});
-    await train(await readRequest(commandLine), { logFile, ...console, stop });
+    await runTraining(await readRequest(commandLine), { logFile, ...console, stop });
     return { code: 0, complaint: '' };
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;

@@ -195,8 +195,8 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'four of eight GPUs have no worker',
     file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
-    find: '(gpus.length || defaultWorkers)',
-    replace: '(gpus.length / 2 || defaultWorkers)',
+    find: '(gpus.length || workersOnCpu(',
+    replace: '(gpus.length / 2 || workersOnCpu(',
     shownBy: inSuite('lifecycle/gpus', 'eight GPUs: --spawn alone starts a worker for each'),
   },
   {

@@ -354,6 +354,10 @@ const coveredElsewhere: Record<string, TestReference> = {
   'lockstep-native --cuda': { file: '.ci/run', name: 'bin/lockstep-native.js --cuda' },
   'coordinator --workers 4': onFourGpus,
   'worker --gpu 0': onFourGpus,
+  'coordinator --spawn --dry-run': {
+    file: 'test/commands/advice.test.ts',
+    name: '--dry-run explains the steps',
+  },
   'npm run docs': { file: '.ci/run', name: 'npm run build --prefix site' },
   'npm run test:gpu': {
     file: 'test/gpu/gpu.test.ts',

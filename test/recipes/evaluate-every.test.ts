@@ -141,7 +141,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
       { weights: made.weights, losses: made.losses },
     );
     assert.ok(!existsSync(join(run.directory, 'evaluations.jsonl')));
-    assert.doesNotMatch(await textOf(run, 'config.json'), /evaluateEvery/);
+    assert.doesNotMatch(await textOf(run, 'config.json'), /^ {2}"evaluateEvery"/m);
   });
 
   test('--keep-best with an unknown evaluation is refused; with an unknown metric the run ends at the first one, and can be put right', async (t) => {

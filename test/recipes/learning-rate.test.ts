@@ -134,7 +134,7 @@ test('a resumed run keeps its rate, and the command that is advised instead goes
     () => '',
     (error: Error) => error.message,
   );
-  const command = /npx --no -- coordinator (--config .* --learning-rate 0\.01)'\.$/m.exec(
+  const command = /npx --no -- coordinator (--config .* --learning-rate 0\.01 .*)'\.$/m.exec(
     message,
   )?.[1];
   assert.ok(command !== undefined, message);

@@ -9,7 +9,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { connect, type Stop, systemClock } from '@lockstep/shared';
-import { train } from '../../packages/coordinator/src/session/train.ts';
+import { runTraining } from '../../packages/coordinator/src/session/train.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
@@ -101,7 +101,7 @@ export async function trainHere(
   try {
     // A worker that fails ends the test, since the run would wait for another.
     await Promise.race([
-      train({ ...request, options: resolved }, { logFile, ...console, stop: never }),
+      runTraining({ ...request, options: resolved }, { logFile, ...console, stop: never }),
       computing.then(() => never),
     ]);
   } finally {

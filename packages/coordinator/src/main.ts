@@ -42,10 +42,10 @@ async function trainCommand(commandLine: CommandLine, isOneJob = false): Promise
     return 0;
   }
   const stop = stopSignals(log);
-  const { train } = await import('./session/train.ts');
+  const { runTraining } = await import('./session/train.ts');
   const confirm = isOneJob ? undefined : terminalConfirm();
   const program = { log, startProgress, logFile, stop, confirm, isOneJob, earlyHealth };
-  if ((await train(request, program)) !== undefined) return 0;
+  if ((await runTraining(request, program)) !== undefined) return 0;
   const { code } = await stop;
   return code === undefined ? 0 : errorTable[code].exitCode;
 }

@@ -13,7 +13,7 @@ import { createLogFile } from '../reporting/log-file.ts';
 import type { ProgressStream } from '../reporting/progress.ts';
 import { readRequest } from '../setup/request.ts';
 import type { TrainingProgram } from './program.ts';
-import { train, type TrainingResult } from './train.ts';
+import { runTraining, type TrainingResult } from './train.ts';
 
 /** The flags of `coordinator --help all` in camel case, with the same defaults and checks. */
 export interface TrainOptions extends Partial<Options>, Partial<ValuesOf<typeof sourceTable>> {
@@ -46,7 +46,7 @@ export async function runInProgram(
       logFile,
       streamTo(logLine),
     );
-    const result = await train(request, { log, startProgress, logFile, stop, onStep });
+    const result = await runTraining(request, { log, startProgress, logFile, stop, onStep });
     if (result !== undefined) return result;
   } finally {
     ended.abort();

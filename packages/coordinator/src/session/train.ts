@@ -26,7 +26,7 @@ export interface TrainingResult extends Summary {
 }
 
 /** Trains a run to its end. Resolves with undefined if it is stopped before that. */
-export function train(
+export function runTraining(
   request: RunRequest,
   program: TrainingProgram,
 ): Promise<TrainingResult | undefined> {
