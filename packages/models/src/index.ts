@@ -65,7 +65,7 @@ export {
 } from './bases/base-tensors.ts';
 export { ggufAt, unpackTokenizer } from './bases/gguf-base.ts';
 export { isGguf } from './formats/gguf.ts';
-export { float32Of, listTensors, type StoredTensor } from './formats/safetensors.ts';
+export { float32Of, listTensors, readTensor, type StoredTensor } from './formats/safetensors.ts';
 export {
   type AdaptedLlama,
   adapterFor,

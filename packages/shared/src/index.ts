@@ -46,8 +46,11 @@ export {
   arithmeticHas,
   type ArithmeticSwitch,
   arithmeticVariable,
+  gpuArithmetic,
   lastArithmeticWithout,
   newestArithmetic,
+  replicaArithmetic,
+  xlaArithmetic,
 } from './protocol/arithmetic.ts';
 export type { Execution, Precision, RunSettings } from './protocol/run-settings.ts';
 export {
@@ -217,6 +220,7 @@ export {
   cudnnFits,
   isOlder,
   newerDriverNeeded,
+  oldestForNewCudnn,
   tensorflowFit,
 } from './machine/cuda-support.ts';
 export { DriverError, driverTimeoutMs, hasLibcuda, slowDriverMs } from './machine/ask-driver.ts';

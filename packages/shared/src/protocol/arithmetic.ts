@@ -91,3 +91,11 @@ export function lastArithmeticWithout(name: ArithmeticSwitch): number {
  * the run. Default: the newest.
  */
 export const arithmeticVariable = 'LOCKSTEP_ARITHMETIC';
+
+// Released names of three versions. New code calls `arithmeticHas`.
+/** @public */
+export const gpuArithmetic: number = firstVersions.sumsShardsOnGpu;
+/** @public */
+export const replicaArithmetic: number = firstVersions.sumsNormInBlocks;
+/** @public */
+export const xlaArithmetic: number = firstVersions.tunesXla;
