@@ -21,7 +21,8 @@ import { flagsFor, type Subject, subjects } from './subjects.ts';
 import { type Contestant, type Measured, skipNotes, takeTurns } from './turns.ts';
 
 const usualBatchPerWorker = 128;
-const burnInSteps = 20;
+/** The unmeasured first run only fills caches on disk. Each measured one warms up by itself. */
+const burnInSteps = 1;
 const peerName = 'PyTorch DDP';
 
 interface Setting {
