@@ -32,5 +32,5 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory '*'
-      - run: apt-get update && apt-get install --yes --no-install-recommends python3-venv
+      - run: apt-get update && apt-get install --yes --no-install-recommends python3-pip python3-venv
       - run: .ci/run ${{ inputs.long && '--long' || '' }}

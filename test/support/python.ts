@@ -3,8 +3,8 @@
  * node_modules/.cache. requirements/NAME.txt pins all packages of an environment, as `pip freeze`
  * lists them.
  *
- * Where Python, pip or PyPI is missing the test is skipped by name; LOCKSTEP_REQUIRE_PYPI=1 (CI)
- * makes it fail instead.
+ * Where Python, pip 22.3 or PyPI is missing the test is skipped by name; LOCKSTEP_REQUIRE_PYPI=1
+ * (CI) makes it fail instead.
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -28,13 +28,12 @@ export async function pythonPrograms(t: TestContext, name: string): Promise<stri
   const programs = join(environment, 'bin');
   if (existsSync(join(programs, 'python'))) return programs;
   try {
-    await run('python3', ['-m', 'venv', environment]);
+    // Installing a pip of its own would take seconds for each environment.
+    await run('python3', ['-m', 'venv', '--without-pip', environment]);
+    const pip = ['-m', 'pip', '--python', join(programs, 'python')];
     // Tests import few of the modules, and compiling them all takes most of pip's time.
-    await run(
-      join(programs, 'python'),
-      ['-m', 'pip', 'install', '--quiet', '--no-compile', '--requirement', requirements],
-      { timeout: 300_000 },
-    );
+    const flags = ['--quiet', '--no-compile', '--requirement', requirements];
+    await run('python3', [...pip, 'install', ...flags], { timeout: 300_000 });
     return programs;
   } catch (error) {
     await rm(environment, { recursive: true, force: true });
