@@ -1,8 +1,8 @@
 // Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long]
 // [--suite NAME]... [--test-name-pattern REGEXP]... [FILE-OR-DIR...]`.
 // Without suites and files it runs:
-// - `npm test`: the quick suites of test/suites.ts;
-// - `npm run test:all` (--others): all other suites;
+// - `npm test`: the quick suites of test/suites.ts, without the slow unit tests;
+// - `npm run test:all` (--others): all other tests;
 // - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that
 //   test/support/form.ts leaves out otherwise.
 // Tests of webgpu run on SwiftShader if `npm run swiftshader` has fetched it.
@@ -30,7 +30,7 @@ import { testVariables } from './swiftshader/environment.mjs';
 process.env.npm_execpath ??= 'npm';
 
 const sources = register({ namespace: 'gate' });
-const { findSuite, quickSuites, sharingSuites, slowFiles, testRoots } = await sources.import(
+const { findSuite, isQuick, sharingSuites, slowFiles, testRoots } = await sources.import(
   '../test/suites.ts',
   import.meta.url,
 );
@@ -83,8 +83,7 @@ const engineFlags = [
   ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1000000'] : []),
 ];
 // The quick suites use no network, and Node 20 would parse all certificates at each start.
-if (files.every((file) => quickSuites.includes(findSuite(file))))
-  delete process.env.NODE_EXTRA_CA_CERTS;
+if (files.every(isQuick)) delete process.env.NODE_EXTRA_CA_CERTS;
 if (isLong)
   console.log(
     `LOCKSTEP_FUZZ_SEED=${process.env.LOCKSTEP_FUZZ_SEED} repeats the random inputs of this run.`,
@@ -113,6 +112,9 @@ const { status } = spawnSync(
       LOCKSTEP_TESTS: own,
       // From Node 22 on, the programs that tests start then share their compiled code.
       NODE_COMPILE_CACHE: join(own, 'compiled'),
+      // So do those in Python, whose packages are installed without being compiled.
+      PYTHONPYCACHEPREFIX: join(own, 'compiled-python'),
+      PYTHONDONTWRITEBYTECODE: '',
       ...(isLong ? { LOCKSTEP_LONG: '1' } : {}),
     },
   },
@@ -124,9 +126,7 @@ process.exit(status ?? 1);
 function chosenFiles() {
   const named = [...values.suite.flatMap(listSuite), ...testFiles(positionals)];
   if (values.suite.length + positionals.length > 0) return [...new Set(named)];
-  return testFiles(testRoots).filter(
-    (file) => isLong || quickSuites.includes(findSuite(file)) !== values.others,
-  );
+  return testFiles(testRoots).filter((file) => isLong || isQuick(file) !== values.others);
 }
 
 /** Returns the files of a suite, or exits if there is none of that name. */

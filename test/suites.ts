@@ -9,6 +9,25 @@ export const testRoots: readonly string[] = ['packages', 'test', 'bench'];
 /** The suites of `npm test`. `npm run test:all` runs the others. */
 export const quickSuites: readonly string[] = ['packages', 'repository', 'simulation', 'smoke'];
 
+/** The folders of packages/ whose unit tests `npm test` leaves to `npm run test:all`, for their time. */
+export const slowUnitFolders: readonly string[] = [
+  'packages/coordinator/src/reporting/live/',
+  'packages/coordinator/src/storage/',
+  'packages/data/src/chats/',
+  'packages/data/src/media/',
+  'packages/data/src/text/',
+  'packages/models/src/bases/',
+  'packages/models/src/hub/',
+];
+
+/** Whether `npm test` runs a test file, given its path from the root. */
+export function isQuick(file: string): boolean {
+  return (
+    quickSuites.includes(findSuite(file)) &&
+    !slowUnitFolders.some((folder) => file.startsWith(folder))
+  );
+}
+
 /** In these suites, files that compute on wasm in their own process share that process. */
 export const sharingSuites: readonly string[] = [
   'commands',
@@ -36,7 +55,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/gpu/stand-in/main-job.test.ts': 240,
   'test/gpu/stand-in/failures.test.ts': 220,
   'test/installation/readme.test.ts': 220,
-  'test/gpu/gpu.test.ts': 200,
+  'test/gpu/gpu.test.ts': 90,
   'test/faults/faults.test.ts': 180,
   'test/gpu/stand-in/machines.test.ts': 170,
   'test/browser/drawing-page.test.ts': 170,
@@ -47,12 +66,10 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/systems/life.test.ts': 140,
   'test/lifecycle/resume.test.ts': 140,
   'test/lifecycle/faults.test.ts': 140,
-  'test/systems/tensorflow.test.ts': 120,
   'test/lifecycle/mirror.test.ts': 120,
   'test/installation/tutorial.test.ts': 120,
   'test/gpu/stand-in/conformance.test.ts': 120,
   'test/onnx/recipes.test.ts': 120,
-  'test/clusters/hosts.test.ts': 120,
   'test/clusters/slurm.test.ts': 110,
   'test/network/team.test.ts': 110,
   'test/lifecycle/gpus.test.ts': 110,

@@ -50,7 +50,8 @@ jobs:
           node-version: ${{ matrix.node }}
           cache: npm
       - run: npm ci
-      - run: npm test
+      # Naming the quick suites includes their slow unit tests, among them those of locks and files.
+      - run: npm test -- packages test/repository test/simulation test/smoke
       - name: The reference hashes of Linux on x64, kills and a resume, and an install of the package
         if: ${{ !cancelled() }}
         run: node scripts/test.mjs test/compatibility/reference-runs.test.ts test/systems/life.test.ts test/installation/one-package.test.ts

@@ -1,7 +1,14 @@
 /** Every test file is run, and test/suites.ts and CONTRIBUTING.md agree with the folders. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { findSuite, quickSuites, sharingSuites, slowFiles, testRoots } from '../suites.ts';
+import {
+  findSuite,
+  quickSuites,
+  sharingSuites,
+  slowFiles,
+  slowUnitFolders,
+  testRoots,
+} from '../suites.ts';
 import { projectFiles } from '../support/clean-copy.ts';
 import { findTables, readSection } from './markdown.ts';
 
@@ -21,7 +28,9 @@ test('every suite and file that test/suites.ts names exists', () => {
     [],
   );
   assert.deepEqual(
-    Object.keys(slowFiles).filter((file) => !files.includes(file)),
+    [...Object.keys(slowFiles), ...slowUnitFolders].filter(
+      (path) => !files.some((file) => file.startsWith(path)),
+    ),
     [],
   );
 });
