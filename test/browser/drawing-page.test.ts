@@ -142,49 +142,53 @@ describe(
       );
     }
 
-    test('truncates and mixes the styles of stylegan as coordinator sample does, and plays a path, without the ResNet', async (t) => {
-      const exported = await trainAndExport(t, [
-        ...(await tinyStylegan(t)),
-        '--steps',
-        isLong ? '12' : '4',
-        '--picture-size',
-        '32',
-      ]);
-      assert.ok(!(await readdir(exported.directory)).includes('bases'));
-      const { page, errors } = await openPage(t, browser, exported.url);
-      await state(page, 'Image 0 of class cat.');
-      const plain = await pixels(page);
-      await page.locator('#truncation').fill('0.5');
-      const length = 32 * 32 * 3;
-      const flags = ['--truncation', '0.5', '--class', 'cat', '--path', '2'];
-      const to = await temporaryDirectory(t);
-      await start(t, 'coordinator', [
-        'sample',
-        '--run-dir',
-        exported.runDirectory,
-        '--to',
-        to,
-        ...flags,
-      ]).exited;
-      const bytes = (await readFile(join(to, 'samples.npy'))).subarray(
-        -4 * length * 2 * framesPerLeg,
-      );
-      const frames = splitRows(new Float32Array(Uint8Array.from(bytes).buffer), 2 * framesPerLeg);
-      const shown = [plain, await pixels(page)];
-      assertSame(shown[1]!, bytesOf(frames[0]!, -1, 3), 'truncated');
-      for (const style of ['fine', 'coarse']) {
-        await page.locator(`#${style}`).fill('1');
-        shown.push(await pixels(page));
-      }
-      assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other image');
-      assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the image');
-      await page.locator('#play').click();
-      await page.locator('#play[aria-pressed=true]').waitFor(timeLimit);
-      while ((await page.locator('#fine').inputValue()) === '1');
-      await page.locator('#play').click();
-      assert.deepEqual(await violations(page), []);
-      assert.deepEqual(errors, []);
-    });
+    test(
+      'truncates and mixes the styles of stylegan as coordinator sample does, and plays a path, without the ResNet',
+      { skip: longOnly },
+      async (t) => {
+        const exported = await trainAndExport(t, [
+          ...(await tinyStylegan(t)),
+          '--steps',
+          isLong ? '12' : '4',
+          '--picture-size',
+          '32',
+        ]);
+        assert.ok(!(await readdir(exported.directory)).includes('bases'));
+        const { page, errors } = await openPage(t, browser, exported.url);
+        await state(page, 'Image 0 of class cat.');
+        const plain = await pixels(page);
+        await page.locator('#truncation').fill('0.5');
+        const length = 32 * 32 * 3;
+        const flags = ['--truncation', '0.5', '--class', 'cat', '--path', '2'];
+        const to = await temporaryDirectory(t);
+        await start(t, 'coordinator', [
+          'sample',
+          '--run-dir',
+          exported.runDirectory,
+          '--to',
+          to,
+          ...flags,
+        ]).exited;
+        const bytes = (await readFile(join(to, 'samples.npy'))).subarray(
+          -4 * length * 2 * framesPerLeg,
+        );
+        const frames = splitRows(new Float32Array(Uint8Array.from(bytes).buffer), 2 * framesPerLeg);
+        const shown = [plain, await pixels(page)];
+        assertSame(shown[1]!, bytesOf(frames[0]!, -1, 3), 'truncated');
+        for (const style of ['fine', 'coarse']) {
+          await page.locator(`#${style}`).fill('1');
+          shown.push(await pixels(page));
+        }
+        assertSame(shown[3]!, bytesOf(frames[framesPerLeg]!, -1, 3), 'the other image');
+        assert.equal(new Set(shown.map(String)).size, 4, 'each slider changes the image');
+        await page.locator('#play').click();
+        await page.locator('#play[aria-pressed=true]').waitFor(timeLimit);
+        while ((await page.locator('#fine').inputValue()) === '1');
+        await page.locator('#play').click();
+        assert.deepEqual(await violations(page), []);
+        assert.deepEqual(errors, []);
+      },
+    );
 
     test('draws a chosen digit of the default GAN as coordinator sample does, and morphs another into it', async (t) => {
       const exported = await trainAndExport(
@@ -297,26 +301,34 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test('names the classes of the data, and draws them as coordinator sample --class does', async (t) => {
-      const data = join(await temporaryDirectory(t), 'photos');
-      await writeImages(data);
-      const exported = await trainAndExport(t, [
-        '--recipe',
-        fixture('any-images.mjs'),
-        '--data',
-        data,
-        '--picture-size',
-        '8',
-      ]);
-      const { page, errors } = await openPage(t, browser, exported.url);
-      await state(page, 'Image 0 of class cat.');
-      await page.locator('#class').selectOption('dog');
-      await state(page, 'Image 0 of class dog.');
-      const expected = bytesOf(await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']), 0, 3);
-      assert.ok(new Set(expected).size > 10, 'an image of many levels');
-      assertSame(await pixels(page), expected, 'dog');
-      assert.deepEqual(errors, []);
-    });
+    test(
+      'names the classes of the data, and draws them as coordinator sample --class does',
+      { skip: longOnly },
+      async (t) => {
+        const data = join(await temporaryDirectory(t), 'photos');
+        await writeImages(data);
+        const exported = await trainAndExport(t, [
+          '--recipe',
+          fixture('any-images.mjs'),
+          '--data',
+          data,
+          '--picture-size',
+          '8',
+        ]);
+        const { page, errors } = await openPage(t, browser, exported.url);
+        await state(page, 'Image 0 of class cat.');
+        await page.locator('#class').selectOption('dog');
+        await state(page, 'Image 0 of class dog.');
+        const expected = bytesOf(
+          await sampled(t, exported, 0, 8 * 8 * 3, ['--class', 'Dog']),
+          0,
+          3,
+        );
+        assert.ok(new Set(expected).size > 10, 'an image of many levels');
+        assertSame(await pixels(page), expected, 'dog');
+        assert.deepEqual(errors, []);
+      },
+    );
 
     test('draws what a person types, as coordinator sample --prompt does', async (t) => {
       const data = join(await temporaryDirectory(t), 'captioned');
@@ -341,40 +353,43 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test('shows colours, with a slider for each dimension where there are few', async (t) => {
-      const height = 4;
-      const width = 2;
-      const data = join(await temporaryDirectory(t), 'data');
-      await mkdir(data);
-      const header = Buffer.from([
-        0,
-        0,
-        8,
-        4,
-        0,
-        0,
-        0,
-        16,
-        0,
-        0,
-        0,
-        height,
-        0,
-        0,
-        0,
-        width,
-        0,
-        0,
-        0,
-        3,
-      ]);
-      await writeFile(
-        join(data, 'train-images-idx4-ubyte'),
-        Buffer.concat([header, Buffer.alloc(16 * height * width * 3, 200)]),
-      );
-      const recipe = await recipeFile(
-        t,
-        () => `export default {
+    test(
+      'shows colours, with a slider for each dimension where there are few',
+      { skip: longOnly },
+      async (t) => {
+        const height = 4;
+        const width = 2;
+        const data = join(await temporaryDirectory(t), 'data');
+        await mkdir(data);
+        const header = Buffer.from([
+          0,
+          0,
+          8,
+          4,
+          0,
+          0,
+          0,
+          16,
+          0,
+          0,
+          0,
+          height,
+          0,
+          0,
+          0,
+          width,
+          0,
+          0,
+          0,
+          3,
+        ]);
+        await writeFile(
+          join(data, 'train-images-idx4-ubyte'),
+          Buffer.concat([header, Buffer.alloc(16 * height * width * 3, 200)]),
+        );
+        const recipe = await recipeFile(
+          t,
+          () => `export default {
         name: 'colours', batchSize: 4, epochs: 1, real: { shape: [${height}, ${width}, 3], range: [0, 1] },
         inputs: { u: { shape: [1], distribution: 'uniform' } },
         networks: { line: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'line', inputShape: [${height}, ${width}, 3], units: 1 })] }) },
@@ -382,30 +397,38 @@ describe(
         optimizers: { line: { kind: 'sgd', learningRate: 0.01 } },
         generate: ({ tf, u }) => tf.add(tf.mul(tf.reshape(u, [-1, 1, 1, 1]), tf.tensor([0, 0, 1], [1, 1, 1, 3])), tf.zeros([u.shape[0], ${height}, ${width}, 3])),
       };`,
-      );
-      const { url } = await trainAndExport(t, ['--recipe', recipe, '--data', data]);
-      const { page, errors } = await openPage(t, browser, url);
-      await state(page, 'Image 0.');
-      assert.equal(await page.locator('#directions input').count(), 1);
-      const u = inputRows({ shape: [1], distribution: 'uniform' }, 1, streams.samples, 0, 0, 1)[0]!;
-      const wanted = (blue: number): number[] =>
-        bytesOf(Array.from({ length: height * width }, () => [0, 0, blue]).flat(), 0, 3);
-      assertSame(await pixels(page), wanted(u), 'blue');
-      // The slider moves a uniform number by three deviations, which is beyond its range on both
-      // sides: it stays at the range's end.
-      const ends: number[] = [];
-      for (const end of ['-3', '3']) {
-        await page.locator('#direction-1').fill(end);
-        // The first time, the page says that it has to find the directions.
-        await state(page, 'Image 0, moved.');
-        ends.push((await pixels(page))[2]!);
-      }
-      assert.deepEqual(
-        ends.toSorted((a, b) => a - b),
-        [0, 255],
-      );
-      assert.deepEqual(errors, []);
-    });
+        );
+        const { url } = await trainAndExport(t, ['--recipe', recipe, '--data', data]);
+        const { page, errors } = await openPage(t, browser, url);
+        await state(page, 'Image 0.');
+        assert.equal(await page.locator('#directions input').count(), 1);
+        const u = inputRows(
+          { shape: [1], distribution: 'uniform' },
+          1,
+          streams.samples,
+          0,
+          0,
+          1,
+        )[0]!;
+        const wanted = (blue: number): number[] =>
+          bytesOf(Array.from({ length: height * width }, () => [0, 0, blue]).flat(), 0, 3);
+        assertSame(await pixels(page), wanted(u), 'blue');
+        // The slider moves a uniform number by three deviations, which is beyond its range on both
+        // sides: it stays at the range's end.
+        const ends: number[] = [];
+        for (const end of ['-3', '3']) {
+          await page.locator('#direction-1').fill(end);
+          // The first time, the page says that it has to find the directions.
+          await state(page, 'Image 0, moved.');
+          ends.push((await pixels(page))[2]!);
+        }
+        assert.deepEqual(
+          ends.toSorted((a, b) => a - b),
+          [0, 255],
+        );
+        assert.deepEqual(errors, []);
+      },
+    );
 
     test('of a classifier on a ResNet gives the probabilities of coordinator predict', async (t) => {
       const folder = await temporaryDirectory(t);

@@ -115,54 +115,58 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
     );
   }
 
-  test('send buckets over slow links, with a team, to the losses of a star, also if one is killed', async (t) => {
-    if (!requireBuild(t)) return;
-    const { args, native } = await bucketFlags(t);
-    const hosts = await startHosts(t, 3, { megabits: 10 });
-    const run = await startOn(t, hosts[0]!, [
-      ...args,
-      '--workers',
-      '2',
-      '--steps',
-      '1000',
-      '--trace',
-    ]);
-    const on = (host: number, ...more: string[]): Promise<Program> =>
-      startWorker(t, run, [...native, ...allDigits, ...more], hosts[host]!.enter);
-    const [killed] = await Promise.all([on(1), on(2, '--processes', '2')]);
-    await stepsDone(run, 1);
-    await eventually(
-      killed,
-      'buckets',
-      () => killed.output().includes('now sent in buckets'),
-      300_000,
-    );
-    await eventually(run, "both workers' buckets in the timeline", async () => {
-      // A timeline that is still being written has an event on each line, and no end.
-      const lines = (await readFile(join(run.directory, 'trace.json'), 'utf8')).split('\n');
-      const spans = lines.slice(0, -1).filter((line) => line.includes('exchange of buckets'));
-      return new Set(spans.map((line) => /"pid":(\d+)/.exec(line)![1])).size === 2;
-    });
-    await stepsDone(run, (await run.losses()).length + 1);
-    killed.child.kill('SIGKILL');
-    await stepsDone(run, (await run.losses()).length + 2);
-    run.child.kill('SIGKILL');
-    await run.exited;
-    const losses = await run.losses();
-    const star = await startRun(t, {
-      args: [
-        ...short,
+  test(
+    'send buckets over slow links, with a team, to the losses of a star, also if one is killed',
+    { skip: longOnly },
+    async (t) => {
+      if (!requireBuild(t)) return;
+      const { args, native } = await bucketFlags(t);
+      const hosts = await startHosts(t, 3, { megabits: 10 });
+      const run = await startOn(t, hosts[0]!, [
         ...args,
-        ...native,
         '--workers',
         '2',
         '--steps',
-        String(losses.length),
-        '--spawn',
-      ],
-    });
-    assert.deepEqual(losses, (await outcomeOf(star)).losses);
-  });
+        '1000',
+        '--trace',
+      ]);
+      const on = (host: number, ...more: string[]): Promise<Program> =>
+        startWorker(t, run, [...native, ...allDigits, ...more], hosts[host]!.enter);
+      const [killed] = await Promise.all([on(1), on(2, '--processes', '2')]);
+      await stepsDone(run, 1);
+      await eventually(
+        killed,
+        'buckets',
+        () => killed.output().includes('now sent in buckets'),
+        300_000,
+      );
+      await eventually(run, "both workers' buckets in the timeline", async () => {
+        // A timeline that is still being written has an event on each line, and no end.
+        const lines = (await readFile(join(run.directory, 'trace.json'), 'utf8')).split('\n');
+        const spans = lines.slice(0, -1).filter((line) => line.includes('exchange of buckets'));
+        return new Set(spans.map((line) => /"pid":(\d+)/.exec(line)![1])).size === 2;
+      });
+      await stepsDone(run, (await run.losses()).length + 1);
+      killed.child.kill('SIGKILL');
+      await stepsDone(run, (await run.losses()).length + 2);
+      run.child.kill('SIGKILL');
+      await run.exited;
+      const losses = await run.losses();
+      const star = await startRun(t, {
+        args: [
+          ...short,
+          ...args,
+          ...native,
+          '--workers',
+          '2',
+          '--steps',
+          String(losses.length),
+          '--spawn',
+        ],
+      });
+      assert.deepEqual(losses, (await outcomeOf(star)).losses);
+    },
+  );
 
   test('name a slow link in the metrics while they send buckets', { skip: longOnly }, async (t) => {
     if (!requireBuild(t)) return;

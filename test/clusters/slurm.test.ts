@@ -269,18 +269,22 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
   });
 
   for (const isWarned of [false, true])
-    test(`leaves a cancelled job cancelled, with a checkpoint${isWarned ? ', also after the warning of its time limit' : ''}`, async (t) => {
-      const { run } = await startSlurm(t);
-      const { job, log, files } = await submitted(t, run, 5, '--steps', '100000');
-      if (isWarned) {
-        // The script hears both signals once it goes on, so the job cannot end between them.
-        await run('scancel', '--batch', '--signal=STOP', job);
-        await run('scancel', '--batch', '--signal=USR2', job);
-      }
-      await run('scancel', job);
-      assert.equal(await stateAfterwards(run, job, log), 'CANCELLED');
-      assert.equal((await files.named('checkpoint')).length, 1);
-    });
+    test(
+      `leaves a cancelled job cancelled, with a checkpoint${isWarned ? ', also after the warning of its time limit' : ''}`,
+      { skip: !isWarned && longOnly },
+      async (t) => {
+        const { run } = await startSlurm(t);
+        const { job, log, files } = await submitted(t, run, 5, '--steps', '100000');
+        if (isWarned) {
+          // The script hears both signals once it goes on, so the job cannot end between them.
+          await run('scancel', '--batch', '--signal=STOP', job);
+          await run('scancel', '--batch', '--signal=USR2', job);
+        }
+        await run('scancel', job);
+        assert.equal(await stateAfterwards(run, job, log), 'CANCELLED');
+        assert.equal((await files.named('checkpoint')).length, 1);
+      },
+    );
 
   // Slurm looks at time limits twice a minute, so the short form sends its warning by hand.
   for (const [cause, skip] of [

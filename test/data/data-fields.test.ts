@@ -66,28 +66,32 @@ describe('fields of the data', { concurrency: false }, () => {
     );
   }
 
-  test('a classifier learns from the labels, draws no grid, and is the same after a kill -9 and a resume', async (t) => {
-    const whole = await train(t, classifier, 1, '--steps', '150');
-    const losses = (await whole.losses()) as {
-      loss: { classifier: number };
-      metrics: { accuracy: number };
-    }[];
-    const last = losses.slice(-10);
-    const accuracy = last.reduce((sum, line) => sum + line.metrics.accuracy, 0) / last.length;
-    assert.ok(accuracy > 0.75, `accuracy ${accuracy} after 150 steps`);
-    await assert.rejects(access(join(whole.directory, 'grids', 'step-000150.png')));
+  test(
+    'a classifier learns from the labels, draws no grid, and is the same after a kill -9 and a resume',
+    { skip: longOnly },
+    async (t) => {
+      const whole = await train(t, classifier, 1, '--steps', '150');
+      const losses = (await whole.losses()) as {
+        loss: { classifier: number };
+        metrics: { accuracy: number };
+      }[];
+      const last = losses.slice(-10);
+      const accuracy = last.reduce((sum, line) => sum + line.metrics.accuracy, 0) / last.length;
+      assert.ok(accuracy > 0.75, `accuracy ${accuracy} after 150 steps`);
+      await assert.rejects(access(join(whole.directory, 'grids', 'step-000150.png')));
 
-    const directory = join(await temporaryDirectory(t), 'run');
-    const length = ['--checkpoint-every', '10', '--steps', '150'];
-    const first = await startRun(t, {
-      directory,
-      args: ['--recipe', classifier, ...spawn(1, ...length)],
-    });
-    await eventually(first, 'thirty steps', async () => (await first.losses()).length >= 30);
-    first.child.kill('SIGKILL');
-    await within(first, 'its death', first.exited);
-    const second = await trainHere(t, { directory, args: ['--resume', '--workers', '3'] });
-    assert.deepEqual(await bits(second), await bits(whole));
-    assert.deepEqual(await second.losses(), losses);
-  });
+      const directory = join(await temporaryDirectory(t), 'run');
+      const length = ['--checkpoint-every', '10', '--steps', '150'];
+      const first = await startRun(t, {
+        directory,
+        args: ['--recipe', classifier, ...spawn(1, ...length)],
+      });
+      await eventually(first, 'thirty steps', async () => (await first.losses()).length >= 30);
+      first.child.kill('SIGKILL');
+      await within(first, 'its death', first.exited);
+      const second = await trainHere(t, { directory, args: ['--resume', '--workers', '3'] });
+      assert.deepEqual(await bits(second), await bits(whole));
+      assert.deepEqual(await second.losses(), losses);
+    },
+  );
 });

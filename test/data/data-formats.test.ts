@@ -18,6 +18,7 @@ import {
   within,
 } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
+import { longOnly } from '../support/form.ts';
 
 const side = 32;
 const perClass = 40;
@@ -74,34 +75,38 @@ async function train(t: TestContext, workers: number, args: readonly string[]): 
 }
 
 describe('data of other formats', { concurrency: false }, () => {
-  test('the example classifies a folder of JPEGs, and two workers give the losses of one', async (t) => {
-    const directory = await temporaryDirectory(t);
-    await writeImages(directory);
-    const args = [
-      '--recipe',
-      join(root, 'examples/picture-classifier.mjs'),
-      '--data',
-      directory,
-      '--batch-size',
-      '16',
-      '--steps',
-      '30',
-    ];
-    const one = await train(t, 1, args);
-    assert.match(
-      one.output(),
-      /Data: images in \S+ \(2 classes: discs, stripes\): image 32 x 32 x 3 uint8, label int32/,
-      'what is there is said',
-    );
-    const lines = (await one.losses()) as { metrics: { accuracy: number } }[];
-    const last = lines.slice(-5).map(({ metrics }) => metrics.accuracy);
-    assert.ok(
-      last.every((accuracy) => accuracy > 0.9),
-      `accuracy ${last.join(', ')}`,
-    );
-    const two = await train(t, 2, [...args, '--steps', '6', '--schedule-steps', '30']);
-    assert.deepEqual(await two.losses(), lines.slice(0, 6));
-  });
+  test(
+    'the example classifies a folder of JPEGs, and two workers give the losses of one',
+    { skip: longOnly },
+    async (t) => {
+      const directory = await temporaryDirectory(t);
+      await writeImages(directory);
+      const args = [
+        '--recipe',
+        join(root, 'examples/picture-classifier.mjs'),
+        '--data',
+        directory,
+        '--batch-size',
+        '16',
+        '--steps',
+        '30',
+      ];
+      const one = await train(t, 1, args);
+      assert.match(
+        one.output(),
+        /Data: images in \S+ \(2 classes: discs, stripes\): image 32 x 32 x 3 uint8, label int32/,
+        'what is there is said',
+      );
+      const lines = (await one.losses()) as { metrics: { accuracy: number } }[];
+      const last = lines.slice(-5).map(({ metrics }) => metrics.accuracy);
+      assert.ok(
+        last.every((accuracy) => accuracy > 0.9),
+        `accuracy ${last.join(', ')}`,
+      );
+      const two = await train(t, 2, [...args, '--steps', '6', '--schedule-steps', '30']);
+      assert.deepEqual(await two.losses(), lines.slice(0, 6));
+    },
+  );
 
   test('a run that is stopped while its data is read for the first time ends at once, and leaves nothing', async (t) => {
     const directory = await temporaryDirectory(t);

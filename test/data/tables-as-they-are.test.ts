@@ -8,7 +8,7 @@ import {
   loadPredictor,
   readTask,
 } from '../../packages/coordinator/src/commands/predicting/load-predictor.ts';
-import { isLong } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { wasm } from '../support/numerics.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
@@ -125,34 +125,38 @@ test('dates keep their weekdays and hours, times their seconds, and units add no
   );
 });
 
-test('a private table keeps its weekdays, and its shares however noisy its weights are', async (t) => {
-  const rowOf = (row: number): string =>
-    `${workingDay(row).slice(0, 10)},${['a', 'a', 'a', 'b'][row % 4]},${['x', 'y', 'z'][row % 3]}`;
-  // Gradients of a batch of 64 are far shorter than this bound, which only makes more noise.
-  const args = [
-    '--recipe',
-    'table',
-    '--epsilon',
-    '8',
-    '--steps',
-    '150',
-    '--batch-size',
-    '64',
-    '--max-grad-norm',
-    '1000',
-  ];
-  const { directory } = await trained(t, 'day,kind,place', rowOf, [
-    ...args,
-    '--learning-rate',
-    '0.05',
-  ]);
-  const rows = await generated(t, directory);
-  const shareOf = (holds: (row: readonly string[]) => boolean): number =>
-    rows.filter(holds).length / rows.length;
-  assert.ok(shareOf(([day]) => isWorkingDay(day!)) > 0.93);
-  for (const [cell, share] of Object.entries({ a: 3 / 4, x: 1 / 3, y: 1 / 3 }))
-    assert.ok(Math.abs(shareOf((row) => row.includes(cell)) - share) < 0.11, cell);
-});
+test(
+  'a private table keeps its weekdays, and its shares however noisy its weights are',
+  { skip: longOnly },
+  async (t) => {
+    const rowOf = (row: number): string =>
+      `${workingDay(row).slice(0, 10)},${['a', 'a', 'a', 'b'][row % 4]},${['x', 'y', 'z'][row % 3]}`;
+    // Gradients of a batch of 64 are far shorter than this bound, which only makes more noise.
+    const args = [
+      '--recipe',
+      'table',
+      '--epsilon',
+      '8',
+      '--steps',
+      '150',
+      '--batch-size',
+      '64',
+      '--max-grad-norm',
+      '1000',
+    ];
+    const { directory } = await trained(t, 'day,kind,place', rowOf, [
+      ...args,
+      '--learning-rate',
+      '0.05',
+    ]);
+    const rows = await generated(t, directory);
+    const shareOf = (holds: (row: readonly string[]) => boolean): number =>
+      rows.filter(holds).length / rows.length;
+    assert.ok(shareOf(([day]) => isWorkingDay(day!)) > 0.93);
+    for (const [cell, share] of Object.entries({ a: 3 / 4, x: 1 / 3, y: 1 / 3 }))
+      assert.ok(Math.abs(shareOf((row) => row.includes(cell)) - share) < 0.11, cell);
+  },
+);
 
 test('a target stays positive whatever its scale, also in a private run, unless the training rows go below 0', async (t) => {
   const falling: Readonly<

@@ -1,6 +1,6 @@
 /**
- * `npm run test:gpu` itself, with its smallest sizes: on the stand-in beside a backend that cannot
- * work, and in the long form on WebGPU.
+ * `npm run test:gpu` itself, with its smallest sizes: on wasm beside a backend that cannot work, and
+ * in the long form on the stand-in and on WebGPU.
  */
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -11,7 +11,7 @@ import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '../support/harness.ts';
-import { longOnly } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import { webgpu } from '../webgpu/adapter.ts';
 import { writeArchive } from './archive.ts';
 import { type Machine, standIn, withoutCuda } from './stand-in/stand-in.ts';
@@ -48,31 +48,34 @@ async function testGpu(
   return { code, report: await readFile(file, 'utf8') };
 }
 
-/** A machine without WebGPU, and with the stand-in's GPUs if TensorFlow for CUDA is installed. */
+/** A machine without WebGPU. With `differences` and TensorFlow for CUDA, it has the stand-in's GPUs. */
 async function createEnvironment(
   t: TestContext,
-  differences: Partial<Machine>,
+  differences: Partial<Machine> | undefined,
 ): Promise<NodeJS.ProcessEnv> {
   const directory = await temporaryDirectory(t);
-  const machine = withoutCuda
-    ? {}
-    : await standIn(directory, { ...differences, hasTensorCores: true });
+  const machine =
+    withoutCuda || differences === undefined
+      ? {}
+      : await standIn(directory, { ...differences, hasTensorCores: true });
   return { ...machine, ...withoutVulkan, XDG_CACHE_HOME: join(directory, 'cache') };
 }
 
 test('a report begins with what doctor found, and a backend that fails does not stop the others', async (t) => {
-  const backend = withoutCuda ? 'wasm' : 'cuda';
+  // Other tests of the short form have the same gradients on the stand-in.
+  const backend = withoutCuda || !isLong ? 'wasm' : 'cuda';
+  const recipes = isLong ? ['classifier', 'resnet-classifier'] : ['classifier'];
   const { code, report } = await testGpu(
     t,
     [
       '--recipes',
-      'classifier,resnet-classifier',
+      recipes.join(),
       '--backends',
       `webgpu,${backend}`,
       '--checks',
       'gradients,recipes',
     ],
-    await createEnvironment(t, { computes: true }),
+    await createEnvironment(t, backend === 'cuda' ? { computes: true } : undefined),
   );
   assert.equal(code, 1, report);
   assert.match(report, /^```text\nfine +versions +Lockstep /);
@@ -85,7 +88,7 @@ test('a report begins with what doctor found, and a backend that fails does not 
     /^\| (cuda|wasm) \| gradients of classifier \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m,
   );
   assert.match(report, /^\| webgpu \| training classifier \| FAILS \| .+ \|$/m);
-  for (const recipe of ['classifier', 'resnet-classifier'])
+  for (const recipe of recipes)
     assert.ok(
       report.includes(`| ${backend} | training ${recipe} | holds | Trained 2 steps. |`),
       report,

@@ -116,25 +116,6 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
       '4',
     );
 
-    // A script for `model.fit`, which has TensorFlow.js as a dependency of its own.
-    await run(project, 'npx', [
-      ...pnpm,
-      'add',
-      '--prefer-offline',
-      '--no-optional',
-      '--ignore-scripts',
-      '@tensorflow/tfjs@4.22.0',
-    ]);
-    const script = await readFile(join(root, 'test/fixtures/fit-script.cjs'), 'utf8');
-    await writeFile(
-      join(project, 'script.cjs'),
-      script.replace('@lockstep/coordinator', 'lockstep'),
-    );
-    assert.match(
-      await run(project, process.execPath, ['script.cjs', '{ "workers": 1 }']),
-      /^hash \w{64}$/m,
-    );
-
     // An exported page has copies of the recipe's files, and finds them.
     await run(project, 'npx', [
       '--no',
@@ -166,6 +147,31 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
     const page = /\((\S+data\.md)\)/.exec(help.replaceAll(/\n */g, ''))?.[1];
     await access(join(project, page!));
   });
+
+  test(
+    'a script for model.fit trains beside a TensorFlow.js of its own',
+    { skip: longOnly },
+    async () => {
+      const project = join(scratch, 'pnpm');
+      await run(project, 'npx', [
+        ...pnpm,
+        'add',
+        '--prefer-offline',
+        '--no-optional',
+        '--ignore-scripts',
+        '@tensorflow/tfjs@4.22.0',
+      ]);
+      const script = await readFile(join(root, 'test/fixtures/fit-script.cjs'), 'utf8');
+      await writeFile(
+        join(project, 'script.cjs'),
+        script.replace('@lockstep/coordinator', 'lockstep'),
+      );
+      assert.match(
+        await run(project, process.execPath, ['script.cjs', '{ "workers": 1 }']),
+        /^hash \w{64}$/m,
+      );
+    },
+  );
 
   test(
     "under Yarn's Plug'n'Play it names the setting with which it trains",

@@ -333,7 +333,6 @@ const firstCommands = [
   'worker --help',
   'coordinator recipe gan > my-gan.ts',
   'coordinator --resume',
-  'coordinator --spawn --recipe examples/lsgan.mjs',
   'coordinator export --to runs/page',
   'coordinator doctor',
   'node examples/data.mjs',

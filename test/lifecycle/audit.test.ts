@@ -82,17 +82,21 @@ describe('audits', { concurrency: 2 }, () => {
     );
   });
 
-  test('of two workers the one that corrects itself stays, and the weights are the right ones', async (t) => {
-    const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'once' }, honest]);
-    assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
-    assert.deepEqual(
-      (await eventsNamed(run, 'worker-wrong')).map(({ worker, quarantined }) => [
-        worker,
-        quarantined,
-      ]),
-      [['a', false]],
-    );
-  });
+  test(
+    'of two workers the one that corrects itself stays, and the weights are the right ones',
+    { skip: longOnly },
+    async (t) => {
+      const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'once' }, honest]);
+      assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
+      assert.deepEqual(
+        (await eventsNamed(run, 'worker-wrong')).map(({ worker, quarantined }) => [
+          worker,
+          quarantined,
+        ]),
+        [['a', false]],
+      );
+    },
+  );
 
   test('two workers that never agree end the run with a code of its own', async (t) => {
     const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'always' }, honest]);

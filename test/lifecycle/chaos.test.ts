@@ -82,25 +82,33 @@ describe('coordinator chaos', { concurrency: 2, skip: needsProc }, () => {
     },
   );
 
-  test('a directory without a run under way, and workers that nobody would start again, are refused', async (t) => {
-    const empty = await temporaryDirectory(t);
-    const nobody = await refusal(t, 'coordinator', ['chaos', '--run-dir', empty]);
-    assert.equal(nobody.code, errorTable.usage.exitCode);
-    assert.match(
-      nobody.output,
-      /No process on this machine trains the run in \S+: start it first, in another terminal\./,
-    );
-    assert.deepEqual(await readdir(empty), []);
+  test(
+    'a directory without a run under way, and workers that nobody would start again, are refused',
+    { skip: longOnly },
+    async (t) => {
+      const empty = await temporaryDirectory(t);
+      const nobody = await refusal(t, 'coordinator', ['chaos', '--run-dir', empty]);
+      assert.equal(nobody.code, errorTable.usage.exitCode);
+      assert.match(
+        nobody.output,
+        /No process on this machine trains the run in \S+: start it first, in another terminal\./,
+      );
+      assert.deepEqual(await readdir(empty), []);
 
-    const run = await startRun(t, { args: [...quick, ...endless] });
-    const worker = await startWorker(t, run, ['--name', 'mine']);
-    await stepsDone(run, 3);
-    const { code, output } = await refusal(t, 'coordinator', ['chaos', '--run-dir', run.directory]);
-    assert.equal(code, errorTable.usage.exitCode);
-    assert.match(
-      output,
-      /has no worker that its coordinator would start again: start the run with --spawn\./,
-    );
-    await until('a worker that goes on', async () => worker.child.exitCode === null);
-  });
+      const run = await startRun(t, { args: [...quick, ...endless] });
+      const worker = await startWorker(t, run, ['--name', 'mine']);
+      await stepsDone(run, 3);
+      const { code, output } = await refusal(t, 'coordinator', [
+        'chaos',
+        '--run-dir',
+        run.directory,
+      ]);
+      assert.equal(code, errorTable.usage.exitCode);
+      assert.match(
+        output,
+        /has no worker that its coordinator would start again: start the run with --spawn\./,
+      );
+      await until('a worker that goes on', async () => worker.child.exitCode === null);
+    },
+  );
 });

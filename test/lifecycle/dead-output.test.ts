@@ -212,18 +212,24 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     );
   }
 
-  test('a worker started by hand whose terminal is gone finishes the run', async (t) => {
-    const run = await startRun(t, { args: [...quick, '--workers', '1', '--steps', String(steps)] });
-    const worker = await startWorker(t, run);
-    await stepsDone(run, 3);
-    worker.child.stdout!.destroy();
-    worker.child.stderr!.destroy();
-    worker.child.kill('SIGHUP');
-    await run.completed();
-    assert.deepEqual(await within(worker, 'its end', worker.exited), { code: 0, signal: null });
-    assert.deepEqual(await eventsNamed(run, 'worker-left'), []);
-    await assertUndisturbed(t, run.directory);
-  });
+  test(
+    'a worker started by hand whose terminal is gone finishes the run',
+    { skip: longOnly },
+    async (t) => {
+      const run = await startRun(t, {
+        args: [...quick, '--workers', '1', '--steps', String(steps)],
+      });
+      const worker = await startWorker(t, run);
+      await stepsDone(run, 3);
+      worker.child.stdout!.destroy();
+      worker.child.stderr!.destroy();
+      worker.child.kill('SIGHUP');
+      await run.completed();
+      assert.deepEqual(await within(worker, 'its end', worker.exited), { code: 0, signal: null });
+      assert.deepEqual(await eventsNamed(run, 'worker-left'), []);
+      await assertUndisturbed(t, run.directory);
+    },
+  );
 
   test('logs of the run directory on a full disk, or in a file that cannot be opened, are lost, and the run completes with the same bits', async (t) => {
     const directory = await runDirectory(t);

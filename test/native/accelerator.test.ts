@@ -28,6 +28,7 @@ import { checkedSums } from '../../packages/worker/src/compute/checks/check-sums
 import { fixedSamples } from '../../packages/worker/src/compute/inputs/fixed-rows.ts';
 import { busyWeights, relativeDistance } from '../support/numerics.ts';
 import { requireBuild } from '../support/tensorflow.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import type { Recipe, RunSettings, Tensor } from '@lockstep/shared';
 import type { Backend, Terms } from '../../packages/tensorflow/src/backends/backend.ts';
 import type { LocalCompute } from '../../packages/worker/src/compute/compute-interface.ts';
@@ -99,35 +100,39 @@ const ways: [string, Pick<RunSettings, 'execution' | 'precision' | 'wire'>][] = 
   ['gan', { execution: 'graph', precision: 'bf16' }],
 ];
 for (const [name, way] of ways)
-  test(`${name}, ${Object.values(way).join(', ')}: the device's sums have the bits of the host's, and the gradient of a session`, async (t) => {
-    const loaded = await load(t);
-    if (loaded === undefined) return;
-    const recipe = builtInRecipe(name);
-    const host = await ready(backendFor(way, loaded.host), recipe, way);
-    const device = await ready(backendFor(way, loaded.device), recipe, way);
-    for (const version of [1, 2])
-      for (const [index, phase] of recipe.phases.entries()) {
-        device.workAhead({ round: version, shards: [1, 2] });
-        const together = await gradientOf(device, recipe, index, version);
-        // As the coordinator adds what two workers send, one with three shards.
-        const three = await gradientOf(device, recipe, index, version, [0, 1, 2]);
-        const one = await gradientOf(device, recipe, index, version, [3]);
-        const [left, third, fourth] = [...three.flats, ...one.flats];
-        sumInto(third!, [third!, fourth!], device.rounded[index]);
-        sumInto(left!, [left!, third!], device.rounded[index]);
-        assert.deepEqual(together.outcomes, [...three.outcomes, ...one.outcomes]);
-        assert.equal(
-          together.flats[0]!.findIndex((sum, at) => !Object.is(sum, left![at])),
-          -1,
-        );
-        const { flats } = await gradientOf(host, recipe, index, version);
-        const distance = relativeDistance(left!, flats[0]!);
-        assert.ok(distance < (way.wire === undefined ? 1e-5 : 1e-3), String(distance));
-        for (const network of updatedNetworks(phase))
-          for (const compute of [host, device]) setWeights(compute, network, version);
-      }
-    for (const compute of [host, device]) compute.dispose();
-  });
+  test(
+    `${name}, ${Object.values(way).join(', ')}: the device's sums have the bits of the host's, and the gradient of a session`,
+    { skip: way.execution === 'xla' && longOnly },
+    async (t) => {
+      const loaded = await load(t);
+      if (loaded === undefined) return;
+      const recipe = builtInRecipe(name);
+      const host = await ready(backendFor(way, loaded.host), recipe, way);
+      const device = await ready(backendFor(way, loaded.device), recipe, way);
+      for (const version of [1, 2])
+        for (const [index, phase] of recipe.phases.entries()) {
+          device.workAhead({ round: version, shards: [1, 2] });
+          const together = await gradientOf(device, recipe, index, version);
+          // As the coordinator adds what two workers send, one with three shards.
+          const three = await gradientOf(device, recipe, index, version, [0, 1, 2]);
+          const one = await gradientOf(device, recipe, index, version, [3]);
+          const [left, third, fourth] = [...three.flats, ...one.flats];
+          sumInto(third!, [third!, fourth!], device.rounded[index]);
+          sumInto(left!, [left!, third!], device.rounded[index]);
+          assert.deepEqual(together.outcomes, [...three.outcomes, ...one.outcomes]);
+          assert.equal(
+            together.flats[0]!.findIndex((sum, at) => !Object.is(sum, left![at])),
+            -1,
+          );
+          const { flats } = await gradientOf(host, recipe, index, version);
+          const distance = relativeDistance(left!, flats[0]!);
+          assert.ok(distance < (way.wire === undefined ? 1e-5 : 1e-3), String(distance));
+          for (const network of updatedNetworks(phase))
+            for (const compute of [host, device]) setWeights(compute, network, version);
+        }
+      for (const compute of [host, device]) compute.dispose();
+    },
+  );
 
 test('so they have where gradients and images are too large to wait for one another', async (t) => {
   const loaded = await load(t);
@@ -196,7 +201,7 @@ test('the check of sums passes here, and fails if denormals reach the addition',
   });
 });
 
-for (const name of ['conditional-gan', 'pictures', 'gpt', 'classifier'])
+for (const name of ['conditional-gan', 'gpt', 'classifier', ...(isLong ? ['pictures'] : [])])
   test(`${name}: evaluations and samples as graphs are those of single operations`, async (t) => {
     const loaded = await load(t);
     if (loaded === undefined) return;

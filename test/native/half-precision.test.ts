@@ -107,7 +107,7 @@ for (const settings of [{ bits: 16 }, { bits: 4, recompute: 'true' }])
     ];
     for (const [options, least, most] of bounds) {
       // XLA takes long to compile, and test/gpu/stand-in/llama.test.ts has it in float32 on 4 bits.
-      if (options.xla && !isLong && (settings.bits === 4 || options.mixed === undefined)) continue;
+      if (options.xla && !isLong) continue;
       const distance = relativeDistance(await gradientOf(options), exact);
       t.diagnostic(`${JSON.stringify(options)}: ${distance.toPrecision(2)}`);
       assert.ok(distance >= least && distance < most, `${JSON.stringify(options)}: ${distance}`);

@@ -10,7 +10,7 @@ import { loadTensorflow } from '../../packages/tensorflow/src/backends/tensorflo
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
-import { isLong } from '../support/form.ts';
+import { longOnly } from '../support/form.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
 test('in graphs, two workers that compute activations again give the adapter of one that keeps them', async (t) => {
@@ -42,37 +42,45 @@ test('in graphs, two workers that compute activations again give the adapter of 
   assert.deepEqual(await train(2, true), await train(1, false));
 });
 
-test('a base in 4 bits, and half precision, give one adapter for any number of workers, and through a resume', async (t) => {
-  if (!requireBuild(t)) return;
-  const folder = await temporaryDirectory(t);
-  cacheIn(t, folder);
-  await writeFile(join(folder, 'chats.jsonl'), tinyChats(9));
-  const sources = [
-    '--init-from',
-    await writeTinyLlama(join(folder, 'model')),
-    '--data',
-    join(folder, 'chats.jsonl'),
-  ];
-  const common = ['--recipe', 'llama', '--grid-every', '0'];
-  const args = [
-    ...common,
-    ...sources,
-    '--set',
-    'bits=4',
-    '--precision',
-    'half',
-    '--schedule-steps',
-    '4',
-  ];
-  const train = async (name: string, ...own: string[]) =>
-    (
-      await (
-        await trainHere(t, { directory: join(folder, name), args: own, backendOf: loadTensorflow })
-      ).completed()
-    ).weightsSha256;
-  await train('resumed', ...args, '--workers', isLong ? '3' : '2', '--steps', '2');
-  assert.deepEqual(
-    await train('resumed', ...common, '--resume', '--workers', isLong ? '3' : '1', '--steps', '4'),
-    await train('alone', ...args, '--workers', '1', '--steps', '4'),
-  );
-});
+test(
+  'a base in 4 bits, and half precision, give one adapter for any number of workers, and through a resume',
+  { skip: longOnly },
+  async (t) => {
+    if (!requireBuild(t)) return;
+    const folder = await temporaryDirectory(t);
+    cacheIn(t, folder);
+    await writeFile(join(folder, 'chats.jsonl'), tinyChats(9));
+    const sources = [
+      '--init-from',
+      await writeTinyLlama(join(folder, 'model')),
+      '--data',
+      join(folder, 'chats.jsonl'),
+    ];
+    const common = ['--recipe', 'llama', '--grid-every', '0'];
+    const args = [
+      ...common,
+      ...sources,
+      '--set',
+      'bits=4',
+      '--precision',
+      'half',
+      '--schedule-steps',
+      '4',
+    ];
+    const train = async (name: string, ...own: string[]) =>
+      (
+        await (
+          await trainHere(t, {
+            directory: join(folder, name),
+            args: own,
+            backendOf: loadTensorflow,
+          })
+        ).completed()
+      ).weightsSha256;
+    await train('resumed', ...args, '--workers', '3', '--steps', '2');
+    assert.deepEqual(
+      await train('resumed', ...common, '--resume', '--workers', '3', '--steps', '4'),
+      await train('alone', ...args, '--workers', '1', '--steps', '4'),
+    );
+  },
+);

@@ -48,9 +48,7 @@ const recipes: Record<
   augmented: { load: async () => (await loadRecipe(augmented)).recipe, name: augmented },
 };
 
-const counts = isLong ? ([1, 2, 3] as const) : ([1, 2] as const);
-/** Recipes that real processes train as well. */
-const trained = isLong ? Object.keys(recipes) : ['gpt'];
+const counts = [1, 2, 3] as const;
 
 const run = { seed: 5, batchSize: 10, shardCount: 3 } as const;
 
@@ -130,22 +128,26 @@ function argumentsOf(title: string, steps: number): string[] {
   ];
 }
 
-for (const title of trained) {
-  test(`${title}: the same weights and evaluations with ${counts.join(', ')} workers`, async (t) => {
-    if (!requireBuild(t)) return;
-    const evaluating =
-      (await recipes[title]!.load()).evaluations === undefined ? [] : ['--evaluate-every', '0'];
-    const made = async (workers: number): Promise<object> => {
-      const training = await startRun(t, {
-        args: [...argumentsOf(title, isLong ? 8 : 2), ...evaluating, '--workers', String(workers)],
-      });
-      const { weightsSha256 } = await training.completed();
-      return { weightsSha256, evaluations: await training.evaluations() };
-    };
-    const [alone, ...others] = counts;
-    const wanted = await made(alone);
-    for (const workers of others) assert.deepEqual(await made(workers), wanted);
-  });
+for (const title of Object.keys(recipes)) {
+  test(
+    `${title}: the same weights and evaluations with ${counts.join(', ')} workers`,
+    { skip: longOnly },
+    async (t) => {
+      if (!requireBuild(t)) return;
+      const evaluating =
+        (await recipes[title]!.load()).evaluations === undefined ? [] : ['--evaluate-every', '0'];
+      const made = async (workers: number): Promise<object> => {
+        const training = await startRun(t, {
+          args: [...argumentsOf(title, 8), ...evaluating, '--workers', String(workers)],
+        });
+        const { weightsSha256 } = await training.completed();
+        return { weightsSha256, evaluations: await training.evaluations() };
+      };
+      const [alone, ...others] = counts;
+      const wanted = await made(alone);
+      for (const workers of others) assert.deepEqual(await made(workers), wanted);
+    },
+  );
 
   test(
     `${title}: the same weights when a worker is killed with -9, and the coordinator too, and the run is resumed`,

@@ -81,27 +81,31 @@ test(
   },
 );
 
-test('dcgan, whose convolutions and batch normalization are compiled: 1 and several workers give the same weights and state', async (t) => {
-  if (!requireBuild(t)) return;
-  const small = [
-    '--recipe',
-    'dcgan',
-    ...fewDigits,
-    '--backend',
-    'tensorflow',
-    '--spawn',
-    '--batch-size',
-    '16',
-    '--steps',
-    '4',
-    '--grid-every',
-    '0',
-  ];
-  const hashes = async (workers: number): Promise<object> => {
-    const { weightsSha256, stateSha256 } = (await (
-      await startRun(t, { args: [...small, '--workers', String(workers)] })
-    ).completed()) as Summary & { readonly stateSha256: object };
-    return { weightsSha256, stateSha256 };
-  };
-  assert.deepEqual(await hashes(isLong ? 3 : 2), await hashes(1));
-});
+test(
+  'dcgan, whose convolutions and batch normalization are compiled: 1 and several workers give the same weights and state',
+  { skip: longOnly },
+  async (t) => {
+    if (!requireBuild(t)) return;
+    const small = [
+      '--recipe',
+      'dcgan',
+      ...fewDigits,
+      '--backend',
+      'tensorflow',
+      '--spawn',
+      '--batch-size',
+      '16',
+      '--steps',
+      '4',
+      '--grid-every',
+      '0',
+    ];
+    const hashes = async (workers: number): Promise<object> => {
+      const { weightsSha256, stateSha256 } = (await (
+        await startRun(t, { args: [...small, '--workers', String(workers)] })
+      ).completed()) as Summary & { readonly stateSha256: object };
+      return { weightsSha256, stateSha256 };
+    };
+    assert.deepEqual(await hashes(3), await hashes(1));
+  },
+);

@@ -31,6 +31,7 @@ import {
   assertUndisturbedSteps,
 } from '../support/scenarios.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
+import { longOnly } from '../support/form.ts';
 
 const secretIn = async (path: string): Promise<string> =>
   /^secret-key (\S+)$/m.exec(await readFile(path, 'utf8'))![1]!;
@@ -159,27 +160,34 @@ describe('keys', { concurrency: false }, () => {
   });
 
   for (const topology of ['star', 'mesh']) {
-    test(`--encrypt control gives the same bits in a ${topology}`, async (t) => {
-      const keys = await makeKeys(t, 'friend');
-      const shape = [
-        ...quick,
-        '--carrier',
-        'inline',
-        '--topology',
-        topology,
-        '--keys',
-        keys,
-        '--encrypt',
-        'control',
-      ];
-      const run = await startRun(t, {
-        args: [...shape, '--workers', '2', '--steps', String(steps)],
-      });
-      const key = ['--key', join(keys, 'friend.key')];
-      await Promise.all([startWorker(t, run, key), startWorker(t, run, key)]);
-      assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
-      assert.equal((await eventsNamed(run, 'worker-joined')).length, 2);
-    });
+    test(
+      `--encrypt control gives the same bits in a ${topology}`,
+      { skip: topology === 'star' && longOnly },
+      async (t) => {
+        const keys = await makeKeys(t, 'friend');
+        const shape = [
+          ...quick,
+          '--carrier',
+          'inline',
+          '--topology',
+          topology,
+          '--keys',
+          keys,
+          '--encrypt',
+          'control',
+        ];
+        const run = await startRun(t, {
+          args: [...shape, '--workers', '2', '--steps', String(steps)],
+        });
+        const key = ['--key', join(keys, 'friend.key')];
+        await Promise.all([startWorker(t, run, key), startWorker(t, run, key)]);
+        assert.deepEqual(
+          (await run.completed()).weightsSha256,
+          (await undisturbed(t)).weightsSha256,
+        );
+        assert.equal((await eventsNamed(run, 'worker-joined')).length, 2);
+      },
+    );
   }
 
   test(

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { describe, test, type TestContext } from 'node:test';
-import { isLong } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import {
   endless,
   eventually,
@@ -57,15 +57,19 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     }).then(outcomeOf));
 
   // In messages and in a mesh: test/clusters/hosts.test.ts.
-  test('beside an ordinary one, gives the same weights and losses', async (t) => {
-    const run = await startRun(t, { args: [...short, '--workers', '2'] });
-    await Promise.all([team(t, run, isLong ? 3 : 2), startWorker(t, run, ['--name', 'alone'])]);
-    assert.deepEqual(await outcomeOf(run), await undisturbed(t));
-    const { shardsCommitted } = (await eventsNamed(run, 'coordinator-ended'))[0] as unknown as {
-      shardsCommitted: Record<string, number>;
-    };
-    assert.deepEqual(Object.keys(shardsCommitted).toSorted(), ['alone', 'team']);
-  });
+  test(
+    'beside an ordinary one, gives the same weights and losses',
+    { skip: longOnly },
+    async (t) => {
+      const run = await startRun(t, { args: [...short, '--workers', '2'] });
+      await Promise.all([team(t, run, isLong ? 3 : 2), startWorker(t, run, ['--name', 'alone'])]);
+      assert.deepEqual(await outcomeOf(run), await undisturbed(t));
+      const { shardsCommitted } = (await eventsNamed(run, 'coordinator-ended'))[0] as unknown as {
+        shardsCommitted: Record<string, number>;
+      };
+      assert.deepEqual(Object.keys(shardsCommitted).toSorted(), ['alone', 'team']);
+    },
+  );
 
   test('goes on when its processes are killed, and starts others', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '1'] });
@@ -117,30 +121,36 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
   });
 
-  test('puts as many bytes on its link with several processes as with 1', async (t) => {
-    const bytes: number[] = [];
-    for (const processes of [1, isLong ? 4 : 2]) {
-      const run = await startRun(t, {
-        args: [
-          ...short,
-          ...endless,
-          '--grid-every',
-          '0',
-          '--workers',
-          '1',
-          '--carrier',
-          'inline',
-          '--topology',
-          'star',
-        ],
-      });
-      await team(t, run, processes);
-      bytes.push(await bytesPerStep(run));
-      run.child.kill('SIGKILL');
-    }
-    t.diagnostic(`bytes a step with 1 and several processes: ${bytes.map(Math.round).join(', ')}`);
-    assert.ok(Math.abs(bytes[1]! / bytes[0]! - 1) < 0.1, bytes.join(', '));
-  });
+  test(
+    'puts as many bytes on its link with several processes as with 1',
+    { skip: longOnly },
+    async (t) => {
+      const bytes: number[] = [];
+      for (const processes of [1, 4]) {
+        const run = await startRun(t, {
+          args: [
+            ...short,
+            ...endless,
+            '--grid-every',
+            '0',
+            '--workers',
+            '1',
+            '--carrier',
+            'inline',
+            '--topology',
+            'star',
+          ],
+        });
+        await team(t, run, processes);
+        bytes.push(await bytesPerStep(run));
+        run.child.kill('SIGKILL');
+      }
+      t.diagnostic(
+        `bytes a step with 1 and several processes: ${bytes.map(Math.round).join(', ')}`,
+      );
+      assert.ok(Math.abs(bytes[1]! / bytes[0]! - 1) < 0.1, bytes.join(', '));
+    },
+  );
 
   test('says which processes have nothing to do, and ends when none can compute', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '1', '--shards', '2'] });

@@ -128,27 +128,31 @@ for (const [target, outputs] of [
   ['price', 1],
   ['town', 2],
 ] as const) {
-  test(`a table's ${target} is that of coordinator predict`, { skip: noRuntime }, async (t) => {
-    const flags = `--recipe numbers --target ${target} --steps 20 --set positive=false`;
-    const { folder, to, log, ofRun } = await exportOf(
-      t,
-      { ...table, 'new.csv': newHomes },
-      'homes.csv',
-      flags,
-    );
-    assert.match(
-      log,
-      /input Größe \(m²\): float32 \[batch\].*\n.*input sold: float64 \[batch\], a date/,
-    );
-    const wanted = await coordinator('predict', ...ofRun, '--data', join(folder, 'new.csv'));
-    assertSameAnswers(
-      await outputOf(python, join(to, 'predict.py'), join(folder, 'new.csv')),
-      wanted,
-      outputs,
-      1e-4,
-    );
-    if (target === 'price') await assertProgramsAgree(t, to, outputs);
-  });
+  test(
+    `a table's ${target} is that of coordinator predict`,
+    { skip: noRuntime || (target === 'price' && longOnly) },
+    async (t) => {
+      const flags = `--recipe numbers --target ${target} --steps 20 --set positive=false`;
+      const { folder, to, log, ofRun } = await exportOf(
+        t,
+        { ...table, 'new.csv': newHomes },
+        'homes.csv',
+        flags,
+      );
+      assert.match(
+        log,
+        /input Größe \(m²\): float32 \[batch\].*\n.*input sold: float64 \[batch\], a date/,
+      );
+      const wanted = await coordinator('predict', ...ofRun, '--data', join(folder, 'new.csv'));
+      assertSameAnswers(
+        await outputOf(python, join(to, 'predict.py'), join(folder, 'new.csv')),
+        wanted,
+        outputs,
+        1e-4,
+      );
+      if (target === 'price') await assertProgramsAgree(t, to, outputs);
+    },
+  );
 }
 
 test("a table's generated rows are those of coordinator sample", { skip: noRuntime }, async (t) => {

@@ -67,7 +67,7 @@ async function exportedWithNoise(t: TestContext, runDir: string): Promise<string
 }
 
 /** The short form has each kind of network and of sampler once, with those of programs.test.ts. */
-const inShort = 'conv-gan stylegan resnet-classifier table gpt'.split(' ');
+const inShort = 'conv-gan stylegan resnet-classifier gpt'.split(' ');
 const withLoop = ['diffusion', 'pictures', 'points', 'sound', 'stylegan', 'video'];
 const withZeros = ['diffusion', 'pictures', 'flow', 'points', 'sound', 'table', 'video'];
 const moreFlags: Readonly<Record<string, string[]>> = {

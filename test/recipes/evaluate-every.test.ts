@@ -22,7 +22,7 @@ import {
 } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { recipeFile } from '../support/scenarios.ts';
-import { isLong } from '../support/form.ts';
+import { longOnly } from '../support/form.ts';
 
 const recipe = join(root, 'test/fixtures/evaluated.mjs');
 const common = ['--recipe', recipe, '--steps', '6', '--shards', '3', '--grid-every', '0'];
@@ -101,8 +101,9 @@ describe('--evaluate-every', { concurrency: false }, () => {
     assert.match(run.output(), /Evaluation test after step 6: accuracy 0\./);
   });
 
-  for (const workers of isLong ? [2, 3] : [3]) {
-    test(`the same bits with ${workers} workers as with 1`, async (t) => {
+  // The next test has two workers, and resumes with three.
+  for (const workers of [2, 3]) {
+    test(`the same bits with ${workers} workers as with 1`, { skip: longOnly }, async (t) => {
       const run = await trainHere(t, {
         args: [...common, ...evaluating, '--workers', String(workers)],
       });

@@ -7,12 +7,13 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { type Finished, root } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
+import { longOnly } from '../support/form.ts';
 
 for (const [recipe, data, says] of [
   ['colour-vae.mjs', 'shapes-data.mjs', /shapes-data\.mjs: image 16 x 16 x 3 uint8, label uint8/],
   ['waves.mjs', 'waves-data.mjs', /waves-data\.mjs: wave 25 float32/],
 ] as const) {
-  test(`${recipe} trains on ${data}`, async (t) => {
+  test(`${recipe} trains on ${data}`, { skip: recipe === 'waves.mjs' && longOnly }, async (t) => {
     const example = (name: string): string => join(root, 'examples', name);
     const common = ['--recipe', example(recipe), '--data', example(data)];
     const train = (workers: string): Promise<Finished> =>

@@ -9,6 +9,7 @@ import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { type Finished, start, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { relativeDistance, wasm } from '../support/numerics.ts';
+import { longOnly } from '../support/form.ts';
 
 const side = 8;
 const pixels = side * side;
@@ -113,20 +114,27 @@ for (const [name, label, bounds, said] of [
     assert.deepEqual(await readBounds(run), bounds);
   });
 
-test('it trains on hundreds of classes, and warns that they are small', async (t) => {
-  const directory = await temporaryDirectory(t);
-  await writeFiles(directory, {
-    'x.npy': npy('|u1', [2000, side, side], new Uint8Array(2000 * pixels)),
-    'y.npy': npy(
-      '<i4',
-      [2000],
-      Int32Array.from({ length: 2000 }, (_, index) => 5 * (index >> 1)),
-    ),
-  });
-  const run = await train(t, directory);
-  assert.equal((await readBounds(run))!.length, 999);
-  assert.match(run.output(), /WARN 1,000 classes have too few .*: 0 \(2 images\), 5 \(2 images\)/);
-});
+test(
+  'it trains on hundreds of classes, and warns that they are small',
+  { skip: longOnly },
+  async (t) => {
+    const directory = await temporaryDirectory(t);
+    await writeFiles(directory, {
+      'x.npy': npy('|u1', [2000, side, side], new Uint8Array(2000 * pixels)),
+      'y.npy': npy(
+        '<i4',
+        [2000],
+        Int32Array.from({ length: 2000 }, (_, index) => 5 * (index >> 1)),
+      ),
+    });
+    const run = await train(t, directory);
+    assert.equal((await readBounds(run))!.length, 999);
+    assert.match(
+      run.output(),
+      /WARN 1,000 classes have too few .*: 0 \(2 images\), 5 \(2 images\)/,
+    );
+  },
+);
 
 test('a fine-tuning matches the labels of arrays with folders that have their numbers', async (t) => {
   const aboutOf = async ({ directory }: Finished) =>

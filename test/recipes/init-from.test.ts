@@ -20,7 +20,7 @@ import {
 } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { eventsNamed, recipeFile, stepsDone } from '../support/scenarios.ts';
-import { isLong } from '../support/form.ts';
+import { longOnly } from '../support/form.ts';
 
 const recipe = join(root, 'test/fixtures/layers.mjs');
 const spawned = ['--workers', '1', '--spawn', '--backend', 'wasm'];
@@ -80,8 +80,8 @@ describe('a run from the weights of another', { concurrency: false }, () => {
     assert.equal(about['initialSha256'], taken!['sha256']);
   });
 
-  for (const workers of isLong ? ['2', '3'] : ['2']) {
-    test(`gives the same bits with ${workers} workers as with 1`, async (t) => {
+  for (const workers of ['2', '3']) {
+    test(`gives the same bits with ${workers} workers as with 1`, { skip: longOnly }, async (t) => {
       const args = ['--workers', workers, ...common, ...steps, '--init-from', await source(t)];
       assert.deepEqual(await hashesOf(await trainHere(t, { args })), await undisturbed(t));
     });

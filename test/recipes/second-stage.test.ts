@@ -25,6 +25,7 @@ import { silentLog } from '../simulation/coordinator.ts';
 import { type Finished, start, temporaryDirectory, within } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 import { changedCopy } from '../support/small-gpt.ts';
+import { longOnly } from '../support/form.ts';
 
 type Files = Parameters<typeof writeFiles>[1];
 
@@ -202,7 +203,7 @@ test('the rows of a second stage have the numbers that their names had, also aft
   assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
 });
 
-test('a private generator of tables goes on from a public one', async (t) => {
+test('a private generator of tables goes on from a public one', { skip: longOnly }, async (t) => {
   const { write, train, goOn } = await setUp(t);
   const first = await train(
     '--recipe',

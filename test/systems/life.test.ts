@@ -8,7 +8,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
-import { isLong } from '../support/form.ts';
+import { isLong, longOnly } from '../support/form.ts';
 import {
   bins,
   filesOf,
@@ -139,7 +139,7 @@ for (const [name, system] of Object.entries(systems)) {
 
   test(
     `on ${name}, doctor advises nothing that only Linux has`,
-    { skip: system.skip },
+    { skip: system.skip || (system === windows && longOnly) },
     async (t) => {
       const { cwd, coordinator } = await projectOn(t, system);
       // Without a GPU in software, on which doctor would train for half a minute.

@@ -16,14 +16,10 @@ async function hashesOn(t: TestContext, system: PlayedSystem): Promise<string[]>
   return program.output().match(/^\w+ [1-9]\d* [0-9a-f]{64} [0-9a-f]{64}/gm) ?? [];
 }
 
-for (const [name, system, form] of [
-  ['Windows', windows, false],
-  // The emulated processor takes a minute.
-  ['arm64', arm64, longOnly],
-] as const)
+for (const [name, system] of Object.entries({ Windows: windows, arm64 }))
   test(
     `on ${name}, media have the bits that they have here`,
-    { skip: system.skip || form },
+    { skip: system.skip || longOnly },
     async (t) => {
       const expected = await hashesOn(t, real);
       assert.equal(expected.length, 3);

@@ -15,19 +15,19 @@ import {
   within,
 } from '../support/harness.ts';
 import { quick } from '../support/scenarios.ts';
-import { isLong, longOnly } from '../support/form.ts';
+import { longOnly } from '../support/form.ts';
 import { timeoutMs, type PlayedSystem, real, startOn, windows } from './systems.ts';
 
 const systems: Record<string, PlayedSystem> = {
   'Windows, under Wine': windows,
-  'this system': { ...real, environment: { PATH: '' }, skip: longOnly },
+  'this system': { ...real, environment: { PATH: '' } },
 };
 const free = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
 for (const [name, system] of Object.entries(systems)) {
   test(
-    `on ${name}, TensorFlow is installed, and a run on it ${isLong ? 'resumes with the same bits and is sampled' : 'trains'}`,
-    { skip: system.skip },
+    `on ${name}, TensorFlow is installed, and a run on it resumes with the same bits and is sampled`,
+    { skip: longOnly || system.skip },
     async (t) => {
       const cwd = join(await temporaryDirectory(t), 'mon café');
       await mkdir(cwd);
@@ -55,7 +55,6 @@ for (const [name, system] of Object.entries(systems)) {
       };
       const tiny = ['--recipe', tinyRecipe, ...quick];
       const whole = await train('whole', ...tiny, '--workers', '1', '--steps', '6');
-      if (!isLong) return;
       await train('parts', ...tiny, '--workers', '2', '--steps', '3');
       assert.deepEqual(await train('parts', '--resume', '--steps', '6'), whole);
       await run(bins.coordinator, 'sample', '--run-dir', 'parts', '--count', '4');

@@ -16,36 +16,41 @@ import {
 import { writeBase } from '../../support/made-up-base.ts';
 import { countsOf, standIn, withoutCuda } from './stand-in.ts';
 import { allDigits } from '../../support/few-digits.ts';
+import { longOnly } from '../../support/form.ts';
 
-test('a base is uploaded once, and so is the data', { skip: withoutCuda }, async (t) => {
-  const directory = await temporaryDirectory(t);
-  const cache = { XDG_CACHE_HOME: join(directory, 'cache') };
-  const width = 2048;
-  const layers = 9;
-  const baseBytes = 2 * width * (784 + (layers - 1) * width);
-  const base = writeBase(join(directory, 'base'), { width, layers });
-  const recipe = ['--recipe', join(root, 'test/fixtures/on-base.mjs')];
-  const run = await startRun(t, {
-    args: [...recipe, ...allDigits, ...endless, '--init-from', base, '--workers', '1'],
-    environment: cache,
-  });
-  const environment = { ...(await standIn(directory)), ...cache };
-  const { child } = start(
-    t,
-    'worker',
-    ['--connect', await run.endpoint(), '--backend', 'cuda', ...recipe],
-    environment,
-  );
-  await eventually(run, 'three steps', async () => (await run.losses()).length >= 3, 600_000);
-  const { uploadedBytes, downloadedBytes } = countsOf(directory, child.pid!);
-  const counts = `${uploadedBytes} bytes up and ${downloadedBytes} down in ${(await run.losses()).length} steps; the base has ${baseBytes}`;
-  t.diagnostic(counts);
-  // The GPU keeps MNIST too.
-  const onceBytes = baseBytes + 60_000 * 784;
-  assert.ok(
-    uploadedBytes >= onceBytes &&
-      uploadedBytes < onceBytes + baseBytes / 2 &&
-      downloadedBytes < baseBytes / 2,
-    counts,
-  );
-});
+test(
+  'a base is uploaded once, and so is the data',
+  { skip: withoutCuda || longOnly },
+  async (t) => {
+    const directory = await temporaryDirectory(t);
+    const cache = { XDG_CACHE_HOME: join(directory, 'cache') };
+    const width = 2048;
+    const layers = 9;
+    const baseBytes = 2 * width * (784 + (layers - 1) * width);
+    const base = writeBase(join(directory, 'base'), { width, layers });
+    const recipe = ['--recipe', join(root, 'test/fixtures/on-base.mjs')];
+    const run = await startRun(t, {
+      args: [...recipe, ...allDigits, ...endless, '--init-from', base, '--workers', '1'],
+      environment: cache,
+    });
+    const environment = { ...(await standIn(directory)), ...cache };
+    const { child } = start(
+      t,
+      'worker',
+      ['--connect', await run.endpoint(), '--backend', 'cuda', ...recipe],
+      environment,
+    );
+    await eventually(run, 'three steps', async () => (await run.losses()).length >= 3, 600_000);
+    const { uploadedBytes, downloadedBytes } = countsOf(directory, child.pid!);
+    const counts = `${uploadedBytes} bytes up and ${downloadedBytes} down in ${(await run.losses()).length} steps; the base has ${baseBytes}`;
+    t.diagnostic(counts);
+    // The GPU keeps MNIST too.
+    const onceBytes = baseBytes + 60_000 * 784;
+    assert.ok(
+      uploadedBytes >= onceBytes &&
+        uploadedBytes < onceBytes + baseBytes / 2 &&
+        downloadedBytes < baseBytes / 2,
+      counts,
+    );
+  },
+);

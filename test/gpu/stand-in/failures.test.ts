@@ -90,22 +90,18 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
       },
     );
 
-  for (const [what, machine, sentence, skip] of [
-    ['workspace', { ...laptop, workspaceMebibytes: 600 }, /3190 of its 4096 MiB.*workspace/, false],
-    ['shard', { memoryMebibytes: 1000 }, /OOM when allocating/, longOnly],
+  for (const [what, machine, sentence] of [
+    ['workspace', { ...laptop, workspaceMebibytes: 600 }, /3190 of its 4096 MiB.*workspace/],
+    ['shard', { memoryMebibytes: 1000 }, /OOM when allocating/],
   ] as const)
     test(
       `a ${what} that does not fit changes no engine, and the advised --shards train`,
-      { skip },
+      { skip: longOnly },
       async (t) => {
         const { code, output, counts } = await train(t, machine, '--steps 2');
         assert.deepEqual([code, counts.fallbackConvolutions], [12, 0], output);
         assert.match(output, sentence);
-        const advised = await train(
-          t,
-          machine,
-          `--steps ${isLong ? 2 : 1} ${/--shards \d+/.exec(output)![0]}`,
-        );
+        const advised = await train(t, machine, `--steps 2 ${/--shards \d+/.exec(output)![0]}`);
         assert.equal(advised.code, 0, advised.output);
       },
     );

@@ -7,6 +7,7 @@ import { storeDirectory } from '../../../packages/tensorflow/src/store/store-dir
 import { launch, root, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { countsIn, type Machine, standIn, withoutCuda } from './stand-in.ts';
 import { fewDigits } from '../../support/few-digits.ts';
+import { longOnly } from '../../support/form.ts';
 
 const timeoutMs = 600_000;
 const sources = join(root, 'packages/tensorflow/src');
@@ -90,13 +91,16 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     assert.doesNotMatch(maps, /system\/libcudnn/);
   });
 
-  test('a model that fits only without its optimizer trains, with a warning', async (t) => {
-    const directory = await temporaryDirectory(t);
-    const recipe = join(directory, 'wide.mjs');
-    // The replica of these 38 MB can be created, but then its first round lacks memory.
-    await writeFile(
-      recipe,
-      `export default {
+  test(
+    'a model that fits only without its optimizer trains, with a warning',
+    { skip: longOnly },
+    async (t) => {
+      const directory = await temporaryDirectory(t);
+      const recipe = join(directory, 'wide.mjs');
+      // The replica of these 38 MB can be created, but then its first round lacks memory.
+      await writeFile(
+        recipe,
+        `export default {
         name: 'wide', batchSize: 256, epochs: 1, inputs: {},
         data: { image: { shape: [784], range: [0, 1] } },
         networks: {
@@ -110,26 +114,31 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
         }],
         optimizers: { wide: { kind: 'adam', learningRate: 1e-3 } },
       };`,
-    );
-    const run = await startRun(t, {
-      args: ['--recipe', recipe, '--spawn', '--steps', '3'],
-      environment: await standIn(directory, { memoryMebibytes: 570 }),
-      timeoutMs,
-    });
-    await run.completed();
-    const log = await readFile(join(run.directory, 'workers/local-0.log'), 'utf8');
-    assert.equal(log.match(/WARN .*the host updates the weights/g)?.length, 1, log);
-  });
+      );
+      const run = await startRun(t, {
+        args: ['--recipe', recipe, '--spawn', '--steps', '3'],
+        environment: await standIn(directory, { memoryMebibytes: 570 }),
+        timeoutMs,
+      });
+      await run.completed();
+      const log = await readFile(join(run.directory, 'workers/local-0.log'), 'utf8');
+      assert.equal(log.match(/WARN .*the host updates the weights/g)?.length, 1, log);
+    },
+  );
 
-  test("a recipe's defaults give no warning, although its shards are small", async (t) => {
-    const run = await startRun(t, {
-      args: ['--recipe', 'digits', ...fewDigits, '--spawn', '--steps', '2'],
-      environment: await standIn(await temporaryDirectory(t), { computes: true }),
-      timeoutMs,
-    });
-    await run.completed();
-    const log = await readFile(join(run.directory, 'workers/local-0.log'), 'utf8');
-    assert.match(run.output(), /joined: cuda/);
-    assert.doesNotMatch(run.output() + log, /WARN/);
-  });
+  test(
+    "a recipe's defaults give no warning, although its shards are small",
+    { skip: longOnly },
+    async (t) => {
+      const run = await startRun(t, {
+        args: ['--recipe', 'digits', ...fewDigits, '--spawn', '--steps', '2'],
+        environment: await standIn(await temporaryDirectory(t), { computes: true }),
+        timeoutMs,
+      });
+      await run.completed();
+      const log = await readFile(join(run.directory, 'workers/local-0.log'), 'utf8');
+      assert.match(run.output(), /joined: cuda/);
+      assert.doesNotMatch(run.output() + log, /WARN/);
+    },
+  );
 });

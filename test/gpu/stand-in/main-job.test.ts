@@ -21,7 +21,7 @@ import { fewDigits } from '../../support/few-digits.ts';
 
 /** TensorFlow's CUDA build takes seconds to load, and four workers share the cores with others. */
 const timeoutMs = 600_000;
-const stepCount = 12;
+const stepCount = isLong ? 12 : 8;
 const args = [
   ...(isLong ? [] : fewDigits),
   ...`--recipe ${defaultRecipes.mnist} --set width=4 --batch-size 16 --shards 4`.split(' '),

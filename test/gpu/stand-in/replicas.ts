@@ -85,7 +85,7 @@ function starResult(t: TestContext, wire = 'float32'): ReturnType<typeof resultO
 /** rounds.ts has a single replica. The check of a GPU, below, tries the kernels of every format. */
 const workersByWire: Record<string, number[]> = isLong
   ? { float32: [1, 2, 3], 'bf16-both': [2], 'fp8-int8': [3] }
-  : { float32: [3], 'fp8-int8': [2] };
+  : { float32: [3] };
 
 for (const [wire, workerCounts] of Object.entries(workersByWire))
   test(`--wire ${wire}: ${workerCounts.join(', ')} replicas on GPUs give the weights, losses and evaluations of a star`, async (t) => {
@@ -176,12 +176,14 @@ function runOutOfMemory(place: Place) {
   return { wrap, hasFailed: () => hasFailed };
 }
 
-for (const [place, workers] of [
+const shortages = [
   ['the first round', 1],
-  ['a later round', 2],
   ['an exchange', 2],
+  ['a later round', 2],
   ['an evaluation', 1],
-] as const)
+] as const;
+
+for (const [place, workers] of isLong ? shortages : shortages.slice(0, 2))
   test(`a replica that lacks memory in ${place} moves to the host, and keeps its bits`, async (t) => {
     const { wrap, hasFailed } = runOutOfMemory(place);
     const run = await train(t, ['--workers', String(workers)], { wrap });

@@ -55,7 +55,7 @@ async function train(
 
 test(
   'four blocks of a Llama 1B on a T4 take at most the estimate, and not much less',
-  { skip: withoutCuda },
+  { skip: withoutCuda || longOnly },
   async (t) => {
     const setup = await setUp(t, { ...shapes['1b'], num_hidden_layers: 4 }, t4, eachTensor);
     const { estimate, counts } = await train(t, setup, '--grid-every', '0');
