@@ -66,14 +66,20 @@ test('the ratios to PyTorch are those of the benchmarks', () => {
     ['1 worker', '2 workers'].flatMap((column) =>
       readFigures(readResults(benchmark)[1], lockstep, column),
     );
-  const [gan, privacy, others] = [
+  const [gan, privacy, otherGans, diffusion] = [
     readRatios('main-job'),
     readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
-    ['training-dcgan', 'training-stylegan', 'training-pictures-32'].flatMap(readRatios),
+    ['training-dcgan', 'training-stylegan'].flatMap(readRatios),
+    readRatios('training-pictures-32'),
   ].map((ratios) => Math.min(...ratios.map(Number)));
   checkConclusion('README.md', 'the default GAN trains faster', gan! > 1);
-  checkConclusion(benchmarks, 'faster than with Opacus', privacy! > 1);
-  checkConclusion(benchmarks, 'about as fast as PyTorch', others! >= 0.85);
+  checkConclusion(benchmarks, 'about as fast as Opacus', privacy! >= 0.9);
+  checkConclusion('README.md', 'So do [DCGAN and StyleGAN]', otherGans! > 1);
+  checkConclusion('README.md', 'up to a fifth slower', diffusion! >= 0.8 && diffusion! < 1);
+  const areLevel = ['main-job', 'training-dcgan', 'training-stylegan']
+    .map((benchmark) => readNumber(readResults(benchmark)[1], /all cores$/, '1 worker'))
+    .every((ratio) => Math.abs(ratio - 1) < 0.15);
+  checkConclusion('README.md', 'the GANs are about level', areLevel);
 });
 
 test('the predictions for GPUs are those of the benchmarks', () => {
