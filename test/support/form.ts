@@ -1,7 +1,7 @@
 /**
- * The two forms of the tests. The short one, `npm test` and `npm run test:all`, has everything that
- * must hold, each thing once. The long one, `npm run test:long`, has variations of it, and more of
- * what is repeated, drawn or trained.
+ * The two forms of the tests. The short one, `npm test` and `npm run test:all`, has each
+ * mechanism once. The long one, `npm run test:long`, has variations, the costliest checks, and more
+ * of what is repeated, drawn or trained.
  */
 export const isLong = process.env['LOCKSTEP_LONG'] === '1';
 
