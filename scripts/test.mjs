@@ -8,15 +8,7 @@
 // Tests of webgpu run on SwiftShader if `npm run swiftshader` has fetched it.
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -30,7 +22,7 @@ import { testVariables } from './swiftshader/environment.mjs';
 process.env.npm_execpath ??= 'npm';
 
 const sources = register({ namespace: 'gate' });
-const { findSuite, isQuick, sharingSuites, slowFiles, testRoots } = await sources.import(
+const { findGroup, findSuite, isQuick, slowFiles, testRoots } = await sources.import(
   '../test/suites.ts',
   import.meta.url,
 );
@@ -162,7 +154,7 @@ function testFiles(places) {
 function processes(files) {
   const groups = new Map();
   for (const file of files) {
-    const group = `${findSuite(file)}/${groupOf(file, readFileSync(join(root, file), 'utf8'))}`;
+    const group = `${findSuite(file)}/${findGroup(file)}`;
     groups.set(group, [...(groups.get(group) ?? []), file]);
   }
   const parts = [...groups].flatMap(([group, all]) => {
@@ -190,27 +182,6 @@ function processes(files) {
         entryPoint(name, members),
       ]),
   );
-}
-
-/**
- * The unit tests of a package share a process, and so do the files of a folder of test/ that only
- * read the project or compute in their own process. Hooks at the top of a file run for all tests of a process: so a
- * file with `before` is alone, and those with `beforeEach` have a second process. Those that load
- * wasm have a third, unless they need it unloaded or use another backend too.
- */
-function groupOf(file, source) {
-  const [, unit] = /^(packages\/[^/]+|test\/repository)\//.exec(file) ?? [];
-  const computesHere =
-    sharingSuites.includes(findSuite(file)) &&
-    /'\.\.\/support\/(here|numerics)\.ts'/.test(source) &&
-    !source.includes('support/tensorflow.ts');
-  const group = unit ?? (computesHere ? dirname(file) : undefined);
-  if (group === undefined || /^before\(/m.test(source)) return file;
-  if (source.includes('loadWasm'))
-    return /setBackend|referenceTf|testing\.ts'/.test(source) ? file : `${group}/wasm`;
-  // Another file's leftovers would change the number of tensors.
-  if (source.includes('.memory()')) return file;
-  return /^(?:before|after)Each\(/m.test(source) ? `${group}/hooks` : group;
 }
 
 /**

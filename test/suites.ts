@@ -12,7 +12,9 @@ export const quickSuites: readonly string[] = ['packages', 'repository', 'simula
 /** The folders of packages/ whose unit tests `npm test` leaves to `npm run test:all`, for their time. */
 export const slowUnitFolders: readonly string[] = [
   'packages/coordinator/src/reporting/live/',
-  'packages/coordinator/src/storage/',
+  'packages/coordinator/src/storage/disk/',
+  'packages/coordinator/src/storage/mirror/',
+  'packages/coordinator/src/storage/run/',
   'packages/data/src/chats/',
   'packages/data/src/media/',
   'packages/data/src/text/',
@@ -28,12 +30,16 @@ export function isQuick(file: string): boolean {
   );
 }
 
-/** In these suites, files that compute on wasm in their own process share that process. */
+/**
+ * In these suites, files share a process, since loading the same modules again takes longer than
+ * most tests do. In the other suites, each file has its own process.
+ */
 export const sharingSuites: readonly string[] = [
+  'packages',
+  'repository',
   'commands',
   'data',
   'language-models',
-  'network',
   'numerics',
   'privacy',
   'recipes',
@@ -42,6 +48,17 @@ export const sharingSuites: readonly string[] = [
 /** Returns the suite of a test file, given its path from the root. */
 export function findSuite(file: string): string {
   return file.replace(/^test\//, '').split('/')[0]!;
+}
+
+/**
+ * Returns a key that is equal for the test files that may share a process. `*.isolated.test.ts`
+ * shares with no file, and `*.wasm.test.ts` only with files of the same ending.
+ */
+export function findGroup(file: string): string {
+  const suite = findSuite(file);
+  if (!sharingSuites.includes(suite) || file.endsWith('.isolated.test.ts')) return file;
+  const folder = file.split('/').slice(0, 2).join('/');
+  return file.endsWith('.wasm.test.ts') ? `${folder}/wasm` : folder;
 }
 
 /**
@@ -77,7 +94,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/gpu/stand-in/recipes.test.ts': 100,
   'test/onnx/programs.test.ts': 90,
   'test/gpu/stand-in/llama.test.ts': 90,
-  'test/commands/bad-input.test.ts': 90,
+  'test/commands/bad-input.isolated.test.ts': 90,
   'test/onnx/operations.test.ts': 80,
   'test/smoke/same-bits.test.ts': 30,
 };

@@ -565,9 +565,9 @@ export const faults: readonly Fault[] = [
     fault: 'A checkpoint of another recipe, other data or other options',
     expected: 'Refused, with the difference. Any number of workers may resume.',
     tests: [
-      inSuite('commands/bad-input', 'another recipe'),
-      inSuite('commands/bad-input', 'other data'),
-      inSuite('commands/bad-input', 'a changed flag'),
+      inSuite('commands/bad-input.isolated', 'another recipe'),
+      inSuite('commands/bad-input.isolated', 'other data'),
+      inSuite('commands/bad-input.isolated', 'a changed flag'),
       inSuite(
         'smoke/same-bits',
         'when the run is stopped and resumed with another number of workers',
@@ -588,7 +588,7 @@ export const faults: readonly Fault[] = [
         'data/src/arrays/idx',
         'gzip that is truncated, damaged, or followed by other bytes is refused',
       ),
-      inSuite('commands/bad-input', 'counts that disagree'),
+      inSuite('commands/bad-input.isolated', 'counts that disagree'),
     ],
   },
   {
@@ -655,8 +655,8 @@ export const faults: readonly Fault[] = [
     fault: 'A port in use, a host that cannot be resolved',
     expected: 'Refused at once, with address and flag.',
     tests: [
-      inSuite('commands/bad-input', 'the endpoint, by a program that is not Lockstep'),
-      inSuite('commands/bad-input', 'an address of another machine'),
+      inSuite('commands/bad-input.isolated', 'the endpoint, by a program that is not Lockstep'),
+      inSuite('commands/bad-input.isolated', 'an address of another machine'),
       beside('shared/src/program/http/listen', 'a port that is taken is refused by the real thing'),
     ],
   },

@@ -1,5 +1,5 @@
 /**
- * Exit codes that only a run under way, or a wait for one, can produce. With `bad-input.test.ts`
+ * Exit codes that only a run under way, or a wait for one, can produce. With `bad-input.isolated.test.ts`
  * and `faults.test.ts`, every code of the error table.
  */
 import assert from 'node:assert/strict';

@@ -1,7 +1,10 @@
 /** Every test file is run, and test/suites.ts and CONTRIBUTING.md agree with the folders. */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { test } from 'node:test';
 import {
+  findGroup,
   findSuite,
   quickSuites,
   sharingSuites,
@@ -10,6 +13,7 @@ import {
   testRoots,
 } from '../suites.ts';
 import { projectFiles } from '../support/clean-copy.ts';
+import { root } from '../support/harness.ts';
 import { findTables, readSection } from './markdown.ts';
 
 const files = (await projectFiles()).filter((file) => /\.(test|spec)\.\w+$/.test(file));
@@ -33,6 +37,33 @@ test('every suite and file that test/suites.ts names exists', () => {
     ),
     [],
   );
+});
+
+test('the ending of a test file decides which files share its process', () => {
+  const sharesWithFirst = (...paths: string[]) =>
+    paths.slice(1).map((path) => findGroup(path) === findGroup(paths[0]!));
+  const inData = (name: string) => `packages/data/src/${name}.test.ts`;
+  assert.deepEqual(sharesWithFirst(...['a', 'text/b', 'c.wasm', 'd.isolated'].map(inData)), [
+    true,
+    false,
+    false,
+  ]);
+  assert.deepEqual(sharesWithFirst(...['a.wasm', 'b.wasm'].map(inData)), [true]);
+  assert.deepEqual(sharesWithFirst(...['a.isolated', 'b.isolated'].map(inData)), [false]);
+  assert.deepEqual(sharesWithFirst(inData('a'), 'packages/worker/src/a.test.ts'), [false]);
+  assert.deepEqual(sharesWithFirst('test/faults/a.test.ts', 'test/faults/b.test.ts'), [false]);
+});
+
+test('a file that shares its process leaves the tests of other files alone', () => {
+  const advise = (file: string): string[] => {
+    const source = readFileSync(join(root, file), 'utf8');
+    if (/^(before|beforeEach|afterEach)\(|^import .*support\/tensorflow\.ts/m.test(source))
+      return [`${file} has a top-level hook or loads TensorFlow: name it *.isolated.test.ts`];
+    if (/\bloadWasm\(/.test(source) && !file.endsWith('.wasm.test.ts'))
+      return [`${file} loads wasm: name it *.wasm.test.ts`];
+    return [];
+  };
+  assert.deepEqual(files.filter((file) => findGroup(file) !== file).flatMap(advise), []);
 });
 
 test('CONTRIBUTING.md describes every suite', () => {

@@ -3,7 +3,7 @@
  * what `docs/reference/layers.md` tells about.
  *
  * Responsible for: the uses. Not responsible for: trying them (`try.ts`), or the document
- * (`layers.test.ts`).
+ * (`layers.isolated.test.ts`).
  */
 import { causalAttention } from '@lockstep/models';
 import type { Tf } from '@lockstep/shared';

@@ -1,5 +1,5 @@
 /**
- * What is learned, against what the file holds. test/language-models/chat-templates.test.ts compares the same
+ * What is learned, against what the file holds. test/language-models/chat-templates.isolated.test.ts compares the same
  * chats with transformers.
  */
 import assert from 'node:assert/strict';

@@ -101,7 +101,7 @@ interface Row {
 
 const introduction = `# Layers
 
-<!-- Made by test/numerics/layers/layers.test.ts. Do not edit: run it with UPDATE_GOLDEN=1. -->
+<!-- Made by test/numerics/layers/layers.isolated.test.ts. Do not edit: run it with UPDATE_GOLDEN=1. -->
 
 These layers of TensorFlow.js, and Lockstep's own [\`causalAttention\`](recipes.md#attention), train on \`wasm\` and \`tensorflow\`, and should
 on \`cuda\` ("first": as the first layer of a network):
