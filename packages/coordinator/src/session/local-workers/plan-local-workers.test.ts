@@ -31,6 +31,15 @@ describe('local workers', () => {
     );
   });
 
+  test("--gpu is the GPU's own index, not its position in the list", () => {
+    const chosen = [2, 0].map((index) => ({ index, uuid: `GPU-${index}`, name: 'L4' }));
+    const planned = planLocalWorkers(options, { workers: 2, gpus: chosen, cores: [] });
+    assert.deepEqual(
+      planned.map(({ args }) => args[args.indexOf('--gpu') + 1]),
+      ['2', '0'],
+    );
+  });
+
   test('without GPUs to assign, no worker takes one by itself', () => {
     for (const { args, environment } of planLocalWorkers(options, {
       workers: 2,
