@@ -214,3 +214,19 @@ test('a file comes back up to its first missing piece, and without pieces that w
   await restoreRun(directory, bucket);
   assert.equal(await readFile(join(directory, 'losses.jsonl'), 'utf8'), 'abcdef');
 });
+
+test('an old best checkpoint does not replace a newer one in the bucket', async (t) => {
+  const directory = scratchDirectory(t);
+  const bucket = memoryBucket();
+  bucket.objects.set('checkpoints/step-000600/checkpoint.json', '600');
+  for (const name of ['step-000100', 'step-000700']) {
+    await mkdir(join(directory, 'checkpoints', name), { recursive: true });
+    await writeFile(join(directory, 'checkpoints', name, 'checkpoint.json'), name);
+  }
+  const put: Bucket['put'] = async (...args) => {
+    await bucket.put(...args);
+    await rm(join(directory, 'checkpoints', 'step-000700'), { recursive: true, force: true });
+  };
+  await assert.rejects(createCopy(directory, { ...bucket, put })({ whole: false }));
+  assert.ok(bucket.objects.has('checkpoints/step-000600/checkpoint.json'));
+});
