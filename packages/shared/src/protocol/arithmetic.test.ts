@@ -16,6 +16,7 @@ const released: readonly (readonly [number, readonly ArithmeticSwitch[]])[] = [
   [6, ['sumsNormInBlocks', 'drawsPortableNoise', 'slicesLargeMatrices', 'tunesXla']],
   [7, ['addsLayerLosses', 'leavesLargeGraphsUnoptimized']],
   [8, ['pinsCudnnEngine']],
+  [9, ['ordersSums']],
 ];
 
 test('a switch is on from the version that released it, and off in a run without a version', () => {

@@ -66,6 +66,12 @@ const firstVersions = {
    * threads. Before, a sum began with the first tensor whose memory was free.
    */
   ordersSums: 9,
+
+  /**
+   * On cuda too, three or more tensors are added in a fixed order, and Grappler does not rewrite a
+   * graph to fit the GPU's free memory. Before, a model's gradients could differ from call to call.
+   */
+  ordersSumsOnGpu: 10,
 } as const;
 
 export type ArithmeticSwitch = keyof typeof firstVersions;

@@ -2,14 +2,17 @@
  * A device with memory of its own under tfjs-node: a GPU, or in tests the CPU, on which the same
  * code computes numbers.
  */
-import type { Tf } from '@lockstep/shared';
+import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import type { Accelerator } from '../backend.ts';
 import type { CopiedBytes } from './streams.ts';
+import { withOrderedSums } from '../compile/ordered-sums.ts';
 import type { GraphSession } from '../compile/session.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import { type Graph, graphOf, recordableOps } from '../compile/trace.ts';
 import { widenedLate } from '../frozen.ts';
 import { compileFunction } from '../recording/compile.ts';
+import type { Session } from '../recording/session.ts';
+import { arithmeticOf } from '../use-arithmetic.ts';
 import { openFunctions } from './functions.ts';
 import { type Gpu, type GpuDependencies, openGpu } from './gpu.ts';
 import { createSums } from './sums.ts';
@@ -20,9 +23,9 @@ export interface NativeAccelerator extends Accelerator {
   readonly copied: Readonly<CopiedBytes>;
   /**
    * Makes the graph of a phase ready to run on the device. `isOptimized`: whether Grappler rewrites
-   * it first.
+   * it first, as it always does without `xla`. XLA fixes the order of sums by itself.
    */
-  openPhase(graph: Graph, isOptimized: boolean): GraphSession;
+  openPhase(graph: Graph, isOptimized: boolean, xla: boolean): GraphSession;
 }
 
 /**
@@ -53,6 +56,22 @@ export function openAccelerator(
       close,
     };
   };
+  // Grappler makes AddN nodes of its own, so the sums are ordered in what it has made. TensorFlow
+  // shows that only after a run: the first inputs are computed twice.
+  const openOrdered = (graph: Graph): GraphSession => {
+    let final: Graph | undefined;
+    let session: Session | undefined;
+    const optimized = (inputs: readonly Tensor[]): Graph => {
+      upload(inputs);
+      return (final ??= withOrderedSums(functions.optimize(graph, inputs)));
+    };
+    return {
+      optimized,
+      run: (inputs) => (session ??= open(optimized(inputs), false)).run(inputs),
+      close: () => session?.close(),
+    };
+  };
+  const ordersSums = (): boolean => arithmeticHas(arithmeticOf(tf), 'ordersSumsOnGpu');
   let gpu: Gpu | undefined;
   return {
     upload,
@@ -61,14 +80,18 @@ export function openAccelerator(
     openGpu: dependencies && ((warn) => (gpu ??= openGpu(tf, dependencies, copied, warn))),
     ...createSums(functions),
     copied,
-    openPhase: open,
+    openPhase: (graph, isOptimized, xla) =>
+      ordersSums() && !xla ? openOrdered(graph) : open(graph, isOptimized),
     // Without Grappler, which would take longer than these functions run: the graph of a
     // diffusion's sampler has thousands of nodes.
     compile: (eager) =>
       compileFunction(tf, eager, {
         ...recordableOps(backend),
         isOptional: true,
-        open: (recording) => open(widenedLate(graphOf(recording)), false),
+        open(recording) {
+          const graph = widenedLate(graphOf(recording));
+          return open(ordersSums() ? withOrderedSums(graph) : graph, false);
+        },
       }),
   };
 }

@@ -2,7 +2,7 @@
  * Runs graphs as functions of TensorFlow's eager context (binding/graphs.ts): their inputs and
  * outputs stay on the device.
  */
-import type { Tensor, Tf } from '@lockstep/shared';
+import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
 import { type Binding, bindingOf } from '../../binding/binding.ts';
 import type { Pointer } from '../../binding/c-api.ts';
 import { inferTypes, type TensorType } from '../../binding/graphs.ts';
@@ -14,6 +14,7 @@ import { rejectedGraph, usedInputs } from '../compile/session.ts';
 import { nodeBackendOf } from '../compile/tfjs-node.ts';
 import type { Graph } from '../compile/trace.ts';
 import type { Session } from '../recording/session.ts';
+import { arithmeticOf } from '../use-arithmetic.ts';
 
 export interface OpenFunction extends Session {
   /**
@@ -46,6 +47,13 @@ export interface Functions {
  */
 const mostKept = 256;
 
+/**
+ * An encoded ConfigProto without Grappler's memory optimizer. For a graph that needs most of the
+ * GPU's free memory, that pass turns an AddN into additions to a variable, which run in any order.
+ * graph_options { rewrite_options { memory_optimization: NO_MEM_OPT } }
+ */
+const withoutMemoryOptimizer = '\x52\x04\x52\x02\x20\x01';
+
 /** Number of functions made so far: their names must differ within the process. */
 let made = 0;
 
@@ -60,8 +68,9 @@ export function openFunctions(tf: Tf): Functions | undefined {
     addFunction(binding, name, graph);
     // TensorFlow runs Grappler on a function that is called with a configuration, even an empty
     // one.
+    const config = arithmeticHas(arithmeticOf(tf), 'ordersSumsOnGpu') ? withoutMemoryOptimizer : '';
     const attributes = isOptimized
-      ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: '' }]
+      ? [{ name: 'config_proto', type: binding.TF_ATTR_STRING, value: config }]
       : [];
     return {
       prepare: (given, more) =>

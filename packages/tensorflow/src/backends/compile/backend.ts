@@ -143,7 +143,7 @@ export function compilePhase(
         arithmeticHas(arithmeticOf(tf), 'leavesLargeGraphsUnoptimized');
       const threads = ordersSums(tf, options) ? (options.threads ?? 1) : undefined;
       const session =
-        options.accelerator?.openPhase(graph, isOptimized) ??
+        options.accelerator?.openPhase(graph, isOptimized, options.xla === true) ??
         (threads === undefined
           ? openSession(backend, graph, !isTooLarge)
           : openThreadedPhase(tf, graph, threads, !isTooLarge));
@@ -163,7 +163,7 @@ export function compilePhase(
  */
 const mostOptimizedNodes = 10_000;
 
-/** Whether graphs run with ordered sums, and so may have threads. */
+/** Whether graphs run on the CPU with ordered sums, and so may have threads. */
 function ordersSums(tf: Tf, { xla, accelerator }: CompileOptions = {}): boolean {
   const isPlain = xla !== true && accelerator === undefined && isBoundToCpu(tf);
   return isPlain && arithmeticHas(arithmeticOf(tf), 'ordersSums');
