@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * `npm run swiftshader`: a Vulkan driver that computes on the CPU, for tests of the backend
+ * `npm run setup:swiftshader`: a Vulkan driver that computes on the CPU, for tests of the backend
  * `webgpu` on machines without a GPU.
  *
  * Responsible for: the flags, what is printed, the exit code, and stopping on a signal.
@@ -12,7 +12,7 @@ import { Failure, sentenceFor } from '../packages/tensorflow/src/installer/failu
 import { killChildren } from '../packages/tensorflow/src/installer/process.ts';
 import { build } from './swiftshader/build.mjs';
 
-const helpText = `npm run swiftshader -- [flags]
+const helpText = `npm run setup:swiftshader -- [flags]
 
 Puts SwiftShader, a Vulkan driver that computes on the CPU, and a Vulkan loader into .native/swiftshader (git-ignored, kept by npm ci).
 npm run test:all then runs the tests of --backend webgpu on it. Only tests use it: nothing is installed on the machine.
@@ -26,7 +26,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, () => {
     killChildren();
     process.stderr.write(
-      `npm run swiftshader: Stopped by ${signal}; what was there before is unchanged.\n`,
+      `npm run setup:swiftshader: Stopped by ${signal}; what was there before is unchanged.\n`,
     );
     process.exit(1);
   });
@@ -37,7 +37,7 @@ try {
   if (values.help) process.stdout.write(`${helpText}\n`);
   else await build({ force: values.force, logLine: (line) => process.stdout.write(`${line}\n`) });
 } catch (error) {
-  process.stderr.write(`npm run swiftshader: ${sentenceFor(error)}\n`);
+  process.stderr.write(`npm run setup:swiftshader: ${sentenceFor(error)}\n`);
   process.exitCode = error instanceof Failure ? error.exitCode : 1;
 }
 
@@ -50,9 +50,12 @@ function flags() {
       },
     });
   } catch (cause) {
-    throw new Failure(`${cause.message.split(/\. |\n/)[0]}; see npm run swiftshader -- --help.`, {
-      exitCode: 2,
-      cause,
-    });
+    throw new Failure(
+      `${cause.message.split(/\. |\n/)[0]}; see npm run setup:swiftshader -- --help.`,
+      {
+        exitCode: 2,
+        cause,
+      },
+    );
   }
 }

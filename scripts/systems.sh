@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Unpacks what tests need to play other systems: `npm run systems [-- PART...]`, on Debian on x64. Nothing is installed; all lies in
+# Unpacks what tests need to play other systems: `npm run setup:systems [-- PART...]`, on Debian on x64. Nothing is installed; all lies in
 # .native/systems, or in LOCKSTEP_SYSTEMS.
 #
 #   windows      windows/node runs Node for Windows under Wine (1.6 GB)

@@ -1,14 +1,21 @@
-// Runs test files with node:test from the sources: `node scripts/test.mjs [--others | --long]
+// Runs test files with node:test from the sources: `node scripts/test.mjs [--all | --others | --long]
 // [--suite NAME]... [--test-name-pattern REGEXP]... [FILE-OR-DIR...]`.
 // Without suites and files it runs:
-// - `npm test`: the quick suites of test/suites.ts, without the slow unit tests;
-// - `npm run test:all` (--others): all other tests;
-// - `npm run test:long` (--long): all suites in their long form, with the tests and sizes that
+// - `npm test`: the quick tests of test/suites.ts;
+// - `npm run test:all` (--all): all tests. The gate runs those that are not quick apart (--others);
+// - `npm run test:long` (--long): all tests in their long form, with the tests and sizes that
 //   test/support/form.ts leaves out otherwise.
-// Tests of webgpu run on SwiftShader if `npm run swiftshader` has fetched it.
-import { spawnSync } from 'node:child_process';
+// Tests of webgpu run on SwiftShader if `npm run setup:swiftshader` has fetched it.
 import { randomInt } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -16,6 +23,9 @@ import { parseArgs } from 'node:util';
 import { register } from 'tsx/esm/api';
 import { bundleTests } from './bundle-tests.mjs';
 import { testVariables } from './swiftshader/environment.mjs';
+import { findOutcomes } from './test-runner/outcomes.mjs';
+import { describeProcess, summarize } from './test-runner/report.mjs';
+import { runProcess } from './test-runner/run-process.mjs';
 
 // As under `npm test`: the commands in advice depend on it
 // (packages/shared/src/program/command-for.ts).
@@ -32,6 +42,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    all: { type: 'boolean', default: false },
     others: { type: 'boolean', default: false },
     long: { type: 'boolean', default: false },
     'test-name-pattern': { type: 'string', multiple: true, default: [] },
@@ -40,9 +51,9 @@ const { values, positionals } = parseArgs({
 });
 const isLong = values.long;
 if (isLong) process.env.LOCKSTEP_FUZZ_SEED ??= String(randomInt(1, 2 ** 31));
+const hasNamedFiles = values.suite.length + positionals.length > 0;
 const files = chosenFiles().sort();
 if (files.length === 0) {
-  // node would pass.
   console.error(`No test files in ${positionals.join(', ')}.`);
   process.exit(1);
 }
@@ -58,13 +69,8 @@ const longestUnitGroup = 70;
 const usualSeconds = (file) => (file.startsWith('packages/') ? 1 : 20);
 /** Most start a coordinator and a worker or two, and wait a good part of their time. */
 const filesAtATime = Math.max(4, Math.floor(availableParallelism() / 2));
-const reporters = ['spec', './scripts/test-times.mjs'].flatMap((reporter) => [
-  `--test-reporter=${reporter}`,
-  '--test-reporter-destination=stdout',
-]);
-// test/support/watchdog.ts ends a hung test much earlier. This limit is for a process that outlives its
-// test file and keeps its output open.
-const bound = isLong ? [] : ['--test-timeout=1800000'];
+/** The limit of a whole process. test/support/watchdog.ts ends a hung test much earlier. */
+const processTimeoutMs = isLong ? undefined : 1_800_000;
 /**
  * Most code of a test runs only briefly. So the heap starts at the size to which it would soon grow,
  * and Node 20 waits longer before it optimizes a function, as later releases do by themselves.
@@ -80,45 +86,76 @@ if (isLong)
   console.log(
     `LOCKSTEP_FUZZ_SEED=${process.env.LOCKSTEP_FUZZ_SEED} repeats the random inputs of this run.`,
   );
-const { status } = spawnSync(
-  process.execPath,
-  [
+const seed = process.env.LOCKSTEP_FUZZ_SEED;
+const command = `${seed === undefined ? '' : `LOCKSTEP_FUZZ_SEED=${seed} `}${isLong ? 'npm run test:long' : 'npm test'} --`;
+/** Whether passing tests show what they print, such as figures and seeds. */
+const isVerbose = hasNamedFiles || isLong;
+const processOptions = {
+  flags: [
     ...engineFlags,
     '--conditions=source',
     '--import',
     './scripts/run-sources.mjs',
     '--enable-source-maps',
-    '--test',
-    ...reporters,
-    `--test-concurrency=${filesAtATime}`,
-    ...bound,
     ...values['test-name-pattern'].map((pattern) => `--test-name-pattern=${pattern}`),
-    ...(await bundleTests(processes(files), own, { withCompanions: true })),
   ],
-  {
-    cwd: root,
-    stdio: 'inherit',
-    env: {
-      ...process.env,
-      ...testVariables(process.env),
-      LOCKSTEP_TESTS: own,
-      // From Node 22 on, the programs that tests start then share their compiled code.
-      NODE_COMPILE_CACHE: join(own, 'compiled'),
-      // So do those in Python, whose packages are installed without being compiled.
-      PYTHONPYCACHEPREFIX: join(own, 'compiled-python'),
-      PYTHONDONTWRITEBYTECODE: '',
-      ...(isLong ? { LOCKSTEP_LONG: '1' } : {}),
-    },
+  onOutput: isVerbose ? (text) => process.stdout.write(text) : undefined,
+  cwd: root,
+  timeout: processTimeoutMs,
+  killSignal: 'SIGKILL',
+  env: {
+    ...process.env,
+    ...testVariables(process.env),
+    LOCKSTEP_TESTS: own,
+    // From Node 22 on, the programs that tests start then share their compiled code.
+    NODE_COMPILE_CACHE: join(own, 'compiled'),
+    // So do those in Python, whose packages are installed without being compiled.
+    PYTHONPYCACHEPREFIX: join(own, 'compiled-python'),
+    PYTHONDONTWRITEBYTECODE: '',
+    ...(isLong ? { LOCKSTEP_LONG: '1' } : {}),
   },
-);
-// A program whose parent was killed may still be writing its compiled code.
-rmSync(own, { recursive: true, maxRetries: 10 });
-process.exit(status ?? 1);
+};
+
+try {
+  const processes = await runAll(groupFiles(files));
+  console.log(summarize(processes, { command, seconds: process.uptime() }));
+  const outcomes = processes.flatMap((each) => each.outcomes);
+  if (outcomes.some(({ failures }) => failures.length > 0)) process.exitCode = 1;
+  else if (outcomes.every(({ passed, skipReasons }) => passed + skipReasons.length === 0)) {
+    console.error('No test has run. Check the files and --test-name-pattern.');
+    process.exitCode = 1;
+  }
+} finally {
+  // A program whose parent was killed may still be writing its compiled code.
+  rmSync(own, { recursive: true, maxRetries: 10 });
+}
+
+/** Runs each group of files in a process, several at a time, and reports each when it ends. */
+async function runAll(groups) {
+  const entryPoints = groups.map((members, index) => {
+    const name = `process-${index}`;
+    return [name, entryPoint(name, members)];
+  });
+  const bundles = await bundleTests(Object.fromEntries(entryPoints), own, { withCompanions: true });
+  const waiting = groups.entries();
+  const processes = [];
+  const work = async () => {
+    for (const [index, members] of waiting) {
+      const ended = await runProcess(bundles[index], processOptions);
+      const outcomes = findOutcomes(members, ended, root);
+      console.log(describeProcess(outcomes, ended, { command, showsNotes: isVerbose }));
+      processes.push({ suite: findSuite(members[0]), seconds: ended.seconds, outcomes });
+    }
+  };
+  await Promise.all(Array.from({ length: filesAtATime }, work));
+  return processes;
+}
 
 function chosenFiles() {
-  const named = [...values.suite.flatMap(listSuite), ...testFiles(positionals)];
-  if (values.suite.length + positionals.length > 0) return [...new Set(named)];
-  return testFiles(testRoots).filter((file) => isLong || isQuick(file) !== values.others);
+  if (hasNamedFiles)
+    return [...new Set([...values.suite.flatMap(listSuite), ...testFiles(positionals)])];
+  const all = testFiles(testRoots);
+  return isLong || values.all ? all : all.filter((file) => isQuick(file) !== values.others);
 }
 
 /** Returns the files of a suite, or exits if there is none of that name. */
@@ -136,6 +173,10 @@ function testFiles(places) {
   const named = (path) => relative(root, path).replaceAll(sep, '/');
   return places.flatMap((place) => {
     const path = join(root, place);
+    if (!existsSync(path)) {
+      console.error(`There is no file or folder ${place}. Give its path from ${root}.`);
+      process.exit(1);
+    }
     if (statSync(path).isFile()) return [named(path)];
     const inside = readdirSync(path, { withFileTypes: true }).filter((entry) =>
       entry.isDirectory()
@@ -146,42 +187,24 @@ function testFiles(places) {
   });
 }
 
-/**
- * Returns the entry point of each process, by the name RANK/SUITE/PATH: node starts them in the
- * order of their paths, and the longest must come first. Several files share a process, since to
- * load the same modules again for each takes longer than most tests do.
- */
-function processes(files) {
+/** Returns the files of each process, the longest process first. */
+function groupFiles(files) {
   const groups = new Map();
   for (const file of files) {
-    const group = `${findSuite(file)}/${findGroup(file)}`;
-    groups.set(group, [...(groups.get(group) ?? []), file]);
+    const key = findGroup(file);
+    groups.set(key, [...(groups.get(key) ?? []), file]);
   }
-  const parts = [...groups].flatMap(([group, all]) => {
+  const parts = [...groups.values()].flatMap((all) => {
     const count = Math.ceil(
       all.length / (all[0].startsWith('packages/') ? longestUnitGroup : longestGroup),
     );
-    return Array.from({ length: count }, (_, part) => {
-      const members = all.filter((_, index) => index % count === part);
-      const name =
-        members.length === 1
-          ? `${group.split('/')[0]}/${members[0].replace(/\.ts$/, '')}`
-          : `${group}/together-${part + 1}`;
-      return {
-        name,
-        members,
-        seconds: members.reduce((sum, file) => sum + (slowFiles[file] ?? usualSeconds(file)), 0),
-      };
-    });
+    return Array.from({ length: count }, (_, part) =>
+      all.filter((_, index) => index % count === part),
+    );
   });
-  return Object.fromEntries(
-    parts
-      .toSorted((a, b) => b.seconds - a.seconds)
-      .map(({ name, members }, rank) => [
-        `${String(rank).padStart(3, '0')}/${name}`,
-        entryPoint(name, members),
-      ]),
-  );
+  const secondsOf = (members) =>
+    members.reduce((sum, file) => sum + (slowFiles[file] ?? usualSeconds(file)), 0);
+  return parts.toSorted((a, b) => secondsOf(b) - secondsOf(a));
 }
 
 /**

@@ -6,27 +6,48 @@
 /** The folders that are searched for test files. */
 export const testRoots: readonly string[] = ['packages', 'test', 'bench'];
 
-/** The suites of `npm test`. `npm run test:all` runs the others. */
+/** The suites of `npm test`. `npm run test:all` adds the others. */
 export const quickSuites: readonly string[] = ['packages', 'repository', 'simulation', 'smoke'];
 
-/** The folders of packages/ whose unit tests `npm test` leaves to `npm run test:all`, for their time. */
-export const slowUnitFolders: readonly string[] = [
+/**
+ * The folders and files of the quick suites that `npm test` leaves to `npm run test:all`, to stay
+ * within two minutes. They test features that the main job, a GAN on images, does not need.
+ */
+export const sideFeatures: readonly string[] = [
   'packages/coordinator/src/reporting/live/',
   'packages/coordinator/src/storage/disk/',
   'packages/coordinator/src/storage/mirror/',
   'packages/coordinator/src/storage/run/',
+  'packages/data/src/archives/',
   'packages/data/src/chats/',
+  'packages/data/src/columns/',
+  'packages/data/src/layouts/',
+  'packages/data/src/legacy/',
   'packages/data/src/media/',
+  'packages/data/src/plan-data.test.ts',
+  'packages/data/src/tables/',
   'packages/data/src/text/',
   'packages/models/src/bases/',
+  'packages/models/src/export/',
   'packages/models/src/hub/',
+  'packages/models/src/inference/',
+  'packages/outputs/src/music/',
+  'packages/outputs/src/sound/',
+  'packages/outputs/src/table/',
+  'packages/outputs/src/text/',
+  'packages/outputs/src/video/',
+  'packages/tensorflow/src/binding/',
+  'packages/tensorflow/src/installer/',
+  'packages/worker/src/compute/generation/',
+  'packages/worker/src/networks/attention.isolated.test.ts',
+  'packages/worker/src/networks/gelu.isolated.test.ts',
+  'test/repository/runner.test.ts',
 ];
 
 /** Whether `npm test` runs a test file, given its path from the root. */
 export function isQuick(file: string): boolean {
   return (
-    quickSuites.includes(findSuite(file)) &&
-    !slowUnitFolders.some((folder) => file.startsWith(folder))
+    quickSuites.includes(findSuite(file)) && !sideFeatures.some((path) => file.startsWith(path))
   );
 }
 
@@ -97,4 +118,5 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/commands/bad-input.isolated.test.ts': 90,
   'test/onnx/operations.test.ts': 80,
   'test/smoke/same-bits.test.ts': 30,
+  'test/smoke/main-job.test.ts': 30,
 };

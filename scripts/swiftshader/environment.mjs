@@ -22,7 +22,7 @@ export function swiftshaderVariables(directory, environment) {
 }
 
 /**
- * For tests: SwiftShader where `npm run swiftshader` has put it, unless the environment names a
+ * For tests: SwiftShader where `npm run setup:swiftshader` has put it, unless the environment names a
  * driver itself. Otherwise nothing.
  */
 export function testVariables(environment) {

@@ -1,6 +1,6 @@
 /**
  * The runs whose weights and losses are recorded in test/fixtures/reference-runs.json still give
- * those bits: all of them on this Node, and one of them on other releases. `npm run nodes` installs
+ * those bits: all of them on this Node, and one of them on other releases. `npm run setup:nodes` installs
  * those; without it they are skipped by name, or fail where LOCKSTEP_REQUIRE_NODES=1 (CI).
  */
 import assert from 'node:assert/strict';
@@ -90,7 +90,7 @@ describe('the reference runs', { concurrency: false }, () => {
     const isSkipped = !existsSync(node) && process.env['LOCKSTEP_REQUIRE_NODES'] !== '1';
     test(
       `gan on Node ${release}`,
-      { skip: isSkipped && `no Node ${release}: run npm run nodes (Linux on x64)` },
+      { skip: isSkipped && `no Node ${release}: run npm run setup:nodes (Linux on x64)` },
       async (t) => {
         assert.match(
           execFileSync(node, ['--version'], { encoding: 'utf8' }),

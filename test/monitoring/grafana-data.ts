@@ -1,5 +1,5 @@
 /**
- * Texts and colours of a panel, computed by Grafana's own `@grafana/data`, which `npm run grafana`
+ * Texts and colours of a panel, computed by Grafana's own `@grafana/data`, which `npm run setup:grafana`
  * installs apart from Lockstep's packages.
  */
 import { existsSync } from 'node:fs';
@@ -18,7 +18,7 @@ const directory = join(root, 'test/monitoring/grafana-data');
 export const noGrafana: string | false =
   !existsSync(join(directory, 'node_modules/@grafana/data')) &&
   process.env['LOCKSTEP_REQUIRE_GRAFANA'] !== '1' &&
-  'no @grafana/data: run npm run grafana';
+  'no @grafana/data: run npm run setup:grafana';
 
 export interface Named {
   /** Name of the series, from the target's legend. */

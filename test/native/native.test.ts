@@ -164,7 +164,7 @@ test('a library that does not train is not installed', (context) => {
 test('a second installer of the same kind is refused while the first one runs; the lock of a dead one is taken over', (context) => {
   const machine = emptyMachine(context);
   addEarlierBuild(machine);
-  // `npm run swiftshader` at work, which .ci/run starts beside this one.
+  // `npm run setup:swiftshader` at work, which .ci/run starts beside this one.
   writeFileSync(join(machine.store, 'swiftshader.lock'), `${process.pid}\n`);
   assert.match(runNative(machine, []).errors, /\.whl is not at any place of pip's settings/);
   rmSync(join(machine.store, 'swiftshader.lock'));

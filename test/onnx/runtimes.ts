@@ -1,5 +1,5 @@
 /**
- * ONNX's checker and ONNX Runtime, which `npm run onnxruntime` installs apart from Lockstep's own
+ * ONNX's checker and ONNX Runtime, which `npm run setup:onnxruntime` installs apart from Lockstep's own
  * packages.
  */
 import assert from 'node:assert/strict';
@@ -23,7 +23,7 @@ export const python = join(runtimeModules, '.python/bin/python');
 export const noRuntime: string | false =
   !existsSync(python) &&
   process.env['LOCKSTEP_REQUIRE_ONNXRUNTIME'] !== '1' &&
-  'no ONNX Runtime: run npm run onnxruntime';
+  'no ONNX Runtime: run npm run setup:onnxruntime';
 
 /** Runs a program, and resolves with what it prints. */
 export async function outputOf(program: string, ...args: string[]): Promise<string> {

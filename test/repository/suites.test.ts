@@ -8,8 +8,8 @@ import {
   findSuite,
   quickSuites,
   sharingSuites,
+  sideFeatures,
   slowFiles,
-  slowUnitFolders,
   testRoots,
 } from '../suites.ts';
 import { projectFiles } from '../support/clean-copy.ts';
@@ -32,7 +32,7 @@ test('every suite and file that test/suites.ts names exists', () => {
     [],
   );
   assert.deepEqual(
-    [...Object.keys(slowFiles), ...slowUnitFolders].filter(
+    [...Object.keys(slowFiles), ...sideFeatures].filter(
       (path) => !files.some((file) => file.startsWith(path)),
     ),
     [],

@@ -2,6 +2,7 @@
  * Kills a test process in which no test has begun or ended for five minutes, and names the test
  * that began last. scripts/test.mjs imports this into each process. A thread keeps the time, so
  * that an endless loop is ended too. Node 20's `--test-timeout` limits whole files.
+ * LOCKSTEP_WATCHDOG_SECONDS sets another limit.
  */
 import { once } from 'node:events';
 import { afterEach, beforeEach } from 'node:test';
@@ -21,7 +22,8 @@ const watchdog = new Worker(thread, { eval: true, execArgv: [] });
 await once(watchdog, 'online');
 watchdog.unref();
 
-const state = { lastTest: 'none', limitSeconds: 300 };
+const limitSeconds = Number(process.env['LOCKSTEP_WATCHDOG_SECONDS'] ?? 300);
+const state = { lastTest: 'none', limitSeconds };
 const restartTimer = (): void => watchdog.postMessage(state);
 restartTimer();
 beforeEach((t) => {

@@ -1,6 +1,6 @@
 /**
  * Other systems, played on Linux: Node for Windows under Wine, Node for arm64 under qemu, and a
- * faked macOS. `npm run systems` unpacks the first two; without it their tests are skipped by name,
+ * faked macOS. `npm run setup:systems` unpacks the first two; without it their tests are skipped by name,
  * or fail where LOCKSTEP_REQUIRE_SYSTEMS=1 (CI).
  */
 import { spawn } from 'node:child_process';
@@ -32,7 +32,7 @@ function unpacked(name: string): PlayedSystem {
     existsSync(join(folder, 'ready')) || process.env['LOCKSTEP_REQUIRE_SYSTEMS'] === '1';
   return {
     node: join(folder, 'node'),
-    skip: !isThere && `no Node for ${name}: run npm run systems (Debian on x64)`,
+    skip: !isThere && `no Node for ${name}: run npm run setup:systems (Debian on x64)`,
   };
 }
 

@@ -3,7 +3,7 @@
  *
  * Responsible for: skipping by name, with the reason, where there is none, and failing instead
  * where LOCKSTEP_REQUIRE_WEBGPU=1 demands it. Not responsible for: SwiftShader, which
- * `scripts/test.mjs` makes visible to tests if `npm run swiftshader` has fetched it.
+ * `scripts/test.mjs` makes visible to tests if `npm run setup:swiftshader` has fetched it.
  */
 import type { TestContext } from 'node:test';
 import { LockstepError } from '@lockstep/shared';

@@ -2,7 +2,7 @@
  * Draws every row of the dashboards into docs/images, with data that a real Prometheus scraped from
  * a real run: `npm run dashboards:images`. In the run, one of four workers is slow for a while
  * (it is stopped four fifths of the time) and another is killed. Texts and colours are Grafana's,
- * so it needs `npm run grafana`.
+ * so it needs `npm run setup:grafana`.
  */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,0 +1,47 @@
+/** scripts/test.mjs on the files of runner-cases/, which pass, fail, crash and hang. */
+import assert from 'node:assert/strict';
+import { describe, test, type TestContext } from 'node:test';
+import { launch, within } from '../support/harness.ts';
+
+const fileOf = (name: string): string => `test/repository/runner-cases/${name}.ts`;
+
+async function runTests(t: TestContext, args: readonly string[], environment = {}) {
+  const runner = launch(t, [process.execPath, 'scripts/test.mjs', ...args], environment);
+  const { code } = await within(runner, 'the end of the tests', runner.exited);
+  const output = runner.output();
+  return { code, output, counts: /^(\d+ passed.*) in \d+ s$/m.exec(output)?.[1] };
+}
+
+describe('the test runner', () => {
+  test('reports each file of a shared process, and how to repeat a failure', async (t) => {
+    const { code, output, counts } = await runTests(t, ['passes', 'fails'].map(fileOf));
+    assert.deepEqual([code, counts], [1, '2 passed, 1 failed, 1 skipped']);
+    assert.match(output, /^✔ \S+\/passes\.ts \(1 passed, 1 skipped, /m);
+    assert.match(output, /^✖ \S+\/fails\.ts \(1 failed, 1 passed, /m);
+    assert.match(output, /outer > fails \(in a subtest\) > inner\n +Error: the planned failure/);
+
+    const [, file, pattern] = /Repeat: .* -- (\S+) --test-name-pattern "(.*)"/.exec(output)!;
+    const repeated = await runTests(t, [file!, '--test-name-pattern', pattern!]);
+    assert.deepEqual([repeated.code, repeated.counts], [1, '0 passed, 1 failed, 0 skipped']);
+  });
+
+  for (const [behaviour, names, message] of [
+    ['exits with code 0 before its tests end', ['exits'], /code 0 before its tests ended/],
+    ['throws while a shared process loads', ['passes', 'throws-on-load'], /thrown while loading/],
+    ['throws after its tests have passed', ['throws-late'], /thrown after the test/],
+    ['hangs', ['hangs'], /No test has begun or ended for 1 s/],
+  ] as const)
+    test(`fails if a file ${behaviour}`, async (t) => {
+      const limit = behaviour === 'hangs' ? { LOCKSTEP_WATCHDOG_SECONDS: '1' } : {};
+      const { code, output, counts } = await runTests(t, names.map(fileOf), limit);
+      assert.equal(code, 1);
+      assert.match(counts!, / [1-9]\d* failed/);
+      assert.match(output, message);
+    });
+
+  test('fails if --test-name-pattern selects no test', async (t) => {
+    const { code, output } = await runTests(t, [fileOf('fails'), '--test-name-pattern', 'absent']);
+    assert.equal(code, 1);
+    assert.match(output, /No test has run/);
+  });
+});
