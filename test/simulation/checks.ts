@@ -17,7 +17,7 @@ import {
 import type { Settings } from './coordinator.ts';
 import { type Disk, readCheckpoint } from './disk.ts';
 import type { Reference } from './reference.ts';
-import { networks, roundsPerStep } from './training.ts';
+import { networks } from './training.ts';
 
 /**
  * Checks that a run's weights are bit for bit those of the undisturbed run after so many rounds
@@ -148,7 +148,11 @@ function checkTraining(state: State): void {
 /** Checks a checkpoint that has just appeared, from which a resume would go on (I5, I6). */
 export function checkCheckpoint(disk: Disk, name: string, reference: Reference): void {
   const { cursor, networks: saved, partial, roundsIntoStep } = readCheckpoint(disk, name);
-  assert.equal(cursor.round, cursor.step * roundsPerStep + roundsIntoStep, `the cursor of ${name}`);
+  assert.equal(
+    cursor.round,
+    reference.roundsAfter(cursor.step) + roundsIntoStep,
+    `the cursor of ${name}`,
+  );
   checkWeights(saved, cursor.round, reference);
   const versions = Object.fromEntries(saved.map((network) => [network.name, network.version]));
   assert.deepEqual(versions, reference.versionsAfter(cursor.round), `the versions in ${name}`);

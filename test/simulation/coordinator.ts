@@ -14,6 +14,7 @@ import { createResidentBatches } from '../../packages/coordinator/src/training/d
 import { createResidentHeldOut } from '../../packages/coordinator/src/training/data/held-out.ts';
 import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
 import type { Fact } from '../../packages/coordinator/src/reporting/fact.ts';
+import { planPhases } from '../../packages/coordinator/src/setup/stages/plan-schedule.ts';
 import { createMetrics } from '../../packages/coordinator/src/reporting/metrics/metrics.ts';
 import type { Progress } from '../../packages/coordinator/src/reporting/progress.ts';
 import type { Ending, Runtime } from '../../packages/coordinator/src/training/runtime.ts';
@@ -42,6 +43,7 @@ import {
   networks,
   phases,
   recipe,
+  recipeOf,
 } from './training.ts';
 
 /** Settings of a simulated run, as a real one gets them from its options. */
@@ -61,6 +63,7 @@ export interface Settings {
   readonly earlyStopping?: { readonly patience: number; readonly plannedSteps: number };
   /** Whether a program drives a pool. It has no checkpoints, so each of its lives begins anew. */
   readonly isPool?: true;
+  readonly hasLazyPhases?: boolean;
 }
 
 /** Time-outs of a run, as the programs have them when nothing else is said. */
@@ -170,7 +173,7 @@ async function drivePool(options: CoordinatorOptions): Promise<End> {
     },
     devices: { workers: settings.workersWanted, gpus: [], cores: [] },
     runId,
-    first: { recipe, run },
+    first: { recipe: recipeOf(settings), run },
     recipeFile: undefined,
   };
   let ended!: Promise<End>;
@@ -271,7 +274,7 @@ function planOf(
     ...(everySteps === undefined ? {} : { evaluate: { everySteps, evaluations } }),
     runId,
     term,
-    phases,
+    phases: planPhases(recipeOf(settings)),
     networks,
     joinTimeoutMs,
     workerTimeoutMs,

@@ -173,9 +173,16 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a phase that reads no data takes a batch from the stream',
     file: `${core}/cursor.ts`,
-    find: '(phase.readsData ? run.batchSize : 0)',
-    replace: 'run.batchSize',
+    find: 'readsData && !isBatchReadAgain(plan, cursor)',
+    replace: '!isBatchReadAgain(plan, cursor)',
     world: 2,
+  },
+  {
+    name: 'a phase with sameBatch takes a new batch',
+    file: `${core}/cursor.ts`,
+    find: 'if (runsInStep(later, step)) return true;',
+    replace: '',
+    world: 14,
   },
   {
     name: 'a late flat is added to its farthest sibling first',

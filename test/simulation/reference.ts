@@ -34,6 +34,7 @@ import {
 export interface Reference {
   /** Copies of the weights after so many committed rounds. */
   weightsAfter(rounds: number): Weights;
+  roundsAfter(steps: number): number;
   versionsAfter(rounds: number): Readonly<Record<string, number>>;
   /** The line of losses.jsonl for a step, from step 1. */
   lossLine(step: number): string;
@@ -50,6 +51,13 @@ export function referenceOf(run: Run): Reference {
   return found;
 }
 
+/** The phase of each round of a step, written out, so that the project's counting is not repeated. */
+function phasesOfStep(isLazy: boolean, step: number): number[] {
+  if (!isLazy) return [0, 0, 1];
+  if (step === 0) return [1];
+  return step % 2 === 1 ? [0, 0, 1, 2] : [1, 2];
+}
+
 function createReference(run: Run): Reference {
   const optimizers = new Map(
     networks.map((name, index) => {
@@ -64,7 +72,8 @@ function createReference(run: Run): Reference {
   });
   const after = [snapshot()];
   const lines: string[] = [];
-  const rounds = phases.flatMap(({ repeat }, phase) => Array.from({ length: repeat }, () => phase));
+  /** The number of rounds after so many steps. */
+  const rounds = [0];
   const stream = createIdStream(run.seed, dataset.count);
   let position = 0;
 
@@ -75,9 +84,10 @@ function createReference(run: Run): Reference {
     /** Learning rates of the networks that have a schedule. */
     readonly rates: Record<string, number>;
   }
-  const nextRound = (phase: number): Outcome => {
+  const nextRound = (phase: number, isSameBatch: boolean): Outcome => {
     const round = after.length - 1;
     const { name, updates, readsData } = phases[phase]!;
+    if (isSameBatch) position -= run.batchSize;
     const ids = readsData ? stream.idsAt(position, run.batchSize) : new Uint32Array(0);
     position += ids.length;
     const { total, loss, score } = batchGradient(run, after.at(-1)!.weights, phase, round, ids);
@@ -111,15 +121,24 @@ function createReference(run: Run): Reference {
       metrics: {},
       learningRate: {},
     };
-    for (const phase of rounds) {
-      const { loss, norms, score, rates } = nextRound(phase);
+    const isLazy = run.hasLazyPhases === true;
+    const order = phasesOfStep(isLazy, lines.length);
+    for (const phase of order) {
+      const { loss, norms, score, rates } = nextRound(phase, phase === 2 && order.includes(0));
       const { name } = phases[phase]!;
       Object.assign(line.loss, { [name]: loss });
       Object.assign(line.gradientNorm, norms);
       Object.assign(line.learningRate, rates);
-      Object.assign(line.metrics, { [phase === 0 ? 'score' : `${name}/score`]: score });
+      Object.assign(line.metrics, {
+        [phase === (isLazy ? 1 : 0) ? 'score' : `${name}/score`]: score,
+      });
     }
     lines.push(JSON.stringify({ ...line, images: position }));
+    rounds.push(after.length - 1);
+  };
+  const roundsAfter = (steps: number): number => {
+    while (lines.length < steps) nextStep();
+    return rounds[steps]!;
   };
 
   const weightsAfter = (count: number): Weights => {
@@ -129,7 +148,8 @@ function createReference(run: Run): Reference {
 
   return {
     weightsAfter,
-    evaluationLines: (step) => evaluationLines(run, step, weightsAfter(step * rounds.length)),
+    roundsAfter,
+    evaluationLines: (step) => evaluationLines(run, step, weightsAfter(roundsAfter(step))),
     versionsAfter(count) {
       while (after.length <= count) nextStep();
       return after[count]!.versions;

@@ -10,12 +10,18 @@ import { fileURLToPath } from 'node:url';
 import { scaleRuns } from '../support/form.ts';
 import { plantedBugs } from './planted-bugs.ts';
 import { simulate, WorldFailure } from './simulate.ts';
+import { drawsLazyPhases } from './world.ts';
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const worlds = scaleRuns(40);
 
 test(`${worlds} worlds keep their rules`, async () => {
   for (let seed = 1; seed <= worlds; seed += 1) await simulate(seed);
+});
+
+test('worlds whose phases skip steps and share batches keep their rules', async () => {
+  const seeds = Array.from({ length: 2 * worlds }, (_, index) => worlds + 1 + index);
+  for (const seed of seeds.filter(drawsLazyPhases)) await simulate(seed);
 });
 
 test('a world replays exactly from its seed, and another seed is another world', async () => {

@@ -46,6 +46,8 @@ export const recipe: Recipe = {
       loss: neverBuilt,
     },
     { name: 'generate', updates: ['generator', 'discriminator'], inputs: [], loss: neverBuilt },
+    // Only worlds with lazy phases run this one.
+    { name: 'penalize', updates: 'discriminator', inputs: ['real'], loss: neverBuilt },
   ],
   // Both kinds of state: slots alone, and slots with scalars; and a rate that changes from step to
   // step.
@@ -77,7 +79,17 @@ export const phases: readonly PlannedPhase[] = recipe.phases.map(
     readsData: inputs.includes('real'),
   }),
 );
-export const roundsPerStep = phases.reduce((sum, { repeat }) => sum + repeat, 0);
+
+/**
+ * The recipe of a world. With lazy phases, its first step begins with the second phase, and the
+ * last phase reads the batch of the first in some steps, and a new one in others.
+ */
+export function recipeOf({ hasLazyPhases }: Pick<Run, 'hasLazyPhases'>): Recipe {
+  const [first, second, last] = recipe.phases;
+  const lazy = [{ ...first!, every: 2, from: 1 }, second!, { ...last!, from: 1, sameBatch: true }];
+  return { ...recipe, phases: hasLazyPhases === true ? lazy : [first!, second!] };
+}
+
 export const networks = Object.keys(recipe.networks);
 export const recipeHash = createHash('sha256').update('simulated').digest('hex');
 export const fingerprint = createHash('sha256').update('fingerprint').digest('hex');
@@ -144,6 +156,8 @@ export interface Run {
    */
   readonly onNonfinite?: 'stop' | 'skip';
   readonly wire?: WireFormat;
+  /** Whether phases have `every`, `from` and `sameBatch`. */
+  readonly hasLazyPhases?: boolean;
 }
 
 /** The part of a phase's gradient that is rounded. */

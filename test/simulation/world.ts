@@ -117,7 +117,8 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
   const random = createRandom(seed);
   const clock = createWorldClock(random);
   const trace = createTrace(clock.nowMs, emit);
-  const settings = drawSettings(random);
+  const hasLazyPhases = drawsLazyPhases(seed);
+  const settings = { ...drawSettings(random), hasLazyPhases };
   const {
     seed: runSeed,
     batchSize,
@@ -129,7 +130,14 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
   const isLent = settings.isMesh && settings.auditRate === 0;
   const plight =
     (isLent && (['narrow links', 'bad memory', 'bad memory'] as const)[seed % 10]) || 'any';
-  const reference = referenceOf({ seed: runSeed, batchSize, shardCount, onNonfinite, wire });
+  const reference = referenceOf({
+    seed: runSeed,
+    batchSize,
+    shardCount,
+    onNonfinite,
+    wire,
+    hasLazyPhases,
+  });
   return {
     settings: chooseJob(seed, settings, reference),
     plight,
@@ -164,6 +172,9 @@ export function createWorld(seed: number, emit?: (line: string) => void): World 
     failure: undefined,
   };
 }
+
+/** Whether the phases of a world have `every`, `from` and `sameBatch`. */
+export const drawsLazyPhases = (seed: number): boolean => [11, 14, 21].includes(seed % 23);
 
 /** Makes a pool of one world in eleven, and gives early stopping to another. */
 function chooseJob(seed: number, settings: Settings, reference: Reference): Settings {

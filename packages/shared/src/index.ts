@@ -131,6 +131,16 @@ export {
 } from './optimizer/apply-gradients.ts';
 export { type BatchStats, batchStats } from './optimizer/batch-stats.ts';
 export { clipScale, type Optimizer, type OptimizerState } from './optimizer/optimizer.ts';
+export {
+  countBatches,
+  countRounds,
+  groupByBatch,
+  locateRound,
+  mostStepsWithin,
+  type PhaseBatches,
+  runsInEveryStep,
+  runsInStep,
+} from './recipe/phase-steps.ts';
 export { spansRun, stepsUntilZero, withScheduleSteps } from './optimizer/schedule.ts';
 export { initialState } from './optimizer/state.ts';
 export { createOptimizer } from './optimizer/update-rules.ts';

@@ -1,8 +1,15 @@
 /** The progress line, and the log's sentences about workers that the run waits for. */
 import { throughputUnit } from '@lockstep/outputs';
-import { type Clock, type Logger, nameFirst, type Recipe, type Timer } from '@lockstep/shared';
+import {
+  type Clock,
+  type Logger,
+  nameFirst,
+  type Recipe,
+  runsInStep,
+  type Timer,
+} from '@lockstep/shared';
 import type { DatasetInfo } from '@lockstep/data';
-import { imagesPerStep } from '../training/core/cursor.ts';
+import { countSamples } from '../training/core/cursor.ts';
 import { describe, preparingWorkers } from '../training/core/describe.ts';
 import type { Plan } from '../training/core/plan.ts';
 import { readyWorkers, type State } from '../training/core/state.ts';
@@ -45,12 +52,14 @@ export function createProgressSink(
   const logWait = createWaitLog(plan, log, clock);
   const stall = createStallWatch(clock, show);
   const epochs = (steps: number): number =>
-    (steps * imagesPerStep(plan.phases, plan.run.batchSize)) / dataset.count;
+    countSamples(plan.phases, plan.run.batchSize, steps) / dataset.count;
   function view(): ProgressView {
     const { step } = state!.cursor;
     const stalledMs = stall.stalledMs();
-    const typicalMs =
-      computeMs.size < plan.phases.length ? undefined : Math.max(0, ...computeMs.values());
+    const isTimed = plan.phases.every(
+      (phase, index) => computeMs.has(index) || !runsInStep(phase, step),
+    );
+    const typicalMs = isTimed ? Math.max(0, ...computeMs.values()) : undefined;
     return {
       step,
       steps: plan.totalSteps,

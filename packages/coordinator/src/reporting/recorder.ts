@@ -3,13 +3,13 @@
  * passes them on to every reporter.
  */
 import type { DatasetInfo } from '@lockstep/data';
-import type { Clock, Recipe } from '@lockstep/shared';
+import { type Clock, countRounds, type Recipe } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
 import type { Numerics } from '../setup/config-file.ts';
 import type { NotFinite } from '../training/arithmetic/round.ts';
-import { imagesPerStep } from '../training/core/cursor.ts';
-import type { Plan } from '../training/core/plan.ts';
+import { countSamples } from '../training/core/cursor.ts';
+import { occasionalPhases, type Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
 import { epsilonAfter } from '../training/privacy/spent.ts';
 import { type Fact, type RunSink, sinkOf } from './fact.ts';
@@ -52,8 +52,9 @@ export type Recorder = ReturnType<typeof createRecorder>;
 
 export function createRecorder(options: RecorderOptions) {
   const { plan, metrics, log, clock, directory } = options;
-  const stats = createStepStats(options.resumed?.partial as PartialRecord | undefined, clock.nowMs);
-  const images = (): number => imagesPerStep(plan.phases, plan.run.batchSize);
+  const partial = options.resumed?.partial as PartialRecord | undefined;
+  const stats = createStepStats(partial, clock.nowMs, occasionalPhases(plan.phases));
+  const images = (steps: number): number => countSamples(plan.phases, plan.run.batchSize, steps);
   const throughput = createThroughput(images, clock.nowMs);
   const spent = epsilonAfter(plan);
   const times = createWorkerTimes(metrics, log, clock.nowMs);
@@ -90,18 +91,13 @@ export function createRecorder(options: RecorderOptions) {
       throughput.advance(step);
       const line = {
         step,
-        images: step * images(),
+        images: images(step),
         ...record,
         ...(spent && { privacy: { epsilon: spent(step) } }),
       };
       if (!losses.add(line, isLent)) return;
-      emit({
-        do: 'report-step',
-        line,
-        images: images(),
-        seconds,
-        rate: throughput.estimate(plan.totalSteps),
-      });
+      const rate = throughput.estimate(plan.totalSteps);
+      emit({ do: 'report-step', line, images: line.images - images(step - 1), seconds, rate });
     },
     'save-grid': ({ step, generated }) => previews.write(step, generated as Float32Array),
     'write-checkpoint': (fact) => writeCheckpoint(fact, options, stats.record(), roster.backend()),
@@ -176,12 +172,11 @@ function writeCheckpoint(
   backend: string,
 ): void {
   const { cursor, versions, fingerprint, skippedRounds, isLast } = checkpoint;
-  const roundsPerStep = plan.phases.reduce((sum, phase) => sum + phase.repeat, 0);
   const written: Checkpoint = {
     ...identity!,
     runId: plan.runId,
     cursor,
-    roundsIntoStep: cursor.round - cursor.step * roundsPerStep,
+    roundsIntoStep: cursor.round - countRounds(plan.phases, cursor.step),
     ...(skippedRounds === 0 ? {} : { skippedRounds }),
     backend,
     fingerprint,

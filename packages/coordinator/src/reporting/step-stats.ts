@@ -8,6 +8,7 @@ import type { TimedPart } from '../training/observers.ts';
 
 /**
  * A step's line of losses.jsonl. If a phase is repeated, it has the values of the last repetition.
+ * A phase that did not run in the step has no values.
  */
 export interface StepRecord {
   /** Loss of each phase. */
@@ -18,7 +19,7 @@ export interface StepRecord {
   readonly gradientNorm: Readonly<Record<string, number>>;
   /**
    * Metrics that the recipe reports, by name; a name that an earlier phase of the step has reported
-   * is `phase/name`.
+   * is `phase/name`, as is any of a phase that does not run in every step.
    */
   readonly metrics: Readonly<Record<string, number>>;
   /** Learning rate of each network that has a schedule. */
@@ -36,7 +37,12 @@ const emptyRecord: PartialRecord = { loss: {}, gradientNorm: {}, metrics: {} };
 /** Seconds of each part of the time from one weight update to the next. */
 export type RoundSeconds = Readonly<Record<PhasePart, number>>;
 
-export function createStepStats(partial: PartialRecord | undefined, nowMs: () => number) {
+/** `occasionalPhases`: the names of the phases that do not run in every step. */
+export function createStepStats(
+  partial: PartialRecord | undefined,
+  nowMs: () => number,
+  occasionalPhases: readonly string[] = [],
+) {
   let record = partial ?? emptyRecord;
   let stepStartMs: number | undefined;
   let roundStartMs = 0;
@@ -65,7 +71,7 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
     },
     commit(round: CommittedRound): RoundSeconds {
       const { reduceSeconds, applySeconds } = round;
-      record = withRound(record, round);
+      record = withRound(record, round, occasionalPhases);
       const now = nowMs();
       const betweenSeconds = (roundStartMs - (lastCommitMs ?? roundStartMs)) / 1000;
       const busySeconds = Object.values(timed).reduce(
@@ -90,7 +96,7 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
      * Adds the losses and metrics of a skipped round to the step's line of losses.jsonl: values
      * that are not finite are null there.
      */
-    skip: (round: NotFinite): void => void (record = withRound(record, round)),
+    skip: (round: NotFinite): void => void (record = withRound(record, round, occasionalPhases)),
     /** Forgets the rounds of the step under way: the run goes back to the beginning of a step. */
     abandonStep: (): void => void (record = emptyRecord),
     completeStep(): { readonly record: StepRecord; readonly seconds: number } {
@@ -108,9 +114,12 @@ export function createStepStats(partial: PartialRecord | undefined, nowMs: () =>
 function withRound(
   record: PartialRecord,
   { phase, loss, networks, metrics }: CommittedRound | NotFinite,
+  occasionalPhases: readonly string[],
 ): PartialRecord {
   const owners = new Map(Object.entries(record.metricPhases ?? {}));
-  for (const name of Object.keys(metrics)) if (!owners.has(name)) owners.set(name, phase);
+  // A plain name would otherwise mean one phase's metric in some steps, and another's in the rest.
+  if (!occasionalPhases.includes(phase))
+    for (const name of Object.keys(metrics)) if (!owners.has(name)) owners.set(name, phase);
   const norms = networks.map(
     ({ name, gradientNorm }) =>
       [networks.length === 1 ? phase : `${phase}/${name}`, gradientNorm] as const,

@@ -10,7 +10,7 @@ import { addPoint, burnInSteps, createThroughput, type Point } from './throughpu
 function runFor(steps: number, stepMs: (step: number) => number, first = 0) {
   let nowMs = 5_000;
   const throughput = createThroughput(
-    () => 100,
+    (done) => 100 * done,
     () => nowMs,
   );
   throughput.begin(first);
@@ -32,14 +32,14 @@ test('nothing is known before the first commit', () => {
   const unknown = { imagesPerSecond: undefined, remainingSeconds: undefined };
   assert.deepEqual(
     createThroughput(
-      () => 100,
+      (done) => 100 * done,
       () => 0,
     ).estimate(10),
     unknown,
   );
   assert.deepEqual(
     createThroughput(
-      () => 100,
+      (done) => 100 * done,
       () => 0,
     ).totals(),
     { seconds: 0, imagesPerSecond: 0 },

@@ -32,11 +32,14 @@ const resolutionMs = windowMs / 60;
  */
 export const burnInSteps = 10;
 
-export function createThroughput(imagesPerStep: () => number, nowMs: () => number) {
+/** `imagesAfter`: the samples that so many steps have read. */
+export function createThroughput(imagesAfter: (steps: number) => number, nowMs: () => number) {
   let start: Point | undefined;
   let afterBurnIn: Point | undefined;
   let endOfWarmUp: Point | undefined;
   let recent: readonly Point[] = [];
+  const imagesBetween = (first: Point, last: Point): number =>
+    imagesAfter(last.step) - imagesAfter(first.step);
   const isMeasured = (): boolean => {
     const first = recent[0]!;
     const last = recent.at(-1)!;
@@ -71,7 +74,9 @@ export function createThroughput(imagesPerStep: () => number, nowMs: () => numbe
       const remainingSeconds = isMeasured()
         ? Math.max(0, totalSteps - recent.at(-1)!.step) / rate
         : undefined;
-      return { imagesPerSecond: rate * imagesPerStep(), remainingSeconds };
+      const [first, last] = [recent[0]!, recent.at(-1)!];
+      const imagesPerStep = imagesBetween(first, last) / (last.step - first.step);
+      return { imagesPerSecond: rate * imagesPerStep, remainingSeconds };
     },
     /**
      * Training time and mean speed for summary.json. The speed leaves out the first ten steps,
@@ -83,8 +88,7 @@ export function createThroughput(imagesPerStep: () => number, nowMs: () => numbe
       const from =
         afterBurnIn === undefined || afterBurnIn.step === last.step ? start : afterBurnIn;
       const seconds = (last.nowMs - from.nowMs) / 1000;
-      const imagesPerSecond =
-        seconds > 0 ? ((last.step - from.step) * imagesPerStep()) / seconds : 0;
+      const imagesPerSecond = seconds > 0 ? imagesBetween(from, last) / seconds : 0;
       return { seconds: (last.nowMs - start.nowMs) / 1000, imagesPerSecond };
     },
   };

@@ -22,7 +22,11 @@ test('each step comes once, with its evaluations, the epoch that it ended, and a
     evaluations: ['test', 'train'].map((name) => ({ name, samples: 9 })),
   };
   const sink = createTrainingSteps({
-    plan: { totalSteps: 5, evaluate },
+    plan: {
+      totalSteps: 5,
+      evaluate,
+      phases: [{ name: 'fit', updates: ['model'], repeat: 1, readsData: true }],
+    },
     samples: 100,
     emit: (step) => logged.push(step),
   });

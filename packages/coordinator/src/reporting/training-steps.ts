@@ -23,7 +23,7 @@ export interface TrainingStep extends StepLine {
 }
 
 export interface TrainingStepsOptions {
-  readonly plan: Pick<Plan, 'totalSteps' | 'evaluate'>;
+  readonly plan: Pick<Plan, 'totalSteps' | 'evaluate' | 'phases'>;
   /** Number of samples in the training data, which make one epoch. */
   readonly samples: number;
   readonly emit: (step: TrainingStep) => void;

@@ -26,7 +26,7 @@ import {
 } from '../storage/run/results.ts';
 import { readSummary } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
-import { imagesPerStep } from '../training/core/cursor.ts';
+import { countSamples } from '../training/core/cursor.ts';
 import type { Ending } from '../training/runtime.ts';
 import type { Callback } from './callbacks/callback.ts';
 import type { Session } from './session.ts';
@@ -193,7 +193,7 @@ async function collectResults(
     recipe: recipe.name,
     seed: plan.run.seed,
     steps,
-    images: steps * imagesPerStep(plan.phases, plan.run.batchSize),
+    images: countSamples(plan.phases, plan.run.batchSize, steps),
     ...measured,
     ...(await hashesOf(networks)),
   };

@@ -14,7 +14,7 @@ import type { RunPlan } from '../setup/plan.ts';
 import { sharingNote } from './local-workers/plan-local-workers.ts';
 import type { Placement } from './place-workers.ts';
 import type { PlannedTraining } from './plan-training.ts';
-import { unsuitableSchedules } from './warnings.ts';
+import { unreachedPhases, unsuitableSchedules } from './warnings.ts';
 
 export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
   const { commandLine, origin, options, expected, prepared } = planned;
@@ -34,6 +34,7 @@ export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: 
       : '';
   for (const finding of warnings) log.warn(msg`${advise(finding, situation)}${scope}`);
 
+  for (const warning of unreachedPhases(plan)) log.warn(warning);
   const spent = findSpentSchedule(recipe, plan, commandLine, origin);
   if (spent !== undefined)
     return log.warn(advise(spent, { commandLine, base: origin.base, prepared }));

@@ -30,6 +30,9 @@ export function unsuitableSchedules(
       return isTrial
         ? undefined
         : `still rises when the run ends: its warm-up has ${warmupSteps} steps, and the run ${totalSteps}.`;
+    const holdSteps = 'holdSteps' in schedule ? (schedule.holdSteps ?? 0) : 0;
+    if (warmupSteps + holdSteps >= totalSteps)
+      return `never decays: it is held until step ${warmupSteps + holdSteps}, and the run has ${totalSteps}. Lower schedule.holdSteps, or train longer.`;
     const steps = stepsUntilZero(schedule, learningRate ?? own, totalSteps);
     if (steps === undefined) return undefined;
     const remedy =
@@ -47,6 +50,19 @@ export function unsuitableSchedules(
   return [...networksWith].map(
     ([problem, names]) => `The learning rate of ${names.join(', ')} ${problem}`,
   );
+}
+
+/** Returns a warning for each phase that begins only after the run's last step. */
+export function unreachedPhases({
+  phases,
+  totalSteps,
+}: Pick<RunPlan, 'phases' | 'totalSteps'>): string[] {
+  return phases
+    .filter(({ from = 0 }) => from >= totalSteps)
+    .map(
+      ({ name, from }) =>
+        `The phase '${name}' never runs: it begins after ${from} steps, and the run has ${totalSteps}. Lower its from, or train longer.`,
+    );
 }
 
 /**

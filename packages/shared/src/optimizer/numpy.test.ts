@@ -71,6 +71,21 @@ for (const { schedule, factors } of schedules) {
   });
 }
 
+test('a schedule holds its rate between the warm-up and the decay', () => {
+  const factorsOf = (schedule: Schedule): number[] =>
+    Array.from({ length: 7 }, (_, step) => scheduleFactor(schedule, step));
+  const before = { warmupSteps: 2, holdSteps: 2 };
+  assert.deepEqual(
+    factorsOf({ kind: 'linear', ...before, steps: 8 }),
+    [0.5, 1, 1, 1, 1, 0.75, 0.5],
+  );
+  assert.deepEqual(factorsOf({ kind: 'cosine', ...before, steps: 6 }), [0.5, 1, 1, 1, 1, 0.5, 0]);
+  assert.deepEqual(
+    factorsOf({ kind: 'step', ...before, every: 1, factor: 0.5 }),
+    [0.5, 1, 1, 1, 1, 0.5, 0.25],
+  );
+});
+
 test('a cosine has the bits that it has everywhere', () => {
   const schedule = { kind: 'cosine', steps: 7 } as const;
   const factors = Array.from({ length: 8 }, (_, step) => scheduleFactor(schedule, step));

@@ -59,23 +59,24 @@ export function stepsUntilZero(
 export function scheduleFactor(schedule: Schedule, step: number): number {
   const { warmupSteps = 0 } = schedule;
   if (step < warmupSteps) return (step + 1) / warmupSteps;
+  if (schedule.kind === 'constant') return 1;
+  const decayStart = warmupSteps + (schedule.holdSteps ?? 0);
+  if (step < decayStart) return 1;
   switch (schedule.kind) {
-    case 'constant':
-      return 1;
     case 'linear': {
       const { to = 0 } = schedule;
-      return to + (1 - to) * (1 - progress(step, warmupSteps, schedule));
+      return to + (1 - to) * (1 - progress(step, decayStart, schedule));
     }
     case 'cosine': {
       const { to = 0 } = schedule;
-      return to + (1 - to) * ((1 + cosineOfPi(progress(step, warmupSteps, schedule))) / 2);
+      return to + (1 - to) * ((1 + cosineOfPi(progress(step, decayStart, schedule))) / 2);
     }
     case 'step':
-      return power(schedule.factor, Math.floor((step - warmupSteps) / schedule.every));
+      return power(schedule.factor, Math.floor((step - decayStart) / schedule.every));
   }
 }
 
-/** How far a learning rate schedule has come: 0 at the end of the warm-up, 1 from step `end` on. */
+/** How far a learning rate schedule has come: 0 where its decay starts, 1 from step `end` on. */
 function progress(
   step: number,
   start: number,
@@ -83,7 +84,7 @@ function progress(
 ): number {
   if (end === undefined)
     throw new Error('a schedule that spans the run was not told how long that is');
-  // A short run may end within the warm-up.
+  // A short run may end before the decay.
   return end <= start ? 1 : Math.min(1, (step - start) / (end - start));
 }
 

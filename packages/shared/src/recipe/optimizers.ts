@@ -15,12 +15,17 @@ const fraction = float32('at least 0 and below 1', (value) => value >= 0 && valu
 
 const steps = z.int().min(1).max(1e9);
 const warmupSteps = { warmupSteps: steps.optional() };
+const beforeDecay = {
+  ...warmupSteps,
+  /** Number of steps at the full rate, between the warm-up and the decay. Default 0. */
+  holdSteps: z.int().min(0).max(1e9).optional(),
+};
 /**
  * Settings of schedules that lower the learning rate to the factor `to` (default 0) at step `steps`
  * of the run (default: the last).
  */
 const decay = {
-  ...warmupSteps,
+  ...beforeDecay,
   steps: steps.optional(),
   to: float32('from 0 to 1', (value) => value >= 0 && value <= 1).optional(),
 };
@@ -38,7 +43,7 @@ const schedule = z
     z.strictObject({ kind: z.literal('cosine'), ...decay }),
     z.strictObject({
       kind: z.literal('step'),
-      ...warmupSteps,
+      ...beforeDecay,
       every: steps,
       factor: float32('above 0 and at most 1', (value) => value > 0 && value <= 1),
     }),
@@ -49,6 +54,16 @@ const schedule = z
     {
       path: ['steps'],
       error: 'must be more than warmupSteps, which are part of them',
+    },
+  )
+  .refine(
+    (value) =>
+      !('steps' in value) ||
+      value.steps === undefined ||
+      (value.warmupSteps ?? 0) + (value.holdSteps ?? 0) < value.steps,
+    {
+      path: ['steps'],
+      error: 'must be more than warmupSteps and holdSteps together, which are part of them',
     },
   );
 

@@ -9,6 +9,7 @@ import { maximumBases } from './base.ts';
 import { mostWords } from './captions.ts';
 import { maximumStandardized, imageInput, realName, sampleInput } from './data-inputs.ts';
 import { optimizer } from './optimizers.ts';
+import { findMostFrequent, groupByBatch, runsInEveryStep } from './phase-steps.ts';
 import { type RecipeArguments, type Recipe, stepName, textGenerator } from './recipe.ts';
 
 /** Names in a recipe, which become directories, metric labels and JSON keys. */
@@ -54,6 +55,9 @@ const phase = z.strictObject({
     'must be the name of a network, or a list of names',
   ),
   repeat: whole(1, 1000).optional(),
+  every: whole(1, 1e9).optional(),
+  from: whole(0, 1e9).optional(),
+  sameBatch: z.boolean().optional(),
   isPerShard: z.boolean().optional(),
   inputs: z.array(z.string()).max(maximumInputs + maximumFields + 2),
   loss: method,
@@ -313,6 +317,7 @@ export function checkRecipe(value: unknown, subject: string): Recipe {
   }
   checkNames(parsed.data, fail);
   checkImageFields(parsed.data, fail);
+  checkPhaseSteps(value as Recipe, sampleNames(parsed.data), fail);
   return value as Recipe;
 }
 
@@ -454,6 +459,30 @@ function checkReadInputs(recipe: Fields, fail: Fail): void {
         `names no number or class: '${target}' must be a field of data with shape [] and a dtype`,
       );
   }
+}
+
+/** Throws unless every step has a phase, and each `sameBatch` has a batch to share. */
+function checkPhaseSteps(recipe: Recipe, samples: readonly string[], fail: Fail): void {
+  const phases = recipe.phases.map((phase, index) => ({
+    ...phase,
+    index,
+    readsData: phase.inputs.some((input) => samples.includes(input)),
+  }));
+  if (!phases.some(runsInEveryStep))
+    fail('phases', 'must have one that runs in every step: take every and from out of one of them');
+  for (const { index, sameBatch, readsData } of phases) {
+    if (sameBatch !== true) continue;
+    const field = `phases[${index}].sameBatch`;
+    if (!readsData) fail(field, 'is for a phase that reads data, and its inputs name none');
+    if (!phases.slice(0, index).some((earlier) => earlier.readsData))
+      fail(field, 'needs an earlier phase that reads data: set it on the later of the two phases');
+  }
+  for (const group of groupByBatch(phases))
+    if (findMostFrequent(group) === undefined)
+      fail(
+        `phases[${group.at(-1)!.index}].sameBatch`,
+        `shares a batch among ${group.map((each) => `'${each.name}'`).join(', ')}, so one of them must run whenever another does: change every or from, or take sameBatch out`,
+      );
 }
 
 /** Throws unless each network or input that a part of the recipe names is `known`, and named once. */

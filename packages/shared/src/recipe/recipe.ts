@@ -206,6 +206,18 @@ export interface Phase<
   /** Number of updates in each step, each with a batch of its own. Default 1. */
   readonly repeat?: number;
   /**
+   * Runs the phase only in every so many steps, as for lazy regularization. It costs nothing in the
+   * others. Default 1.
+   */
+  readonly every?: number;
+  /** Number of steps that are completed before the phase first runs. Default 0. */
+  readonly from?: number;
+  /**
+   * Reads the batch of the last phase before it that reads data, and takes no new one. Random
+   * inputs and augmentation are drawn anew.
+   */
+  readonly sameBatch?: boolean;
+  /**
    * Says that the loss is meant to be a statistic of a whole shard, and no mean over its samples.
    * Workers then do not warn that it depends on `--shards`.
    */

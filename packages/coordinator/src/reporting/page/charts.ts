@@ -186,7 +186,10 @@ function createChart(kind: ChartKind, container: HTMLElement) {
       uplot!.setData(UPlot.join(tables as UPlot.AlignedData[]));
       showValues(uplot!.cursor.idx);
       const last = lines
-        .map(({ label, values }) => `${label} ${formatFigure(values.at(-1))}`)
+        .map(
+          ({ label, values }) =>
+            `${label} ${formatFigure(values.findLast((value) => value !== null))}`,
+        )
         .join(', ');
       plot.setAttribute('aria-label', `${title}, last values: ${last}`);
     },

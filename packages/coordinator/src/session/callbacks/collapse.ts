@@ -35,7 +35,7 @@ export function watchCollapse(judges: RunJudges, training: Watched, log: Logger)
       report();
       return sinkOf({
         'report-step'({ line }) {
-          watch.takeLoss(line.step, totalLoss(line.loss));
+          watch.takeLoss(line.step, totalLoss(line.loss), Object.keys(line.loss));
           report();
         },
       });

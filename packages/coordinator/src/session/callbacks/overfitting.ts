@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { exists, type Logger, orderOfMetric } from '@lockstep/shared';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { readEvaluations, readLosses } from '../../storage/run/line-files.ts';
+import { occasionalPhases } from '../../training/core/plan.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Callback, Watched } from './callback.ts';
 import { adviseTrainingAgain } from './train-again.ts';
@@ -113,7 +114,9 @@ export function warnOfOverfitting(training: Watched, log: Logger): Callback {
     async onEnd(completed) {
       if (completed === undefined || completed.wasComplete) return;
       const course = courseOf(await readEvaluations(path));
-      const verdict = course && (await verdictOn(course, readLosses(path)));
+      const verdict =
+        course &&
+        (await verdictOn(course, readLosses(path, occasionalPhases(planned.prepared.plan.phases))));
       if (verdict === undefined) return;
       const { metric, best, hasDeclined } = course!;
       if (!hasDeclined || !mayChoose) return log.warn(verdict);

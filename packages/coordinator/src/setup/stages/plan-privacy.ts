@@ -62,17 +62,22 @@ async function chooseNoise(
     ...(statisticsNoise && { statisticsNoise }),
   };
   const noiseMultiplier =
-    noiseMultiplierFor({ ...budget, batchSize, rounds: totalSteps * privateRounds(phases) }) ??
+    noiseMultiplierFor({ ...budget, batchSize, rounds: privateRounds(phases, totalSteps) }) ??
     refuse(
       `No noise is enough for --epsilon ${epsilon} in ${totalSteps} steps. Raise --epsilon, or lower --steps or --epochs.`,
     );
   return { ...budget, maxGradNorm, noiseMultiplier };
 }
 
-function checkRecipe({ recipe, phases }: PlannedTraining): void {
+function checkRecipe({ recipe, phases, totalSteps }: PlannedTraining): void {
   const cannot = (why: string): never =>
     refuse(`The recipe '${recipe.name}' cannot be trained with --epsilon: ${why}.`);
-  if (privateRounds(phases) === 0) cannot('none of its phases reads data');
+  if (privateRounds(phases, totalSteps) === 0) cannot('none of its phases reads data');
+  const sharing = phases.find(({ sameBatch }) => sameBatch === true);
+  if (sharing !== undefined)
+    cannot(
+      `the phase '${sharing.name}' reads a batch again, and epsilon holds only if each batch is sampled anew. Take sameBatch out`,
+    );
   const reduced = Object.entries(recipe.optimizers).find(
     ([, { reduceOnPlateau }]) => reduceOnPlateau !== undefined,
   );
@@ -148,7 +153,7 @@ function readStoredPrivacy(
   const spent = createAccountant({
     ...privacy,
     batchSize,
-    rounds: totalSteps * privateRounds(phases),
+    rounds: privateRounds(phases, totalSteps),
   })();
   if (spent <= privacy.epsilon) return privacy;
   throw new LockstepError(

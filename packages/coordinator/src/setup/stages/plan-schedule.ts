@@ -3,17 +3,19 @@ import {
   canScoreQuality,
   dataInputsOf,
   fewestQualityImages,
+  groupByBatch,
   LockstepError,
+  mostStepsWithin,
   type Recipe,
   spansRun,
   updatedNetworks,
 } from '@lockstep/shared';
 import { type Options, defaultPreviews } from '../../options/option-table.ts';
-import { imagesPerStep } from '../../training/core/cursor.ts';
+import { countSamples } from '../../training/core/cursor.ts';
 import type { PlannedPhase } from '../../training/core/plan.ts';
 import type { OpenData } from '../../training/data/open-data.ts';
 import { asksForQuality, type EvaluationFlags } from '../evaluations.ts';
-import { derived, type Provenance } from '../plan-values.ts';
+import { derived, listed, type Provenance } from '../plan-values.ts';
 import type { ConfiguredModel, ExplainedSchedule, PlanContext, TrainingData } from '../plan.ts';
 
 type Flags = EvaluationFlags & Pick<Options, 'steps' | 'epochs' | 'scheduleSteps'>;
@@ -35,9 +37,9 @@ export function planSchedule(
   { stored }: Pick<PlanContext, 'stored'>,
 ): ExplainedSchedule {
   const phases = planPhases(recipe);
-  const stepSamples = imagesPerStep(phases, batch.batchSize);
   const length = planLength(flags, recipe, batch, dataset.expectedCount ?? dataset.count);
   const { totalSteps } = length;
+  const stepSamples = meanStepSamples(phases, batch.batchSize, totalSteps);
   const epochSteps = Math.max(1, Math.round(dataset.count / stepSamples));
   const fewestSteps = Math.max(betweenScores.steps, Math.ceil(betweenScores.samples / stepSamples));
   // A recipe's other evaluations come with the scores, and may cost far more than these.
@@ -99,11 +101,10 @@ function planLength(
   samples: number,
 ): Length {
   const phases = planPhases(recipe);
-  const stepSamples = imagesPerStep(phases, batchSize);
   const defaultEpochs = onGpu?.epochs ?? recipe.epochs;
-  const defaultSteps = Math.floor(
-    (defaultEpochs * samples) / imagesPerStep(phases, defaultBatchSize),
-  );
+  const defaultSteps = stepsFor(phases, defaultBatchSize, defaultEpochs * samples);
+  const perStep = (steps: number): number =>
+    Number(meanStepSamples(phases, batchSize, steps).toFixed(2));
   const origin = onGpu?.epochs === undefined ? 'recipe' : 'recipe on GPUs';
   const keepsSteps =
     onGpu?.epochs !== undefined &&
@@ -115,28 +116,56 @@ function planLength(
     return {
       totalSteps: steps,
       defaultSteps,
-      epochs: rounded((steps * stepSamples) / samples),
+      epochs: rounded(countSamples(phases, batchSize, steps) / samples),
       origins: {
         steps: { origin, reason: `as many as with its own batch of ${defaultBatchSize}` },
         epochs: derived(
           ['steps', 'batchSize'],
-          `${steps} steps x ${stepSamples} / ${samples} samples`,
+          `${steps} steps x ${perStep(steps)} / ${samples} samples${describeBatches(phases)}`,
         ),
       },
     };
   const epochs = flags.epochs ?? rounded(defaultEpochs);
+  const totalSteps = countSteps(flags.epochs, defaultEpochs, samples, phases, batchSize);
   return {
-    totalSteps: countSteps(flags.epochs, defaultEpochs, samples, stepSamples),
+    totalSteps,
     defaultSteps,
     epochs,
     origins: {
       steps: derived(
         ['epochs', 'batchSize'],
-        `${epochs} epochs x ${samples} samples / ${stepSamples} per step`,
+        `${epochs} epochs x ${samples} samples / ${perStep(totalSteps)} per step${describeBatches(phases)}`,
       ),
       epochs: { origin },
     },
   };
+}
+
+/** The number of steps that read at most so many samples. */
+function stepsFor(phases: readonly PlannedPhase[], batchSize: number, samples: number): number {
+  return mostStepsWithin((steps) => countSamples(phases, batchSize, steps), samples);
+}
+
+/** The mean samples of a step. A run that ends before any phase reads data counts one batch. */
+function meanStepSamples(
+  phases: readonly PlannedPhase[],
+  batchSize: number,
+  steps: number,
+): number {
+  return countSamples(phases, batchSize, steps) / steps || batchSize;
+}
+
+/** Says why a step reads more than one batch, as the end of a phrase. */
+function describeBatches(phases: readonly PlannedPhase[]): string {
+  const takers = groupByBatch(phases).map((group) => group[0]!);
+  const reasons = takers
+    .filter(({ repeat }) => repeat > 1)
+    .map(({ name, repeat }) => `the phase '${name}' takes ${repeat} batches`);
+  if (takers.length > 1)
+    reasons.push(
+      `the phases ${listed(takers.map(({ name }) => `'${name}'`))} take separate batches (no sameBatch)`,
+    );
+  return reasons.length === 0 ? '' : `, since ${listed(reasons)}`;
 }
 
 const rounded = (epochs: number): number =>
@@ -176,12 +205,16 @@ function defaultInterval(
 
 export function planPhases(recipe: Recipe): PlannedPhase[] {
   return recipe.phases.map((phase) => {
+    const { every, from, sameBatch } = phase;
     const readsData = dataInputsOf(recipe, phase).length > 0;
     return {
       name: phase.name,
       updates: updatedNetworks(phase),
       repeat: phase.repeat ?? 1,
       readsData,
+      ...(every !== undefined && { every }),
+      ...(from !== undefined && { from }),
+      ...(sameBatch !== undefined && { sameBatch }),
     };
   });
 }
@@ -190,9 +223,10 @@ function countSteps(
   epochs: number | undefined,
   defaultEpochs: number,
   count: number,
-  stepSamples: number,
+  phases: readonly PlannedPhase[],
+  batchSize: number,
 ): number {
-  const steps = Math.floor(((epochs ?? defaultEpochs) * count) / stepSamples);
+  const steps = stepsFor(phases, batchSize, (epochs ?? defaultEpochs) * count);
   if (steps > 0) return steps;
   const length =
     epochs === undefined
@@ -201,6 +235,6 @@ function countSteps(
   const advice = 'Lower --batch-size, or give more --epochs or --steps.';
   throw new LockstepError(
     'usage',
-    `${length} less than one step of ${stepSamples} images. ${advice}`,
+    `${length} less than one step of ${countSamples(phases, batchSize, 1)} images. ${advice}`,
   );
 }

@@ -36,7 +36,8 @@ export function encodeCheckpoint(checkpoint: Checkpoint): EncodedCheckpoint {
   const bases =
     run.bases && Object.entries(run.bases).map(([name, { sha256 }]) => [name, { sha256 }] as const);
   const { phase, repetition } = cursor;
-  if ((phase === 0 && repetition === 0) !== (roundsIntoStep === 0))
+  // A step begins with a later phase if the first ones do not run in it.
+  if (roundsIntoStep === 0 ? repetition > 0 : phase === 0 && repetition === 0)
     throw new Error(
       `a checkpoint cannot be written: ${roundsIntoStep} rounds into the step, but phase ${phase}, repetition ${repetition}`,
     );

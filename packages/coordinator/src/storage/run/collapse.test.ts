@@ -29,6 +29,14 @@ function trained(...parts: readonly (readonly [loss: number, steps: number])[]):
   return watch;
 }
 
+test('a phase that begins late with a large loss is no collapse', () => {
+  const watch = trained([0.5, 50]);
+  for (let step = 51; step <= 100; step += 1) watch.takeLoss(step, 80, ['generator', 'critic']);
+  assert.equal(watch.first(), undefined);
+  for (let step = 101; step <= 150; step += 1) watch.takeLoss(step, 8000, ['generator', 'critic']);
+  assert.match(watch.first()!.facts, /from 80 .* to a median of 8000/);
+});
+
 test('scores that swing early, or triple near 0, are no collapse', () => {
   // prettier-ignore
   const watch = scored([[40, 0.1], [90, 0.02], [12, 0.6], [1, 0.9], [4, 0.8]]);

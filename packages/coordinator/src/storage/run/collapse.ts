@@ -111,8 +111,10 @@ export function createCollapseWatch({ scores, totalSteps }: WatchOptions) {
   const present = new Map<CollapseSign, Collapse>();
   let first: Collapse | undefined;
   const evaluations: EvaluationLine[] = [];
-  let firstLoss: number | undefined;
-  const losses: number[] = [];
+  /** The loss of the first step with each set of phases: a further phase raises the sum. */
+  const firstLosses = new Map<string, number>();
+  const losses: { readonly loss: number; readonly firstLoss: number; readonly times: number }[] =
+    [];
   /** The last step before the losses that are suspect; undefined while they are not. */
   let calmStep: number | undefined;
 
@@ -142,21 +144,24 @@ export function createCollapseWatch({ scores, totalSteps }: WatchOptions) {
   const findBestStep = (): number | undefined =>
     findBestEvaluations(lowestFid, evaluations)[0]?.step;
   return {
-    takeLoss(step: number, loss: number): void {
+    /** `loss`: the sum over `phases`, which are those that ran in the step. */
+    takeLoss(step: number, loss: number, phases: readonly string[] = []): void {
       // A round that was left out has no finite loss.
       if (!Number.isFinite(loss)) return;
-      firstLoss ??= loss;
-      if (losses.push(loss) > medianSteps) losses.shift();
+      const firstLoss = firstLosses.get(phases.join()) ?? loss;
+      firstLosses.set(phases.join(), firstLoss);
+      const taken = { loss, firstLoss, times: loss / Math.max(1, Math.abs(firstLoss)) };
+      if (losses.push(taken) > medianSteps) losses.shift();
       if (losses.length < medianSteps) return;
-      const median = losses.toSorted((left, right) => left - right)[medianSteps >> 1]!;
-      const times = median / Math.max(1, Math.abs(firstLoss));
+      const median = losses.toSorted((left, right) => left.times - right.times)[medianSteps >> 1]!;
+      const { times } = median;
       calmStep = times < lossLimits.suspect ? undefined : (calmStep ?? step - medianSteps);
       note(
         'loss',
         step,
         times < lossLimits.blownUp
           ? undefined
-          : `its loss has risen from ${rounded(firstLoss)} in the first step to a median of ${rounded(median)}`,
+          : `its loss has risen from ${rounded(median.firstLoss)} in the first step to a median of ${rounded(median.loss)}`,
       );
     },
     /** Returns whether these are the scores with the lowest fid so far. */

@@ -89,13 +89,17 @@ export async function readEvaluations(directory: string): Promise<EvaluationLine
   return found;
 }
 
-/** The loss of each step in a run's losses.jsonl, summed over its phases. */
+/** The loss of each step in a run's losses.jsonl, summed over its phases that are not `ignored`. */
 export async function* readLosses(
   directory: string,
-): AsyncGenerator<{ step: number; value: number }> {
+  ignored: readonly string[] = [],
+): AsyncGenerator<{ step: number; value: number; phases: string[] }> {
   for await (const line of linesOf(join(directory, 'losses.jsonl'))) {
     const { step, loss = {} } = (parseLine(line) ?? {}) as { step?: number; loss?: object };
-    if (step !== undefined) yield { step, value: totalLoss(loss) };
+    const counted = Object.fromEntries(
+      Object.entries(loss).filter(([phase]) => !ignored.includes(phase)),
+    );
+    if (step !== undefined) yield { step, value: totalLoss(counted), phases: Object.keys(counted) };
   }
 }
 

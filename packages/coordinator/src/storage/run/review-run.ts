@@ -20,8 +20,8 @@ export async function openCollapseWatch(
   options: WatchOptions,
 ): Promise<CollapseWatch> {
   const watch = createCollapseWatch(options);
-  for await (const { step, value } of readLosses(path))
-    if (step <= steps) watch.takeLoss(step, value);
+  for await (const { step, value, phases } of readLosses(path))
+    if (step <= steps) watch.takeLoss(step, value, phases);
   for (const line of await readEvaluations(path))
     if (line.step <= steps) watch.takeEvaluation(line);
   return watch;

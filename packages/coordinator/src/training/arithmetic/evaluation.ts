@@ -39,7 +39,7 @@ export interface EvaluationLine {
 export function createEvaluation(
   recipe: Pick<Recipe, 'evaluations'>,
   heldOut: Pick<HeldOut, 'at' | 'until' | 'scoreQuality'>,
-  plan: Pick<Plan, 'run' | 'evaluate' | 'totalSteps'>,
+  plan: Pick<Plan, 'run' | 'evaluate' | 'totalSteps' | 'phases'>,
 ) {
   let batch: EvaluationBatch;
   let outcomes: (ShardOutcome | undefined)[] = [];

@@ -34,7 +34,7 @@ export function roundsAfter(state: State, cursor: Cursor, limit = Infinity): Cur
   const rounds: Cursor[] = [];
   for (let last = cursor; rounds.length < Math.min(limit, maximumRoundsAhead);) {
     const next = advance(state.plan, last);
-    if (isStepBoundary(next) && pausesAfterStep(state, last)) break;
+    if (isStepBoundary(state.plan, next) && pausesAfterStep(state, last)) break;
     rounds.push((last = next));
   }
   return rounds;

@@ -2,6 +2,7 @@
  * Where a run stands: which round is next, where its batch starts in the data, and which samples of
  * an evaluation are next.
  */
+import { countBatches, runsInStep } from '@lockstep/shared';
 import type { Plan, PlannedPhase } from './plan.ts';
 
 export interface Cursor {
@@ -11,30 +12,53 @@ export interface Cursor {
   readonly repetition: number;
   /** Completed rounds of the run; also the number of the next round, which keys its randomness. */
   readonly round: number;
-  /** Samples drawn from the data stream so far. */
+  /** Where the next batch to be read begins in the data stream. */
   readonly samplePosition: number;
 }
 
+type Phases = Pick<Plan, 'phases'>;
+
+/** The position before the first round, if the recipe's first phase runs in the first step. */
 export const startOfRun: Cursor = { step: 0, phase: 0, repetition: 0, round: 0, samplePosition: 0 };
+
+/** The index of the first phase after `after` that runs in a step, or -1. */
+export function nextPhase({ phases }: Phases, step: number, after = -1): number {
+  return phases.findIndex((phase, index) => index > after && runsInStep(phase, step));
+}
 
 /**
  * Moves the run's position, the cursor, on by a training round: to the next repetition, phase or
  * step.
  */
-export function advance({ run, phases }: Pick<Plan, 'run' | 'phases'>, cursor: Cursor): Cursor {
-  const phase = phases[cursor.phase]!;
+export function advance(plan: Pick<Plan, 'run' | 'phases'>, cursor: Cursor): Cursor {
+  const { step, repetition } = cursor;
+  const { readsData, repeat } = plan.phases[cursor.phase]!;
+  const endsBatch = readsData && !isBatchReadAgain(plan, cursor);
   const next = {
     ...cursor,
     round: cursor.round + 1,
-    samplePosition: cursor.samplePosition + (phase.readsData ? run.batchSize : 0),
+    samplePosition: cursor.samplePosition + (endsBatch ? plan.run.batchSize : 0),
   };
-  if (cursor.repetition + 1 < phase.repeat) return { ...next, repetition: cursor.repetition + 1 };
-  if (cursor.phase + 1 < phases.length) return { ...next, phase: cursor.phase + 1, repetition: 0 };
-  return { ...next, step: cursor.step + 1, phase: 0, repetition: 0 };
+  if (repetition + 1 < repeat) return { ...next, repetition: repetition + 1 };
+  const phase = nextPhase(plan, step, cursor.phase);
+  if (phase >= 0) return { ...next, phase, repetition: 0 };
+  return { ...next, step: step + 1, phase: nextPhase(plan, step + 1), repetition: 0 };
 }
 
-export function isStepBoundary(cursor: Cursor): boolean {
-  return cursor.phase === 0 && cursor.repetition === 0;
+/** Whether a later round of the step reads the batch of this round (`sameBatch`). */
+function isBatchReadAgain({ phases }: Phases, { step, phase, repetition }: Cursor): boolean {
+  const own = phases[phase]!;
+  if (repetition + 1 < own.repeat) return own.sameBatch === true;
+  for (const later of phases.slice(phase + 1).filter(({ readsData }) => readsData)) {
+    if (later.sameBatch !== true) return false;
+    if (runsInStep(later, step)) return true;
+  }
+  return false;
+}
+
+/** Whether no round of the cursor's step is complete. */
+export function isStepBoundary(plan: Phases, { step, phase, repetition }: Cursor): boolean {
+  return repetition === 0 && phase <= nextPhase(plan, step);
 }
 
 /**
@@ -42,34 +66,38 @@ export function isStepBoundary(cursor: Cursor): boolean {
  * the run, is due at this point.
  */
 export function isDue(
-  { totalSteps }: Pick<Plan, 'totalSteps'>,
+  plan: Pick<Plan, 'totalSteps' | 'phases'>,
   cursor: Cursor,
   everySteps: number,
 ): boolean {
   const { step } = cursor;
   return (
-    isStepBoundary(cursor) &&
+    isStepBoundary(plan, cursor) &&
     step > 0 &&
-    (step === totalSteps || (everySteps > 0 && step % everySteps === 0))
+    (step === plan.totalSteps || (everySteps > 0 && step % everySteps === 0))
   );
 }
 
 export function isGridDue(
-  plan: Pick<Plan, 'totalSteps' | 'gridEverySteps' | 'earlyGrids' | 'gridSamples'>,
+  plan: Pick<Plan, 'totalSteps' | 'gridEverySteps' | 'earlyGrids' | 'gridSamples' | 'phases'>,
   cursor: Cursor,
 ): boolean {
   if (plan.gridSamples === 0) return false;
-  const isEarly = isStepBoundary(cursor) && plan.earlyGrids?.includes(cursor.step) === true;
+  const isEarly = isStepBoundary(plan, cursor) && plan.earlyGrids?.includes(cursor.step) === true;
   return isEarly || isDue(plan, cursor, plan.gridEverySteps);
 }
 
 /**
- * Samples that one step takes from the data. A recipe that reads none counts one batch, so that a
- * run still has a length.
+ * Samples that the first `steps` steps take from the data. A recipe that reads none counts one
+ * batch for each step, so that a run still has a length.
  */
-export function imagesPerStep(phases: readonly PlannedPhase[], batchSize: number): number {
-  const batches = phases.reduce((sum, phase) => sum + (phase.readsData ? phase.repeat : 0), 0);
-  return batchSize * Math.max(1, batches);
+export function countSamples(
+  phases: readonly PlannedPhase[],
+  batchSize: number,
+  steps: number,
+): number {
+  const readsData = phases.some((phase) => phase.readsData);
+  return batchSize * (readsData ? countBatches(phases, steps) : steps);
 }
 
 /** A batch of an evaluation: samples [start, start + count) of the split that it goes through. */
@@ -86,7 +114,7 @@ type EvaluationPlan = Pick<Plan, 'run' | 'evaluate'>;
  * are complete already.
  */
 export function firstEvaluation(
-  plan: EvaluationPlan & Pick<Plan, 'totalSteps'>,
+  plan: EvaluationPlan & Pick<Plan, 'totalSteps' | 'phases'>,
   cursor: Cursor,
   done = 0,
 ): EvaluationBatch | undefined {

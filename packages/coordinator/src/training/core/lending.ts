@@ -43,7 +43,7 @@ export function mayLend(state: State): boolean {
   if (state.gridDue || state.requestedGeneration !== undefined) return false;
   // A loan begins only between steps, since a lost one is recomputed from there. It also waits for
   // the best step's checkpoint, which must have that step's weights.
-  if (!isStepBoundary(cursor) || state.bestDue) return false;
+  if (!isStepBoundary(state.plan, cursor) || state.bestDue) return false;
   // If only one step is requested, as for a short last batch, a loan transfers more data than a
   // star.
   if (state.idleAtStep === cursor.step + 1) return false;

@@ -44,7 +44,7 @@ export function proceedWithLoan(state: State, loan: Loan): void {
   const difference = loan.difference ?? (isOpen ? commitReported(state, loan) : undefined);
   if (difference !== undefined) return discard(state, loan, difference);
   if (isOpen) {
-    if (!isHandedOut(loan) || state.cursor.round < loan.fed.round) return feed(state, loan);
+    if (!isHandedOut(state, loan) || state.cursor.round < loan.fed.round) return feed(state, loan);
     loan.stage = 'complete';
   }
   // Wait for all checksums before comparing them: a majority may show which replica is wrong.
@@ -109,7 +109,7 @@ export function takeStopped(state: State, worker: Worker, stopped: Stopped): voi
   if (cause === 'absent') loan.trouble ??= describeAbsence(state, worker, stopped);
   if (cause === 'damaged') loan.trouble ??= `Tensors for worker ${worker.name} arrived damaged.`;
   for (const peer of absent) loan.absent.add(peer);
-  const isComplete = isSound && isHandedOut(loan) && round === loan.fed.round;
+  const isComplete = isSound && isHandedOut(state, loan) && round === loan.fed.round;
   if (!isComplete) recall(state, loan, replica.round);
 }
 
@@ -263,7 +263,7 @@ export function closeLoan(state: State): void {
   if (
     state.stopping === undefined &&
     cursor.round > loan!.start.cursor.round &&
-    isStepBoundary(cursor)
+    isStepBoundary(state.plan, cursor)
   )
     reachBoundary(state);
 }

@@ -150,9 +150,13 @@ export function takeReceived(
 export function feed(state: State, loan: Loan): void {
   const { plan, nowMs } = state;
   const { fed: cursor, members } = loan;
-  if (loan.isFeeding || isHandedOut(loan) || cursor.round >= state.cursor.round + roundsAhead)
+  if (
+    loan.isFeeding ||
+    isHandedOut(state, loan) ||
+    cursor.round >= state.cursor.round + roundsAhead
+  )
     return;
-  if (isStepBoundary(cursor)) {
+  if (isStepBoundary(plan, cursor)) {
     if (isLastStep(state, loan)) loan.stage = 'last-step';
     // The last step always measures the weights' norms. They let replicas be compared even if a
     // member dies before it sends its checksum.
@@ -177,7 +181,7 @@ export function feed(state: State, loan: Loan): void {
     ahead,
     shares,
     isMeasured,
-    isLast: isHandedOut(loan),
+    isLast: isHandedOut(state, loan),
   });
 }
 
@@ -191,8 +195,8 @@ function plainRounds(state: State, cursor: Cursor): Cursor[] {
 }
 
 /** Whether every round of the loan has been handed out. */
-export function isHandedOut({ stage, fed }: Loan): boolean {
-  return stage === 'last-step' && isStepBoundary(fed);
+export function isHandedOut({ plan }: State, { stage, fed }: Loan): boolean {
+  return stage === 'last-step' && isStepBoundary(plan, fed);
 }
 
 /**
@@ -233,7 +237,8 @@ export function takeReport(
   if (loan?.id !== replica.loan) return;
   replica.reports.push(report);
   state.computeMs = 1000 * report.seconds.compute;
-  const isOwing = loan.stage === 'recalled' || isHandedOut(loan) || replica.round < loan.fed.round;
+  const isOwing =
+    loan.stage === 'recalled' || isHandedOut(state, loan) || replica.round < loan.fed.round;
   worker.deadlineMs = isOwing ? nowMs + plan.workerTimeoutMs : Infinity;
 }
 
@@ -254,7 +259,7 @@ export function commitReported(state: State, loan: Loan): Difference | undefined
     if (difference !== undefined) return difference;
     measure(state, members, reports);
     commitLent(state, reports);
-    if (!isHandedOut(loan) || state.cursor.round < loan.fed.round)
+    if (!isHandedOut(state, loan) || state.cursor.round < loan.fed.round)
       state.effects.push({ do: 'begin', task: 'gradient', cursor: state.cursor, isLent: true });
   }
   return undefined;

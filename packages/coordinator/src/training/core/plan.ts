@@ -1,12 +1,25 @@
 /** The facts of a run that the core needs: numbers and names, fixed before the first event. */
-import type { DeviceKind, Draft, RunSettings, Wildcard, Work } from '@lockstep/shared';
+import {
+  type DeviceKind,
+  type Draft,
+  type PhaseBatches,
+  type RunSettings,
+  runsInEveryStep,
+  type Wildcard,
+  type Work,
+} from '@lockstep/shared';
 
-export interface PlannedPhase {
+export interface PlannedPhase extends PhaseBatches {
   readonly name: string;
   readonly updates: readonly string[];
   readonly repeat: number;
-  /** Whether each round of the phase takes a batch from the data stream. */
+  /** Whether each round of the phase reads a batch of the data stream. */
   readonly readsData: boolean;
+}
+
+/** The names of the phases that do not run in every step. */
+export function occasionalPhases(phases: readonly PlannedPhase[]): string[] {
+  return phases.filter((phase) => !runsInEveryStep(phase)).map(({ name }) => name);
 }
 
 /**

@@ -53,12 +53,12 @@ export function countUpdate({ plan, cursor, versions }: State): void {
 export function endRound(state: State): void {
   advanceRound(state);
   state.task = undefined;
-  if (isStepBoundary(state.cursor)) reachBoundary(state);
+  if (isStepBoundary(state.plan, state.cursor)) reachBoundary(state);
 }
 
 export function advanceRound(state: State): void {
   state.cursor = advance(state.plan, state.cursor);
-  if (isStepBoundary(state.cursor))
+  if (isStepBoundary(state.plan, state.cursor))
     state.effects.push({ do: 'complete-step', cursor: state.cursor });
 }
 

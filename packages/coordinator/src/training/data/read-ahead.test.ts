@@ -45,11 +45,11 @@ const plan = {
 const resident = createResidentBatches(inputs, dataset, plan.run);
 
 /** `settle` ends one read after the other, or all of them as soon as they begin. */
-function readAhead(settle: 'later' | 'at once') {
+function readAhead(settle: 'later' | 'at once', planned = plan) {
   const memories = Array.from({ length: slotCount }, () => new Uint8Array(resident.bytes));
   const stream = createIdStream(plan.run.seed, count);
   const reads: { position: number; finish: () => void }[] = [];
-  const batches = createReadAhead(inputs, plan, memories, (phase, position, slot) => {
+  const batches = createReadAhead(inputs, planned, memories, (phase, position, slot) => {
     const finish = (): void =>
       void createSampleReader(inputs[phase]!, dataset).read(
         [stream.idsAt(position, plan.run.batchSize)],
@@ -94,6 +94,23 @@ test('every batch equals what data in memory gives, for any rows, over epochs an
   }
   const positions = reads.map(({ position }) => position);
   assert.deepEqual(positions, [...new Set(positions)], 'no batch was read twice');
+});
+
+test('a phase that shares a batch gets its own fields of the same samples', async () => {
+  const phases = plan.phases.map((phase, index) =>
+    index === 2 ? { ...phase, every: 2, sameBatch: true } : phase,
+  );
+  const sharing = { ...plan, phases };
+  const { batches } = readAhead('at once', sharing);
+  const rows = [{ start: 0, end: 4 }];
+  for (let cursor = startOfRun; cursor.step < 8; cursor = advance(sharing, cursor)) {
+    await batches.until(cursor);
+    const ofStep = { ...cursor, samplePosition: 4 * cursor.step };
+    assert.deepEqual(
+      batches.at(cursor)?.gather(rows, new Uint8Array(batches.bytes)),
+      resident.at(ofStep)?.gather(rows, new Uint8Array(resident.bytes)),
+    );
+  }
 });
 
 test('as many batches as there are slots are read ahead; a round waits for its own alone', async () => {

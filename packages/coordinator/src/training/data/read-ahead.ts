@@ -12,10 +12,8 @@ import type { Batch, Batches, Rows } from './batches.ts';
 export const slotCount = 3;
 
 interface Slot {
-  /**
-   * Where the batch in this memory begins in the stream of training samples; -1 if there is none.
-   */
-  position: number;
+  /** Which batch this memory holds, and with which fields. */
+  key: string | undefined;
   reading: Promise<void> | undefined;
   poisson?: PoissonBatch | undefined;
 }
@@ -29,23 +27,26 @@ export function createReadAhead(
   sampler?: PoissonSampler,
 ): Batches {
   const { batchSize } = plan.run;
-  const slots: Slot[] = memories.map(() => ({ position: -1, reading: undefined }));
-  const slotAt = (position: number): number =>
-    slots.findIndex((slot) => slot.position === position);
+  const slots: Slot[] = memories.map(() => ({ key: undefined, reading: undefined }));
+  const layouts = inputs.map((ofPhase) => ofPhase.map(({ name }) => name).join());
+  // Phases that share a batch share its memory only if they read the same fields.
+  const keyOf = ({ phase, samplePosition }: Cursor): string =>
+    `${samplePosition} ${layouts[phase]}`;
+  const slotAt = (cursor: Cursor): number => slots.findIndex(({ key }) => key === keyOf(cursor));
 
   const readFrom = (cursor: Cursor): void => {
-    const wanted = dataRounds(plan, cursor, slots.length);
-    const positions = wanted.map(({ samplePosition }) => samplePosition);
-    for (const { phase, samplePosition: position } of wanted) {
-      if (slotAt(position) >= 0) continue;
+    const wanted = nextBatches(plan, cursor, slots.length, keyOf);
+    for (const [key, round] of wanted) {
+      const { phase, samplePosition: position } = round;
+      if (slotAt(round) >= 0) continue;
       const index = slots.findIndex(
-        (slot) => !positions.includes(slot.position) && slot.reading === undefined,
+        (slot) => !wanted.has(slot.key ?? '') && slot.reading === undefined,
       );
       // Every slot is in use. That happens after a loan, whose rounds were prefetched beyond the
       // run's position.
       if (index < 0) return;
       const slot = slots[index]!;
-      slot.position = position;
+      slot.key = key;
       slot.poisson = sampler?.(position);
       slot.reading = read(phase, position, index, slot.poisson).then(
         () => void (slot.reading = undefined),
@@ -58,7 +59,7 @@ export function createReadAhead(
   const until: Batches['until'] = (cursor) => {
     readFrom(cursor);
     if (!plan.phases[cursor.phase]!.readsData) return undefined;
-    const slot = slots[slotAt(cursor.samplePosition)];
+    const slot = slots[slotAt(cursor)];
     if (slot !== undefined) return slot.reading;
     return Promise.all(slots.flatMap(({ reading }) => reading ?? [])).then(() => until(cursor));
   };
@@ -68,7 +69,7 @@ export function createReadAhead(
     until,
     at(cursor) {
       if (!plan.phases[cursor.phase]!.readsData) return undefined;
-      const index = slotAt(cursor.samplePosition);
+      const index = slotAt(cursor);
       if (index < 0 || slots[index]!.reading !== undefined)
         throw new Error(`The batch at ${cursor.samplePosition} has not been read`);
       const { poisson } = slots[index]!;
@@ -80,12 +81,23 @@ export function createReadAhead(
   };
 }
 
-/** The next `count` training rounds that read data, from the one at the cursor on. */
-function dataRounds(plan: Pick<Plan, 'run' | 'phases'>, cursor: Cursor, count: number): Cursor[] {
-  const found: Cursor[] = [];
-  if (!plan.phases.some(({ readsData }) => readsData)) return found;
-  for (let at = cursor; found.length < count; at = advance(plan, at))
-    if (plan.phases[at.phase]!.readsData) found.push(at);
+/**
+ * The next `count` batches from the cursor on, each with a round that reads it. Fewer if the next
+ * `count` steps do not read as many.
+ */
+function nextBatches(
+  plan: Pick<Plan, 'run' | 'phases'>,
+  cursor: Cursor,
+  count: number,
+  keyOf: (round: Cursor) => string,
+): Map<string, Cursor> {
+  const found = new Map<string, Cursor>();
+  for (
+    let at = cursor;
+    found.size < count && at.step <= cursor.step + count;
+    at = advance(plan, at)
+  )
+    if (plan.phases[at.phase]!.readsData) found.set(keyOf(at), at);
   return found;
 }
 

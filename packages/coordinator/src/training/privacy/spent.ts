@@ -1,13 +1,16 @@
-import type { Privacy } from '@lockstep/shared';
+import { countRounds, type Privacy } from '@lockstep/shared';
 import type { Plan } from '../core/plan.ts';
 import { createAccountant } from './accountant.ts';
 
 /**
- * The rounds of a step that read data. The others, such as those of a GAN's generator, spend
- * nothing.
+ * The rounds of the first `steps` steps that read data. The others, such as those of a GAN's
+ * generator, spend nothing.
  */
-export function privateRounds(phases: Plan['phases']): number {
-  return phases.reduce((sum, { readsData, repeat }) => sum + (readsData ? repeat : 0), 0);
+export function privateRounds(phases: Plan['phases'], steps: number): number {
+  return countRounds(
+    phases.filter(({ readsData }) => readsData),
+    steps,
+  );
 }
 
 type PrivacyPlan = Pick<Plan, 'phases' | 'totalSteps'> & {
@@ -27,7 +30,7 @@ export function epsilonAfter({
   const accountant = createAccountant({
     ...privacy,
     batchSize,
-    rounds: totalSteps * privateRounds(phases),
+    rounds: privateRounds(phases, totalSteps),
   });
-  return (step) => Math.ceil(1e4 * accountant(step * privateRounds(phases))) / 1e4;
+  return (step) => Math.ceil(1e4 * accountant(privateRounds(phases, step))) / 1e4;
 }

@@ -8,6 +8,7 @@ import {
   dataTypes,
   free,
   inputRows,
+  locateRound,
   realRows,
   sampleBlocks,
   sampleBytes,
@@ -73,12 +74,13 @@ export function createDeclaredInputs(
 ) {
   const sizes = shardSizes(batchSize, shardCount);
   const starts = shardStarts(batchSize, shardCount);
-  const roundsPerStep = recipe.phases.reduce((sum, phase) => sum + (phase.repeat ?? 1), 0);
   /**
-   * The noise that layers have asked for, such as dropout's, by the round's position in a step:
-   * each step asks for the same.
+   * The noise that layers have asked for, such as dropout's, by phase: each of its rounds
+   * asks for the same.
    */
-  const layerNoise = Array.from({ length: roundsPerStep }, (): InputSpec[] => []);
+  const layerNoise = recipe.phases.map((): InputSpec[] => []);
+  const layerNoiseIn = (round: number): InputSpec[] =>
+    layerNoise[locateRound(recipe.phases, round).phase]!;
   /**
    * The noise that was drawn ahead for the round that may come next, by shard and random stream.
    */
@@ -113,14 +115,14 @@ export function createDeclaredInputs(
             [name, taken(round, `${shard} ${stream}`) ?? draw(round, shard, spec, stream)] as const,
         );
       const step = names.includes(stepName)
-        ? { [stepName]: Float32Array.of(Math.floor(round / roundsPerStep)) }
+        ? { [stepName]: Float32Array.of(locateRound(recipe.phases, round).step) }
         : {};
       return { ...Object.fromEntries(rows), ...step };
     },
     noiseOf:
       (round: number, shard: number): DrawNoise =>
       (spec, index) => {
-        layerNoise[round % roundsPerStep]![index] = spec;
+        layerNoiseIn(round)[index] = spec;
         return (
           taken(round, `${shard} ${streams.layers + index}`) ??
           draw(round, shard, spec, streams.layers + index)
@@ -134,7 +136,7 @@ export function createDeclaredInputs(
       readonly shards: readonly number[];
     }): void {
       ahead.rows.forEach(free);
-      const ofLayers = layerNoise[round % roundsPerStep]!.flatMap((spec, index) => ({
+      const ofLayers = layerNoiseIn(round).flatMap((spec, index) => ({
         spec,
         stream: streams.layers + index,
       }));

@@ -2,8 +2,8 @@
  * A phase of a recipe as a function of tensors that computes its gradient: backends run it as it
  * is, or record it.
  */
-import type { Phase, Scalar, Tensor, Tf } from '@lockstep/shared';
-import { LockstepError, updatedNetworks } from '@lockstep/shared';
+import type { Phase, Recipe, Scalar, Tensor, Tf } from '@lockstep/shared';
+import { LockstepError, runsInEveryStep, updatedNetworks } from '@lockstep/shared';
 import type { PhaseFunction } from '@lockstep/tensorflow';
 import type { Weights } from '../../networks/networks.ts';
 import { createPhasePass } from './phase-pass.ts';
@@ -60,7 +60,8 @@ export function eagerPhase(
         );
       };
       const parameters = updated.flatMap((name) => weights[name]!.slice(0, parameterCount(name)));
-      const { value, grads } = differentiate(tf, forward, parameters, share, updated, where);
+      const { value, grads: found } = differentiate(tf, forward, parameters, share, updated, where);
+      const grads = withZeroGradients(model, phase, found, parameters);
       const states = updated.map((name) => networks[name]!);
       const { [weightName]: weight } = kept;
       const weighted =
@@ -91,7 +92,7 @@ export function eagerPhase(
 
 /**
  * Computes the loss, and its gradients times `weight`: seeding the backward pass with that factor
- * costs nothing.
+ * costs nothing. A parameter on which the loss does not depend has no gradient.
  */
 function differentiate(
   tf: Tf,
@@ -100,20 +101,55 @@ function differentiate(
   weight: number,
   updated: readonly string[],
   where: string,
-): { value: Tensor; grads: Tensor[] } {
+): { value: Tensor; grads: (Tensor | undefined)[] } {
   try {
-    return tf.valueAndGrads(forward)([...parameters], tf.scalar(weight));
+    return tf.engine().gradients(() => forward(...parameters), [...parameters], tf.scalar(weight));
   } catch (error) {
     // After an error TF.js would leak the saved activations, on a GPU that may just have run out of
     // memory.
     for (const { saved } of tf.engine().state.activeTape ?? []) tf.dispose(saved);
     if (!(error instanceof Error && error.message.startsWith('Cannot compute gradient of y=f(x)')))
       throw error;
-    const problem = `its loss does not depend on every parameter of '${updated.join("' and '")}', which it updates`;
-    throw new LockstepError(
-      'recipe-invalid',
-      `${where}: ${problem}. Use ${updated.length === 1 ? 'that network' : 'those networks'} in the loss, and only operations that have gradients.`,
-      { cause: error },
-    );
+    throw unusedParameters(updated, where, error);
   }
+}
+
+function unusedParameters(
+  updated: readonly string[],
+  where: string,
+  cause?: unknown,
+): LockstepError {
+  const problem = `its loss does not depend on every parameter of '${updated.join("' and '")}', which it updates`;
+  return new LockstepError(
+    'recipe-invalid',
+    `${where}: ${problem}. Use ${updated.length === 1 ? 'that network' : 'those networks'} in the loss, and only operations that have gradients.`,
+    { cause },
+  );
+}
+
+/** Puts zeros in place of the gradients that a phase may lack. Throws if it lacks others. */
+function withZeroGradients(
+  { tf, recipe, networks }: Model,
+  phase: Phase,
+  found: readonly (Tensor | undefined)[],
+  parameters: Weights,
+): Tensor[] {
+  const updated = updatedNetworks(phase);
+  let start = 0;
+  for (const name of updated) {
+    const own = found.slice(start, (start += networks[name]!.manifest.parameters.length));
+    const missing = own.filter((each) => each === undefined).length;
+    if (missing > 0 && (missing === own.length || isMainPhase(recipe, phase, name)))
+      throw unusedParameters(updated, whereIs(recipe, 'phase', phase));
+  }
+  return found.map((each, index) => each ?? tf.zerosLike(parameters[index]!));
+}
+
+/**
+ * Whether a phase must train every parameter of a network. Further phases need not: a gradient
+ * penalty does not depend on the critic's last bias.
+ */
+function isMainPhase({ phases }: Recipe, { name }: Phase, network: string): boolean {
+  const updating = phases.filter((each) => updatedNetworks(each).includes(network));
+  return (updating.find(runsInEveryStep) ?? updating[0])?.name === name;
 }
