@@ -10,6 +10,7 @@ import type { Backend } from './backend.ts';
 import { kernelCalls } from './kernel-calls.ts';
 import { compileFunction, compileRecorded } from './recording/compile.ts';
 import { repairKernels } from '../wasm-kernels/index.ts';
+import { recycleTensorIds } from '../wasm-kernels/tensor-ids.ts';
 
 const packageName = '@tensorflow/tfjs-backend-wasm';
 const require = createRequire(import.meta.url);
@@ -21,6 +22,7 @@ const require = createRequire(import.meta.url);
 export async function loadWasm(): Promise<Backend> {
   const tf = await startWasm();
   repairKernels(tf);
+  recycleTensorIds(tf);
   const recorder = kernelCalls(tf);
   return {
     name: 'wasm',
