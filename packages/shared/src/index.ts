@@ -246,6 +246,7 @@ export {
   queryGpus,
   visibleGpus,
 } from './machine/gpus.ts';
+export { findNodeShare, tasksOnNode } from './machine/slurm-step.ts';
 export { killFirst, watchMemoryKills } from './machine/memory-kills.ts';
 export { internalErrorExitCode, runProgram } from './program/program.ts';
 export { nameFirst } from './program/name-first.ts';

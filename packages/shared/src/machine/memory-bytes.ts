@@ -1,10 +1,10 @@
 import { totalmem } from 'node:os';
+import { memoryLimitBytes } from './control-groups.ts';
 
 /** Memory of a worker with a small model, most of which its libraries take. */
 export const smallestWorkerBytes = 2 ** 30;
 
-/** The machine's memory, or what a container may use of it. */
+/** The machine's memory, or what a container or a job may use of it. */
 export function memoryBytes(): number {
-  const limit = process.constrainedMemory?.() ?? 0;
-  return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
+  return Math.min(totalmem(), process.constrainedMemory?.() || Infinity, memoryLimitBytes());
 }

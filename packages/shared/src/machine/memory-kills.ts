@@ -2,28 +2,14 @@
  * Child processes that Linux kills for lack of memory. Their parent sees only SIGKILL, but the
  * kernel counts such kills in their control group.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
-
-/** The text of a file of the kernel; empty if this system has none. */
-function readKernelFile(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
-}
+import { writeFileSync } from 'node:fs';
+import { findControlGroups, type ReadFile, readKernelFile } from './control-groups.ts';
 
 /** The kills in this process's control group so far. 0 where the system does not count them. */
-export function countMemoryKills(read: (path: string) => string = readKernelFile): number {
-  const groups = read('/proc/self/cgroup');
-  const [, first] = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(.*)$/m.exec(groups) ?? [];
-  const [, unified = ''] = /^0::(.*)$/m.exec(groups) ?? [];
-  const [mount, group, file] =
-    first === undefined
-      ? ['/sys/fs/cgroup', unified, 'memory.events']
-      : ['/sys/fs/cgroup/memory', first, 'memory.oom_control'];
-  // A container may have its own group at the mount, under the path that the host has for it.
-  const text = read(`${mount}${group.replace(/\/$/, '')}/${file}`) || read(`${mount}/${file}`);
+export function countMemoryKills(read: ReadFile = readKernelFile): number {
+  const { version, directories } = findControlGroups('memory', read);
+  const file = version === 1 ? 'memory.oom_control' : 'memory.events';
+  const text = read(`${directories[0]}/${file}`) || read(`${directories.at(-1)}/${file}`);
   return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0);
 }
 

@@ -1,5 +1,4 @@
-import { availableParallelism } from 'node:os';
-import { type BackendChoice, newestArithmetic, type Tf } from '@lockstep/shared';
+import { type BackendChoice, newestArithmetic, type Tf, usableCores } from '@lockstep/shared';
 import { loadBackend, ownLoaders } from './index.ts';
 import { loadTensorflow } from './tensorflow.ts';
 import { useArithmetic } from './use-arithmetic.ts';
@@ -28,7 +27,7 @@ export async function loadTensorFlow({
   backend: choice = 'auto',
   gpu,
 }: TensorFlowOptions = {}): Promise<Tf> {
-  const loaders = { ...ownLoaders, tensorflow: () => loadTensorflow(availableParallelism()) };
+  const loaders = { ...ownLoaders, tensorflow: () => loadTensorflow(usableCores()) };
   const { backend, skipped } = await loadBackend(
     choice,
     gpu === undefined ? undefined : String(gpu),

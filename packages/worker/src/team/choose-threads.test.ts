@@ -3,13 +3,14 @@ import { test } from 'node:test';
 import { newestArithmetic } from '@lockstep/shared';
 import { chooseThreads, type ThreadedWorker } from './choose-threads.ts';
 
-function choose(worker: Partial<ThreadedWorker>, run: object) {
+function choose(worker: Partial<ThreadedWorker>, run: object, environment = {}) {
   const warnings: unknown[] = [];
   const threads = chooseThreads(
     { threads: undefined, processes: 1, hasThreads: true, ...worker },
     { execution: 'graph', arithmetic: newestArithmetic, ...run },
     { info() {}, warn: (sentence) => warnings.push(sentence) },
     { cores: 16, memoryBytes: 2 ** 34 },
+    environment,
   );
   return [threads, ...warnings];
 }
@@ -21,6 +22,22 @@ test("a worker takes its share of the machine's cores and memory, unless it has 
   assert.deepEqual(choose({ processes: 4 }, { workers: { count: 2 } }), [2]);
   assert.deepEqual(choose({}, { workers: { count: 1, bytesEach: 16e9 } }), [1]);
   assert.deepEqual(choose({ threads: 12 }, { workers: { count: 4 } }), [12]);
+});
+
+test('a task of Slurm shares cores only with the tasks of its node', () => {
+  const run = { workers: { count: 32 } };
+  const step = { SLURM_STEP_NUM_TASKS: '32', SLURM_STEP_TASKS_PER_NODE: '1,4(x7),3' };
+  assert.deepEqual(choose({}, run, { ...step, SLURM_NODEID: '0' }), [16]);
+  const among4 = { ...step, SLURM_NODEID: '1' };
+  assert.deepEqual(choose({}, run, among4), [4]);
+  assert.deepEqual(choose({}, run, { ...among4, SLURM_CPUS_PER_TASK: '2' }), [2]);
+  // Slurm has bound each task to 16 of the node's 64 cores.
+  assert.deepEqual(choose({}, run, { ...among4, SLURM_CPUS_ON_NODE: '64' }), [16]);
+});
+
+test('workers in a shell of Slurm leave room for one another', () => {
+  const shell = { SLURM_STEP_NUM_TASKS: '1', SLURM_STEP_TASKS_PER_NODE: '1', SLURM_NODEID: '0' };
+  assert.deepEqual(choose({}, { workers: { count: 4 } }, shell), [4]);
 });
 
 test('where threads are impossible, --threads gets a warning with the reason', () => {

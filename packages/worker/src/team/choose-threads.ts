@@ -1,4 +1,5 @@
 import {
+  findNodeShare,
   type Logger,
   memoryBytes,
   smallestWorkerBytes,
@@ -20,13 +21,14 @@ export interface ThreadedWorker {
 /**
  * Decides how many inter-op threads each process of a worker has in a run, and logs it. Without
  * --threads, it leaves room for all other workers of the run: those that have not joined yet may be
- * on this machine, and so may containers with other host names.
+ * on this machine, and so may containers with other host names. Only Slurm says how many are.
  */
 export function chooseThreads(
   { threads: given, processes, hasThreads }: ThreadedWorker,
   run: ThreadedRun & Pick<Run, 'workers'>,
   log: Pick<Logger, 'info' | 'warn'>,
   machine = { cores: usableCores(), memoryBytes: memoryBytes() },
+  environment: NodeJS.ProcessEnv = process.env,
 ): number {
   const obstacle = hasThreads
     ? whyOneThread(run)
@@ -36,11 +38,13 @@ export function chooseThreads(
     else if (hasThreads) log.info(`Computes with one thread: ${obstacle}.`);
     return 1;
   }
-  const { count = 1, bytesEach: workerBytes = smallestWorkerBytes } = run.workers ?? {};
+  const { count: inRun = 1, bytesEach: workerBytes = smallestWorkerBytes } = run.workers ?? {};
+  const share = findNodeShare(environment, machine.cores);
+  const count = share?.tasks ?? inRun;
   const threads =
     given ??
     threadsPerWorker({
-      cores: machine.cores,
+      cores: share === undefined ? machine.cores : share.cores * share.tasks,
       // The coordinator may be on this machine too.
       memoryBytes: machine.memoryBytes - smallestWorkerBytes,
       workers: count * processes,
@@ -48,10 +52,9 @@ export function chooseThreads(
     });
   const amount = threads === 1 ? 'one thread' : `${threads} threads`;
   const where = processes === 1 ? '' : ' in each process';
+  const others = share === undefined ? 'workers of the run on this machine' : 'tasks on this node';
   const why =
-    given === undefined && count > 1
-      ? `, which leaves room for all ${count} workers of the run on this machine`
-      : '';
+    given === undefined && count > 1 ? `, which leaves room for all ${count} ${others}` : '';
   log.info(`Computes with ${amount}${where}${why} (--threads).`);
   return threads;
 }

@@ -110,6 +110,11 @@ describe('the arguments of a worker', () => {
       );
   });
 
+  test('pass --worker-threads on', () => {
+    const args = workerArguments(task, { ...options, workerThreads: 6 }, place);
+    assert.deepEqual(args.slice(-2), ['--threads', '6']);
+  });
+
   test('take all of its GPUs', () => {
     const gpuOf = (gpus: number): string[] =>
       workerArguments(task, { ...options, backend: 'cuda' }, { ...place, gpus }).slice(6);

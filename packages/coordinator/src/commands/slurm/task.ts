@@ -3,7 +3,7 @@
  * arguments.
  */
 import { join } from 'node:path';
-import { LockstepError } from '@lockstep/shared';
+import { LockstepError, tasksOnNode } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
 import type { Options } from '../../options/option-table.ts';
 
@@ -39,7 +39,7 @@ export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
     isWorker: role !== 'coordinator',
     /** Number of the task among those of its job step on this node, from 0. */
     localIndex: Number(read('SLURM_LOCALID')),
-    localTasks: tasksOn(Number(read('SLURM_NODEID')), read('SLURM_STEP_TASKS_PER_NODE')),
+    localTasks: tasksOnNode(Number(read('SLURM_NODEID')), read('SLURM_STEP_TASKS_PER_NODE')),
     /** Whether Slurm shows each task only its own GPUs. */
     hasOwnGpus: environment['SLURM_GPUS_PER_TASK'] !== undefined,
     tasks: Number(read('SLURM_STEP_NUM_TASKS')),
@@ -50,15 +50,6 @@ export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
      */
     nodes: read(role === undefined ? 'SLURM_STEP_NODELIST' : 'SLURM_JOB_NODELIST'),
   };
-}
-
-/** Reads the number of tasks on a node from `counts` as Slurm writes them: `8(x2),4`. */
-function tasksOn(node: number, counts: string): number {
-  const each = counts.split(',').flatMap((part) => {
-    const [, count, times = 1] = /^(\d+)(?:\(x(\d+)\))?$/.exec(part) ?? [];
-    return Array.from({ length: Number(times) }, () => Number(count));
-  });
-  return each[node] ?? 1;
 }
 
 /**
@@ -98,7 +89,7 @@ type SharedOptions = Pick<
   Options,
   'bind' | 'keys' | 'backend' | 'recipe' | 'logLevel' | 'metricsHost' | 'metricsToken'
 > &
-  Partial<Pick<Options, 'meshPort' | 'stopTimeout'>>;
+  Partial<Pick<Options, 'meshPort' | 'stopTimeout' | 'workerThreads'>>;
 
 /**
  * The worker's command line in a Slurm job. Throws `usage` for an endpoint that workers on other
@@ -135,6 +126,7 @@ export function workerArguments(
     'metrics-token': servesMetrics ? metricsToken : undefined,
     'mesh-port': options.meshPort,
     'stop-timeout': options.stopTimeout,
+    threads: options.workerThreads,
   };
   return Object.entries(flags).flatMap(([flag, value]) =>
     value === undefined ? [] : [`--${flag}`, String(value)],

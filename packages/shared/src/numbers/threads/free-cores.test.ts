@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { coresIn, threadsBeside } from './free-cores.ts';
+import { threadsBeside } from './free-cores.ts';
 
 test('long flats get the cores that other processes leave free: at least one, at most sixteen', () => {
   assert.deepEqual(
@@ -12,12 +12,5 @@ test('long flats get the cores that other processes leave free: at least one, at
       [64, 8],
     ].map(([workers, cores]) => threadsBeside(workers!, cores)),
     [1, 2, 4, 16, 1],
-  );
-});
-
-test('a control group without a quota limits nothing, and a part of a core counts as one', () => {
-  assert.deepEqual(
-    ['max 100000\n', '400000 100000\n', '150000 100000', '', 'nonsense'].map(coresIn),
-    [Infinity, 4, 2, Infinity, Infinity],
   );
 });

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { cpuQuotaCores } from '../../machine/control-groups.ts';
 
 /** Most threads for long arrays. More would wait for memory. */
 const maximumThreads = 16;
@@ -17,23 +17,5 @@ export function threadsBeside(computing: number, cores = usableCores()): number 
  * taskset.
  */
 export function usableCores(): number {
-  return Math.min(availableParallelism(), coresOfGroup());
-}
-
-/** Cores that the process's control group may use. Node ignores this limit before version 22. */
-function coresOfGroup(): number {
-  try {
-    return coresIn(readFileSync('/sys/fs/cgroup/cpu.max', 'latin1'));
-  } catch {
-    return Infinity;
-  }
-}
-
-/**
- * Cores in the text of a control group's `cpu.max`: microseconds of processor time, and the period
- * that they are for.
- */
-export function coresIn(text: string): number {
-  const [quota, period] = text.trim().split(' ').map(Number);
-  return quota! > 0 && period! > 0 ? Math.ceil(quota! / period!) : Infinity;
+  return Math.min(availableParallelism(), cpuQuotaCores());
 }
