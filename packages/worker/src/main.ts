@@ -67,6 +67,7 @@ async function main(): Promise<number> {
       ...metrics?.identity,
     },
     reconnectTimeoutMs: options.reconnectTimeout * 1000,
+    isPersistent: options.persistent,
     stopTimeoutMs: options.stopTimeout * 1000,
     sharing: createSharing(() => pinsOnlyWritable),
     async createCompute(run) {

@@ -29,6 +29,8 @@ export function seek(state: State, nowMs: number, effects: Effect[]): Effect[] {
 }
 
 export function seekInVain(state: State): Effect[] {
+  if (state.isBetweenRuns)
+    return exit(state, `no further run began within ${seconds(state)} s (--reconnect-timeout).`);
   const reason = `No coordinator answered at ${state.options.endpoint} within ${seconds(state)} s (--reconnect-timeout). Start one, or check --connect.`;
   return leave(state, reason, 'coordinator-unreachable');
 }
@@ -41,6 +43,18 @@ export function seekAgain(state: State, reason: string, nowMs: number): Effect[]
   if (reason === '') return seek(state, nowMs, [{ do: 'hello' }]);
   const sentence = `${reason.replace(/\.$/, '')}. Looking for a coordinator at ${state.options.endpoint} for ${seconds(state)} s.`;
   return seek(state, nowMs, [{ do: 'log', sentence }, { do: 'hello' }]);
+}
+
+/**
+ * Ends the worker with its run, unless it is persistent. That one says no HELLO until it has a new
+ * connection, since this coordinator would only repeat its BYE.
+ */
+export function takeEndOfRun(state: State, reason: string, nowMs: number): Effect[] {
+  if (state.options.isPersistent !== true) return exit(state, reason);
+  if (state.isBetweenRuns) return [];
+  state.isBetweenRuns = true;
+  const sentence = `${reason.replace(/\.$/, '')}. Waiting for the next run at ${state.options.endpoint} for ${seconds(state)} s.`;
+  return seek(state, nowMs, [{ do: 'log', sentence }]);
 }
 
 /**
@@ -91,6 +105,7 @@ export function join(
   }
   state.fence = fence;
   state.welcomedMs = nowMs;
+  state.isBetweenRuns = false;
   state.answered = false;
   state.holds = {};
   state.computing = undefined;

@@ -6,6 +6,8 @@ export interface Options {
   /** How long a worker that is asked to stop may go on computing, and returning the model. */
   readonly stopTimeoutMs: number;
   readonly endpoint: string;
+  /** Whether the worker waits for another run when its run is over. */
+  readonly isPersistent?: boolean | undefined;
 }
 
 export interface State {
@@ -16,6 +18,8 @@ export interface State {
    */
   stage: 'seeking' | 'preparing' | 'member' | 'ended';
   seekDeadlineMs: number;
+  /** Whether the last run is over, and no other has welcomed this worker since. */
+  isBetweenRuns: boolean;
   /**
    * The number of lost connections, and the time of the first, since this coordinator last accepted
    * a result from this worker.
@@ -58,13 +62,14 @@ export interface State {
 }
 
 export function createState(
-  { endpoint, reconnectTimeoutMs, stopTimeoutMs }: Options,
+  { endpoint, reconnectTimeoutMs, stopTimeoutMs, isPersistent }: Options,
   nowMs: number,
 ): State {
   return {
-    options: { endpoint, reconnectTimeoutMs, stopTimeoutMs },
+    options: { endpoint, reconnectTimeoutMs, stopTimeoutMs, isPersistent },
     stage: 'seeking',
     seekDeadlineMs: nowMs + reconnectTimeoutMs,
+    isBetweenRuns: false,
     disconnects: undefined,
     welcomedMs: nowMs,
     answered: false,

@@ -396,3 +396,30 @@ describe('worker core', () => {
     }
   });
 });
+
+describe('a persistent worker', () => {
+  const bye: Event = { type: 'bye', ...fence(), ended: true, reason: 'The run is over.' };
+
+  function afterRun(): State {
+    const state = createState({ ...create().options, isPersistent: true }, 0);
+    give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
+    assert.deepEqual(give(state, bye), [['log']]);
+    return state;
+  }
+
+  test('is silent until it has a new connection, and then joins the next run', () => {
+    const next: Event = { type: 'welcome', ...fence(), runId: 'next', run: { ...run, seed: 2 } };
+    assert.deepEqual(give(afterRun(), bye, { type: 'down' }, { type: 'up' }, next), [
+      [],
+      [],
+      ['hello'],
+      ['prepare'],
+    ]);
+  });
+
+  test('ends without an error if no further run begins', () => {
+    assert.deepEqual(step(afterRun(), { type: 'tick' }, 1000), [
+      { do: 'exit', reason: 'no further run began within 1 s (--reconnect-timeout).' },
+    ]);
+  });
+});

@@ -17,6 +17,7 @@ import {
   seek,
   seekAgain,
   seekInVain,
+  takeEndOfRun,
   withVariant,
 } from './membership.ts';
 import type { State } from './state.ts';
@@ -52,7 +53,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
     case 'result':
       return respond(state, event);
     case 'bye':
-      return event.ended ? exit(state, event.reason) : seekAgain(state, event.reason, nowMs);
+      return (event.ended ? takeEndOfRun : seekAgain)(state, event.reason, nowMs);
     case 'refuse':
       return leave(
         state,

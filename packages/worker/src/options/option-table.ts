@@ -13,6 +13,7 @@ import {
   real,
   tableOptions,
   text,
+  truth,
   type ValuesOf,
   whole,
 } from '@lockstep/shared';
@@ -107,6 +108,11 @@ export const optionTable = {
     check: text,
   },
   metricsToken: { describe: 'File with the token that the HTTP port asks for', check: filePath },
+  persistent: {
+    describe:
+      'Stay for the next run at --connect when this one is over, as in a sweep. The worker ends if none begins within --reconnect-timeout',
+    check: truth,
+  },
   reconnectTimeout: {
     default: 300,
     describe: 'Seconds to look for a coordinator, also after losing it',
