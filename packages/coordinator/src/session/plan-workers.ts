@@ -26,8 +26,6 @@ export function planWorkers(
   workers: number,
   endpoint: string,
 ) {
-  const reachable = endpoint.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, 'tcp://THIS-HOST');
-  const flags = `${options.keys === undefined ? '' : ' --key FILE'}${recipeFile === undefined ? '' : ` --recipe ${shellWord(recipeFile)}`}`;
   return {
     workersWanted: workers,
     workerBytes,
@@ -45,8 +43,19 @@ export function planWorkers(
     },
     allowMixedNumerics: options.allowMixedNumerics,
     auditRate: options.audit,
-    workerCommand: options.spawn
-      ? undefined
-      : `${commandFor('worker')} --connect ${reachable}${flags}`,
+    workerCommand: options.spawn ? undefined : workerCommandFor(endpoint, options, recipeFile),
+    hasLocalWorkers: options.spawn,
   } satisfies Partial<Plan>;
+}
+
+/** The command that starts a worker for the coordinator at `endpoint`. */
+export function workerCommandFor(
+  endpoint: string,
+  { keys }: Pick<Options, 'keys'>,
+  recipeFile: string | undefined,
+): string {
+  const reachable = endpoint.replace(/^tcp:\/\/(\*|0\.0\.0\.0|\[::\])(?=:)/, 'tcp://THIS-HOST');
+  const key = keys === undefined ? '' : ' --key FILE';
+  const recipe = recipeFile === undefined ? '' : ` --recipe ${shellWord(recipeFile)}`;
+  return `${commandFor('worker')} --connect ${reachable}${key}${recipe}`;
 }

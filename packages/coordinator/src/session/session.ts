@@ -70,6 +70,7 @@ export async function openSession(
       recorder: createObserver(intercept, recording),
       judge: (line) => judgeEvaluation(callbacks, line),
       giveUpCheckpoint: recording?.checkpoints?.giveUp,
+      isLocal: (process) => workers?.includes(process) === true,
       participants: (joined) => workers?.watch(joined.values()),
     });
     // A training is not stopped in this way: it would write a checkpoint, perhaps to a directory

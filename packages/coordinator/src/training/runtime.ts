@@ -45,7 +45,7 @@ import {
 } from './observers.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
-import { eventOf } from './wire/inbound.ts';
+import { eventOf, type InboundContext } from './wire/inbound.ts';
 import { type FramedMessage, loanMessage, modelMessages, roundMessage } from './wire/loans.ts';
 import { load, workMessage } from './wire/outbound.ts';
 import { createReturns, type Returns } from './wire/returns.ts';
@@ -59,6 +59,7 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly threads?: OwnThreads | undefined;
   readonly recorder: TrainingObserver;
   readonly giveUpCheckpoint?: (() => void) | undefined;
+  readonly isLocal?: InboundContext['isLocal'];
   readonly participants?: ((workers: State['workers']) => void) | undefined;
   readonly trace?: Trace | undefined;
   readonly judge?: EvaluationJudge | undefined;
@@ -186,7 +187,7 @@ export class Runtime {
   }
 
   private *read(peer: PeerId, pieces: Pieces, leave: () => void): Chunked<Event | undefined> {
-    const { carriers, driver } = this.options;
+    const { carriers, driver, isLocal } = this.options;
     const { state, trainer, fetches, returns } = this;
     leave();
     return yield* eventOf(peer, pieces, {
@@ -195,6 +196,7 @@ export class Runtime {
       fetches,
       returns,
       carriers,
+      isLocal,
       onToken: driver?.onToken,
       onProgress: driver?.onProgress,
       shared: (bytes) => this.moved('shm', 'received', bytes),

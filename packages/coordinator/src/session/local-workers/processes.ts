@@ -107,6 +107,9 @@ export function startLocalWorkers(options: SpawnOptions, startProcess = startWor
     });
   });
   return {
+    /** Whether a process is one of these workers. */
+    includes: (process: Pick<Participant, 'host' | 'pid'>): boolean =>
+      process.host === host && supervised.some((worker) => worker.pid() === process.pid),
     /**
      * Takes the list of connected workers, after every change. A local worker that is missing in it
      * for too long is killed.
@@ -193,6 +196,7 @@ function supervise(
   }
   start();
   return {
+    pid: (): number | undefined => process?.pid,
     /**
      * Takes the connected workers of this host, by process ID, and kills this one if it is missing
      * among them for too long.

@@ -85,7 +85,8 @@ export type ModelChange = 'nothing' | 'optimizer' | 'weights';
 export type PoolRequest = RequestedWork & PoolChanges;
 
 export type Event =
-  | Hello
+  /** HELLO of a worker. `isLocal`: this coordinator has started its process. */
+  | (Hello & { readonly isLocal?: boolean })
   /** READY of a worker. `manifestKey`: a text that is equal for equal manifests. */
   | From<Omit<Ready, 'manifests'> & { readonly manifestKey: string; readonly manifests: Payload }>
   /**

@@ -35,11 +35,30 @@ const maximumRecordedRefusals = 1000;
 type Hello = Extract<Event, { type: 'hello' }>;
 
 /**
+ * Keeps a HELLO for later, and returns true, if the run's own workers have yet to set its
+ * fingerprint. Otherwise a worker that somebody has left running would decide the backend.
+ */
+export function defer({ plan, fingerprint, deferred }: State, event: Hello): boolean {
+  const isEarly =
+    plan.hasLocalWorkers === true && event.isLocal !== true && fingerprint === undefined;
+  if (isEarly && deferred.size < maximumWorkers) deferred.set(event.peer, event);
+  return isEarly;
+}
+
+/** Answers the deferred HELLOs, once the run has a fingerprint. */
+export function greetDeferred(state: State): void {
+  if (state.fingerprint === undefined) return;
+  const hellos = [...state.deferred.values()];
+  state.deferred.clear();
+  for (const hello of hellos) greet(state, hello);
+}
+
+/**
  * Registers a worker that has sent HELLO. If it is reconnecting, its earlier work and weights are
  * forgotten.
  */
 export function greet(state: State, event: Hello): void {
-  const { type: _, ...identity } = event;
+  const { type: _, isLocal: __, ...identity } = event;
   const { peer, name, readsData } = identity;
   removeWorker(state, peer, 'disconnected', 'it connected again');
   if (state.workers.size >= maximumWorkers)
@@ -345,6 +364,7 @@ export function removeWorker(
   const { reason, ...parts } = toReason(why);
   const { effects, cursor, workers, task } = state;
   const worker = workers.get(peer);
+  state.deferred.delete(peer);
   if (worker === undefined) return;
   workers.delete(peer);
   const { name, shardsCommitted } = worker;

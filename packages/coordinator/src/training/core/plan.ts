@@ -101,6 +101,8 @@ export interface Plan {
   readonly auditRate: number;
   /** The command that starts one more worker. Undefined with --spawn. */
   readonly workerCommand: string | undefined;
+  /** Whether the coordinator starts workers itself. These decide the run's fingerprint. */
+  readonly hasLocalWorkers?: boolean;
   /**
    * Whether coordinator and workers are one job that starts and ends as a whole: no worker waits
    * for the next coordinator.

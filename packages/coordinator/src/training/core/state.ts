@@ -265,6 +265,8 @@ export class State {
   readonly versions: Record<string, number>;
   /** The workers that take part, in order of joining. */
   readonly workers = new Map<PeerId, Worker>();
+  /** The HELLOs of other workers, which wait until a local one has set the run's fingerprint. */
+  readonly deferred = new Map<PeerId, Hello>();
   task: Task | undefined;
   nextWorkId = 1;
   pace: Pace = new Map();

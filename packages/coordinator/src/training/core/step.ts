@@ -20,8 +20,10 @@ import { closeLoan, proceedWithLoan, takeStopped } from './loan-end.ts';
 import { beginLoan, takeFed, takeReceived, takeReport } from './loan.ts';
 import {
   admit,
+  defer,
   dismiss,
   greet,
+  greetDeferred,
   refuse,
   removeLateWorkers,
   removeWorker,
@@ -50,6 +52,7 @@ export function step(state: State, event: Event, nowMs: number): Effect[] {
 function handle(state: State, event: Event): void {
   switch (event.type) {
     case 'hello':
+      if (defer(state, event)) return;
       state.spawnGaveUp = undefined;
       return hasOtherDevices(state, event) ? finishToReplan(state, event) : greet(state, event);
     case 'ready':
@@ -119,7 +122,8 @@ function hear(
 ): void {
   switch (event.type) {
     case 'ready':
-      return admit(state, worker, event);
+      admit(state, worker, event);
+      return greetDeferred(state);
     case 'received':
       return takeReceived(state, worker, event);
     case 'report':

@@ -7,6 +7,7 @@ import {
   decode,
   deviceKindOf,
   hashOfAnswer,
+  type Hello,
   isConsistent,
   lengthsOf,
   manifestFault,
@@ -44,6 +45,8 @@ export interface InboundContext {
   readonly returns: Returns;
   /** Counts the bytes of an answer's tensors that came through shared memory. */
   readonly shared: (bytes: number) => void;
+  /** Whether this coordinator has started a worker's process. */
+  readonly isLocal?: ((process: Pick<Hello, 'host' | 'pid'>) => boolean) | undefined;
   /** Hears the tokens of a text that is streamed. */
   readonly onToken?: ((token: number, index: number) => void) | undefined;
   /** Called with the percentage of the samples that a worker has generated. */
@@ -78,7 +81,7 @@ function* eventOfMessage(
 ): Chunked<Event | undefined> {
   switch (message.type) {
     case 'hello':
-      return { ...message, peer: from };
+      return { ...message, peer: from, ...(expected.isLocal?.(message) && { isLocal: true }) };
     case 'ready':
       return readyEvent(from, message, expected.state);
     case 'result':
