@@ -3,6 +3,7 @@ groups:
   - name: lockstep-alerts
     rules:
       # The `up` of a static target has no run_id, so it gets that of the newest run at its address.
+      # A run may be resumed at another port, so only its newest process counts.
       - alert: LockstepCoordinatorDown
         expr: >-
           (
@@ -16,6 +17,12 @@ groups:
           (last_over_time(lockstep_run_step[1h]) < last_over_time(lockstep_run_planned_steps[1h]))
           unless on (job, run_id, instance)
           last_over_time(lockstep_run_outcome{outcome=~"completed|stopped"}[1h]) == 1
+          unless on (job, run_id, instance)
+          (
+            max_over_time(process_start_time_seconds{job="lockstep", role="coordinator"}[1h])
+            < on (job, run_id) group_left ()
+            max by (job, run_id) (max_over_time(process_start_time_seconds{job="lockstep", role="coordinator"}[1h]))
+          )
         for: 2m
         labels: { severity: critical }
         annotations:

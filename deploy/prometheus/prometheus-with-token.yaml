@@ -16,7 +16,7 @@ scrape_configs:
       type: Bearer
       credentials_file: metrics.token
     http_sd_configs:
-      # One entry for each coordinator (--metrics-host, --metrics-port).
+      # The default of --metrics-host and --metrics-port. Add an entry for any other coordinator.
       - url: http://127.0.0.1:9464/sd
         refresh_interval: 1s
         # Prometheus 2.42 sends the token alone where the type is not said here.
@@ -25,5 +25,32 @@ scrape_configs:
           credentials_file: metrics.token
     relabel_configs:
       # A worker answers only between its computations, and a scrape may not take longer than its interval.
+      - { source_labels: [role], regex: worker, target_label: __scrape_interval__, replacement: 5s }
+      - { source_labels: [role], regex: worker, target_label: __scrape_timeout__, replacement: 5s }
+
+  # Further runs on this machine take the next ports. Prometheus logs each discovery that fails, but no scrape. So their coordinators
+  # are static targets, and only their workers are discovered, less often.
+  - job_name: lockstep-further-runs
+    authorization: { type: Bearer, credentials_file: metrics.token }
+    static_configs:
+      - targets:
+          - 127.0.0.1:9465
+          - 127.0.0.1:9466
+          - 127.0.0.1:9467
+          - 127.0.0.1:9468
+          - 127.0.0.1:9469
+          - 127.0.0.1:9470
+          - 127.0.0.1:9471
+    http_sd_configs:
+      - { url: 'http://127.0.0.1:9465/sd', refresh_interval: 30s, authorization: { type: Bearer, credentials_file: metrics.token } }
+      - { url: 'http://127.0.0.1:9466/sd', refresh_interval: 30s, authorization: { type: Bearer, credentials_file: metrics.token } }
+      - { url: 'http://127.0.0.1:9467/sd', refresh_interval: 30s, authorization: { type: Bearer, credentials_file: metrics.token } }
+      - { url: 'http://127.0.0.1:9468/sd', refresh_interval: 30s, authorization: { type: Bearer, credentials_file: metrics.token } }
+      - { url: 'http://127.0.0.1:9469/sd', refresh_interval: 30s, authorization: { type: Bearer, credentials_file: metrics.token } }
+      - { url: 'http://127.0.0.1:9470/sd', refresh_interval: 30s, authorization: { type: Bearer, credentials_file: metrics.token } }
+      - { url: 'http://127.0.0.1:9471/sd', refresh_interval: 30s, authorization: { type: Bearer, credentials_file: metrics.token } }
+    relabel_configs:
+      - { source_labels: [role], regex: coordinator, action: drop }
+      - { target_label: job, replacement: lockstep }
       - { source_labels: [role], regex: worker, target_label: __scrape_interval__, replacement: 5s }
       - { source_labels: [role], regex: worker, target_label: __scrape_timeout__, replacement: 5s }

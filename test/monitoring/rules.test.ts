@@ -11,6 +11,7 @@ import { basename, join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Ajv2019 } from 'ajv/dist/2019.js';
 import { stringify } from 'yaml';
+import { metricsPorts } from '../../packages/coordinator/src/session/ports.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { dashboards, deploy, readYaml, rules, substituted } from './sources.ts';
 
@@ -130,7 +131,20 @@ test('the configuration with a token differs from the other one by the token alo
     return undefined;
   }) as unknown;
   assert.deepEqual(bare, plain);
-  assert.ok(seen.length === 2 && seen.every(isToken));
+  // Two jobs, and the discovery at each port.
+  assert.ok(seen.length === 2 + metricsPorts.length && seen.every(isToken));
+});
+
+test('the configuration finds coordinator and workers at every default port', () => {
+  const { scrape_configs: jobs } = readYaml(join(prometheus, 'prometheus.yaml')) as {
+    scrape_configs: { http_sd_configs: { url: string }[]; static_configs?: unknown }[];
+  };
+  const addresses = metricsPorts.map((port) => `127.0.0.1:${port}`);
+  assert.deepEqual(
+    jobs.flatMap((job) => job.http_sd_configs.map(({ url }) => url)),
+    addresses.map((address) => `http://${address}/sd`),
+  );
+  assert.deepEqual(jobs[1]!.static_configs, [{ targets: addresses.slice(1) }]);
 });
 
 describe('alerts', () => {

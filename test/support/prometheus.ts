@@ -138,7 +138,8 @@ export async function startPrometheus(
         : rules.replace(new RegExp(`(alert: ${firesAtOnce}\n[^]*?for:) \\w+`), '$1 0s');
     await writeFile(join(directory, file), hurried);
   }
-  const scrapes = committed.scrape_configs.map((each) => ({
+  // The job for further runs has fixed ports, which tests do not use.
+  const scrapes = committed.scrape_configs.slice(0, 1).map((each) => ({
     ...each,
     http_sd_configs: each.http_sd_configs.map((one) => ({ ...one, url: serviceDiscovery })),
   }));

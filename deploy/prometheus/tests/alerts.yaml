@@ -55,6 +55,37 @@ tests:
               summary: The coordinator of second does not answer, and its run was not complete.
               runbook_url: docs/reference/runbook.md#lockstepcoordinatordown
 
+  - name: a run that dies, is resumed at another port, and dies there
+    interval: 15s
+    input_series:
+      - series: up{job="lockstep", instance="c:2"}
+        values: 1x3 0x50
+      - series: process_start_time_seconds{job="lockstep", run_id="r", instance="c:2", role="coordinator"}
+        values: 1x3 stale
+      - series: lockstep_run_step{job="lockstep", run_id="r", instance="c:2", role="coordinator"}
+        values: 10x3 stale
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="r", instance="c:2", role="coordinator"}
+        values: 1000x3 stale
+      - series: up{job="lockstep", run_id="r", instance="c:1", role="coordinator"}
+        values: _x6 1x20 0x30
+      - series: process_start_time_seconds{job="lockstep", run_id="r", instance="c:1", role="coordinator"}
+        values: _x6 90x20 stale
+      - series: lockstep_run_step{job="lockstep", run_id="r", instance="c:1", role="coordinator"}
+        values: _x6 10+10x20 stale
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="r", instance="c:1", role="coordinator"}
+        values: _x6 1000x20 stale
+    alert_rule_test:
+      - alertname: LockstepCoordinatorDown
+        eval_time: 6m
+        exp_alerts: []
+      - alertname: LockstepCoordinatorDown
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: lockstep, run_id: r, instance: 'c:1', role: coordinator }
+            exp_annotations:
+              summary: The coordinator of r does not answer, and its run was not complete.
+              runbook_url: docs/reference/runbook.md#lockstepcoordinatordown
+
   - name: a coordinator that ended because its run is complete
     interval: 15s
     input_series:

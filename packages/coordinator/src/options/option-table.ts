@@ -275,7 +275,8 @@ const changeableTable = {
   },
   bind: {
     default: 'tcp://127.0.0.1:5555',
-    describe: 'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH',
+    describe:
+      'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH. With --spawn, the default moves on if it is taken',
     check: address,
   },
   keys: {
@@ -302,7 +303,8 @@ const changeableTable = {
   },
   metricsPort: {
     default: 9464,
-    describe: 'HTTP port of the live page, Prometheus metrics and health checks (0: any free)',
+    describe:
+      'HTTP port of the live page, Prometheus metrics and health checks (0: any free). With --spawn, the default moves on if it is taken, up to 9471',
     check: whole(0, 65535),
   },
   metricsHost: {

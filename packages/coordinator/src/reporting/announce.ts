@@ -89,7 +89,9 @@ export function announceAddresses(announcement: Omit<Announcement, 'prepared' | 
   const { endpoint, url, link, isOpenToRead, hasKeys } = addresses;
   const { bind, metricsPort, spawn } = options;
   const isDefault =
-    spawn && bind === optionTable.bind.default && metricsPort === optionTable.metricsPort.default;
+    spawn &&
+    [bind, endpoint].every((each) => each === optionTable.bind.default) &&
+    [metricsPort, addresses.metricsPort].every((each) => each === optionTable.metricsPort.default);
   if (!isDefault) log.info(`Listening at ${endpoint}. Metrics at ${url}/metrics`);
   log.info(`Live page at ${link}`);
   if (isOpenToRead)

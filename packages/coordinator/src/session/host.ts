@@ -31,6 +31,7 @@ import { openRunKeys, type RunKeys } from './keys/run-keys.ts';
 import { listenForWorkers } from './listen-for-workers.ts';
 import type { LocalWorkers } from './local-workers/processes.ts';
 import { spawnWorkers } from './local-workers/spawn-workers.ts';
+import { adviseOnBind, onlyGivenPorts, openFirstFree, type PortChoices } from './ports.ts';
 import type { Program } from './program.ts';
 import { type ReportedRun, type Reporting, startReporting } from './start-reporting.ts';
 
@@ -79,6 +80,7 @@ export function createHost(
   { options, devices, recipeFile }: Placement,
   { keys, metricsToken }: Access,
   program: Program,
+  ports: PortChoices = onlyGivenPorts(options),
 ): Host {
   const { log, whenNeeded, onWorkersLost } = program;
   const isInBackground = whenNeeded !== undefined;
@@ -87,8 +89,22 @@ export function createHost(
     clock,
     log,
     async listen(cleanups, refused) {
-      cleanups.defer((await acquireLock('endpoint', options.bind)).release);
-      const transport = await listenForWorkers({ options, keys, whenNeeded, log }, refused);
+      const open = async (bind: string) => {
+        const lock = await acquireLock('endpoint', bind);
+        const listening = { options: { ...options, bind }, keys, whenNeeded, log };
+        try {
+          return { lock, transport: await listenForWorkers(listening, refused) };
+        } catch (error) {
+          await lock.release();
+          throw error;
+        }
+      };
+      const { lock, transport } = await openFirstFree(ports.bind, open, async () => {
+        // This process may hold the metrics port itself.
+        await program.earlyHealth?.close();
+        return adviseOnBind(options, recipeFile);
+      });
+      cleanups.defer(lock.release);
       cleanups.defer(
         () => transport.close(0),
         () => keys?.close(),
@@ -96,7 +112,7 @@ export function createHost(
       return { transport, endpoint: transport.endpoint };
     },
     report: (run, directory, recorder, cleanups) =>
-      startReporting({ options, metricsToken, program }, run, directory, recorder, cleanups),
+      startReporting({ options, metricsToken, program, ports }, run, directory, recorder, cleanups),
     createCarriers: () => createCarriers(options.carrier),
     // All cores: local workers wait while the weights are updated.
     createThreads: () =>

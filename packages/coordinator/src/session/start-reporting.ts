@@ -17,6 +17,7 @@ import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
 import type { Runtime } from '../training/runtime.ts';
 import type { Cleanups } from './cleanups.ts';
+import { adviseOnMetricsPort, openFirstFree, type PortChoices } from './ports.ts';
 import type { Program } from './program.ts';
 
 export interface ReportedRun {
@@ -41,10 +42,11 @@ interface ServerSettings {
   /** The token that readers of the HTTP port need; undefined if everybody may read it. */
   readonly metricsToken: string | undefined;
   readonly program: Program;
+  readonly ports: PortChoices;
 }
 
 export async function startReporting(
-  { options, metricsToken, program }: ServerSettings,
+  { options, metricsToken, program, ports }: ServerSettings,
   { recipe, plan, step, endpoint, runtime }: ReportedRun,
   directory: RunDirectory,
   recorder: () => Recorder | undefined,
@@ -90,19 +92,21 @@ export async function startReporting(
   });
   const lastScrape = createLastScrape();
   await program.earlyHealth?.close();
-  const http: HttpServer = await startHttpServer({
-    host: options.metricsHost,
-    port: options.metricsPort,
-    publicUrl: options.metricsUrl,
-    token: metricsToken,
-    linkUsed: (link) => log.info(`Live page for another browser at ${link}`),
-    routes: {
-      ...createRoutes({ runId: plan.runId, registry, lastScrape, status, targets, nowMs }),
-      ...live.routes,
-    },
-    warn: log.warn,
-    isInBackground: program.whenNeeded !== undefined,
-  });
+  const serve = (port: number): Promise<HttpServer> =>
+    startHttpServer({
+      host: options.metricsHost,
+      port,
+      publicUrl: options.metricsUrl,
+      token: metricsToken,
+      linkUsed: (link) => log.info(`Live page for another browser at ${link}`),
+      routes: {
+        ...createRoutes({ runId: plan.runId, registry, lastScrape, status, targets, nowMs }),
+        ...live.routes,
+      },
+      warn: log.warn,
+      isInBackground: program.whenNeeded !== undefined,
+    });
+  const http = await openFirstFree(ports.metricsPort, serve, () => adviseOnMetricsPort(options));
   cleanups.defer(http.close, lastScrape.wait, live.end);
   const addresses = {
     endpoint,

@@ -16,6 +16,7 @@ import {
   planTraining,
   replanTraining,
 } from './plan-training.ts';
+import { listPortChoices } from './ports.ts';
 import type { TrainingProgram } from './program.ts';
 import { openSession } from './session.ts';
 import { createTrainJob } from './train-job.ts';
@@ -52,7 +53,8 @@ export function runTraining(
       for (const each of callbacks) each.onPlan?.(placement);
 
       const job = createTrainJob(planned, run, placement, program);
-      const session = await openSession(job, createHost(placement, access, program), callbacks);
+      const host = createHost(placement, access, program, listPortChoices(planned));
+      const session = await openSession(job, host, callbacks);
       cleanups.defer(session.close);
       void program.stop.then(session.runtime.stop);
       const ending = await Promise.race([

@@ -19,10 +19,7 @@ import { type KernelLock, tryKernelLock } from './kernel-lock.ts';
 
 const kinds = {
   'run-directory': { name: 'run directory', other: msg`another ${option('runDir')}` },
-  endpoint: {
-    name: 'endpoint',
-    other: msg`free ports with ${option({ bind: 'tcp://127.0.0.1:0', metricsPort: 0 })}`,
-  },
+  endpoint: { name: 'endpoint', other: msg`another ${option('bind')}` },
 } as const;
 
 /**

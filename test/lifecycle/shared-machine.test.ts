@@ -1,0 +1,66 @@
+/** Several runs on one machine, side by side and one after the other. */
+import assert from 'node:assert/strict';
+import { join } from 'node:path';
+import { describe, test } from 'node:test';
+import {
+  bins,
+  eventually,
+  launch,
+  type Program,
+  startRun,
+  startWorker,
+  temporaryDirectory,
+  tinyRecipe,
+  withDefaults,
+  within,
+} from '../support/harness.ts';
+import { needsHosts, startHosts } from '../support/hosts.ts';
+
+const short = ['--steps', '3', '--grid-every', '0'];
+const spawning = ['--spawn', '--backend', 'wasm', '--workers', '1'];
+const printed = async (program: Program, pattern: RegExp): Promise<string[]> =>
+  (await eventually(program, String(pattern), () => pattern.exec(program.output()))).slice(1);
+
+describe('the default ports', { skip: needsHosts }, () => {
+  test('give way with --spawn, and are otherwise refused with advice that works', async (t) => {
+    const { enter } = (await startHosts(t, 1, { megabits: 1000 }))[0]!;
+    const directory = await temporaryDirectory(t);
+    const run = (name: string, ...flags: string[]): Program => {
+      const args = withDefaults([...short, '--run-dir', join(directory, name), ...flags]);
+      return launch(t, [...enter, process.execPath, bins.coordinator, ...args]);
+    };
+    const ended = async (program: Program, code: number): Promise<void> =>
+      assert.equal((await within(program, 'its end', program.exited)).code, code, program.output());
+    await printed(run('first'), /Live page at http:\/\/127.0.0.1:9464/);
+
+    const second = run('second', ...spawning);
+    await ended(second, 0);
+    assert.match(second.output(), /Listening at tcp:\S+:5557\. Metrics at \S+:9465\//);
+
+    const refused = run('third');
+    await ended(refused, 6);
+    const [ports, command] = await printed(refused, /use (--bind .*) and start .* '(.*)'\.$/m);
+    assert.equal(ports, '--bind tcp://127.0.0.1:5557 --metrics-port 9465');
+    const flags = command!.slice(command!.indexOf('--connect')).split(' ');
+    launch(t, [...enter, process.execPath, bins.worker, '--backend', 'wasm', ...flags]);
+    await ended(run('third', ...ports.split(' ')), 0);
+  });
+});
+
+describe('worker --persistent', () => {
+  test('trains the next run to the weights that a new worker gives', async (t) => {
+    const args = (rate: string): string[] => [...short, '--learning-rate', rate];
+    const first = await startRun(t, { args: args('0.01') });
+    const bind = await first.endpoint();
+    const worker = await startWorker(t, first, ['--persistent', '--recipe', tinyRecipe]);
+    const before = await first.completed();
+    const [kept, fresh] = await Promise.all(
+      [{ args: args('0.002'), bind }, { args: [...args('0.002'), ...spawning] }].map(
+        async (options) => (await startRun(t, options)).completed(),
+      ),
+    );
+    assert.deepEqual(kept!.weightsSha256, fresh!.weightsSha256);
+    assert.notDeepEqual(kept!.weightsSha256, before.weightsSha256);
+    assert.equal(worker.child.exitCode, null);
+  });
+});
