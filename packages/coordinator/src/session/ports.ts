@@ -10,7 +10,7 @@ import { workerCommandFor } from './plan-workers.ts';
 
 /** One run for each GPU of a large machine. */
 const mostRuns = 8;
-const [, defaultHost, firstBindPort] = splitEndpoint(optionTable.bind.default)!;
+const { hostname: defaultHost, port: firstBindPort } = new URL(optionTable.bind.default);
 
 const range = (first: number, step: number): number[] =>
   Array.from({ length: mostRuns }, (_, index) => first + step * index);
@@ -73,7 +73,7 @@ export async function adviseOnBind(
   options: Options,
   recipeFile: string | undefined,
 ): Promise<UserMessage> {
-  const host = splitEndpoint(options.bind)?.[1] ?? defaultHost;
+  const host = /^tcp:\/\/(.+):\d+$/.exec(options.bind)?.[1] ?? defaultHost;
   const port = await findFree(host, bindPorts);
   const bind = `tcp://${host}:${port ?? 0}`;
   const { metricsHost, metricsPort: own } = options;
@@ -96,10 +96,6 @@ function warnIfUnwatched(metricsPort: number): string {
   return metricsPorts.includes(metricsPort)
     ? ''
     : ` Prometheus will not see that run: the ports that it watches, ${metricsPorts[0]} to ${metricsPorts.at(-1)}, are all taken.`;
-}
-
-function splitEndpoint(endpoint: string): RegExpExecArray | null {
-  return /^tcp:\/\/(.+):(\d+)$/.exec(endpoint);
 }
 
 /** The first of these ports on which this process could listen just now. */
