@@ -134,11 +134,11 @@ describe('what is locked', () => {
     );
     await assert.rejects(
       acquireLock('endpoint', `ipc://@${directory}`),
-      /choose free ports with --bind/,
+      /choose another --bind/,
     );
     await assert.rejects(
       acquireLock('endpoint', `tcp://127.0.0.1:${process.pid}`),
-      /choose free ports with --bind/,
+      /choose another --bind/,
     );
     for (const lock of locks) await lock.release();
   });
