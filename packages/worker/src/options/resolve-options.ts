@@ -19,6 +19,7 @@ const groups: readonly HelpGroup<keyof Options>[] = [
       'threads',
       'meshPort',
       'meshAddress',
+      'persistent',
       'reconnectTimeout',
       'stopTimeout',
       'logLevel',
