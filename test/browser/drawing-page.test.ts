@@ -124,6 +124,7 @@ describe(
       ['a file in TypeScript', fixture('typed-gan.ts')],
       ['a built-in with convolutions', 'dcgan'],
       ['an average, batch and spectral normalization', fixture('layers.mjs')],
+      ['layers of its own', fixture('own-layers.mjs')],
     ] as const) {
       test(
         `draws what coordinator sample draws: ${what}`,

@@ -10,11 +10,9 @@ import { describe, test, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { root, start, temporaryDirectory } from '../support/harness.ts';
-import { trainHere } from '../support/here.ts';
 import { pythonPrograms } from '../support/python.ts';
-import { recipeFile } from '../support/scenarios.ts';
 import { mountSmallDisk } from '../support/small-disk.ts';
-import { trainedRun, training } from './trained-run.ts';
+import { trainedRun } from './trained-run.ts';
 
 async function exported(
   t: TestContext,
@@ -125,33 +123,5 @@ describe('coordinator export', { concurrency: 1 }, () => {
       [...stdout.matchAll(/'([^']+)': \(/g)].map(([, name]) => name),
       names,
     );
-  });
-
-  test('refuses a network with a layer that only its recipe knows', async (t) => {
-    const recipe = await recipeFile(
-      t,
-      () => `export default {
-        name: 'own-layer', batchSize: 4, epochs: 1, real: { shape: [784], range: [0, 1] }, inputs: {},
-        networks: { line: (tf) => {
-          class Twice extends tf.layers.Layer {
-            static className = 'Twice';
-            call(inputs) { return tf.mul(Array.isArray(inputs) ? inputs[0] : inputs, 2); }
-          }
-          tf.serialization.registerClass(Twice);
-          return tf.sequential({ layers: [tf.layers.dense({ name: 'line', inputShape: [784], units: 1 }), new Twice({ name: 'twice' })] });
-        } },
-        phases: [{ name: 'fit', updates: 'line', inputs: ['real'], loss: ({ tf, networks, real }) => ({ loss: tf.mean(tf.square(networks.line(real))) }) }],
-        optimizers: { line: { kind: 'sgd', learningRate: 0.01 } },
-      };`,
-    );
-    const run = await trainHere(t, { args: [...training, '--recipe', recipe] });
-    const to = join(await temporaryDirectory(t), 'export');
-    const refused = await exported(t, '--run-dir', run.directory, '--to', to);
-    assert.equal(refused.code, 5, refused.output);
-    assert.match(
-      refused.output,
-      /The network 'line' cannot be exported, since TensorFlow\.js does not load it without its recipe \(Unknown layer: Twice/,
-    );
-    assert.deepEqual(await readdir(join(to, '..')), []);
   });
 });

@@ -54,6 +54,8 @@ export {
   type AdaptedLlama,
   adaptLlama,
   causalAttention,
+  clipConstraint,
+  lambdaLayer,
   llamaNeeds,
   type LlamaOptions,
   modulatedConv2d,

@@ -79,6 +79,8 @@ export { trainedParameters, trainingBytes, type TrainingShape } from './families
 export { resnetBase, resnetFeatures, type ResNetOptions } from './families/resnet/resnet.ts';
 export { readBaseWeights } from './bases/base-weights.ts';
 export { causalAttention, registerLayers } from './layers/causal-attention.ts';
+export { clipConstraint } from './layers/clip-constraint.ts';
+export { lambdaLayer } from './layers/lambda-layer.ts';
 export { modulatedConv2d } from './layers/modulated-conv2d.ts';
 export { plainBase } from './layers/plain-base.ts';
 export { obtainBases } from './bases/obtain-bases.ts';
@@ -119,4 +121,17 @@ export {
   readAndDispose,
   vocabularyOf,
 } from './inference/recipe-logits.ts';
+export {
+  drawsInInference,
+  dropout,
+  dropoutMask,
+  withNoise,
+  withSeededRandom,
+} from './inference/seeded-random.ts';
+export {
+  applyOf,
+  buildTrained,
+  loadOnDemand,
+  type NetworkBuilder,
+} from './inference/trained-networks.ts';
 export { type NextLogits, writeTexts } from './inference/write-texts.ts';

@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { refusals } from '../../../packages/tensorflow/src/backends/refused-on-gpu.ts';
 import { layerCases } from './cases.ts';
+import { type Penalized, penaltyTolerance } from './penalty.ts';
 import { bundledFile } from '../../support/bundled-program.ts';
 import type { Tried, TriedAll } from './try.ts';
 
@@ -63,6 +64,15 @@ function verdict(tried: Tried, others: readonly Tried[]): string {
     : "WRONG: not what TF.js's cpu backend gives";
 }
 
+/** What a layer does under a gradient penalty on one backend, unless it works or was not tried. */
+function faultUnderPenalty(penalized: Penalized | undefined): string | undefined {
+  if (penalized?.reason !== undefined)
+    return `refused under a penalty: ${shortened(penalized.reason)}`;
+  return (penalized?.error ?? 0) <= penaltyTolerance
+    ? undefined
+    : 'WRONG under a penalty: not what finite differences give';
+}
+
 const refusedOperations = new Set(Object.values(refusals).flat());
 
 /** The table's cell for a layer on `cuda`, judged from the operations that it took on the CPU. */
@@ -86,6 +96,7 @@ function shortened(reason: string): string {
   return sentence
     .replaceAll('|', '\\|')
     .replaceAll(/\d{3,}/g, 'N')
+    .replace(/\. This is in (an unnamed|layer) .*/, '')
     .replace(/\.$/, '')
     .slice(0, 300);
 }
@@ -104,7 +115,7 @@ const introduction = `# Layers
 <!-- Made by test/numerics/layers/layers.isolated.test.ts. Do not edit: run it with UPDATE_GOLDEN=1. -->
 
 These layers of TensorFlow.js, and Lockstep's own [\`causalAttention\`](recipes.md#attention), train on \`wasm\` and \`tensorflow\`, and should
-on \`cuda\` ("first": as the first layer of a network):
+on \`cuda\`, also under a gradient penalty ("first": as the first layer of a network):
 
 `;
 
@@ -112,7 +123,7 @@ const refused = `
 
 ## Refused on some backends
 
-Before training begins, with this sentence:
+Before training begins, with this sentence and the layer's name:
 
 | layer | \`wasm\` | \`tensorflow\` | \`cuda\` |
 |---|---|---|---|
@@ -122,7 +133,8 @@ const method = `
 ## How this is tested
 
 Each layer is trained in a small network ([test/numerics/layers/cases.ts](../../test/numerics/layers/cases.ts)); loss, gradient and output are compared with TensorFlow.js's plain
-\`cpu\` backend. For \`cuda\`, the operations of the same phases are compared with those that TensorFlow's library for CUDA
+\`cpu\` backend. Each layer that a gradient passes through is also put under a gradient penalty, whose gradient is compared with finite differences.
+For \`cuda\`, the operations of the same phases are compared with those that TensorFlow's library for CUDA
 [refuses on a GPU](../../packages/tensorflow/src/backends/refused-on-gpu.ts), since their bits would not repeat there.
 `;
 
@@ -171,8 +183,10 @@ describe('layers', () => {
     rows = Object.keys(cpu!.layers).map((name) => {
       const found = backends.map(({ layers }) => layers[name]!);
       const reference = layerCases[name]!.cpuIsWrong ? [] : [cpu!.layers[name]!];
-      const cells = found.map((each) =>
-        verdict(each, [...reference, ...found.filter((other) => other !== each)]),
+      const cells = found.map(
+        (each, index) =>
+          faultUnderPenalty(backends[index]!.penalized[name]) ??
+          verdict(each, [...reference, ...found.filter((other) => other !== each)]),
       );
       return {
         name,

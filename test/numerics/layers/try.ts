@@ -9,7 +9,6 @@ import {
   LockstepError,
   newestArithmetic,
   noGpuEnvironment,
-  type Recipe,
   type Tf,
 } from '@lockstep/shared';
 import { loadBackend } from '../../../packages/tensorflow/src/backends/index.ts';
@@ -19,7 +18,9 @@ import { loadNativePackage } from '../../../packages/tensorflow/src/backends/nat
 import { referenceTf } from '../../../packages/tensorflow/src/backends/testing/evaluate.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
 import { busyWeights } from '../../support/numerics.ts';
-import { layerCases, type LayerCase, notLayers, type Symbolic } from './cases.ts';
+import { layerCases, type LayerCase, notLayers } from './cases.ts';
+import { type Penalized, tryPenalty } from './penalty.ts';
+import { recipeOf } from './recipe.ts';
 
 export interface Tried {
   /** The loss, then the gradient's values; undefined if the layer failed, and `reason` says why. */
@@ -31,51 +32,10 @@ export interface Tried {
 
 export interface TriedAll {
   readonly layers: Readonly<Record<string, Tried>>;
+  /** The same layers under a gradient penalty; only on `wasm` and `tensorflow`. */
+  readonly penalized: Readonly<Record<string, Penalized>>;
   /** Names of layers in the installed TF.js that no case of `cases.ts` uses. */
   readonly forgotten: readonly string[];
-}
-
-function recipeOf({ shape, integersBelow, isFirst, apply }: LayerCase): Recipe {
-  return {
-    name: 'one',
-    batchSize: 4,
-    epochs: 1,
-    real: { shape: [2], range: [0, 1] },
-    inputs: { x: { shape, distribution: integersBelow === undefined ? 'normal' : 'uniform' } },
-    networks: {
-      net(tf) {
-        const input = tf.input({ name: 'x', shape: [...shape] });
-        // A layer with weights on both sides, so that gradients pass through.
-        const units = shape.at(-1)!;
-        const before =
-          integersBelow === undefined && !isFirst
-            ? (tf.layers.dense({ name: 'before', units }).apply(input) as Symbolic)
-            : input;
-        const output = apply(tf, before);
-        const made =
-          output.rank === 2
-            ? output
-            : (tf.layers.flatten({ name: 'flat' }).apply(output) as Symbolic);
-        return tf.model({
-          inputs: input,
-          outputs: tf.layers.dense({ name: 'last', units: 2 }).apply(made) as Symbolic,
-        });
-      },
-    },
-    phases: [
-      {
-        name: 'fit',
-        updates: 'net',
-        inputs: ['x'],
-        loss({ tf, networks, x }) {
-          const input = integersBelow === undefined ? x! : tf.floor(tf.mul(x!, integersBelow));
-          return { loss: tf.mean(tf.square(networks['net']!(input))) };
-        },
-      },
-    ],
-    optimizers: { net: { kind: 'sgd', learningRate: 1 } },
-    generate: ({ networks, x }) => networks['net']!(x!),
-  };
 }
 
 async function tryLayer(backend: Backend, layer: LayerCase): Promise<Tried> {
@@ -142,10 +102,19 @@ for (const [name, layer] of Object.entries(layerCases)) {
   const tried = await tryLayer(backend, layer);
   layers[name] = { ...tried, ...(operations === undefined ? {} : { operations: [...operations] }) };
 }
+const penalized: Record<string, Penalized> = {};
+if (backend.name === 'wasm' || backend.name === 'tensorflow')
+  for (const [name, layer] of Object.entries(layerCases))
+    if (layers[name]!.values !== undefined && layer.integersBelow === undefined && !layer.isFirst)
+      penalized[name] = await tryPenalty(backend, layer);
 const known = new Set([...notLayers, ...Object.keys(layers).map((name) => name.split(',')[0]!)]);
 const all = Object.entries(backend.tf.layers).flatMap(([name, made]) =>
   typeof made === 'function' ? [name] : [],
 );
 process.stdout.write(
-  JSON.stringify({ layers, forgotten: all.filter((name) => !known.has(name)) } satisfies TriedAll),
+  JSON.stringify({
+    layers,
+    penalized,
+    forgotten: all.filter((name) => !known.has(name)),
+  } satisfies TriedAll),
 );

@@ -36,6 +36,10 @@ test('batch normalization over shards of one or two samples is warned of, and no
     unsuitableShards(manifests, { batchSize: 4, shardCount: 4 })[0]!.print(),
     /shards of one sample/,
   );
+  assert.match(
+    unsuitableShards(manifests, { batchSize: 1, shardCount: 1 })[0]!.print(),
+    /too small for it: raise --batch-size 1, or use instance or layer normalization\.$/,
+  );
   assert.deepEqual(unsuitableShards(manifests, { batchSize: 12, shardCount: 4 }), []);
   assert.deepEqual(
     unsuitableShards({ ...manifests, normal: withState() }, { batchSize: 4, shardCount: 4 }),

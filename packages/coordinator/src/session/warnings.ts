@@ -85,7 +85,11 @@ export function unsuitableShards(
     .map(([name]) => name);
   if (samples >= fewestSamples || networks.length === 0) return [];
   const size = samples === 1 ? 'one sample' : `${samples} samples`;
+  const remedy =
+    batchSize < fewestSamples
+      ? msg`raise ${option({ batchSize })}, or use instance or layer normalization`
+      : msg`lower ${option({ shards: shardCount })}, or raise ${option({ batchSize })}`;
   return [
-    msg`Batch normalization (${networks.join(', ')}) uses the statistics of a shard, and shards of ${size} are too small for it: lower ${option({ shards: shardCount })}, or raise ${option({ batchSize })}.`,
+    msg`Batch normalization (${networks.join(', ')}) uses the statistics of a shard, and shards of ${size} are too small for it: ${remedy}.`,
   ];
 }

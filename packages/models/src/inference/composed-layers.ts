@@ -110,9 +110,9 @@ const lanes = 8;
 
 /**
  * Makes causal attention faster: by two kernels where the backend has them, and of a text that
- * grows only at the last positions.
+ * grows only at the last positions. `isTapeRepaired`: whether second derivatives are complete.
  */
-export function composeAttention(tf: Tf, layer: Layer): void {
+export function composeAttention(tf: Tf, layer: Layer, isTapeRepaired = false): void {
   if (layer.getClassName() !== 'CausalAttention') return;
   const { heads } = layer as unknown as { heads: number };
   const composed = layer.call.bind(layer);
@@ -140,10 +140,10 @@ export function composeAttention(tf: Tf, layer: Layer): void {
         ? (run('CausalAttention', { input: all }, start) as Tensor[])[0]!
         : composed(all, { ...kwargs, start });
     }
-    // The layer refuses to be differentiated twice.
+    // The kernels have no second derivative.
     return hasKernels && tf.engine().state.gradientDepth < 2
       ? attend(input)
-      : composed(inputs, kwargs);
+      : composed(inputs, { ...kwargs, isTapeRepaired });
   };
 }
 

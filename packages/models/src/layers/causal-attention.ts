@@ -5,6 +5,7 @@
  */
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { layers } from '@tensorflow/tfjs';
+import { clipConstraintClass } from './clip-constraint.ts';
 import { modulatedConv2dClass } from './modulated-conv2d.ts';
 
 type Layer = layers.Layer;
@@ -34,7 +35,7 @@ export function causalAttention(tf: Tf, settings: CausalAttentionSettings): Laye
 
 /**
  * Lets `tf.loadLayersModel` load exported networks that have causal self-attention, modulated
- * convolutions, or the activation `gelu_new`.
+ * convolutions, clipped weights, or the activation `gelu_new`.
  *
  * @example
  * import * as tf from '@tensorflow/tfjs';
@@ -46,6 +47,7 @@ export function causalAttention(tf: Tf, settings: CausalAttentionSettings): Laye
 export function registerLayers(tf: Tf): void {
   classFor(tf);
   modulatedConv2dClass(tf);
+  clipConstraintClass(tf);
   // TensorFlow.js converts the names in a model.json to camel case, and then does not know this
   // one.
   const { classNameMap } = tf.serialization.SerializationMap.getMap();
@@ -83,10 +85,10 @@ function classFor(tf: Tf): LayerClass {
     /** Computes the layer's output from position `start` on. */
     override call(
       inputs: Tensor | Tensor[],
-      { start = 0 }: { readonly start?: number } = {},
+      { start = 0, isTapeRepaired = false }: { start?: number; isTapeRepaired?: boolean } = {},
     ): Tensor {
-      // The second derivative of softmax is wrong in TensorFlow.js, and nothing says so.
-      if (tf.engine().state.gradientDepth > 1)
+      // The second derivative of softmax is wrong in plain TensorFlow.js, and nothing says so.
+      if (!isTapeRepaired && tf.engine().state.gradientDepth > 1)
         throw new Error(
           `layer '${this.name}' is attention, which cannot be differentiated twice, as a gradient within a loss needs`,
         );

@@ -14,6 +14,8 @@ export {
   textGenerator,
   updatedNetworks,
 } from '@lockstep/shared';
+export { clipConstraint } from '../layers/clip-constraint.ts';
+export { lambdaLayer } from '../layers/lambda-layer.ts';
 export { modulatedConv2d } from '../layers/modulated-conv2d.ts';
 export { causalAttention, registerLayers } from '../layers/causal-attention.ts';
 export { adaptLlama } from '../families/llama/adapt-llama.ts';

@@ -23,7 +23,6 @@ import {
 import type { ExportedRun } from './exported-run.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 import { imageLayout } from '../image/layout.ts';
-import { checkLoads } from '../predict/load-model.ts';
 import { exportBases } from './export-bases.ts';
 import { exportClassifier } from './export-classifier.ts';
 import { fillDirectory } from './export-directory.ts';
@@ -36,7 +35,6 @@ const lockstepModule = 'authoring.js';
 const recipeFile = 'recipe.js';
 
 export async function exportForTfjs(directory: string, run: StoredRun, log: Logger): Promise<void> {
-  for (const [name, encode] of run.layersModels) await checkLoads(name, encode());
   const classes = describeClasses(run, 'tfjs');
   const { hasPage } = await fillDirectory(directory, async (staging) => {
     if (classes !== undefined)

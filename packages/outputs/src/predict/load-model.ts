@@ -1,8 +1,7 @@
 /** Loads trained networks in Node, where TensorFlow.js does not read files. */
 import { readFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { registerLayers } from '@lockstep/models';
+import { buildTrained, type NetworkBuilder, registerLayers } from '@lockstep/models';
 import { LockstepError, type LayersModel, type Tf } from '@lockstep/shared';
 
 interface ModelFile {
@@ -16,7 +15,8 @@ interface ModelFile {
 
 /**
  * Loads a trained network from its folder, such as `runs/NAME/model/NETWORK`. Throws `init-invalid`
- * if it cannot be read.
+ * if it cannot be read. A network with layers of your own also needs `build`, its function in the
+ * recipe's `networks`.
  *
  * @example
  * import { loadModel, loadTensorFlow } from 'lockstep';
@@ -25,58 +25,41 @@ interface ModelFile {
  * const classifier = await loadModel(tf, 'runs/mine/model/classifier');
  * const logits = classifier.predict(tf.zeros([1, 28, 28, 1]));
  */
-export function loadModel(tf: Tf, folder: string): Promise<LayersModel> {
-  return modelFrom(tf, (name) =>
-    readFile(join(folder, name)).catch((cause: NodeJS.ErrnoException) => {
-      const why = cause.code === 'ENOENT' ? `there is no ${name}` : cause.message;
-      const advice = 'Give the folder of a trained network, such as runs/NAME/model/NETWORK.';
-      throw new LockstepError('init-invalid', `${folder} cannot be loaded: ${why}. ${advice}`, {
-        cause,
-      });
-    }),
-  );
-}
-
-/**
- * Checks that TensorFlow.js can load a network without the recipe, from `files`: its model.json and
- * the weights. Throws `recipe-invalid`.
- */
-export async function checkLoads(
-  network: string,
-  files: ReadonlyMap<string, Uint8Array>,
-): Promise<void> {
-  const tf = createRequire(import.meta.url)('@tensorflow/tfjs') as Tf;
-  // Otherwise TensorFlow.js advises to install another package.
-  tf.enableProdMode();
-  (await loadExported(tf, network, files)).dispose();
-}
-
-/**
- * Loads a network without its recipe, from `files`: its model.json and the weights. Throws
- * `recipe-invalid`.
- */
-export async function loadExported(
+export async function loadModel(
   tf: Tf,
-  network: string,
-  files: ReadonlyMap<string, Uint8Array>,
+  folder: string,
+  build?: NetworkBuilder,
 ): Promise<LayersModel> {
-  try {
-    return await modelFrom(tf, async (name) => files.get(name)!);
-  } catch (error) {
-    const why = (error instanceof Error ? error.message : String(error))
-      .split(/\. |\n/)[0]!
-      .slice(0, 200);
-    throw new LockstepError(
-      'recipe-invalid',
-      `The network '${network}' cannot be exported, since TensorFlow.js does not load it without its recipe (${why}): build it from layers of tf.layers and causalAttention.`,
-      { cause: error },
+  const refuse = (why: string, advice: string, cause: unknown): never => {
+    throw new LockstepError('init-invalid', `${folder} cannot be loaded: ${why}. ${advice}`, {
+      cause,
+    });
+  };
+  const read = (name: string): Promise<Uint8Array> =>
+    readFile(join(folder, name)).catch((cause: NodeJS.ErrnoException) =>
+      refuse(
+        cause.code === 'ENOENT' ? `there is no ${name}` : cause.message,
+        'Give the folder of a trained network, such as runs/NAME/model/NETWORK.',
+        cause,
+      ),
     );
+  try {
+    return await modelFrom(tf, read, build);
+  } catch (error) {
+    if (error instanceof LockstepError || !(error instanceof Error)) throw error;
+    const advice =
+      build === undefined
+        ? 'If it has layers of your own, pass its function in the recipe: loadModel(tf, folder, recipe.networks.NAME).'
+        : 'Pass the function that built this network for training.';
+    return refuse(error.message.split(/\. |\.?\n/)[0]!, advice, error);
   }
 }
 
-async function modelFrom(
+/** Loads a network from its files. Its layers come from `build`, or else from model.json. */
+export async function modelFrom(
   tf: Tf,
   read: (name: string) => Promise<Uint8Array>,
+  build: NetworkBuilder | undefined,
 ): Promise<LayersModel> {
   registerLayers(tf);
   const { modelTopology, userDefinedMetadata, weightsManifest } = JSON.parse(
@@ -87,6 +70,11 @@ async function modelFrom(
   );
   const weightSpecs = weightsManifest.flatMap(({ weights }) => weights);
   const weightData = bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + bytes.byteLength);
+  if (build !== undefined) {
+    const model = await buildTrained(tf, build, tf.io.decodeWeights(weightData, weightSpecs));
+    if (userDefinedMetadata !== undefined) model.setUserDefinedMetadata(userDefinedMetadata);
+    return model;
+  }
   return tf.loadLayersModel({
     load: async () => ({
       modelTopology,

@@ -2,52 +2,70 @@
  * The networks and bases of a trained run, in this process, as the functions of its recipe get them
  * outside of training.
  */
-import { plainBase, readBaseWeights } from '@lockstep/models';
-import type { Apply, Base, BaseSpec, LayersModel, Tensor, Tf } from '@lockstep/shared';
-import { loadExported } from './load-model.ts';
+import { applyOf, loadOnDemand, plainBase, readBaseWeights, whereIn } from '@lockstep/models';
+import {
+  type Apply,
+  type Base,
+  type BaseSpec,
+  type LayersModel,
+  LockstepError,
+  type Tf,
+} from '@lockstep/shared';
+import { modelFrom } from './load-model.ts';
 import type { StoredRun } from '../common/stored-run.ts';
 
+export type Networks = Readonly<Record<string, Apply | Base>>;
+
 export interface LoadedNetworks {
-  readonly networks: Readonly<Record<string, Apply | Base>>;
-  /** The networks, without the bases. */
+  /**
+   * Calls `use`, again after each network or base that it makes load. Throws `recipe-invalid` and
+   * `init-invalid`.
+   */
+  readonly withNetworks: <Result>(use: (networks: Networks) => Result) => Promise<Result>;
+  /** The networks that have been loaded so far, without the bases. */
   readonly models: ReadonlyMap<string, LayersModel>;
   readonly dispose: () => void;
 }
 
-/** Takes averaged weights where a network has them. Throws `recipe-invalid` and `init-invalid`. */
-export async function loadNetworks(
-  tf: Tf,
-  { recipe, settings, layersModels }: StoredRun,
-): Promise<LoadedNetworks> {
-  const models = new Map<string, LayersModel>();
-  for (const name of Object.keys(recipe.networks)) {
-    const encode = layersModels.get(`${name}-average`) ?? layersModels.get(name)!;
-    models.set(name, await loadExported(tf, name, encode()));
-  }
+/** Takes averaged weights where a network has them. */
+export function openNetworks(tf: Tf, run: StoredRun): LoadedNetworks {
+  const { recipe, settings } = run;
   const specs: Readonly<Record<string, BaseSpec>> = recipe.bases ?? {};
+  const baseNames = Object.keys(settings.bases ?? {}).filter(
+    (name) => specs[name]?.onlyInTraining !== true,
+  );
+  const models = new Map<string, LayersModel>();
   const bases = new Map<string, ReturnType<typeof plainBase>>();
-  for (const [name, base] of Object.entries(settings.bases ?? {}))
-    if (specs[name]?.onlyInTraining !== true)
-      bases.set(name, plainBase(tf, await readBaseWeights(name, base, specs[name])));
+  async function load(name: string): Promise<Apply | Base> {
+    if (baseNames.includes(name)) {
+      const weights = await readBaseWeights(name, settings.bases![name]!, specs[name]);
+      return bases.set(name, plainBase(tf, weights)).get(name)!;
+    }
+    models.set(name, await buildNetwork(tf, run, name));
+    return applyOf(tf, models.get(name)!);
+  }
   return {
-    networks: {
-      ...Object.fromEntries([...models].map(([name, model]) => [name, applyOf(model)])),
-      ...Object.fromEntries(bases),
-    },
+    withNetworks: loadOnDemand([...Object.keys(recipe.networks), ...baseNames], load),
     models,
     dispose: () => [...models.values(), ...bases.values()].forEach((each) => each.dispose()),
   };
 }
 
-function applyOf(model: LayersModel): Apply {
-  const weights = Object.fromEntries(
-    model.weights.map((weight) => [weight.originalName, weight.read()]),
-  );
-  const frozenWeights = Object.fromEntries(
-    model.nonTrainableWeights.map((weight) => [weight.originalName, weight.read()]),
-  );
-  return Object.assign((...inputs: Tensor[]) => model.apply(inputs, { training: false }), {
-    weights,
-    frozenWeights,
-  }) as unknown as Apply;
+async function buildNetwork(
+  tf: Tf,
+  { recipe, layersModels }: StoredRun,
+  name: string,
+): Promise<LayersModel> {
+  const files = (layersModels.get(`${name}-average`) ?? layersModels.get(name)!)();
+  try {
+    return await modelFrom(tf, async (file) => files.get(file)!, recipe.networks[name]);
+  } catch (cause) {
+    if (cause instanceof LockstepError) throw cause;
+    const why = (cause instanceof Error ? cause.message : String(cause)).replace(/\.$/, '');
+    throw new LockstepError(
+      'recipe-invalid',
+      `Recipe '${recipe.name}', network '${name}' cannot be built again${whereIn(cause)}: ${why}. Its function must build the same network in every process.`,
+      { cause },
+    );
+  }
 }

@@ -16,7 +16,7 @@ import {
 import { knownTableOf, type ModelSample, type SampleSource, sampleSourceFor } from '@lockstep/data';
 import { useArithmetic } from '@lockstep/tensorflow';
 import type { StoredRun } from '../common/stored-run.ts';
-import { loadNetworks } from './load-networks.ts';
+import { type Networks, openNetworks } from './load-networks.ts';
 
 export interface Prediction {
   /** The name of the likeliest class, or the predicted number in the units of its column. */
@@ -149,10 +149,10 @@ export async function loadBatchPredictor(
   { run, target, inputs, output }: Task,
 ): Promise<BatchPredictor> {
   const { recipe } = run;
-  const { networks, dispose } = await loadNetworks(tf, run);
+  const { withNetworks, dispose } = openNetworks(tf, run);
   const width = target.classes ?? 1;
 
-  const outputOf = (samples: readonly ModelSample[]): Tensor => {
+  const outputOf = (networks: Networks, samples: readonly ModelSample[]): Tensor => {
     const tensors = inputs.map(({ name, spec, dtype }, index) => {
       const length = elementCount(spec.shape);
       const values = new (dtype === 'int32' ? Int32Array : Float32Array)(samples.length * length);
@@ -180,10 +180,27 @@ export async function loadBatchPredictor(
       useArithmetic(tf, before);
     }
   };
+  // A trial on zeros loads the networks that predict. If the function itself fails, `answer` says so.
+  const zeros = {
+    values: inputs.map(({ spec }) => new Float32Array(elementCount(spec.shape))),
+    unread: [],
+  };
+  let failure: unknown;
+  await withNetworks((networks) => {
+    try {
+      tf.tidy(() => void outputOf(networks, [zeros]));
+    } catch (error) {
+      throw (failure = error);
+    }
+  }).catch((error: unknown) => {
+    if (error === failure) return;
+    dispose();
+    throw error;
+  });
   return {
     async answer(samples) {
       if (samples.length === 0) return [];
-      const tensor = tf.tidy(() => outputOf(samples));
+      const tensor = await withNetworks((networks) => tf.tidy(() => outputOf(networks, samples)));
       const numbers = await tensor.data<'float32'>().finally(() => tensor.dispose());
       return samples.map(({ unread }, row) => ({
         ...answerOf(target, numbers.subarray(row * width, (row + 1) * width)),

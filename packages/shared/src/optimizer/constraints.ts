@@ -14,12 +14,16 @@ export function* constrain({ parameters }: Layout, weights: Float32Array): Chunk
     if (constraint === undefined) continue;
     const values = weights.subarray(offset, offset + elementCount(shape));
     if (constraint.kind === 'norm') yield* boundNorms(values, shape, constraint);
-    else
-      yield* inParts(values.length, (start, end) => {
-        for (let index = start; index < end; index += 1)
-          values[index] = Math.max(0, values[index]!);
-      });
+    else if (constraint.kind === 'clip') yield* clip(values, constraint.min, constraint.max);
+    else yield* clip(values, 0, Infinity);
   }
+}
+
+function clip(values: Float32Array, min: number, max: number): Chunked<void> {
+  return inParts(values.length, (start, end) => {
+    for (let index = start; index < end; index += 1)
+      values[index] = Math.min(max, Math.max(min, values[index]!));
+  });
 }
 
 function* boundNorms(

@@ -12,6 +12,9 @@ export type Tensor4D = TensorFlow.Tensor4D;
 export type Scalar = TensorFlow.Scalar;
 export type LayersModel = TensorFlow.LayersModel;
 
+/** The outputs of a model. Under `noUncheckedIndexedAccess`, those of a mere list could be missing. */
+type Outputs = Iterable<Tensor> & Readonly<Record<0 | 1 | 2 | 3 | 4 | 5 | 6 | 7, Tensor>>;
+
 /** A network of the recipe, which losses call with its inputs. */
 export interface Apply {
   /**
@@ -21,7 +24,7 @@ export interface Apply {
   // A builder's type does not tell how many outputs its model has, so by default it is both. An
   // author may say more: <[Tensor, Tensor]>.
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the caller states it.
-  <Output extends Tensor | readonly Tensor[] = Tensor & Iterable<Tensor>>(
+  <Output extends Tensor | readonly Tensor[] = Tensor & Outputs>(
     ...inputs: readonly Tensor[]
   ): Output;
   /** The network's weights by name, such as `hidden1/kernel`, for losses that depend on them. */

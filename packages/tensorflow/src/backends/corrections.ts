@@ -4,6 +4,7 @@
  * `test/numerics/operation-properties.ts` finds such calls.
  */
 import { arithmeticHas, type Tensor, type Tf } from '@lockstep/shared';
+import { along, paddingBefore, type Pooling, type Sizes } from './pooling.ts';
 
 type Inputs = Readonly<Record<string, Tensor>>;
 
@@ -13,17 +14,6 @@ interface Call<Attributes> {
   readonly attributes: Attributes;
   /** Runs the kernel itself. */
   readonly run: (inputs: Inputs, attributes?: object) => Tensor;
-}
-
-/** A size for each axis of an image or a volume, or one for all. */
-type Sizes = number | readonly number[];
-const along = (sizes: Sizes, axis: number): number =>
-  typeof sizes === 'number' ? sizes : sizes[axis]!;
-
-interface Pooling {
-  readonly filterSize: Sizes;
-  readonly strides: Sizes;
-  readonly pad: 'same' | 'valid' | number | number[][];
 }
 
 /** Returns the right result, or undefined if the kernel gives it. */
@@ -229,19 +219,12 @@ function gatherInBatches({
 function gradientOfPaddedMeans({ tf, inputs, attributes, run }: Call<Pooling>): Tensor | undefined {
   const dy = inputs['dy']!;
   const sides = inputs['input']!.shape.slice(1, -1);
-  const { filterSize, strides, pad } = attributes;
+  const { filterSize, strides } = attributes;
   const factors = sides.map((side, axis) => {
     const window = along(filterSize, axis);
     const stride = along(strides, axis);
     const count = dy.shape[axis + 1]!;
-    const same = Math.floor(Math.max(0, (count - 1) * stride + window - side) / 2);
-    const before = Array.isArray(pad)
-      ? pad[axis + 1]![0]!
-      : pad === 'same'
-        ? same
-        : pad === 'valid'
-          ? 0
-          : pad;
+    const before = paddingBefore(attributes, axis, side, count);
     const inside = (start: number): number => Math.min(side, start + window) - Math.max(0, start);
     return Array.from(
       { length: count },

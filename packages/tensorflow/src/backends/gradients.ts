@@ -1,6 +1,8 @@
 /** Gradients of TF.js that are faster, with other last bits, or right where TF.js's are not. */
 import { arithmeticHas, type ArithmeticSwitch, type Tensor, type Tf } from '@lockstep/shared';
 import { dilatedGradient } from './dilated-gradient.ts';
+import { addMissingGradients, averagePoolGradient } from './missing-gradients.ts';
+import { repairTape } from './tape.ts';
 
 type Gradient = ReturnType<Tf['getGradient']>;
 type GradientOf = (tf: Tf, stock: Gradient) => Gradient['gradFunc'];
@@ -128,6 +130,8 @@ const castGradient: GradientOf = (tf, former) => (dy, saved, attributes) =>
  */
 const gradients: readonly (readonly [string, ArithmeticSwitch | 'always', GradientOf])[] = [
   ['Conv2D', 'always', dilatedGradient],
+  ['AvgPool', 'always', averagePoolGradient],
+  ['AvgPool3D', 'always', averagePoolGradient],
   ['Tile', 'shortensGradients', tileGradient],
   ['ResizeNearestNeighbor', 'shortensGradients', resizeGradient],
   ['ResizeNearestNeighbor', 'correctsOperations', centredResizeGradient('resizeNearestNeighbor')],
@@ -138,19 +142,6 @@ const gradients: readonly (readonly [string, ArithmeticSwitch | 'always', Gradie
   ['Cast', 'correctsOperations', castGradient],
 ];
 
-/**
- * Operations that give true or false, with the names of their inputs. Their gradient is zero; TF.js
- * refuses to differentiate them.
- */
-const decisions = {
-  ...Object.fromEntries(
-    ['Equal', 'NotEqual', 'Greater', 'Less', 'LessEqual', 'LogicalAnd', 'LogicalOr'].map(
-      (kernel) => [kernel, ['a', 'b']],
-    ),
-  ),
-  ...Object.fromEntries(['LogicalNot', 'Any', 'All'].map((kernel) => [kernel, ['x']])),
-};
-
 const stockGradients = new WeakMap<Tf, ReadonlyMap<string, Gradient>>();
 
 /**
@@ -158,7 +149,7 @@ const stockGradients = new WeakMap<Tf, ReadonlyMap<string, Gradient>>();
  * (`shared/src/protocol/arithmetic.ts`).
  */
 export function setGradients(tf: Tf, arithmetic: number): void {
-  if (!stockGradients.has(tf)) passDecisions(tf);
+  if (!stockGradients.has(tf)) addMissingGradients(tf);
   const stock =
     stockGradients.get(tf) ??
     new Map(gradients.map(([kernel]) => [kernel, tf.getGradient(kernel)]));
@@ -168,64 +159,13 @@ export function setGradients(tf: Tf, arithmetic: number): void {
     if (when === 'always' || arithmeticHas(arithmetic, when))
       own.set(kernel, { ...own.get(kernel)!, gradFunc: gradientOf(tf, own.get(kernel)!) });
   for (const gradient of own.values()) tf.registerGradient(gradient);
-  orderTape(tf, arithmeticHas(arithmetic, 'completesSecondDerivatives'));
+  repairTape(tf, arithmeticHas(arithmetic, 'completesSecondDerivatives'));
 }
 
 /** Registers the gradient of `tile` alone, for a script that keeps TF.js's other results. */
 export function tuneTileGradient(tf: Tf): void {
   const stock = tf.getGradient('Tile');
   tf.registerGradient({ ...stock, gradFunc: tileGradient(tf, stock) });
-}
-
-interface Engine {
-  readonly state: {
-    readonly gradientDepth: number;
-    readonly activeTape: { readonly outputs: readonly Tensor[] }[];
-  };
-  addTapeNode?(
-    name: string,
-    inputs: object,
-    outputs: readonly Tensor[],
-    gradient: unknown,
-    saved: readonly Tensor[],
-    ...rest: unknown[]
-  ): void;
-}
-
-/**
- * Makes TF.js's tape list an operation before the copies of its results that its gradient reads.
- * TF.js lists them first, and so takes them for constants: of a gradient within a loss, such as a
- * penalty on the slope of a network with tanh, it would differentiate only a part.
- */
-function orderTape(tf: Tf, isOrdered: boolean): void {
-  const engine = tf.engine() as unknown as Engine;
-  // An own property hides the class's method; deleting it restores the method.
-  delete engine.addTapeNode;
-  if (!isOrdered) return;
-  const add = engine.addTapeNode!.bind(engine);
-  engine.addTapeNode = (name, inputs, outputs, gradient, saved, ...rest) => {
-    const { activeTape: tape, gradientDepth } = engine.state;
-    // Its gradient reads what is neither its input nor its result.
-    if (gradientDepth > 1 && name === 'softmaxCrossEntropy__op' && saved.length > 0)
-      throw new Error(
-        'tf.losses.softmaxCrossEntropy cannot be differentiated twice, as a gradient within a loss needs: use tf.logSoftmax',
-      );
-    add(name, inputs, outputs, gradient, saved, ...rest);
-    let place = tape.length - 1;
-    while (place > 0 && saved.includes(tape[place - 1]!.outputs[0]!)) place -= 1;
-    tape.splice(place, 0, tape.pop()!);
-  };
-}
-
-function passDecisions(tf: Tf): void {
-  for (const [kernelName, inputsToSave] of Object.entries(decisions)) {
-    if ((tf.getGradient(kernelName) as Gradient | undefined) !== undefined) continue;
-    const gradFunc: Gradient['gradFunc'] = (_dy, saved) =>
-      Object.fromEntries(
-        inputsToSave.map((name, index) => [name, () => tf.zeros(saved[index]!.shape)]),
-      );
-    tf.registerGradient({ kernelName, inputsToSave, gradFunc });
-  }
 }
 
 function sumOfRepetitions(

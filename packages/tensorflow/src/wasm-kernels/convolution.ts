@@ -3,7 +3,7 @@
  * that of the input by a scalar loop at a tenth of the speed, and lets XNNPACK pack the filter anew
  * after each update of the weights. `direct/` computes all three.
  */
-import { LockstepError, type Tf } from '@lockstep/shared';
+import type { Tf } from '@lockstep/shared';
 import type {
   backend_util,
   Conv2DAttrs,
@@ -67,8 +67,7 @@ export function repairConvolutions(tf: Tf): void {
   repairInputGradient(tf);
   addFilterGradient(tf);
   replaceKernel(tf, 'Conv3DBackpropInputV2', () => {
-    throw new LockstepError(
-      'recipe-invalid',
+    throw new Error(
       "the gradient of conv3d's input is wrong in TF.js's wasm backend: let conv3d be the first layer with weights, or use the backend tensorflow",
     );
   });

@@ -2,7 +2,7 @@
  * Refuses networks with state or hidden randomness, since a worker must be a pure function of
  * weights, samples and declared noise, with names that are shared or made by TF.js, and with
  * options that training would silently ignore. The fingerprint finds a user's own layer class that
- * draws other random numbers than those of `seeded-random.ts`.
+ * draws other random numbers than those of `withSeededRandom`.
  */
 import { type LayersModel, LockstepError, maximumParameters } from '@lockstep/shared';
 import type { Layer } from '@lockstep/models';

@@ -32,6 +32,8 @@ import {
   findBackwardLayers,
   type Layer,
   watchPositions,
+  withNoise,
+  withSeededRandom,
 } from '@lockstep/models';
 import {
   isBatchNormalization,
@@ -40,11 +42,12 @@ import {
   reportMoments,
   updateInEachCall,
 } from './batch-normalization.ts';
+import { nameLayersInErrors } from './layer-errors.ts';
+import { mayCallRandom } from './may-call-random.ts';
 import { applyModel, checkInputs } from './network-inputs.ts';
 import { checkNetwork, hasAutomaticName, layersOf, refuse } from './network-rules.ts';
 import { feedNoise } from './noise-layers.ts';
 import { type Pass, plainPass } from './pass.ts';
-import { mayCallRandom, withNoiseOf, withSeededRandom } from './seeded-random.ts';
 import { normalizeKernels, kernelsOf, vectorOf } from './spectral-normalization.ts';
 import { sourceLineOf, subjectOf } from './subjects.ts';
 import { exportedFields, topologyOf } from './topology.ts';
@@ -91,6 +94,7 @@ export async function buildNetworks(
   arithmetic = newestArithmetic,
   isPrivate = false,
 ): Promise<Readonly<Record<string, Network>>> {
+  nameLayersInErrors(tf);
   const built: Record<string, Network> = {};
   for (const name of Object.keys(recipe.networks))
     built[name] = await buildNetwork(tf, recipe, name, arithmetic, isPrivate);
@@ -154,7 +158,9 @@ async function buildNetwork(
         checkInputs(tf, model, name, inputs);
         current = pass;
         const run = (): Tensor | Tensor[] =>
-          withNoiseOf(tf, pass, () => applyModel(model, name, inputs, pass));
+          withNoise(tf, pass.training ? pass.noise : undefined, () =>
+            applyModel(model, name, inputs, pass),
+          );
         return withTensors(all, used, run);
       };
       return withNamedWeights(call, manifest, weights);
@@ -214,7 +220,7 @@ async function buildModel(tf: Tf, recipe: Recipe, name: string, where: string) {
 /** Has a layer compute in the way of this version of the arithmetic (`composed-layers.ts`). */
 function composeLayer(tf: Tf, layer: Layer, arithmetic: number, isPrivate: boolean): void {
   composeConvolution(tf, layer);
-  composeAttention(tf, layer);
+  composeAttention(tf, layer, arithmeticHas(arithmetic, 'completesSecondDerivatives'));
   if (isPrivate) composeDense(tf, layer);
   if (!arithmeticHas(arithmetic, 'gathersEmbeddings')) composeEmbedding(tf, layer);
   if (arithmeticHas(arithmetic, 'composesLayerNorm')) composeLayerNormalization(tf, layer);

@@ -4,7 +4,7 @@
  * is ignored: the run's seed decides.
  */
 import type { Tensor, Tf } from '@lockstep/shared';
-import { inputOf, type Layer } from '@lockstep/models';
+import { dropout, dropoutMask, inputOf, type Layer } from '@lockstep/models';
 import type { Pass } from './pass.ts';
 
 /**
@@ -106,29 +106,6 @@ function feedCells(tf: Tf, layer: Layer, currentPass: () => Pass): boolean {
   return true;
 }
 
-/** Draws the mask of dropout: 1 with probability 1 - rate, else 0. */
-function kept(
-  tf: Tf,
-  rate: number,
-  input: Tensor,
-  noise: Pass['noise'],
-  noiseShape: Config['noiseShape'],
-): Tensor {
-  const shape = (noiseShape ?? input.shape).map((size, axis) => size ?? input.shape[axis]!);
-  return tf.floor(tf.add(noise('uniform', shape), 1 - rate));
-}
-
-export function dropout(
-  tf: Tf,
-  rate: number,
-  input: Tensor,
-  noise: Pass['noise'],
-  noiseShape: Config['noiseShape'],
-): Tensor | undefined {
-  if (!isFraction(rate)) return undefined;
-  return tf.mul(input, tf.div(kept(tf, rate, input, noise, noiseShape), 1 - rate));
-}
-
 /**
  * Sets units to the value at which SELU saturates, and keeps mean and variance (alpha dropout,
  * Klambauer et al. 2017).
@@ -141,7 +118,7 @@ function alphaDropout(
   noiseShape: Config['noiseShape'],
 ): Tensor {
   const saturated = -1.673_263_242_354_377_2 * 1.050_700_987_355_480_5;
-  const mask = kept(tf, rate, input, noise, noiseShape);
+  const mask = dropoutMask(tf, rate, input, noise, noiseShape);
   const scale = 1 / Math.sqrt((1 - rate) * (1 + rate * saturated ** 2));
   const shift = -scale * saturated * rate;
   const dropped = tf.add(tf.mul(input, mask), tf.mul(tf.add(mask, -1), -saturated));

@@ -111,7 +111,7 @@ function patchAddWeight(tf: Tf): void {
     const constrained = constraint ? constraintFor(constraint, shape) : {};
     const problem =
       constrained === undefined
-        ? `has a constraint on '${name}' that Lockstep does not know: use one of nonNeg, unitNorm, maxNorm, minMaxNorm`
+        ? `has a constraint on '${name}' that Lockstep does not know: use one of nonNeg, unitNorm, maxNorm, minMaxNorm, or clipConstraint from 'lockstep'`
         : known === undefined
           ? `initializes '${name}' [${shape.join(', ')}] with ${initializer.getClassName()}, which Lockstep does not implement: use one of ${knownInitializers}`
           : undefined;
@@ -145,6 +145,8 @@ function constraintFor(
   shape: readonly number[],
 ): { readonly constraint: Constraint } | undefined {
   const config = constraint.getConfig() as {
+    min?: number;
+    max?: number;
     minValue?: number;
     maxValue?: number;
     rate?: number;
@@ -156,6 +158,7 @@ function constraintFor(
     axis in shape ? ({ constraint: { kind: 'norm', min, max, rate, axis } } as const) : undefined;
   const known: Readonly<Record<string, { readonly constraint: Constraint } | undefined>> = {
     NonNeg: { constraint: { kind: 'non-negative' } },
+    ClipWeights: { constraint: { kind: 'clip', min: config.min!, max: config.max! } },
     UnitNorm: norm(1, 1),
     MaxNorm: norm(0, config.maxValue!),
     MinMaxNorm: norm(config.minValue!, config.maxValue!),

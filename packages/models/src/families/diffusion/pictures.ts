@@ -190,7 +190,7 @@ function predictWith(tf: Tf, network: Apply, hasGate: boolean): Predict {
     // Bounded where there is almost no noise.
     const gain = tf.div(tf.mul(sine, detail ** 2), tf.mul(length, tf.maximum(cosine, 0.03)));
     const fine = tf.sub(mixture, tf.avgPool(mixture as Tensor4D, 3, 1, 'same'));
-    return tf.sub(prediction!, tf.mul(gate!, tf.mul(fine, gain)));
+    return tf.sub(prediction, tf.mul(gate, tf.mul(fine, gain)));
   };
 }
 

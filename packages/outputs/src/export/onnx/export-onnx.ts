@@ -25,7 +25,7 @@ import {
   toOnnx,
   useArithmetic,
 } from '@lockstep/tensorflow';
-import { loadNetworks } from '../../predict/load-networks.ts';
+import { openNetworks } from '../../predict/load-networks.ts';
 import type { StoredRun } from '../../common/stored-run.ts';
 import { fillDirectory } from '../export-directory.ts';
 import { classesFile, encodeClasses, explainClasses } from '../exported-classes.ts';
@@ -37,21 +37,25 @@ import { programsFor } from './programs.ts';
 export async function exportForOnnx(directory: string, run: StoredRun, log: Logger): Promise<void> {
   const tf = await loadTensorFlow({ backend: 'wasm' });
   useArithmetic(tf, run.settings.arithmetic ?? 1);
-  const loaded = await loadNetworks(tf, run);
+  const loaded = openNetworks(tf, run);
   try {
-    const functions = functionsOf(tf, run, loaded);
+    const functions = await loaded.withNetworks((networks) =>
+      functionsOf(tf, run, networks, loaded.models).map((each) => ({
+        ...each,
+        ...compute(tf, run, each),
+      })),
+    );
     const folderOf = (root: string, { name }: ExportedFunction): string =>
       functions.length === 1 ? root : join(root, name);
     const lines = await fillDirectory(directory, async (staging) => {
       const written: string[] = [];
-      for (const each of functions)
+      for (const each of functions) {
+        await write(folderOf(staging, each), run, each);
         written.push(
-          ...describe(
-            folderOf(directory, each),
-            await write(folderOf(staging, each), tf, run, each),
-          ),
+          ...describe(folderOf(directory, each), each.model),
           ...(each.classes === undefined ? [] : [explainClasses(each.classes)]),
         );
+      }
       return written;
     });
     if (functions.some(({ outputs }) => outputs === undefined))
@@ -69,13 +73,17 @@ export async function exportForOnnx(directory: string, run: StoredRun, log: Logg
   }
 }
 
+interface Translated {
+  readonly model: OnnxModel;
+  readonly example: string;
+}
+
 async function write(
   folder: string,
-  tf: Tf,
   run: StoredRun,
-  exported: ExportedFunction,
-): Promise<OnnxModel> {
-  const { model, example } = compute(tf, run, exported);
+  exported: ExportedFunction & Translated,
+): Promise<void> {
+  const { model, example } = exported;
   await makeDirectory(folder);
   const files = {
     'model.onnx': model.bytes,
@@ -88,14 +96,9 @@ async function write(
   const tokenizer = join(run.path, tokenizerName);
   const copy = join(folder, tokenizerName);
   if (await exists(tokenizer)) await onDisk(copy, () => copyFile(tokenizer, copy));
-  return model;
 }
 
-function compute(
-  tf: Tf,
-  run: StoredRun,
-  exported: ExportedFunction,
-): { readonly model: OnnxModel; readonly example: string } {
+function compute(tf: Tf, run: StoredRun, exported: ExportedFunction): Translated {
   try {
     const inputsFor = (sizes: AxisSizes) => tensorsOf(tf, exported.inputs, sizes);
     const model = toOnnx(tf, { ...exported, inputsFor, metadata: metadataOf(run, exported) });

@@ -4,6 +4,7 @@
  */
 import { type InputOrigin, knownTableOf, originOfInput } from '@lockstep/data';
 import {
+  type Apply,
   conditionOf,
   dataInputs,
   type LayersModel,
@@ -20,8 +21,8 @@ import {
 import { tracedSizes } from '@lockstep/tensorflow';
 import { imageLayout } from '../../image/layout.ts';
 import { predictionOf } from '../../predict/predictor.ts';
-import type { LoadedNetworks } from '../../predict/load-networks.ts';
-import type { StoredRun } from '../../common/stored-run.ts';
+import type { Networks } from '../../predict/load-networks.ts';
+import type { StoredNetwork, StoredRun } from '../../common/stored-run.ts';
 import { describeClasses, type ExportedClasses } from '../exported-classes.ts';
 import { conditionInput, dataInput, type Input, noiseInput, plainInput } from './inputs.ts';
 import {
@@ -60,7 +61,8 @@ interface Source {
 export function functionsOf(
   tf: Tf,
   run: StoredRun,
-  { networks, models }: LoadedNetworks,
+  networks: Networks,
+  models: ReadonlyMap<string, LayersModel>,
 ): ExportedFunction[] {
   const { recipe } = run;
   const source: Source = {
@@ -76,7 +78,8 @@ export function functionsOf(
   ];
   return declared.length > 0
     ? declared.map(withDistinctNames)
-    : [...models].map(([name, model]) => network(name, model));
+    : // Reading a network loads its model.
+      run.networks.map((stored) => network(stored, networks[stored.name] as Apply, models));
 }
 
 const fieldName = (name: string): string => (name === realName ? 'image' : name);
@@ -171,9 +174,19 @@ function languageModel(
   };
 }
 
-function network(name: string, model: LayersModel): ExportedFunction {
+/** Where a topology lists its inputs and outputs, each with the name of its layer first. */
+type Ends = Record<'input_layers' | 'output_layers', readonly (readonly [string])[]>;
+
+function network(
+  { name, manifest }: StoredNetwork,
+  apply: Apply,
+  models: ReadonlyMap<string, LayersModel>,
+): ExportedFunction {
+  const model = models.get(name)!;
+  // The stored names do not depend on how many layers this process has made.
+  const ends = manifest.topology['config'] as Ends;
   const nameOf = (kind: 'input' | 'output', index: number): string =>
-    model[`${kind}s`].length === 1 ? kind : model[`${kind}Names`][index]!;
+    model[`${kind}s`].length === 1 ? kind : ends[`${kind}_layers`][index]![0];
   const inputs = model.inputs.map(({ dtype, shape }, index) =>
     plainInput({
       name: nameOf('input', index),
@@ -186,11 +199,8 @@ function network(name: string, model: LayersModel): ExportedFunction {
     inputs: Object.fromEntries(inputs.map((input) => [input.port.name, input])),
     run(feeds) {
       const results = [
-        model.apply(
-          inputs.map(({ port }) => feeds[port.name]!),
-          { training: false },
-        ),
-      ].flat() as Tensor[];
+        apply<Tensor | Tensor[]>(...inputs.map(({ port }) => feeds[port.name]!)),
+      ].flat();
       return Object.fromEntries(results.map((result, index) => [nameOf('output', index), result]));
     },
   };

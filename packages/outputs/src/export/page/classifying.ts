@@ -25,7 +25,7 @@ export async function showClassifying(
       async ([name, stored]) => [name, await fetchWeights(stored)] as const,
     ),
   );
-  const { backend, made: probabilitiesOf } = await withNetworks(run.networks, (trained) => {
+  const { backend, made: probabilitiesOf } = await withNetworks(recipe, run.networks, (trained) => {
     const frozen = Object.fromEntries(weights.map(([name, each]) => [name, plainBase(tf, each)]));
     const networks = new Proxy(trained, {
       get: (_, name: string) => frozen[name] ?? trained[name],

@@ -14,15 +14,18 @@ import {
   pictureGenerator,
   type Recipe,
   type RecipeArguments,
-  type Tensor,
   type Wanted,
 } from '@lockstep/shared';
 import * as tf from '@tensorflow/tfjs';
 import { setWasmPaths } from '@tensorflow/tfjs-backend-wasm';
 import { repairKernels } from '@lockstep/tensorflow';
 import {
+  applyOf,
+  buildTrained,
   composeAttention,
   composeLayerNormalization,
+  loadOnDemand,
+  type NetworkBuilder,
   registerLayers,
   watchPositions,
 } from '@lockstep/models';
@@ -47,7 +50,7 @@ export function classesOf(recipe: Recipe, given?: RecipeArguments): DataClass[] 
 }
 
 export async function loadModel(recipe: Recipe, { networks: paths }: ExportedRun, latent: Latent) {
-  const { backend, made } = await withNetworks(paths, (networks) => {
+  const { backend, made } = await withNetworks(recipe, paths, (networks) => {
     const draw = drawWith(recipe, networks, latent);
     draw([latent.vectorOf(0)], 0);
     return { draw, drawStyled: recipe.styles && drawStyledWith(recipe, networks, latent) };
@@ -57,6 +60,7 @@ export async function loadModel(recipe: Recipe, { networks: paths }: ExportedRun
 
 /** Calls `make` with the exported networks on the first backend on which it does not fail. */
 export async function withNetworks<T>(
+  recipe: Recipe,
   paths: ExportedRun['networks'],
   make: (networks: Readonly<Record<string, Apply>>) => T,
 ): Promise<{ readonly backend: string; readonly made: T }> {
@@ -69,7 +73,9 @@ export async function withNetworks<T>(
   for (const backend of ['wasm', 'cpu']) {
     try {
       if (!(await tf.setBackend(backend))) continue;
-      const made = await loadNetworks(paths, make);
+      const load = (name: string): Promise<Apply> =>
+        loadNetwork(recipe.networks[name]!, paths[name]!);
+      const made = await loadOnDemand(Object.keys(paths), load)(make);
       return { backend, made };
     } catch (error) {
       fault = error;
@@ -80,46 +86,15 @@ export async function withNetworks<T>(
     : new Error('TensorFlow.js starts neither with WebAssembly nor with plain JavaScript');
 }
 
-/** Calls `make` until each network that it uses is loaded. No others are. */
-async function loadNetworks<T>(
-  paths: ExportedRun['networks'],
-  make: (networks: Readonly<Record<string, Apply>>) => T,
-): Promise<T> {
-  const loaded: Record<string, Apply> = {};
-  let missing: string | undefined;
-  const get = (_: unknown, name: string): Apply | undefined => {
-    if (name in paths && !(name in loaded))
-      throw new Error(`the network ${(missing = name)} is not loaded`);
-    return loaded[name];
-  };
-  const networks = new Proxy<Readonly<Record<string, Apply>>>(loaded, { get });
-  for (;;) {
-    missing = undefined;
-    try {
-      return make(networks);
-    } catch (error) {
-      if (missing === undefined) throw error;
-      loaded[missing] = await loadNetwork(paths[missing]!);
-    }
-  }
-}
-
-async function loadNetwork(path: string): Promise<Apply> {
-  const model = await tf.loadLayersModel(path);
+async function loadNetwork(build: NetworkBuilder, path: string): Promise<Apply> {
+  const { weightData, weightSpecs } = await tf.io.http(path).load!();
+  const model = await buildTrained(tf, build, tf.io.decodeWeights(weightData!, weightSpecs!));
   for (const layer of model.layers) {
     composeAttention(tf, layer);
     composeLayerNormalization(tf, layer);
     watchPositions(layer);
   }
-  const call = (...inputs: Tensor[]): Tensor | Tensor[] =>
-    model.apply(inputs, { training: false }) as Tensor | Tensor[];
-  const weights = Object.fromEntries(
-    model.weights.map((weight) => [weight.originalName, weight.read()]),
-  );
-  const frozenWeights = Object.fromEntries(
-    model.nonTrainableWeights.map((weight) => [weight.originalName, weight.read()]),
-  );
-  return Object.assign(call, { weights, frozenWeights }) as unknown as Apply;
+  return applyOf(tf, model);
 }
 
 function drawWith(recipe: Recipe, networks: Readonly<Record<string, Apply>>, latent: Latent) {

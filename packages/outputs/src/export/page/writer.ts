@@ -12,7 +12,7 @@ export interface Writer {
 }
 
 export async function loadWriter(recipe: Recipe, run: ExportedRun): Promise<Writer> {
-  const { backend, made: networks } = await withNetworks(run.networks, (networks) => {
+  const { backend, made: networks } = await withNetworks(recipe, run.networks, (networks) => {
     tf.tidy(() => void logitsOf(tf, recipe, networks, tf.zeros([1, 1], 'int32')));
     return networks;
   });

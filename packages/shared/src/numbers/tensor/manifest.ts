@@ -49,6 +49,8 @@ export type Initializer = Immutable<z.infer<typeof initializer>>;
 /** A condition that a parameter is made to meet after each update. */
 const constraint = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('non-negative') }),
+  // Each element is brought into [min, max].
+  z.object({ kind: z.literal('clip'), min: z.number(), max: z.number() }),
   // The L2 norms along `axis` are brought into [min, max], or `rate` of the way there.
   z.object({
     kind: z.literal('norm'),

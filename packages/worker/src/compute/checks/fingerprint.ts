@@ -37,9 +37,9 @@ import {
   streams,
   textGenerator,
 } from '@lockstep/shared';
-import { vocabularyOf } from '@lockstep/models';
+import { drawsInInference, vocabularyOf } from '@lockstep/models';
 import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
-import { drawsInInference } from '../../networks/seeded-random.ts';
+import { explainFailure } from './explain-failure.ts';
 import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';
 import type { ComputeContext } from '../compute-context.ts';
 import { checkedSums } from './check-sums.ts';
@@ -238,7 +238,7 @@ async function tryFunctions(
  * can fail here.
  */
 async function refusing<T>(
-  { recipe, backend }: ComputeContext,
+  { recipe, backend, run: settings }: ComputeContext,
   what: string,
   run: () => Promise<T>,
 ): Promise<T> {
@@ -250,7 +250,7 @@ async function refusing<T>(
     const message = error instanceof Error ? error.message : String(error);
     throw new LockstepError(
       'recipe-invalid',
-      msg`${subjectOf(recipe, what)} failed${sourceLineOf(recipe, error)}: ${explainRefusal(message) ?? message}`,
+      msg`${subjectOf(recipe, what)} failed${sourceLineOf(recipe, error)}: ${explainRefusal(message) ?? explainFailure(message, settings)}`,
       { cause: error },
     );
   }

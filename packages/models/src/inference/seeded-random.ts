@@ -2,14 +2,15 @@
  * Seeded random numbers for a recipe's own layers, such as the sampling layer of a VAE. A network's
  * builder gets a `tf` whose random functions take their numbers from the pass that is running.
  */
-import type { LayersModel, Tensor, Tf } from '@lockstep/shared';
-import { applyModel } from './network-inputs.ts';
-import { layersOf } from './network-rules.ts';
-import { dropout } from './noise-layers.ts';
-import { type Pass, plainPass } from './pass.ts';
+import type { InputSpec, Tensor, Tf } from '@lockstep/shared';
+
+/** Draws standard normal numbers, or uniform ones in [0, 1). */
+type Noise = (distribution: InputSpec['distribution'], shape: readonly number[]) => Tensor;
+/** The shape of a dropout mask: one size per axis, including the batch; null: the input's size. */
+type NoiseShape = readonly (number | null)[] | null | undefined;
 
 /** The noise of the network that is being called; undefined between calls. */
-let noise: Pass['noise'] | undefined;
+let noise: Noise | undefined;
 let fixedDraws = 0;
 const seeded = new WeakMap<Tf, Tf>();
 
@@ -44,18 +45,18 @@ function randomFunctions(tf: Tf) {
 export const drawsInInference = (): number => fixedDraws;
 
 /**
- * Runs a network whose layers may call the seeded functions. Outside of training, every call of the
- * network gets the same numbers, so that its result depends on its inputs alone.
+ * Runs a network whose layers may call the seeded functions. Outside of training there is no
+ * `given` noise: every call then gets the same numbers, so its result depends on its inputs alone.
  */
-export function withNoiseOf<Result>(tf: Tf, pass: Pass, run: () => Result): Result {
+export function withNoise<Result>(tf: Tf, given: Noise | undefined, run: () => Result): Result {
   let seed = 0;
-  const fixed: Pass['noise'] = (distribution, shape) => {
+  const fixed: Noise = (distribution, shape) => {
     fixedDraws += 1;
     const draw = distribution === 'normal' ? tf.randomNormal : tf.randomUniform;
     return draw([...shape], 0, 1, 'float32', (seed += 1));
   };
   const before = noise;
-  noise = pass.training ? pass.noise : fixed;
+  noise = given ?? fixed;
   try {
     return run();
   } finally {
@@ -63,23 +64,26 @@ export function withNoiseOf<Result>(tf: Tf, pass: Pass, run: () => Result): Resu
   }
 }
 
-/**
- * Whether layers of a recipe's own classes may call the seeded functions in training. It runs
- * the model on two samples of zeros. If that fails, the answer is yes, which only costs time.
- */
-export function mayCallRandom(tf: Tf, model: LayersModel): boolean {
-  // TF.js for Node is compiled to functions, so a class is not one of its layers.
-  if (!layersOf(model).some((layer) => String(layer.constructor).startsWith('class'))) return false;
-  try {
-    tf.tidy(() => {
-      const inputs = model.inputs.map(({ shape, dtype }) =>
-        tf.zeros([2, ...shape.slice(1).map((size) => size ?? 1)], dtype),
-      );
-      // This pass has no noise, and throws if a layer asks for some.
-      withNoiseOf(tf, plainPass, () => applyModel(model, model.name, inputs, plainPass));
-    });
-    return false;
-  } catch {
-    return true;
-  }
+/** Draws the mask of dropout: 1 with probability 1 - rate, else 0. */
+export function dropoutMask(
+  tf: Tf,
+  rate: number,
+  input: Tensor,
+  draw: Noise,
+  noiseShape: NoiseShape,
+): Tensor {
+  const shape = (noiseShape ?? input.shape).map((size, axis) => size ?? input.shape[axis]!);
+  return tf.floor(tf.add(draw('uniform', shape), 1 - rate));
+}
+
+/** Undefined unless the rate is between 0 and 1. */
+export function dropout(
+  tf: Tf,
+  rate: number,
+  input: Tensor,
+  draw: Noise,
+  noiseShape: NoiseShape,
+): Tensor | undefined {
+  if (!(rate > 0 && rate < 1)) return undefined;
+  return tf.mul(input, tf.div(dropoutMask(tf, rate, input, draw, noiseShape), 1 - rate));
 }

@@ -1,0 +1,87 @@
+/**
+ * Makes an error inside a layer name that layer: while a network is built, in the forward pass, and
+ * in the backward passes, which run long after the layer has returned.
+ */
+import type { Layer } from '@lockstep/models';
+import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
+import { isAutomaticName } from './topology.ts';
+
+type Shape = readonly (number | null)[];
+type Apply = (this: Layer, inputs: unknown, ...rest: unknown[]) => unknown;
+
+interface TapeNode {
+  gradient?: (dys: Tensor[]) => Record<string, () => Tensor>;
+}
+
+/** Errors and tape nodes that have their layer. The innermost layer sees them first. */
+const attributed = new WeakSet<object>();
+const patched = new WeakSet<object>();
+
+export function nameLayersInErrors(tf: Tf): void {
+  const prototype = tf.layers.Layer.prototype as unknown as { apply: Apply };
+  if (patched.has(prototype)) return;
+  patched.add(prototype);
+  const { apply } = prototype;
+  prototype.apply = function (inputs, ...rest) {
+    const run = (): unknown => apply.call(this, inputs, ...rest);
+    const isModel = this instanceof tf.LayersModel;
+    return isModel ? run() : within(tf, (message) => explain(this, inputs, message), run);
+  };
+}
+
+/** Calls `run`, and rewrites its errors and those of the gradients of its operations. */
+function within<Result>(tf: Tf, rewrite: (message: string) => string, run: () => Result): Result {
+  const { state } = tf.engine();
+  const tape = (state.gradientDepth > 0 ? state.activeTape : []) as TapeNode[];
+  const start = tape.length;
+  try {
+    const result = run();
+    for (const node of tape.slice(start)) {
+      const { gradient } = node;
+      if (gradient === undefined || attributed.has(node)) continue;
+      attributed.add(node);
+      node.gradient = (dys) =>
+        Object.fromEntries(
+          Object.entries(within(tf, rewrite, () => gradient(dys))).map(([input, compute]) => [
+            input,
+            () => within(tf, rewrite, compute),
+          ]),
+        );
+    }
+    return result;
+  } catch (error) {
+    if (error instanceof Error && !(error instanceof LockstepError) && !attributed.has(error)) {
+      attributed.add(error);
+      error.message = rewrite(error.message);
+    }
+    throw error;
+  }
+}
+
+function explain(layer: Layer, inputs: unknown, message: string): string {
+  const shapes = [inputs].flat().map((input) => (input as { shape?: Shape } | undefined)?.shape);
+  if (!shapes.every((shape) => shape !== undefined)) return message;
+  const className = layer.getClassName();
+  // TF.js numbers its names by process, so they would tell the user nothing.
+  const subject = isAutomaticName(layer.name, className)
+    ? `an unnamed ${className} layer`
+    : `layer '${layer.name}' (${className})`;
+  const { targetShape } = layer as { targetShape?: Shape };
+  const mismatch = targetShape && explainReshape(shapes[0]!, targetShape);
+  if (mismatch !== undefined) return `${subject} ${mismatch}`;
+  return `${message.replace(/\.$/, '')}. This is in ${subject}, whose input is ${shapes.map(shown).join(' and ')}`;
+}
+
+const shown = (shape: Shape): string =>
+  `[${shape.map((size, axis) => (axis === 0 ? 'n' : (size ?? '?'))).join(', ')}]`;
+
+/** Says why the samples of an input do not fit a target shape. Undefined if they may. */
+function explainReshape(input: Shape, target: Shape): string | undefined {
+  if (input.slice(1).includes(null)) return undefined;
+  const product = (sizes: Shape): number => sizes.reduce<number>((all, size) => all * size!, 1);
+  const known = target.filter((size) => size !== null && size >= 0);
+  const [given, wanted] = [product(input.slice(1)), product(known)];
+  const isOpen = known.length < target.length;
+  if (isOpen ? given % wanted === 0 : given === wanted) return undefined;
+  return `cannot reshape ${shown(input)} to ${shown([null, ...target.map((size) => size ?? -1)])}: a sample has ${given} numbers, and the targetShape needs ${isOpen ? 'a multiple of ' : ''}${wanted}. Change the targetShape, or the size of the layer before it`;
+}

@@ -1,0 +1,26 @@
+import { withNoise } from '@lockstep/models';
+import type { LayersModel, Tf } from '@lockstep/shared';
+import { applyModel } from './network-inputs.ts';
+import { layersOf } from './network-rules.ts';
+import { plainPass } from './pass.ts';
+
+/**
+ * Whether layers of a recipe's own classes may call the seeded functions in training. It runs
+ * the model on two samples of zeros. If that fails, the answer is yes, which only costs time.
+ */
+export function mayCallRandom(tf: Tf, model: LayersModel): boolean {
+  // TF.js for Node is compiled to functions, so a class is not one of its layers.
+  if (!layersOf(model).some((layer) => String(layer.constructor).startsWith('class'))) return false;
+  try {
+    tf.tidy(() => {
+      const inputs = model.inputs.map(({ shape, dtype }) =>
+        tf.zeros([2, ...shape.slice(1).map((size) => size ?? 1)], dtype),
+      );
+      // This pass has no noise, and throws if a layer asks for some.
+      withNoise(tf, plainPass.noise, () => applyModel(model, model.name, inputs, plainPass));
+    });
+    return false;
+  } catch {
+    return true;
+  }
+}

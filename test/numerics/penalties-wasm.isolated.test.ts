@@ -1,0 +1,3 @@
+import { testPenalties } from './penalties.ts';
+
+await testPenalties('wasm');
