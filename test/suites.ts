@@ -110,6 +110,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/onnx/recipes.test.ts': 120,
   'test/clusters/slurm.test.ts': 110,
   'test/network/team.test.ts': 110,
+  'test/network/mesh.test.ts': 100,
   'test/lifecycle/gpus.test.ts': 110,
   'test/clusters/wide-area.test.ts': 100,
   'test/gpu/stand-in/recipes.test.ts': 100,

@@ -22,8 +22,8 @@ export function swiftshaderVariables(directory, environment) {
 }
 
 /**
- * For tests: SwiftShader where `npm run setup:swiftshader` has put it, unless the environment names a
- * driver itself. Otherwise nothing.
+ * For tests: SwiftShader where `npm run setup:swiftshader` has put it, unless the environment names
+ * a driver itself. Otherwise nothing.
  */
 export function testVariables(environment) {
   const directory = join(storeDirectory(), 'swiftshader');

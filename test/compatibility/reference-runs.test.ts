@@ -1,7 +1,7 @@
 /**
  * The runs whose weights and losses are recorded in test/fixtures/reference-runs.json still give
- * those bits: all of them on this Node, and one of them on other releases. `npm run setup:nodes` installs
- * those; without it they are skipped by name, or fail where LOCKSTEP_REQUIRE_NODES=1 (CI).
+ * those bits: all of them on this Node, and one of them on other releases. `npm run setup:nodes`
+ * installs those; without it they are skipped by name, or fail where LOCKSTEP_REQUIRE_NODES=1 (CI).
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';

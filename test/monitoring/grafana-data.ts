@@ -1,6 +1,6 @@
 /**
- * Texts and colours of a panel, computed by Grafana's own `@grafana/data`, which `npm run setup:grafana`
- * installs apart from Lockstep's packages.
+ * Texts and colours of a panel, computed by Grafana's own `@grafana/data`, which
+ * `npm run setup:grafana` installs apart from Lockstep's packages.
  */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';

@@ -1,6 +1,6 @@
 /**
- * ONNX's checker and ONNX Runtime, which `npm run setup:onnxruntime` installs apart from Lockstep's own
- * packages.
+ * ONNX's checker and ONNX Runtime, which `npm run setup:onnxruntime` installs apart from Lockstep's
+ * own packages.
  */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,7 +1,7 @@
 /**
  * Other systems, played on Linux: Node for Windows under Wine, Node for arm64 under qemu, and a
- * faked macOS. `npm run setup:systems` unpacks the first two; without it their tests are skipped by name,
- * or fail where LOCKSTEP_REQUIRE_SYSTEMS=1 (CI).
+ * faked macOS. `npm run setup:systems` unpacks the first two; without it their tests are skipped by
+ * name, or fail where LOCKSTEP_REQUIRE_SYSTEMS=1 (CI).
  */
 import { spawn } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
