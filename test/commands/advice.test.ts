@@ -10,7 +10,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { type AddressInfo, createServer } from 'node:net';
 import os from 'node:os';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { LockstepError, loggerFrom, printed, silentLogger, usableCores } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { withCleanups } from '../../packages/coordinator/src/session/cleanups.ts';
@@ -117,6 +117,13 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
     // A larger batch would exceed its 40 rows, and its own has fewer samples than there are workers.
     await follow(lineFor('table'), /shards\. (--workers 4) is enough/);
   },
+  async 'uneven-shards'(t) {
+    const advice = /as long as with 2 workers\. (--.*) gives each the same/;
+    await follow(`${digits} --workers 3`, advice, '--shards 3');
+    assert.doesNotMatch(await plan(`${digits} --workers 3 --shards 8`), /do not divide/);
+    const { directory } = await train(t, smallGan);
+    await follow(`--resume --run-dir ${directory} --workers 3`, /\. (--workers 2) is enough/);
+  },
   async 'small-shards'(t) {
     await listGpus(t, 2);
     const line = `${digits} --spawn --backend cuda --batch-size 64 --shards 8`;
@@ -137,7 +144,7 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
       '--steps 2343',
     );
   },
-  async 'few-updates'() {
+  async 'few-updates'(t) {
     await follow(
       `${digits} --batch-size 512`,
       /only 585 steps.* give (--steps \d+)\./,
@@ -145,6 +152,9 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
     );
     const flags = find(await plan(`${digits} --epochs 50`), /give (.*) instead of --epochs/);
     await expectPlan(`${digits} ${flags}`, '--steps 2343');
+    await listGpus(t, 4);
+    const smaller = /only 366 steps.*\. (--batch-size .*) gives more updates/;
+    await follow('--workers 4 --epochs 50', smaller, '--epochs 50', '--steps 5859');
   },
   async 'no-scores'() {
     await follow(
@@ -227,12 +237,10 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
       '--set width 2',
     );
     await expectPlan(await advised('--batch-size 2'), '--shards 2');
-    await expectPlan(
-      await advised('--set depth=0'),
-      '--set depth 0',
-      '--set width 2',
-      '--set classes false',
-    );
+    const shallow = await plan(await advised('--set depth=0'));
+    assert.doesNotMatch(shallow, /REFUSED|WARN (?!The recipe is not the one)/);
+    for (const setting of ['depth 0', 'width 2', 'classes false'])
+      assert.ok(shallow.includes(`\n--set ${setting} `), shallow);
     const other = join((await writeRecipeFiles(await temporaryDirectory(t))).folder, 'one-hot.npz');
     const next = await train(t, (await advised(`--data ${other}`)).replace('--dry-run', ''));
     assert.match(next.output(), / 8 samples/);
@@ -330,6 +338,70 @@ test(
       /^--steps +2343 +from epochs and batch size: 5 epochs x 60000 samples \/ 128 per step$/m,
     );
     assert.deepEqual(await readdir(folder), []);
+  },
+);
+
+describe('--dry-run', { skip: needsShell }, () => {
+  const warningsIn = (output: string): string[] => output.match(/(?<=WARN ).*/g) ?? [];
+
+  test('has the warnings of the real run', async (t) => {
+    await listGpus(t, 0);
+    const recipe = await writeRecipe(t, 'w.sub(1).square()');
+    const { directory } = await train(t, `${recipe} --steps 1 --batch-size 4`);
+    const changed = await writeRecipe(t, 'w.sub(2).square()');
+    const line = `--config ${directory}/config.json ${changed} --epsilon 3`;
+    const planned = warningsIn(await plan(line));
+    assert.match(planned.join('\n'), /^The recipe is not the one.*\n./);
+    const [beforeWorkers] = (await train(t, line)).output().split('INFO Recipe ');
+    assert.deepEqual(planned, warningsIn(beforeWorkers!));
+  });
+
+  test('has the refusals of keys, tokens and checkpoints', async (t) => {
+    await listGpus(t, 0);
+    const { directory } = await train(t, `${smallGan} --steps 2`);
+    for (const flag of ['--keys', '--metrics-token'])
+      assert.match(await plan(`${digits} ${flag} ${directory}/missing`), /REFUSED .*missing/);
+    const resume = `--resume --run-dir ${directory}`;
+    assert.match(await plan(`${resume} --steps 1`), /REFUSED .* it is past step 1/);
+    await rm(join(directory, 'checkpoints'), { recursive: true });
+    assert.match(await plan(resume), /REFUSED The checkpoints .* are gone/);
+    assert.ok(!(await readdir(directory)).includes('checkpoints'));
+  });
+
+  test('shows tf32 only for GPUs', async (t) => {
+    await listGpus(t, 0);
+    await expectPlan(`${digits} --spawn --backend wasm`, '--precision float32');
+    await listGpus(t, 1);
+    await expectPlan(`${digits} --spawn --backend cuda`, '--precision tf32');
+  });
+});
+
+test('one refusal names all that --patience needs', { skip: needsShell }, async (t) => {
+  await listGpus(t, 0);
+  const folder = await temporaryDirectory(t);
+  const rows = Array.from({ length: 40 }, (_, row) => `${row % 7},${row / 4}\n`);
+  await writeFiles(folder, { 'table.csv': `size,price\n${rows.join('')}` });
+  const line = `--data ${folder}/table.csv --steps 2 --patience 5`;
+  const flags = find(await plan(line), /REFUSED .*: add (.*)\. METRIC .* error /);
+  assert.equal(flags, '--keep-best METRIC --evaluate-every epoch --hold-out 0.1');
+  assert.match(
+    (await train(t, `${line} ${flags.replace('METRIC', 'error')}`)).output(),
+    /The best model, with error/,
+  );
+  await follow(`${digits} --patience 5`, /REFUSED .*: add (--keep-best fid)\.$/);
+});
+
+test(
+  '--config with another recipe leaves out the settings that it lacks',
+  { skip: needsShell },
+  async (t) => {
+    await listGpus(t, 0);
+    const { directory } = await train(t, smallGan);
+    const line = `--config ${directory}/config.json --recipe dcgan`;
+    const output = await plan(line);
+    assert.match(output, /Left out --set width=2 classes=false of --config/);
+    assert.doesNotMatch(output, /REFUSED/);
+    assert.match(await plan(`${line} --set width=2`), /REFUSED .*--set/);
   },
 );
 

@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { defaultsOf, durationMs, flagOf, leavesHost, LockstepError } from '@lockstep/shared';
+import {
+  defaultsOf,
+  durationMs,
+  flagOf,
+  leavesHost,
+  LockstepError,
+  newestArithmetic,
+} from '@lockstep/shared';
 import { parseCommandLine } from './command-line.ts';
 import { checkBatch, checkWorkers, type ConfigFile, resolveOptions } from './resolve-options.ts';
 import { type Options, optionNames, optionTable } from './option-table.ts';
@@ -267,7 +274,7 @@ describe('coordinator options', () => {
         await arithmeticOf({ about: {}, arithmetic: 2 }),
         await arithmeticOf({}),
       ],
-      [1, 2, 9],
+      [1, 2, newestArithmetic],
     );
   });
 

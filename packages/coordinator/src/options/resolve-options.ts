@@ -234,7 +234,6 @@ function checkTogether(options: Options): void {
   const {
     workers,
     spawn,
-    keepBest,
     audit,
     execution,
     precision,
@@ -247,10 +246,6 @@ function checkTogether(options: Options): void {
   } = options;
   // With --spawn alone, the number of workers depends on the GPUs, which are not known yet.
   if (workers !== undefined || !spawn) checkWorkers(options, workers ?? defaultWorkers);
-  refuseIf(
-    options.patience !== undefined && keepBest === undefined,
-    '--patience requires --keep-best METRIC.',
-  );
   refuseIf(
     options.initOptimizer && options.initFrom === undefined,
     '--init-optimizer requires --init-from RUN.',

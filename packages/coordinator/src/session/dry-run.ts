@@ -1,12 +1,17 @@
-/** `coordinator --dry-run`: plans a run as `train` does, and prints the plan instead of training. */
-import { resolve } from 'node:path';
+/**
+ * `coordinator --dry-run`: plans and checks a run with the functions that `runTraining` calls, and
+ * prints the plan instead of training. It has no warning or refusal of its own.
+ */
 import type { Logger } from '@lockstep/shared';
 import { formatPlan } from '../reporting/plan-table.ts';
-import { checkVacant } from '../setup/advice/refusals.ts';
+import { checkSecret } from '../setup/check-resume.ts';
+import { previewRun } from '../setup/open-run.ts';
 import { derived, type PlanValues } from '../setup/plan-values.ts';
-import { describePrivacy } from '../setup/privacy.ts';
+import type { PreparedRun } from '../setup/plan.ts';
 import type { RunRequest } from '../setup/request.ts';
+import { readRunMetadata } from '../setup/run-metadata.ts';
 import { withCleanups } from './cleanups.ts';
+import { readAccess } from './host.ts';
 import type { Placement } from './place-workers.ts';
 import { placeTraining, type PlannedTraining, planTraining } from './plan-training.ts';
 import { remarkOnPlan, warnOfPlan } from './review-plan.ts';
@@ -19,15 +24,41 @@ export function dryRun(
   return withCleanups(async (cleanups) => {
     // Nothing has to be saved, so a signal may simply end the process.
     const planned = (await planTraining(request, { log, stop: new Promise(() => {}) }, cleanups))!;
-    const { commandLine, origin, options, prepared } = planned;
-    const placement = await placeTraining(planned, {}, log);
-    print(formatPlan({ ...prepared.plan.values, ...explainWorkers(planned, placement) }));
-    if (options.epsilon !== undefined) log.info(describePrivacy(prepared, options).guarantee);
+    const { context, options, prepared } = planned;
+    await readAccess(options, log);
+    const start = await previewRun(planned, context.source, withStoredBases(planned), log);
+    checkSecret(prepared, options, start.checkpoint?.cursor.step ?? 0);
+    const placement = await placeTraining(planned, start, log);
+    const workers = explainWorkers(planned, placement);
+    print(
+      formatPlan({ ...prepared.plan.values, ...explainPrecision(planned, placement), ...workers }),
+    );
     warnOfPlan(planned, placement, log);
     remarkOnPlan(planned, placement, log);
-    if (origin.resumes === undefined && options.runDir !== undefined)
-      await checkVacant(resolve(options.runDir), commandLine, prepared);
   });
+}
+
+/** A dry run downloads no bases, so it takes them to be those of the stored run. */
+function withStoredBases({ origin: { base }, prepared }: PlannedTraining): PreparedRun {
+  const bases = base && readRunMetadata(base.file).bases;
+  if (bases === undefined || prepared.recipe.bases === undefined) return prepared;
+  return { ...prepared, plan: { ...prepared.plan, run: { ...prepared.plan.run, bases } } };
+}
+
+/** Corrects the row of the precision where `tf32` means float32. */
+function explainPrecision(
+  { expected, prepared: { plan } }: PlannedTraining,
+  { options, devices }: Placement,
+): PlanValues {
+  if (plan.values['precision']?.value !== 'tf32') return {};
+  const lacksGpus = options.spawn
+    ? devices.gpus.length === 0
+    : expected.isGuess && expected.kind === 'cpu';
+  if (options.epsilon !== undefined)
+    return { precision: { value: 'float32', ...derived(['epsilon']) } };
+  return lacksGpus
+    ? { precision: { value: 'float32', ...derived(['devices'], 'only NVIDIA GPUs have TF32') } }
+    : {};
 }
 
 function explainWorkers(

@@ -2,9 +2,10 @@
 import { dirname } from 'node:path';
 import { type DeviceKind, type Logger, silentLogger } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
+import { isSameRecipe } from '../options/resolve-options.ts';
 import { refuseWithAdvice } from '../setup/advice/refusals.ts';
 import { checkSources } from '../setup/check-resume.ts';
-import { checkEvaluated } from '../setup/evaluations.ts';
+import { checkBestFlags, checkEvaluated } from '../setup/evaluations.ts';
 import { inheritOptions } from '../setup/fine-tuning/earlier-run.ts';
 import { localPath, resolveInitFrom } from '../setup/initial-weights/source.ts';
 import type { OpenRun } from '../setup/open-run.ts';
@@ -59,6 +60,8 @@ export async function planTraining(
     stored: resumed && readRunMetadata(resumed.file),
     source,
     given: traceOptions(request, options),
+    replacesRecipe:
+      isRepeat && !isSameRecipe(options.recipe, origin.base!.file.recipe as Options['recipe']),
     isDryRun,
     secret: await openSecret(options, origin.resumes),
     log,
@@ -85,6 +88,7 @@ async function planChecked(
 ): Promise<PreparedRun> {
   const prepared = await planRun(options, context);
   try {
+    await checkBestFlags(prepared, options, resumes !== undefined);
     checkEvaluated(prepared);
     if (resumes !== undefined) checkSources(context.stored!, resumes, prepared);
     return prepared;

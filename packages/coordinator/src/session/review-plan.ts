@@ -7,10 +7,12 @@ import {
   findIdleCores,
   findIdleWorkers,
   findSmallShards,
+  findUnevenShards,
   type Sharing,
 } from '../setup/advice/workers.ts';
 import { describeScores } from '../setup/evaluations.ts';
 import type { RunPlan } from '../setup/plan.ts';
+import { describePrivacy } from '../setup/privacy.ts';
 import { sharingNote } from './local-workers/plan-local-workers.ts';
 import type { Placement } from './place-workers.ts';
 import type { PlannedTraining } from './plan-training.ts';
@@ -19,6 +21,11 @@ import { unreachedPhases, unsuitableSchedules } from './warnings.ts';
 export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
   const { commandLine, origin, options, expected, prepared } = planned;
   const { recipe, plan } = prepared;
+  if (options.epsilon !== undefined) {
+    const { guarantee, gaps } = describePrivacy(prepared, options);
+    log.info(guarantee);
+    log.warn(gaps);
+  }
   const scores = describeScores(options, prepared, origin.resumes !== undefined);
   if (scores !== undefined) log.info(scores);
   const shared = sharingNote(placement.options, placement.devices);
@@ -104,6 +111,7 @@ function findProblems(
     !isResumed && findFewUpdates(options, plan),
   ];
   const notes = [
+    findUnevenShards(sharing),
     cores && findIdleCores(sharing, cores),
     !isResumed && findNoScores(options, plan, prepared),
   ];

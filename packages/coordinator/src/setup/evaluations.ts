@@ -1,15 +1,18 @@
 /** Refuses flags for evaluations that do not suit the recipe. */
+import { hasTestSplit, planData } from '@lockstep/data';
 import {
   canScoreQuality,
   judgedMetric,
   LockstepError,
+  msg,
   namesQuality,
+  option,
   qualityMetrics,
   qualityName,
   type Recipe,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { PreparedRun } from './plan.ts';
+import type { PreparedRun, RunPlan } from './plan.ts';
 
 /** Returns the name of a network whose learning rate follows evaluations (`reduceOnPlateau`). */
 export function findPlateauNetwork({ optimizers }: Recipe): string | undefined {
@@ -61,6 +64,48 @@ export function describeScores(
   return plan.qualityImages > 0 && plan.qualityImages === dataset.count
     ? `fid and coverage compare ${dataset.count} generated images with as many real ones, which are all that the data has.`
     : undefined;
+}
+
+/** Whether `--keep-best` has no evaluations to choose from. */
+export function lacksInterval(
+  { keepBest, qualityImages }: EvaluationFlags,
+  { evaluates }: Pick<RunPlan, 'evaluates'>,
+  isResumed: boolean,
+): boolean {
+  // The flags with which a run began stay in its config.json when its scores are turned off.
+  return keepBest !== undefined && !evaluates && !(isResumed && qualityImages === 0);
+}
+
+/** Refuses `--patience` or `--keep-best` without the flags that they need, and names all at once. */
+export async function checkBestFlags(
+  { recipe, plan }: PreparedRun,
+  flags: EvaluationFlags & Pick<Options, 'patience'>,
+  isResumed: boolean,
+): Promise<void> {
+  const lacksMetric = flags.patience !== undefined && flags.keepBest === undefined;
+  if (!lacksMetric && !lacksInterval(flags, plan, isResumed)) return;
+  const readsHeldOut = recipe.evaluations !== undefined;
+  if (!readsHeldOut && !canScoreQuality(recipe))
+    throw new LockstepError(
+      'usage',
+      `The recipe '${recipe.name}' declares no evaluations. Leave out --patience, or add them to the recipe (docs/reference/recipes.md).`,
+    );
+  const needsInterval = readsHeldOut && !plan.evaluates;
+  const needsSplit = needsInterval && !(await hasTestSplit(await planData(plan.request)));
+  const missing = option({
+    ...(lacksMetric && { keepBest: readsHeldOut ? 'METRIC' : 'fid' }),
+    ...(needsInterval && { evaluateEvery: 'epoch' }),
+    ...(needsSplit && { holdOut: 0.1 }),
+  });
+  const problem = lacksMetric
+    ? msg`${option('patience')} requires ${option('keepBest')}`
+    : msg`${option('keepBest')} requires ${option('evaluateEvery')}`;
+  // The names of a recipe's metrics are known only after an evaluation.
+  const metrics =
+    lacksMetric && readsHeldOut
+      ? ' METRIC is one that the evaluations log, such as loss, accuracy, or error for a number of a table.'
+      : '';
+  throw new LockstepError('usage', msg`${problem}: add ${missing}.${metrics}`);
 }
 
 /** Refuses flags for evaluations that the run lacks. */

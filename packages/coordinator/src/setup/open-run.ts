@@ -9,7 +9,7 @@ import {
   makeDirectory,
   systemClock,
 } from '@lockstep/shared';
-import { loadRecipe } from '@lockstep/models';
+import { isRemote, loadRecipe } from '@lockstep/models';
 import type { Options } from '../options/option-table.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import { checkpointOfStep, latestCheckpoint } from '../storage/checkpoint/read.ts';
@@ -67,32 +67,69 @@ interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly source: InitSource | undefined;
   readonly prepared: PreparedRun;
   readonly log: Logger;
+  /** Whether the weights of `--init-from` stay unread, and are taken to be as they were. */
+  readonly skipsWeights?: boolean;
+}
+
+function toOpening(
+  { origin: { resumes, step, base }, options: asked }: RunRequest,
+  source: InitSource | undefined,
+  prepared: PreparedRun,
+  log: Logger,
+): OpenRunOptions {
+  const recorded = resumes === undefined ? undefined : (base!.file.initFrom as string | undefined);
+  const options = { ...asked, initFrom: source?.canonical ?? recorded };
+  return { resumes, base, step, options, source, prepared, log };
+}
+
+/**
+ * Reads what `openRun` would start from, with its warnings and refusals. It takes no lock, writes
+ * nothing, and downloads no weights.
+ */
+export async function previewRun(
+  request: RunRequest,
+  source: InitSource | undefined,
+  prepared: PreparedRun,
+  log: Logger,
+): Promise<Partial<Pick<OpenRun, 'checkpoint' | 'initialWeights'>>> {
+  const skipsWeights = source?.kind === 'published' && isRemote(source.nameOrPath);
+  const opening = { ...toOpening(request, source, prepared, log), skipsWeights };
+  const { resumes, options } = opening;
+  if (resumes !== undefined) return readResumedStart(resumes, opening);
+  const initialWeights = await readNewStart(opening);
+  if (options.runDir !== undefined)
+    await checkVacant(resolve(options.runDir), request.commandLine, prepared);
+  return { initialWeights };
+}
+
+/** Reads the weights of `--init-from`, and warns of sources that differ from those of `--config`. */
+async function readNewStart(opening: OpenRunOptions): Promise<InitialWeights | undefined> {
+  const { base, source, prepared, skipsWeights, log } = opening;
+  const initialWeights = skipsWeights ? undefined : await weightsOf(opening);
+  if (base !== undefined) {
+    // Another --init-from than the file's was chosen, so it needs no warning.
+    const isChosen = source !== undefined && source.text !== base.file.initFrom;
+    const start =
+      isChosen || skipsWeights ? readRunMetadata(base.file).initialSha256 : initialWeights?.sha256;
+    for (const sentence of changedSources(base, prepared, start)) log.warn(sentence);
+  }
+  return initialWeights;
 }
 
 export async function openRun(
-  { commandLine, origin: { resumes, step, base }, options: asked }: RunRequest,
+  request: RunRequest,
   source: InitSource | undefined,
   prepared: PreparedRun,
   log: Logger,
 ): Promise<OpenRun> {
-  const recorded = resumes === undefined ? undefined : (base!.file.initFrom as string | undefined);
-  const options = { ...asked, initFrom: source?.canonical ?? recorded };
-  const opening = { resumes, base, step, options, source, prepared, log };
+  const { commandLine } = request;
+  const opening = toOpening(request, source, prepared, log);
+  const { resumes, base, options } = opening;
   if (resumes !== undefined) {
-    const about = readRunMetadata(base!.file);
-    if (about.recipeHash !== undefined && about.recipeHash === prepared.plan.formerRecipe.ownHash)
-      log.warn(
-        'This run began with a Lockstep that did not note the files that a recipe imports: if they have changed, its weights differ.',
-      );
-    return openLocked(resumes, opening, about.initialSha256, () => openResumed(resumes, opening));
+    const { initialSha256 } = readRunMetadata(base!.file);
+    return openLocked(resumes, opening, initialSha256, () => openResumed(resumes, opening));
   }
-  const initialWeights = await weightsOf(opening);
-  if (base !== undefined) {
-    // Another --init-from than the file's was chosen, so it needs no warning.
-    const isChosen = source !== undefined && source.text !== base.file.initFrom;
-    const start = isChosen ? readRunMetadata(base.file).initialSha256 : initialWeights?.sha256;
-    for (const sentence of changedSources(base, prepared, start)) log.warn(sentence);
-  }
+  const initialWeights = await readNewStart(opening);
   const claimed =
     options.runDir === undefined
       ? await claimRunDirectory(prepared.plan.recipeFile ?? prepared.recipe.name, new Date())
@@ -214,21 +251,26 @@ async function openNew(
   return { runId, directory, store, checkpoint: undefined, initialWeights };
 }
 
-async function openResumed(path: string, opening: OpenRunOptions): Promise<OpenedDirectory> {
-  const { step, options, prepared, log } = opening;
+/** Finds the checkpoint or the initial weights from which a run is resumed, and checks them. */
+async function readResumedStart(path: string, opening: OpenRunOptions) {
+  const { step, options, prepared, skipsWeights, log } = opening;
   const { file, path: configPath } = opening.base!;
   const { initialSha256, ...about } = readRunMetadata(file);
-  const store = await openCheckpointStore(join(path, 'checkpoints'), options.keep);
+  if (about.recipeHash !== undefined && about.recipeHash === prepared.plan.formerRecipe.ownHash)
+    log.warn(
+      'This run began with a Lockstep that did not note the files that a recipe imports: if they have changed, its weights differ.',
+    );
+  const folder = join(path, 'checkpoints');
   const { latest, skipped } =
     step === undefined
-      ? await latestCheckpoint(store.directory)
-      : { latest: await checkpointOfStep(store.directory, step), skipped: [] };
+      ? await latestCheckpoint(folder)
+      : { latest: await checkpointOfStep(folder, step), skipped: [] };
   for (const reason of skipped) log.warn(reason);
   if (latest !== undefined) checkCheckpoint(latest.checkpoint, latest.path, prepared);
   else if (skipped.length > 0) {
     throw new LockstepError(
       'resume-invalid',
-      `No checkpoint in ${store.directory} can be used. ${skipped[0]!} Restore a good copy, or start a new run.`,
+      `No checkpoint in ${folder} can be used. ${skipped[0]!} Restore a good copy, or start a new run.`,
     );
   } else if (await hadCheckpoint(path)) {
     const advice =
@@ -243,8 +285,9 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
   // it again.
   const isAsBefore = options.initFrom === file.initFrom;
   const initialWeights =
-    checkpoint !== undefined && isAsBefore ? undefined : await weightsOf(opening);
+    skipsWeights || (checkpoint !== undefined && isAsBefore) ? undefined : await weightsOf(opening);
   if (
+    !skipsWeights &&
     (checkpoint === undefined || initialWeights !== undefined) &&
     initialWeights?.sha256 !== initialSha256
   ) {
@@ -263,6 +306,14 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
       'config-invalid',
       `${configPath} has no about.runId. Start a new run with ${flagOf('config')} instead.`,
     );
+  return { latest, checkpoint, initialWeights, runId };
+}
+
+async function openResumed(path: string, opening: OpenRunOptions): Promise<OpenedDirectory> {
+  const { step, options, prepared, log } = opening;
+  const { initialSha256, ...about } = readRunMetadata(opening.base!.file);
+  const store = await openCheckpointStore(join(path, 'checkpoints'), options.keep);
+  const { latest, checkpoint, initialWeights, runId } = await readResumedStart(path, opening);
   let noteGoneBack!: () => void;
   const goneBack = new Promise<void>((resolve) => (noteGoneBack = resolve));
   const removeLater = async (): Promise<void> => {

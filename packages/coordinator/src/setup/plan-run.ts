@@ -6,7 +6,7 @@ import { createListings, type Listings } from '@lockstep/data';
 import { LockstepError } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { mergeDecisions } from './data-decisions.ts';
-import { checkEvaluationFlags } from './evaluations.ts';
+import { checkEvaluationFlags, lacksInterval } from './evaluations.ts';
 import { findBases } from './initial-weights/bases.ts';
 import { shardShape } from './memory.ts';
 import type {
@@ -50,7 +50,10 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
         checkEvaluationFlags(recipe, options, !isResumed);
         const stored = isResumed ? context.stored : undefined;
         const batch = data.batchFor(options);
-        return assemblePlan(options, model, { ...data, batch }, { ...context, stored });
+        const tried = assemblePlan(options, model, { ...data, batch }, { ...context, stored });
+        if (lacksInterval(options, tried, isResumed))
+          throw new LockstepError('usage', '--keep-best requires --evaluate-every.');
+        return tried;
       },
     };
   } catch (error) {

@@ -44,6 +44,8 @@ export interface PlanContext {
   readonly open?: typeof openData | undefined;
   /** The origin of each option that was given, by its name in `PlanValues`. */
   readonly given?: Readonly<Record<string, Provenance>> | undefined;
+  /** Whether `--config` names the file of a run with another recipe than `--recipe`. */
+  readonly replacesRecipe?: boolean | undefined;
   /** Whether the plan is only shown. It then lacks its bases, which may take long to download. */
   readonly isDryRun?: boolean | undefined;
   readonly log: Logger;

@@ -1,18 +1,12 @@
-/** Reports what a private run guarantees and has spent: in the log, the metrics and the summary. */
+/** Reports what a private run has spent: in the log, the metrics and the summary. */
 import type { Logger } from '@lockstep/shared';
-import { describePrivacy } from '../../setup/privacy.ts';
 import { epsilonAfter } from '../../training/privacy/spent.ts';
 import type { Callback, Watched } from './callback.ts';
 
-export function reportPrivacy({ planned: { prepared, options } }: Watched, log: Logger): Callback {
+export function reportPrivacy({ planned: { prepared } }: Watched, log: Logger): Callback {
   const privacy = prepared.plan.run.privacy!;
   const spentAfter = epsilonAfter(prepared.plan)!;
   return {
-    onPlan() {
-      const { guarantee, gaps } = describePrivacy(prepared, options);
-      log.info(guarantee);
-      log.warn(gaps);
-    },
     onStart({ metrics, step }): undefined {
       metrics.instruments.privacyEpsilon.set({ kind: 'budget' }, privacy.epsilon);
       metrics.instruments.privacyEpsilon.set({ kind: 'spent' }, spentAfter(step));

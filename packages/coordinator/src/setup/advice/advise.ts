@@ -18,6 +18,7 @@ import type { PreparedRun, RunPlan } from '../plan.ts';
 /** What there is advice about. test/commands/advice.test.ts must follow that of each topic. */
 export const topics = [
   'idle-workers',
+  'uneven-shards',
   'small-shards',
   'idle-cores',
   'few-updates',

@@ -18,8 +18,8 @@ const leastShareOfSteps = 1 / 3;
 
 /** Whoever gives the steps knows them. In a private run, more steps would also mean more noise. */
 export function findFewUpdates(
-  { steps, epochs, epsilon }: Options,
-  { run, totalSteps, defaultSteps }: RunPlan,
+  { steps, epochs, epsilon, batchSize }: Options,
+  { run, totalSteps, defaultSteps, gpuBatchSize }: RunPlan,
 ): Finding | undefined {
   if ((steps ?? epsilon) !== undefined || totalSteps >= leastShareOfSteps * defaultSteps)
     return undefined;
@@ -30,7 +30,17 @@ export function findFewUpdates(
     describe: ({ flags }) =>
       msg`${problem} For as many updates, give ${flags}${epochs === undefined ? '' : ' instead of --epochs'}.`,
   };
-  return { topic: 'few-updates', problem, remedies: [longer] };
+  // The epochs were typed with a usual batch in mind, and the large one for GPUs was not.
+  const keepsEpochs =
+    epochs !== undefined && batchSize === undefined && run.batchSize === gpuBatchSize;
+  const smaller = [64, 32, 16, 8, 4, 2]
+    .filter((factor) => keepsEpochs && factor * totalSteps <= defaultSteps)
+    .map((factor): Remedy => ({
+      add: { batchSize: Math.ceil(run.batchSize / factor), shards: run.shardCount },
+      describe: ({ flags }) =>
+        msg`${problem} ${flags} gives more updates in the same epochs; without --epochs, it trains for its full length.`,
+    }));
+  return { topic: 'few-updates', problem, remedies: [...smaller, longer] };
 }
 
 /** Says why a run lacks the scores that its recipe has by default. */

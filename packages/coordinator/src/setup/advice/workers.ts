@@ -39,6 +39,24 @@ export function findIdleWorkers(sharing: Sharing): Finding | undefined {
   return { topic: 'idle-workers', problem, remedies: [...shareAnew(sharing, problem), fewer] };
 }
 
+/** Finds workers that make a step no faster, since it waits for the one with the most shards. */
+export function findUnevenShards({ workers, shardCount }: Sharing): Finding | undefined {
+  const most = Math.ceil(shardCount / workers);
+  const enough = Math.ceil(shardCount / most);
+  if (workers >= shardCount || enough === workers) return undefined;
+  const problem = `${shardCount} shards do not divide among ${workers} workers: the busiest computes ${most}, so steps take as long as with ${enough} workers.`;
+  const even: Remedy = {
+    add: { shards: workers * (most - 1) },
+    describe: ({ flags }) =>
+      msg`${problem} ${flags} gives each the same work, for a new run with other weights.`,
+  };
+  const fewer: Remedy = {
+    add: { workers: enough },
+    describe: ({ flags }) => msg`${problem} ${flags} is enough.`,
+  };
+  return { topic: 'uneven-shards', problem, remedies: [even, fewer] };
+}
+
 export function findSmallShards(sharing: Sharing): Finding | undefined {
   const { workers, batchSize, shardCount, isOnGpus, hasBase, isDefaultBatch, isResumed } = sharing;
   const samples = Math.floor(batchSize / shardCount);

@@ -64,10 +64,6 @@ export function planSchedule(
     evaluateEvery: interval === 'epoch' ? epochSteps : (interval ?? 0),
     scheduleSteps: spansRun(recipe) ? (flags.scheduleSteps ?? totalSteps) : undefined,
   };
-  // The flags with which a run began stay in its config.json when its scores are turned off.
-  const hasDroppedScores = stored !== undefined && flags.qualityImages === 0;
-  if (flags.keepBest !== undefined && !schedule.evaluates && !hasDroppedScores)
-    throw new LockstepError('usage', '--keep-best requires --evaluate-every STEPS.');
   const scores = qualityImages > 0 ? 'fid and coverage are computed' : 'fid and coverage are off';
   const origins = {
     ...length.origins,

@@ -132,10 +132,7 @@ describe('what is locked', () => {
       acquireLock('endpoint', `ipc://${directory}/../${basename(directory)}/x.sock`),
       inUseBy(`process ${process.pid}`),
     );
-    await assert.rejects(
-      acquireLock('endpoint', `ipc://@${directory}`),
-      /choose another --bind/,
-    );
+    await assert.rejects(acquireLock('endpoint', `ipc://@${directory}`), /choose another --bind/);
     await assert.rejects(
       acquireLock('endpoint', `tcp://127.0.0.1:${process.pid}`),
       /choose another --bind/,
