@@ -44,6 +44,7 @@ export {
   openRecipe,
   type RecipeDefinition,
   recipeModules,
+  placeInFrames,
   recipePlace,
   whereIn,
 } from './recipes/recipe-file.ts';
@@ -135,3 +136,6 @@ export {
   type NetworkBuilder,
 } from './inference/trained-networks.ts';
 export { type NextLogits, writeTexts } from './inference/write-texts.ts';
+export { outerVariables } from './recipes/outer-variables.ts';
+export { rememberVariables } from './recipes/recipe-variables.ts';
+export { type StatefulCall, watchCalls } from './recipes/watch-calls.ts';

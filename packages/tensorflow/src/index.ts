@@ -54,3 +54,4 @@ export { type AxisSizes, tracedSizes } from './onnx/sizes.ts';
 export { type ModelInput, type ModelOutput, type OnnxModel, toOnnx } from './onnx/to-onnx.ts';
 export { downloadBytes } from './installer/pins.ts';
 export { storeDirectory } from './store/store-directory.ts';
+export { ReadWhileRecorded, RecordingsDiffer } from './backends/recording/recording.ts';

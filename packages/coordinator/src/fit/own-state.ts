@@ -2,30 +2,19 @@
  * Refuses code of a script that does something else in each call. Workers record a step once and
  * repeat it, so a counter would stand still, and a coin be tossed once.
  */
+import { watchCalls } from '@lockstep/models';
 import type { LayersModel, Tf } from '@lockstep/shared';
 import { describeModel, firstChange } from './model-recipe.ts';
 import { layerProbes, lossProbe, type Probe, runProbe } from './probes.ts';
 import type { Field } from './rows.ts';
 import { refuse } from './script-tf.ts';
 
-/* oxlint-disable no-restricted-properties -- The script's calls are watched, and no number is used. */
-/** Whether `run` calls Math.random, other than through TF.js's operations, which workers seed. */
+/** Whether `run` draws random numbers, other than through TF.js's operations, which workers seed. */
 function callsRandom(tf: Tf, run: () => void): boolean {
-  const { random } = Math;
   let hasCalled = false;
-  Math.random = (): number => {
-    const scope = tf.engine().state.activeScope as { readonly name: string } | null;
-    hasCalled ||= scope?.name.endsWith(tf.OP_SCOPE_SUFFIX) !== true;
-    return random();
-  };
-  try {
-    run();
-  } finally {
-    Math.random = random;
-  }
+  watchCalls(tf, run, ({ kind }) => (hasCalled ||= kind === 'random'));
   return hasCalled;
 }
-/* oxlint-enable no-restricted-properties */
 
 export function refuseOwnState(
   tf: Tf,

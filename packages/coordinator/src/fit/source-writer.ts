@@ -3,9 +3,8 @@
  * class brings along the outer variables that it uses, with the values that they have now.
  */
 import { Script } from 'node:vm';
-import { isOwnClass } from '@lockstep/models';
+import { isOwnClass, outerVariables } from '@lockstep/models';
 import { LockstepError, type Tensor, type Tf } from '@lockstep/shared';
-import { outerVariables } from './outer-variables.ts';
 import { refuse } from './script-tf.ts';
 
 /**

@@ -192,7 +192,7 @@ async function evaluate(modules: readonly RecipeModule[]): Promise<unknown> {
   for (const module of modules) {
     const { file, subject, code } = module;
     const name = pathToFileURL(file).href;
-    evaluated.add(name);
+    evaluated.set(name, code.pieces.join(''));
     try {
       const isCommonJs = !code.isModule && module === modules.at(-1);
       exported = isCommonJs
@@ -267,24 +267,37 @@ function evaluateCommonJs(text: string, url: string, subject: string): unknown {
   return module.exports;
 }
 
-/** URLs of all recipe files that this process has run, as in stack traces. */
-const evaluated = new Set<string>();
+/** The code of all recipe files that this process has run, by their URLs in stack traces. */
+const evaluated = new Map<string, string>();
 
 /**
  * The place in a recipe that an error comes from: file and line of the innermost call, such as
  * 'patterns.ts:48'.
  */
 export function recipePlace(error: unknown): string | undefined {
-  const frames = (error instanceof Error ? (error.stack ?? '') : '').matchAll(
-    /(file:\/\/[^\s()]+?):(\d+):\d+/g,
-  );
-  for (const [, url = '', line] of frames) {
-    if (!evaluated.has(url)) continue;
-    const path = fileURLToPath(url);
-    const near = relative('', path);
-    return `${near.startsWith('..') ? path : near}:${line}`;
+  return placeInFrames([error instanceof Error ? (error.stack ?? '') : '']);
+}
+
+/** The place of the first of these lines of a stack trace that is in a recipe. */
+export function placeInFrames(frames: readonly string[]): string | undefined {
+  for (const [, url = '', line] of frames.join('\n').matchAll(/(file:\/\/[^\s()]+?):(\d+):\d+/g))
+    if (evaluated.has(url)) return placeOf(url, Number(line));
+  return undefined;
+}
+
+/** The place of a character in the source of a function. Undefined if no recipe has that source. */
+export function placeOfSource(source: string, offset = 0): string | undefined {
+  for (const [url, text] of [...evaluated].toReversed()) {
+    const start = text.indexOf(source);
+    if (start >= 0) return placeOf(url, text.slice(0, start + offset).split('\n').length);
   }
   return undefined;
+}
+
+function placeOf(url: string, line: number): string {
+  const path = fileURLToPath(url);
+  const near = relative('', path);
+  return `${near.startsWith('..') ? path : near}:${line}`;
 }
 
 /**

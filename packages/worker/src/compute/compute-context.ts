@@ -3,6 +3,7 @@ import type { Recipe, RunSettings } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import type { Device } from './gpu/device.ts';
 import type { RecipeRunner } from './recipe/recipe-runner.ts';
+import type { StateWatch } from './recipe/state-watch.ts';
 import type { HeldWeights } from './held-weights.ts';
 import type { Clipping } from './privacy/clipping.ts';
 import type { Networks } from './recipe/recipe-functions.ts';
@@ -22,6 +23,7 @@ export interface ComputeOptions {
 export interface ComputeContext extends ComputeOptions {
   readonly networks: Networks;
   readonly runner: RecipeRunner;
+  readonly watch: StateWatch;
   readonly held: HeldWeights;
   /**
    * The GPU that adds shards and makes noise, if the backend has one and the run's arithmetic lets

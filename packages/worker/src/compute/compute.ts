@@ -30,6 +30,7 @@ import { createDescribe, createGenerate, createWrite } from './generation/genera
 import { createFeaturesOf } from './generation/quality.ts';
 import type { Rows } from './inputs/tensors.ts';
 import { createRecipeRunner } from './recipe/recipe-runner.ts';
+import { createStateWatch } from './recipe/state-watch.ts';
 import { computeFingerprint } from './checks/fingerprint.ts';
 import { doubleShards } from './checks/fitting-shards.ts';
 import { createHeldWeights } from './held-weights.ts';
@@ -79,7 +80,8 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
     arithmeticHas(arithmetic, 'slicesLargeMatrices') ? undefined : Infinity,
   );
   const networks = { ...trained, ...bases };
-  const runner = createRecipeRunner(backend, recipe, networks, batchSize);
+  const watch = createStateWatch(backend.tf, options.recipe, networks);
+  const runner = createRecipeRunner(backend, recipe, networks, batchSize, watch);
   const held = createHeldWeights(networks, {
     backend,
     isFromScript: recipe.isFromScript === true,
@@ -96,7 +98,7 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   const clipping =
     run.privacy &&
     createClipping({ backend, recipe, networks, runner }, run.privacy.maxGradNorm, batchSize, size);
-  const context = { ...options, recipe, networks, runner, held, device, clipping };
+  const context = { ...options, recipe, networks, runner, watch, held, device, clipping };
   const updated = recipe.phases.map((phase) =>
     updatedNetworks(phase).map((network) => manifests[network]!),
   );

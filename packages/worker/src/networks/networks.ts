@@ -60,6 +60,8 @@ export interface Network {
   readonly manifest: Manifest;
   /** The weights of a base (`base.ts`), which do not come with WORK. */
   readonly frozen?: Weights;
+  /** Absent for a base. */
+  readonly layers?: Readonly<LayersModel['layers']>;
   readonly drawsNoise: boolean;
   /**
    * Keys of the batch statistics (`Pass.moment`), in the order of the manifest's state. Frozen
@@ -147,6 +149,7 @@ async function buildNetwork(
   };
   return {
     manifest,
+    layers,
     drawsNoise: hasNoiseLayers || mayCallRandom(tf, model),
     state: [...averages, ...kernels],
     split: (flat) => splitFlat(tf, manifest, flat),

@@ -112,7 +112,7 @@ export function record<Call>(
   const { stop, isRunning = () => false } = recordable.watch(ran);
   const isRefused = (dataId: object): boolean =>
     !isRunning() && slots.has(dataId) && !constants.has(dataId);
-  let isReadLater = false;
+  let laterRead: ReadWhileRecorded | undefined;
   // Own properties hide the class's methods; deleting them restores the methods.
   const watched: Partial<typeof backend> = backend;
   watched.readSync = (...given) => {
@@ -121,12 +121,12 @@ export function record<Call>(
   };
   watched.read = (dataId) => {
     // An error thrown here would become a rejection that nobody awaits.
-    isReadLater ||= isRefused(dataId);
+    if (isRefused(dataId)) laterRead ??= new ReadWhileRecorded();
     return Promise.resolve(readSync(dataId));
   };
   try {
     const outputs = run();
-    if (isReadLater) throw new ReadWhileRecorded();
+    if (laterRead !== undefined) throw laterRead;
     return { inputCount: inputs.length, outputs: outputs.map(useOf), steps, slotCount };
   } finally {
     stop();
@@ -150,14 +150,16 @@ export function requireEqual<Call>(first: Recording<Call>, second: Recording<Cal
   if (!isDeepStrictEqual(first.outputs, second.outputs))
     throw changingOperations('one result', 'another');
   if (isDeepStrictEqual(first.steps, second.steps)) return;
-  throw new LockstepError(
+  throw new RecordingsDiffer(
     'numerics-mismatch',
     'A loss uses a number that changes from call to call without being an input: it draws random numbers itself (tf.random*, Math.random) or keeps state. A recipe declares randomness in its inputs.',
   );
 }
 
+export class RecordingsDiffer extends LockstepError {}
+
 function changingOperations(first = 'nothing', second = 'nothing'): LockstepError {
-  return new LockstepError(
+  return new RecordingsDiffer(
     'recipe-invalid',
     msg`A loss does not run the same operations every time (${first} in one call and ${second} in the next), so it cannot be compiled; make its control flow independent of data and of earlier calls, or run with ${option({ execution: 'eager' })}.`,
   );

@@ -42,6 +42,7 @@ import { explainRefusal, gpuFailure } from '@lockstep/tensorflow';
 import { explainFailure } from './explain-failure.ts';
 import { sourceLineOf, subjectOf } from '../../networks/subjects.ts';
 import type { ComputeContext } from '../compute-context.ts';
+import { withRecipeLine } from './recipe-line.ts';
 import { checkedSums } from './check-sums.ts';
 import type { Device } from '../gpu/device.ts';
 import { findFittingShards, isMemoryFull } from './fitting-shards.ts';
@@ -80,7 +81,7 @@ export async function computeFingerprint(
 ): Promise<string> {
   const { run, backend } = context;
   try {
-    return await hashWithAnySamples(context, warn);
+    return await context.watch.during(() => hashWithAnySamples(context, warn));
   } catch (error) {
     if (!isMemoryFull(error)) throw error;
     context.warn?.(
@@ -152,6 +153,7 @@ async function fingerprintOf(
     if (isThorough && textGenerator(recipe) !== undefined)
       hash.update(await twice(context, 'generate', () => digestOfLogits(context, weights)));
     const remarks: (UserMessage | string)[] = [
+      ...[context.watch.warning() ?? []].flat(),
       ...(dependent.length > 0 ? [dependenceOf(recipe, dependent)] : []),
       ...(context.clipping?.remarks() ?? []),
     ];
@@ -238,7 +240,7 @@ async function tryFunctions(
  * can fail here.
  */
 async function refusing<T>(
-  { recipe, backend, run: settings }: ComputeContext,
+  { recipe, backend, watch, run: settings }: ComputeContext,
   what: string,
   run: () => Promise<T>,
 ): Promise<T> {
@@ -246,7 +248,7 @@ async function refusing<T>(
     return await run();
   } catch (error) {
     const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
-    if (known !== undefined) throw known;
+    if (known !== undefined) throw withRecipeLine(known, recipe, what, watch);
     const message = error instanceof Error ? error.message : String(error);
     throw new LockstepError(
       'recipe-invalid',
@@ -288,11 +290,14 @@ async function twice(
     await evaluate(),
   ]);
   if (first === second) return first;
-  const { recipe } = context;
+  const { recipe, watch } = context;
+  const problem = `${subjectOf(recipe, what)} gave two different results for the same inputs`;
+  const state = watch.explain(what);
+  if (state !== undefined) throw new LockstepError('numerics-mismatch', `${problem}. ${state}`);
   const advice = recipe.isFromScript ? '' : ": declare them in the recipe's inputs";
   throw new LockstepError(
     'numerics-mismatch',
-    `${subjectOf(recipe, what)} gave two different results for the same inputs: either it draws random numbers itself (tf.random*, Math.random${advice}), or this device does not compute deterministically.`,
+    `${problem}: either it draws random numbers itself (tf.random*, Math.random${advice}), or this device does not compute deterministically.`,
   );
 }
 

@@ -14,6 +14,7 @@ import { describeTensor } from '@lockstep/models';
 import type { Network, Weights } from '../../networks/networks.ts';
 import type { Pass } from '../../networks/pass.ts';
 import { subjectOf } from '../../networks/subjects.ts';
+import type { StateWatch } from './state-watch.ts';
 import { withWeight } from '../inputs/tensors.ts';
 
 export type Networks = Readonly<Record<string, Network>>;
@@ -29,6 +30,7 @@ export interface Model {
   readonly tf: Tf;
   readonly recipe: Recipe;
   readonly networks: Networks;
+  readonly watch?: StateWatch | undefined;
 }
 
 export function whereIs(
@@ -57,7 +59,8 @@ export function applyAll(
  * given, the error names it: TF.js's own says only that something is null.
  */
 function callWith<Result>(
-  { tf, recipe }: Model,
+  { tf, recipe, watch }: Model,
+  what: string,
   networks: Record<string, Apply>,
   inputs: Readonly<Record<string, Tensor>>,
   call: (context: never) => Result,
@@ -76,7 +79,8 @@ function callWith<Result>(
       Object.defineProperty(context, name, { get: () => void absent.add(name) });
   try {
     // The recipe names its inputs, and the types of an arbitrary recipe cannot know them.
-    return call(context as never);
+    const run = (): Result => call(context as never);
+    return watch === undefined ? run() : watch.call(what, inputs, run);
   } catch (error) {
     if (absent.size > 0 && error instanceof Error && !(error instanceof LockstepError))
       error.message = `${error.message.replace(/\.$/, '')}. It reads '${[...absent].join("', '")}', which it is not given: ${remedy}`;
@@ -92,8 +96,12 @@ export function callLoss(
 ): PhaseResult {
   const { tf, recipe } = model;
   const fail = failAt(whereIs(recipe, 'phase', phase));
-  const result = callWith(model, networks, inputs, (context: Parameters<Phase['loss']>[0]) =>
-    phase.loss(context),
+  const result = callWith(
+    model,
+    `phase '${phase.name}'`,
+    networks,
+    inputs,
+    (context: Parameters<Phase['loss']>[0]) => phase.loss(context),
   ) as PhaseResult | undefined;
   if (!isScalar(tf, result?.loss))
     fail(
@@ -113,7 +121,8 @@ export function callMetrics(
   const spec = recipe.evaluations![index]!;
   const fail = failAt(whereIs(recipe, 'evaluation', spec));
   type Context = Parameters<typeof spec.metrics>[0];
-  const metrics: unknown = callWith(model, networks, inputs, (context: Context) =>
+  const what = `evaluation '${spec.name}'`;
+  const metrics: unknown = callWith(model, what, networks, inputs, (context: Context) =>
     spec.metrics(context),
   );
   if (
@@ -125,7 +134,7 @@ export function callMetrics(
     fail(
       'its metrics function must return an object of float32 scalars, such as { accuracy }, and must not be async',
     );
-  const weight = callWith(model, networks, inputs, (context: Context) => spec.weight?.(context));
+  const weight = spec.weight && callWith(model, what, networks, inputs, spec.weight.bind(spec));
   checkStats(tf, metrics as object, weight, fail);
   return withWeight(metrics as Record<string, Tensor>, weight);
 }
@@ -168,6 +177,7 @@ export function runGenerate(
   const { tf, recipe } = model;
   const found: unknown = callWith(
     model,
+    'generate',
     networks,
     inputs,
     source === undefined

@@ -15,6 +15,7 @@ import {
   type WeightsByNetwork,
 } from './recipe-functions.ts';
 import { countNothing, type MeansOf } from './shard-means.ts';
+import type { StateWatch } from './state-watch.ts';
 import { createInputTensors, statsOf, type Rows, weighed, withWeight } from '../inputs/tensors.ts';
 
 export type RecipeRunner = ReturnType<typeof createRecipeRunner>;
@@ -24,9 +25,10 @@ export function createRecipeRunner(
   recipe: Recipe,
   networks: Networks,
   batchSize: number,
+  watch?: StateWatch,
 ) {
   const { tf } = backend;
-  const model = { tf, recipe, networks };
+  const model = { tf, recipe, networks, watch };
   const inference = createInference(backend, networks);
   const tensors = createInputTensors(tf, recipe);
   const means =

@@ -25,7 +25,7 @@ const handOver = Symbol.for('lockstep.inspected');
 const handed = `globalThis[Symbol.for('${handOver.description}')]`;
 
 /** Returns the present values of all variables in the scopes around a function, but globals. */
-function visibleVariables(inspected: object): Variables {
+export function visibleVariables(inspected: object): Variables {
   const box: { readonly inspected: object; scopes?: { description: string; object: object }[] } = {
     inspected,
   };
