@@ -5,17 +5,19 @@
  */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { inputRows, sha256, type Tensor } from '@lockstep/shared';
+import { inputRows, newestArithmetic, sha256, type Tensor } from '@lockstep/shared';
 import { backendFor, loadBackend } from '@lockstep/tensorflow';
 import type {
   PhaseFunction,
   PhaseInputs,
 } from '../../../packages/tensorflow/src/backends/backend.ts';
+import { useArithmetic } from '../../../packages/tensorflow/src/backends/use-arithmetic.ts';
 import { createRandom } from '../../simulation/random.ts';
 import { seed } from '../../support/seed.ts';
 
 const { backend: loaded } = await loadBackend('cuda', undefined);
 const { tf } = loaded;
+useArithmetic(tf, newestArithmetic);
 
 const backend = backendFor({ execution: 'graph', precision: 'float32' }, loaded);
 
@@ -114,5 +116,20 @@ describe('ordered sums on a GPU', () => {
       );
     });
     assert.deepEqual(counts, oneEach);
+  });
+
+  test("a stored run's arithmetic keeps TensorFlow's own order", (t) => {
+    t.after(() => useArithmetic(tf, newestArithmetic));
+    const sumIn = (arithmetic: number): number => {
+      useArithmetic(tf, arithmetic);
+      // Only the last term is free, so TensorFlow begins with it.
+      const phase = backend.compile(({ inputs: { x, y, z } }) => {
+        const gradient = tf.addN([x!, y!, tf.abs(z!)]);
+        return { gradient, loss: tf.sum(gradient), metrics: {} };
+      });
+      const [x, y, z] = [1, -(2 ** 30), 2 ** 30].map((value) => tf.tensor([value, value]));
+      return phase({ weights: {}, inputs: { x: x!, y: y!, z: z! } }).gradient.dataSync()[0]!;
+    };
+    assert.deepEqual([sumIn(newestArithmetic), sumIn(9)], [0, 1]);
   });
 });
