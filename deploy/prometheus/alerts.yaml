@@ -106,7 +106,7 @@ groups:
         expr: max by (job, run_id) (last_over_time(lockstep_run_collapsed{sign="loss"}[5m])) == 1
         labels: { severity: critical }
         annotations:
-          summary: The loss of {{ $labels.run_id }} is many times that of its first step.
+          summary: The loss of {{ $labels.run_id }} has risen far, and stays high.
           runbook_url: docs/reference/runbook.md#locksteplossblownup
 
       - alert: LockstepGradientVanished
@@ -141,6 +141,17 @@ groups:
         annotations:
           summary: The newest checkpoint of {{ $labels.run_id }} is {{ $value | humanizeDuration }} old. A resume would lose that much work.
           runbook_url: docs/reference/runbook.md#lockstepcheckpointstale
+
+      - alert: LockstepMirrorStale
+        expr: >-
+          time() - max by (job, run_id) (lockstep_mirror_checkpoint_timestamp_seconds) > 1800
+          and
+          max by (job, run_id) (lockstep_run_step < lockstep_run_planned_steps)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The newest checkpoint in the mirror of {{ $labels.run_id }} is {{ $value | humanizeDuration }} old. Losing the machine would lose that much work.
+          runbook_url: docs/reference/runbook.md#lockstepmirrorstale
 
       - alert: LockstepCheckpointFailing
         expr: sum by (job, run_id) (increase(lockstep_checkpoint_failures_total[15m])) > 0

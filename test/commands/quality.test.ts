@@ -57,6 +57,10 @@ test('a run that collapses warns once, also when resumed, and keeps the checkpoi
   assert.ok(sound <= 20 && collapsedAtStep! > 20, `${sound} ${collapsedAtStep}`);
   const [warning, advice, ...others] = warningsOf(first);
   assert.match(warning!, /has collapsed by step 3\d/);
+  assert.match(
+    warning!,
+    new RegExp(`--resume --run-dir \\S+ --step ${sound} --learning-rate 0\\.025$`),
+  );
   assert.match(advice!, /the fid of its images has risen/);
   assert.match(advice!, new RegExp(`sample --run-dir \\S+ --step ${sound}'`));
   assert.deepEqual(others, []);
@@ -87,7 +91,7 @@ test('a run that collapses warns once, also when resumed, and keeps the checkpoi
   );
   const message = new RegExp(`--init-from \\S+step-0000${sound}`);
   for (const args of [
-    ['--resume', '--learning-rate', '0.01'],
+    ['--resume', '--seed', '5'],
     ['--init-from', directory],
   ])
     await assert.rejects(trainHere(t, { directory, args: [...args, '--step', String(sound)] }), {

@@ -19,6 +19,7 @@ import type {
   CheckpointWriteOptions,
 } from '../../packages/coordinator/src/storage/checkpoint/store.ts';
 import { filesOf } from '../../packages/coordinator/src/storage/checkpoint/testing.ts';
+import { createHistory } from '../../packages/coordinator/src/storage/run/history.ts';
 import type { RunDirectory } from '../../packages/coordinator/src/storage/run/run-directory.ts';
 import type { EvaluationLine } from '../../packages/coordinator/src/training/arithmetic/evaluation.ts';
 import { type Process, sleep } from './clock.ts';
@@ -148,6 +149,9 @@ export async function openDirectory(
       void drain().catch(() => {});
     },
     evaluated,
+    // The simulated store asks for no history, so this one reads no file.
+    history: createHistory('/run', {}),
+    term: () => disk.term,
     wrongWorkers: [...disk.wrongWorkers],
     appendEvent(entry) {
       if (entry.event === 'worker-wrong' && entry['quarantined'] === true)
@@ -194,6 +198,7 @@ export function openStore({ disk, access }: MountedDisk): CheckpointStore {
   };
   return {
     directory: '/run/checkpoints',
+    whilePinned: (_, work) => work(),
     write(checkpoint, taking) {
       const written = previous.then(() => write(checkpoint, taking));
       previous = written.catch(() => {});

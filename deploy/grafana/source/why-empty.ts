@@ -2,6 +2,7 @@
 export const whyEmpty = {
   quality: 'None yet, or off (--quality-images)',
   checkpoints: 'No checkpoint yet',
+  mirror: 'This run has no mirror (--mirror-to)',
   workers: 'No worker reports: it needs --metrics-port',
   gpus: 'No worker with a GPU reports',
   replicas: 'This run has no replicas',

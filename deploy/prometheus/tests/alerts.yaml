@@ -370,7 +370,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: lockstep, run_id: spike }
             exp_annotations:
-              summary: The loss of spike is many times that of its first step.
+              summary: The loss of spike has risen far, and stays high.
               runbook_url: docs/reference/runbook.md#locksteplossblownup
       - alertname: LockstepLossBlownUp
         eval_time: 4m
@@ -439,6 +439,33 @@ tests:
             exp_annotations:
               summary: The newest checkpoint of never is 36m 0s old. A resume would lose that much work.
               runbook_url: docs/reference/runbook.md#lockstepcheckpointstale
+
+  - name: a mirror that falls behind, beside one that keeps up
+    interval: 1m
+    input_series:
+      - series: lockstep_mirror_checkpoint_timestamp_seconds{job="lockstep", run_id="behind"}
+        values: 60x60
+      - series: lockstep_mirror_checkpoint_timestamp_seconds{job="lockstep", run_id="fresh"}
+        values: 0+60x60
+      - series: lockstep_run_step{job="lockstep", run_id="behind"}
+        values: 0+10x60
+      - series: lockstep_run_step{job="lockstep", run_id="fresh"}
+        values: 0+10x60
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="behind"}
+        values: 9000x60
+      - series: lockstep_run_planned_steps{job="lockstep", run_id="fresh"}
+        values: 9000x60
+    alert_rule_test:
+      - alertname: LockstepMirrorStale
+        eval_time: 30m
+        exp_alerts: []
+      - alertname: LockstepMirrorStale
+        eval_time: 37m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: lockstep, run_id: behind }
+            exp_annotations:
+              summary: The newest checkpoint in the mirror of behind is 36m 0s old. Losing the machine would lose that much work.
+              runbook_url: docs/reference/runbook.md#lockstepmirrorstale
 
   - name: a checkpoint that could not be written
     interval: 1m

@@ -58,6 +58,9 @@ const commands: Readonly<Record<keyof typeof commandPurposes, Command>> = {
   predict: async (argv) => (await import('./commands/predicting/predict.ts')).predict(argv),
   evaluate: async (argv) => (await import('./commands/evaluating/evaluate.ts')).evaluate(argv),
   export: async (argv) => (await import('./commands/exporting/export.ts')).exportModel(argv),
+  status: async (argv) => (await import('./commands/status/status.ts')).status(argv),
+  checkpoint: async (argv) =>
+    (await import('./commands/checkpoint/checkpoint.ts')).checkpoint(argv),
   watch: async (argv) => (await import('./commands/watch/watch.ts')).watch(argv),
   recipe: async (argv) => (await import('./commands/recipe/print-recipe.ts')).printRecipe(argv),
   doctor: async (argv) => (await import('./commands/doctor/doctor.ts')).doctor(argv),

@@ -51,5 +51,27 @@ export const checkpoints: Row = {
       { failed: `sum(lockstep_checkpoint_failures_total{${run}})` },
       { troubles: '.+' },
     ),
+    lines(
+      {
+        title: 'Age of the mirrored checkpoint',
+        whyEmpty: whyEmpty.mirror,
+        description: 'What the loss of the machine would lose.',
+        unit: 's',
+        width: 12,
+      },
+      { age: `time() - max(lockstep_mirror_checkpoint_timestamp_seconds{${run}})` },
+      { from: 0 },
+    ),
+    lines(
+      {
+        title: 'Steps that the mirror lacks',
+        whyEmpty: whyEmpty.mirror,
+        description: 'Steps since the newest checkpoint that is whole in the bucket.',
+        unit: 'short',
+        width: 12,
+      },
+      { steps: `max(lockstep_run_step{${run}}) - max(lockstep_mirror_checkpoint_step{${run}})` },
+      { from: 0 },
+    ),
   ],
 };

@@ -2,6 +2,8 @@
  * The coordinator's command line, and its help. `resolve-options.ts` combines what was typed with
  * files and defaults.
  */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import {
   checkOptionValues,
   defaultsOf,
@@ -74,7 +76,15 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable | 'dry
   {
     title: 'Start and continue',
     common: ['runDir', 'resume', 'initFrom', 'config', 'dryRun'],
-    others: ['step', 'initOptimizer', 'checkpointEvery', 'keep', 'mirrorTo'],
+    others: [
+      'step',
+      'initOptimizer',
+      'checkpointEvery',
+      'checkpointWithin',
+      'keep',
+      'keepOlder',
+      'mirrorTo',
+    ],
   },
   {
     title: 'Progress',
@@ -140,7 +150,7 @@ const usage = {
 export async function parseCommandLine(argv: readonly string[]): Promise<CommandLine> {
   const unread: string[] = [];
   const { resume, step, config, dryRun, ...typed } = await parse(
-    argv,
+    withRunAsFlag(argv),
     { ...sourceTable, ...dryRunTable, ...optionTable, ...formerTable },
     usage,
     (sentence) => unread.push(sentence),
@@ -152,6 +162,18 @@ export async function parseCommandLine(argv: readonly string[]): Promise<Command
     ...checkOptionValues(sourceTable, { resume, step, config }),
     ...checkOptionValues(dryRunTable, { dryRun }),
   };
+}
+
+/**
+ * Reads `--resume RUN` as `--resume --run-dir RUN`. Only for a directory that exists: otherwise a
+ * stray word would start a new run.
+ */
+function withRunAsFlag(argv: readonly string[]): string[] {
+  return argv.flatMap((word, index) =>
+    argv[index - 1] === '--resume' && existsSync(join(word, 'config.json'))
+      ? ['--run-dir', word]
+      : [word],
+  );
 }
 
 function repeatedSettings(set: unknown): string[] {

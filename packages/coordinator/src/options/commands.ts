@@ -7,6 +7,8 @@ export const commandPurposes = {
   predict: 'Predict for new rows or images with a trained model',
   evaluate: 'Score generated images, tables, music, sound or video',
   export: 'Write a trained model and a web page that uses it',
+  status: 'Say where a run stands, and which checkpoints it has',
+  checkpoint: 'Have a live run write a checkpoint now',
   watch: 'Show runs in a browser, and compare them',
   recipe: 'Print a built-in recipe as a file to change',
   doctor: 'Check what this machine can train with',

@@ -57,9 +57,13 @@ export const sourceTable = {
 
 /**
  * When the model draws a grid of images, without --grid-every. The early ones come within
- * seconds, while somebody watches.
+ * seconds, while somebody watches. After the first hundred, each doubling of the run's age has fifty.
  */
-export const defaultPreviews = { gridEverySteps: 250, earlyGrids: [10, 50] } as const;
+export const defaultPreviews = {
+  gridEverySteps: 250,
+  earlyGrids: [10, 50],
+  gridsThinFromStep: 25_000,
+} as const;
 
 /** Options on which the numbers of a run depend. */
 const fixedTable = {
@@ -97,7 +101,7 @@ const fixedTable = {
   },
   learningRate: {
     defaultDescription: "the recipe's, which may be higher on GPUs",
-    describe: 'Learning rate of all networks',
+    describe: 'Learning rate of all networks. With --resume, it holds from that step on',
     check: real(1e-12, 1e3),
   },
   pictureSize: {
@@ -340,9 +344,24 @@ const changeableTable = {
     describe: 'Steps between checkpoints (0: only at the end), or a time such as 90s or 5m',
     check: stepsOrTime,
   },
-  keep: { default: 3, describe: 'Number of checkpoints to keep', check: whole(1, 1e6) },
+  checkpointWithin: {
+    default: 600,
+    defaultDescription: '600; 0 with --checkpoint-every',
+    describe:
+      'Seconds after which a checkpoint is written even if its step has not come (0: never)',
+    check: real(0, 7 * 24 * 3600),
+  },
+  keep: { default: 3, describe: 'Number of the newest checkpoints to keep', check: whole(1, 1e6) },
+  keepOlder: {
+    default: 20,
+    defaultDescription: '20; 0 with --keep',
+    describe:
+      'Gigabytes for older checkpoints, about one for each doubling of age. They never take more than half of the free disk',
+    placeholder: 'GB',
+    check: real(0, 1e6),
+  },
   gridEvery: {
-    defaultDescription: `${defaultPreviews.gridEverySteps}, and after steps ${defaultPreviews.earlyGrids.join(' and ')}`,
+    defaultDescription: `${defaultPreviews.gridEverySteps}, and after steps ${defaultPreviews.earlyGrids.join(' and ')}; rarer after step ${defaultPreviews.gridsThinFromStep}`,
     describe:
       'Steps between images or texts that show what the model has learned (0: only at the end)',
     check: whole(0, 2 ** 31),
@@ -457,5 +476,5 @@ export const optionTable = { ...fixedTable, ...changeableTable };
 export type Options = ValuesOf<typeof optionTable>;
 
 export const optionNames = Object.keys(optionTable) as (keyof Options)[];
-/** Options that a resumed run cannot change. */
+/** Options that a resumed run cannot change, or only from its step on (`changes.ts`). */
 export const fixedOptions = Object.keys(fixedTable) as (keyof typeof fixedTable)[];

@@ -227,10 +227,8 @@ describe('coordinator options', () => {
       ['--seed 4', '--seed'],
       ['--shards 2', '--shards'],
       ['--batch-size 32', '--batch-size'],
-      ['--learning-rate 1', '--learning-rate'],
       ['--execution eager', '--execution'],
       ['--arithmetic 1', '--arithmetic'],
-      ['--on-nonfinite skip', '--on-nonfinite'],
       ['--wire bf16', '--wire'],
       ['--allow-mixed-numerics', '--allow-mixed-numerics'],
     ] as const) {
@@ -247,6 +245,27 @@ describe('coordinator options', () => {
       /^--seed and --wire cannot change/,
       run,
     );
+  });
+
+  test('a resumed run keeps its first learning rate, and a private one refuses another', async () => {
+    const line = '--resume --learning-rate 1 --on-nonfinite skip';
+    const { learningRate, onNonfinite } = await parse(line, { learningRate: 2 });
+    assert.deepEqual([learningRate, onNonfinite], [2, 'stop']);
+    await refused(line, 'resume-invalid', /^--learning-rate and --on-nonfinite cannot/, {
+      epsilon: 3,
+    });
+  });
+
+  test('--keep and --checkpoint-every turn off further checkpoints', async () => {
+    const further = async (line: string, file?: ConfigFile) => {
+      const { keepOlder, checkpointWithin } = await parse(line, file);
+      return [keepOlder, checkpointWithin];
+    };
+    assert.deepEqual(await further(''), [20, 600]);
+    assert.deepEqual(await further('--keep 3 --checkpoint-every 500'), [0, 0]);
+    assert.deepEqual(await further('--keep 3 --keep-older 5'), [5, 600]);
+    assert.deepEqual(await further('--resume', { keep: 3, checkpointEvery: 500 }), [0, 0]);
+    assert.deepEqual(await further('--resume', { keep: 3, keepOlder: 20 }), [20, 600]);
   });
 
   test('--set adds to the settings of a file, and a resume may repeat them in any order', async () => {

@@ -10,6 +10,7 @@ import {
   checkOptionValues,
   commandFor,
   defaultsOf,
+  explain,
   flagOf,
   leavesHost,
   LockstepError,
@@ -19,6 +20,7 @@ import {
   type OptionTable,
 } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
+import { changesSchema, type OptionChange, sortChanges, steerableOptions } from './changes.ts';
 import type { CommandLine } from './command-line.ts';
 import { formerTable, withPresentNames } from './former-names.ts';
 import { fixedOptions, type Options, optionTable } from './option-table.ts';
@@ -29,7 +31,10 @@ import { mergeSettings } from './settings.ts';
  * The content of a config.json, unchecked. `about` says what the run was made with
  * (`setup/config-file.ts`).
  */
-export type ConfigFile = { readonly [K in keyof Options]?: unknown } & { readonly about?: unknown };
+export type ConfigFile = { readonly [K in keyof Options]?: unknown } & {
+  readonly about?: unknown;
+  readonly changes?: unknown;
+};
 type Values = Partial<Record<keyof Options, unknown>>;
 
 /** A file of options that a run starts from: the config.json of a run, or what --config names. */
@@ -62,6 +67,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   // A mirror belongs to one run.
   else if (base?.file.about !== undefined) delete fromFile.mirrorTo;
   const typed = { ...checkOptionValues(optionTable, flags) };
+  for (const given of [fromFile, typed]) takeLiterally(given);
   // The settings of another recipe would mean nothing, or be refused.
   const keepsRecipe = resume || isSameRecipe(typed.recipe, fromFile.recipe as Options['recipe']);
   if (keepsRecipe && typed.set !== undefined && fromFile.set !== undefined)
@@ -72,6 +78,8 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   );
   if (resume && base !== undefined) {
     refuseOtherRecipe(typed.recipe, fromFile.recipe as Options['recipe'], base);
+    // These become changes (`changes.ts`). A private run's noise is keyed by its first options.
+    if (fromFile.epsilon === undefined) for (const name of steerableOptions) delete typed[name];
     refuseChanges(typed, fromFile);
   }
   // The shards of a file were chosen for its own batch, and each needs a sample.
@@ -86,10 +94,30 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   checkTogether(options);
   checkPrivacy(options);
   refuseIf(
+    base !== undefined && fileChanges(base).length > 0 && options.epsilon !== undefined,
+    `--epsilon contradicts the 'changes' in ${base?.path}: a private run keeps its options. Drop one of them.`,
+  );
+  refuseIf(
     typed.backend !== undefined && !options.spawn,
     msg`${option('backend')} applies to workers that the coordinator starts: add ${option('spawn')}, or give --backend to each worker instead.`,
   );
   return Object.freeze(options);
+}
+
+/** Whoever says how many checkpoints to keep, or when to write them, gets no others unasked. */
+function takeLiterally(given: Values): void {
+  if (given.keep !== undefined) given.keepOlder ??= 0;
+  if (given.checkpointEvery !== undefined) given.checkpointWithin ??= 0;
+}
+
+/** The changes of options that a config file lists. Throws `config-invalid`. */
+export function fileChanges({ path, file: { changes = [] } }: Base): OptionChange[] {
+  const checked = changesSchema.safeParse(changes);
+  if (checked.success) return sortChanges(checked.data);
+  throw new LockstepError(
+    'config-invalid',
+    `${path}: 'changes' must be a list such as [{ "afterStep": 900, "learningRate": 0.001 }] (${explain(checked.error)}).`,
+  );
 }
 
 /**
@@ -134,7 +162,7 @@ function checkFile({ path, file }: { path: string; file: ConfigFile }, isResumed
     );
   const table: OptionTable = { ...optionTable, ...formerTable };
   for (const [name, value] of Object.entries({ ...file, ...withPresentNames(file) })) {
-    if (name === 'about' || (name === 'runDir' && isOfRun)) continue;
+    if (name === 'about' || name === 'changes' || (name === 'runDir' && isOfRun)) continue;
     if (!Object.hasOwn(table, name))
       throw new LockstepError(
         'config-invalid',

@@ -172,12 +172,14 @@ function writeCheckpoint(
   backend: string,
 ): void {
   const { cursor, versions, fingerprint, skippedRounds, isLast } = checkpoint;
+  const changes = (plan.changes ?? []).filter(({ afterStep }) => afterStep <= cursor.step);
   const written: Checkpoint = {
     ...identity!,
     runId: plan.runId,
     cursor,
     roundsIntoStep: cursor.round - countRounds(plan.phases, cursor.step),
     ...(skippedRounds === 0 ? {} : { skippedRounds }),
+    ...(changes.length === 0 ? {} : { changes }),
     backend,
     fingerprint,
     partial: { ...partial },

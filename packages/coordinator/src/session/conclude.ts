@@ -14,6 +14,7 @@ import {
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
+import { checkpointNames } from '../storage/checkpoint/read.ts';
 import {
   areExported,
   type Export,
@@ -52,15 +53,15 @@ export async function conclude(
   const { runtime } = session;
   const { recorder, checkpoints } = session.recording!;
   const { step } = runtime.state.cursor;
-  const reason =
-    ending.code === 'diverged'
-      ? `${ending.reason} ${divergenceAdvice(prepared.dataset.flaw())}`
-      : ending.reason;
   const { shardsCommitted } = recorder.totals(runtime.state);
   await recorder.settled();
   const checkpointError: unknown = await persistently(checkpoints!.retry, log.warn).catch(
     (error: unknown) => error,
   );
+  const reason =
+    ending.code === 'diverged'
+      ? `${ending.reason} ${divergenceAdvice(prepared.dataset.flaw())}${await skipAdvice(ended)}`
+      : ending.reason;
   directory.appendEvent({
     event: 'coordinator-ended',
     outcome: ending.outcome,
@@ -109,6 +110,14 @@ function divergenceAdvice(flaw: string | undefined): string {
     : `The data is not finite itself: ${flaw}`;
 }
 
+/** The command that goes on without the round that was not finite, for a run that can. */
+async function skipAdvice({ prepared, run: { directory } }: EndedRun): Promise<string> {
+  const hasCheckpoint = (await checkpointNames(directory.checkpointsPath)).length > 0;
+  return hasCheckpoint && prepared.plan.run.privacy === undefined
+    ? ` To go on from the last checkpoint and skip such batches: ${commandFor('coordinator')} --resume --on-nonfinite skip --run-dir ${shellWord(directory.path)}`
+    : '';
+}
+
 async function complete(ended: EndedRun, { runtime, recording }: Session): Promise<Summary> {
   const { callbacks, log } = ended;
   const { recipe } = ended.prepared;
@@ -132,8 +141,10 @@ async function complete(ended: EndedRun, { runtime, recording }: Session): Promi
   };
   const { exports, summary } = await collectResults(ended, totalSteps, networks, measured);
   await persistently(() => writeResults(directory, exports, summary), log.warn);
+  const resumedStep = ended.run.checkpoint?.cursor.step ?? 0;
+  const timed = resumedStep === 0 ? '' : `, the last ${totalSteps - resumedStep} of them`;
   log.info(
-    `Done: ${totalSteps} steps in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
+    `Done: ${totalSteps} steps${timed} in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
   );
   logResults(summary, directory, log);
   for (const each of callbacks) await each.onEnd?.({ summary, networks, wasComplete: false });

@@ -3,6 +3,8 @@
  * prints the plan instead of training. It has no warning or refusal of its own.
  */
 import type { Logger } from '@lockstep/shared';
+import { announceChanges } from '../reporting/announce.ts';
+import { planChanges } from '../setup/plan-changes.ts';
 import { formatPlan } from '../reporting/plan-table.ts';
 import { checkSecret } from '../setup/check-resume.ts';
 import { previewRun } from '../setup/open-run.ts';
@@ -33,6 +35,7 @@ export function dryRun(
     print(
       formatPlan({ ...prepared.plan.values, ...explainPrecision(planned, placement), ...workers }),
     );
+    announceChanges(planChanges(planned, start.checkpoint), log);
     warnOfPlan(planned, placement, log);
     remarkOnPlan(planned, placement, log);
   });

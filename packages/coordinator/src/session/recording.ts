@@ -1,8 +1,11 @@
 /** Connects a session to what records it: files, checkpoints, metrics and callbacks. */
+import { LockstepError, type Logger } from '@lockstep/shared';
 import type { RunSink } from '../reporting/fact.ts';
 import { createRecorder, type Recorder } from '../reporting/recorder.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkpoint/writer.ts';
+import type { RunDirectory } from '../storage/run/run-directory.ts';
+import { savedModel } from '../training/arithmetic/model.ts';
 import type { Callback, StartedRun } from './callbacks/callback.ts';
 import type { Cleanups } from './cleanups.ts';
 import type { Host } from './host.ts';
@@ -28,7 +31,15 @@ export async function startRecording(
     () => runtime() && recorder,
     cleanups,
   );
-  const started = { plan, step, directory, metrics };
+  const modelBytes = (): number =>
+    savedModel(runtime()?.model() ?? new Map())
+      .flatMap(({ weights, optimizer, state = [] }) => [
+        weights,
+        state,
+        ...Object.values(optimizer.slots),
+      ])
+      .reduce((sum, { length }) => sum + length * Float32Array.BYTES_PER_ELEMENT, 0);
+  const started = { plan, step, directory, metrics, modelBytes };
   const sinks = [livePage, ...callbacks.flatMap((each) => each.onStart?.(started) ?? [])];
   const checkpoints = store && openCheckpoints(store, started, sinks, callbacks, host, runtime);
   const recorder: Recorder = createRecorder({
@@ -50,6 +61,24 @@ export async function startRecording(
   return { metrics, progress, addresses, directory, recorder, checkpoints };
 }
 
+/** The text of a checkpoint's history.json. A checkpoint without it is better than none. */
+async function summarizeHistory(
+  { history }: RunDirectory,
+  step: number,
+  log: Logger,
+): Promise<string | undefined> {
+  try {
+    await history.follow(step);
+    return history.encode();
+  } catch (error) {
+    if (!(error instanceof LockstepError)) throw error;
+    log.warn(
+      `The checkpoint of step ${step} gets no summary of the run's history: ${error.message}`,
+    );
+    return undefined;
+  }
+}
+
 function openCheckpoints(
   store: CheckpointStore,
   { directory, metrics }: StartedRun,
@@ -65,6 +94,7 @@ function openCheckpoints(
         store.write(value, {
           ...taking,
           spare: (names) => callbacks.flatMap((each) => each.keptSteps?.(names) ?? []),
+          history: () => summarizeHistory(directory, value.cursor.step, log),
         }),
       ),
     written: ({ path, bytes }, seconds) => {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { findOutputKind, type Previewer } from '@lockstep/outputs';
 import { durationMs, evaluationName, exists, qualityIndex, version } from '@lockstep/shared';
 import { defaultPreviews } from '../options/option-table.ts';
-import { announce } from '../reporting/announce.ts';
+import { announce, announceChanges } from '../reporting/announce.ts';
 import { describeRun } from '../reporting/describe-run.ts';
 import { specForWorkers } from '../setup/data-decisions.ts';
 import type { OpenRun } from '../setup/open-run.ts';
@@ -42,7 +42,14 @@ export function createTrainJob(
       const step = checkpoint?.cursor.step ?? 0;
       // No worker may see the new term before it is on disk.
       const term = await directory.recordStart({ version, pid: process.pid, step, runId });
-      const plan = { runId, term, isOneJob, ...planCore(planned, placement, endpoint, previewer) };
+      const { changes } = run.steering;
+      const plan = {
+        runId,
+        term,
+        isOneJob,
+        changes,
+        ...planCore(planned, placement, endpoint, previewer),
+      };
       const hasPreview = async (step: number): Promise<boolean> =>
         previewer !== undefined &&
         exists(join(directory.path, previewPath(step, previewer.format)));
@@ -69,6 +76,7 @@ export function createTrainJob(
     },
     async begin(addresses) {
       announce({ addresses, options, prepared, run, log });
+      announceChanges(run.steering, log);
       await run.begun();
     },
     prepareModels: (carriers) =>
@@ -84,7 +92,11 @@ function planCore(
   previewer: Previewer | undefined,
 ): Omit<Plan, 'runId' | 'term'> {
   const { run, phases, totalSteps, evaluateEvery } = plan;
-  const { checkpointEvery } = options;
+  const { checkpointEvery, checkpointWithin } = options;
+  const intervalsMs = [
+    ...(typeof checkpointEvery === 'number' ? [] : [durationMs(checkpointEvery)]),
+    ...(checkpointWithin === 0 ? [] : [1000 * checkpointWithin]),
+  ];
   const { count = 0, writing } = previewer?.request ?? {};
   const evaluations = heldOut?.counts.map((samples, index) => ({
     name: evaluationName(recipe, index),
@@ -99,8 +111,7 @@ function planCore(
     networks: Object.keys(recipe.networks),
     ...planWorkers(options, { ...plan, recipe, recipeFile }, devices.workers, endpoint),
     checkpointEverySteps: typeof checkpointEvery === 'number' ? checkpointEvery : 0,
-    checkpointEveryMs:
-      typeof checkpointEvery === 'number' ? undefined : durationMs(checkpointEvery),
+    checkpointEveryMs: intervalsMs.length === 0 ? undefined : Math.min(...intervalsMs),
     ...(options.gridEvery === undefined ? defaultPreviews : { gridEverySteps: options.gridEvery }),
     gridSamples: count,
     ...(writing && { writing }),

@@ -1,10 +1,12 @@
 /**
  * One run from its options to its end. What can be refused is refused before workers can connect.
  */
+import { backgroundClock } from '@lockstep/shared';
 import { checkSecret } from '../setup/check-resume.ts';
 import { openRun, type OpenRun } from '../setup/open-run.ts';
 import type { RunRequest } from '../setup/request.ts';
-import { openMirror } from '../storage/mirror/mirror.ts';
+import { type Mirror, openMirror } from '../storage/mirror/mirror.ts';
+import { watchCheckpointRequests } from '../storage/run/checkpoint-request.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import { listCallbacks } from './callbacks/index.ts';
 import { type Cleanups, withCleanups } from './cleanups.ts';
@@ -36,12 +38,16 @@ export function runTraining(
     let planned = await planTraining(request, program, cleanups);
     if (planned === undefined) return undefined;
     let access = await readAccess(planned.options, log);
-    const { run, finish } = await openFiles(planned, program, cleanups);
+    const { run, mirror } = await openFiles(planned, program, cleanups);
     const { checkpoint, directory } = run;
+    const finish = async (summary: Summary | undefined): Promise<TrainingResult | undefined> => {
+      await mirror?.finish(summary !== undefined);
+      return summary && { ...summary, directory: directory.path };
+    };
     const step = checkpoint?.cursor.step ?? 0;
     // The loop repeats only if the first worker has another kind of device than was guessed.
     for (;;) {
-      const callbacks = await listCallbacks(planned.options, program, { planned, run });
+      const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
       const { prepared } = planned;
       const isEvaluated = (prepared.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
@@ -57,10 +63,13 @@ export function runTraining(
       const session = await openSession(job, host, callbacks);
       cleanups.defer(session.close);
       void program.stop.then(session.runtime.stop);
+      const stopWatching = watchCheckpointRequests(directory.path, backgroundClock, () =>
+        session.runtime.emit({ type: 'checkpoint-requested' }),
+      );
       const ending = await Promise.race([
         session.ended,
         run.lost.then((error) => Promise.reject(error)),
-      ]);
+      ]).finally(stopWatching);
       if (ending.replanFor === undefined) {
         const summary = await conclude({ prepared, run, callbacks, log }, session, ending);
         await session.close(ending.outcome);
@@ -82,8 +91,7 @@ export function runTraining(
 
 interface RunFiles {
   readonly run: OpenRun;
-  /** Completes the mirror of a run that has ended without an error. */
-  finish(summary: Summary | undefined): Promise<TrainingResult | undefined>;
+  readonly mirror: Mirror | undefined;
 }
 
 /** Opens the run directory, with its log, its privacy secret and its mirror. */
@@ -98,17 +106,16 @@ async function openFiles(
   const { path, logPath } = run.directory;
   logFile.openAt(logPath);
   await context.secret?.save(path);
-  const mirror =
-    options.mirrorTo === undefined
-      ? undefined
-      : await openMirror(options.mirrorTo, run, log, prepared.plan.run.bases);
-  return {
-    run: { ...run, store: mirror?.follow(run.store) ?? run.store },
-    async finish(summary) {
-      await mirror?.finish();
-      return summary && { ...summary, directory: path };
-    },
-  };
+  if (options.mirrorTo === undefined) return { run, mirror: undefined };
+  const mirror = await openMirror(options.mirrorTo, run, log, prepared.plan.run.bases);
+  // The bucket belongs to the coordinator that has taken the run over.
+  void run.lost.then(mirror.close);
+  // A run that has failed comes here with its mirror unfinished, and keeps its own error.
+  cleanups.defer(() =>
+    mirror.finishAfterFailure().catch((error: Error) => log.error(error.message)),
+  );
+  await mirror.start();
+  return { run: { ...run, store: mirror.store }, mirror };
 }
 
 function endingAt(planned: PlannedTraining, totalSteps: number): PlannedTraining {

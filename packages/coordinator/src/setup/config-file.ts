@@ -5,6 +5,7 @@
 import { resolve } from 'node:path';
 import { toStored } from '@lockstep/data';
 import { rowNames, version } from '@lockstep/shared';
+import type { OptionChange } from '../options/changes.ts';
 import { fixedOptions, type Options } from '../options/option-table.ts';
 import { type Base, fileOptions } from '../options/resolve-options.ts';
 import type { PreparedRun } from './plan.ts';
@@ -26,12 +27,13 @@ export interface Numerics {
 interface RunIdentity extends Partial<Numerics> {
   readonly runId: string;
   readonly initialSha256: string | undefined;
+  readonly changes?: readonly OptionChange[];
 }
 
 export function buildConfigFile(
   options: Options,
   { plan, recipe, dataset, tokenizer, key }: PreparedRun,
-  { runId, initialSha256, backend, fingerprint }: RunIdentity,
+  { runId, initialSha256, backend, fingerprint, changes = [] }: RunIdentity,
 ): object {
   const { recipeFile, run, totalSteps } = plan;
   const absolute = (path: string | undefined): string | undefined =>
@@ -53,6 +55,7 @@ export function buildConfigFile(
     qualityImages: plan.qualityImages === 0 ? options.qualityImages : plan.qualityImages,
     epochs: undefined,
     runDir: undefined,
+    changes: changes.length === 0 ? undefined : changes,
     about: {
       lockstepVersion: version,
       runId,

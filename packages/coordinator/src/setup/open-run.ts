@@ -10,6 +10,9 @@ import {
   systemClock,
 } from '@lockstep/shared';
 import { isRemote, loadRecipe } from '@lockstep/models';
+import { describeChanges, type Steering } from '../options/changes.ts';
+import { fileChanges } from '../options/resolve-options.ts';
+import { planChanges } from './plan-changes.ts';
 import type { Options } from '../options/option-table.ts';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import { checkpointOfStep, latestCheckpoint } from '../storage/checkpoint/read.ts';
@@ -51,6 +54,7 @@ interface OpenedDirectory {
   readonly checkpoint: Checkpoint | undefined;
   /** The weights of --init-from, for a run that starts at the beginning. */
   readonly initialWeights: InitialWeights | undefined;
+  readonly steering: Steering;
   /** Writes the options of a resumed run to config.json. */
   readonly noteOptions?: () => Promise<void>;
   /**
@@ -66,20 +70,22 @@ interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly options: Options;
   readonly source: InitSource | undefined;
   readonly prepared: PreparedRun;
+  readonly request: RunRequest;
   readonly log: Logger;
   /** Whether the weights of `--init-from` stay unread, and are taken to be as they were. */
   readonly skipsWeights?: boolean;
 }
 
 function toOpening(
-  { origin: { resumes, step, base }, options: asked }: RunRequest,
+  request: RunRequest,
   source: InitSource | undefined,
   prepared: PreparedRun,
   log: Logger,
 ): OpenRunOptions {
+  const { origin: { resumes, step, base }, options: asked } = request;
   const recorded = resumes === undefined ? undefined : (base!.file.initFrom as string | undefined);
   const options = { ...asked, initFrom: source?.canonical ?? recorded };
-  return { resumes, base, step, options, source, prepared, log };
+  return { resumes, base, step, options, source, prepared, request, log };
 }
 
 /**
@@ -164,7 +170,11 @@ async function openLocked(
     const lease = await acquireLease(path, { clock: systemClock, warn: log.warn });
     releases.push(lease.release);
     const run = await open(firstMade);
-    const { runId, directory } = run;
+    const {
+      runId,
+      directory,
+      steering: { changes },
+    } = run;
     let prepared = first;
     let hasBegun = false;
     let noting: Promise<void> | undefined;
@@ -186,7 +196,9 @@ async function openLocked(
       /** Gives a run that has not trained yet the defaults of another kind of device. */
       async replan(other: PreparedRun): Promise<void> {
         prepared = other;
-        await directory.writeConfig(buildConfigFile(options, prepared, { runId, initialSha256 }));
+        await directory.writeConfig(
+          buildConfigFile(options, prepared, { runId, initialSha256, changes }),
+        );
       },
       /**
        * Records in config.json which backend computes the run. Call it once the first worker of a
@@ -208,7 +220,9 @@ async function openLocked(
             : changedNumerics(base, options, prepared, { ...numerics, initialSha256 });
         if (change !== undefined) log.warn(change);
         noting ??= directory
-          .writeConfig(buildConfigFile(options, prepared, { runId, initialSha256, ...numerics }))
+          .writeConfig(
+            buildConfigFile(options, prepared, { runId, initialSha256, changes, ...numerics }),
+          )
           .catch((error: Error) => {
             log.error(
               `The backend of this run could not be noted in config.json; training continues: ${error.message}`,
@@ -235,20 +249,26 @@ async function openLocked(
 async function openNew(
   path: string,
   firstMade: string | undefined,
-  { options, prepared, log }: OpenRunOptions,
+  { options, prepared, request, log }: OpenRunOptions,
   initialWeights: InitialWeights | undefined,
 ): Promise<OpenedDirectory> {
   const runId = `${prepared.recipe.name}-${randomBytes(4).toString('hex')}`;
+  const steering = planChanges(request, undefined);
   const config = buildConfigFile(options, prepared, {
     runId,
+    changes: steering.changes,
     initialSha256: initialWeights?.sha256,
   });
   const directory = await createRunDirectory(path, config, {
     firstMade,
     ...directoryOptions(prepared, log),
   });
-  const store = await openCheckpointStore(directory.checkpointsPath, options.keep);
-  return { runId, directory, store, checkpoint: undefined, initialWeights };
+  const store = await openStore(path, options);
+  return { runId, directory, store, checkpoint: undefined, initialWeights, steering };
+}
+
+function openStore(path: string, { keep, keepOlder }: Options): Promise<CheckpointStore> {
+  return openCheckpointStore(join(path, 'checkpoints'), keep, keepOlder * 1e9);
 }
 
 /** Finds the checkpoint or the initial weights from which a run is resumed, and checks them. */
@@ -312,13 +332,33 @@ async function readResumedStart(path: string, opening: OpenRunOptions) {
 async function openResumed(path: string, opening: OpenRunOptions): Promise<OpenedDirectory> {
   const { step, options, prepared, log } = opening;
   const { initialSha256, ...about } = readRunMetadata(opening.base!.file);
-  const store = await openCheckpointStore(join(path, 'checkpoints'), options.keep);
+  const store = await openStore(path, options);
   const { latest, checkpoint, initialWeights, runId } = await readResumedStart(path, opening);
   let noteGoneBack!: () => void;
   const goneBack = new Promise<void>((resolve) => (noteGoneBack = resolve));
+  const steering = planChanges(opening.request, checkpoint);
+  const writeConfig = (changes: Steering['changes']): Promise<void> =>
+    directory.writeConfig(
+      buildConfigFile(options, prepared, {
+        ...(checkpoint ?? about),
+        runId,
+        initialSha256,
+        changes,
+      }),
+    );
+  const noteChanges = async (): Promise<void> => {
+    await writeConfig(steering.changes);
+    for (const change of steering.made) {
+      const reason = `Changed: ${describeChanges([change])}.`;
+      directory.appendEvent({ event: 'option-changed', reason, ...change });
+    }
+  };
   const removeLater = async (): Promise<void> => {
     for (const name of await removeNewer(latest!.path))
       log.warn(`Went back to step ${step}: checkpoint ${name} is removed.`);
+    const reason = `Went back to step ${step}.`;
+    directory.appendEvent({ event: 'went-back', reason, step, term: directory.term() });
+    await noteChanges();
     noteGoneBack();
   };
   const directory = await resumeRunDirectory(path, checkpoint?.cursor.step ?? 0, {
@@ -330,29 +370,31 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
     if (next.cursor.round !== checkpoint?.cursor.round) await directory.rewind();
     return store.write(next, taking);
   };
+  // Until a run has gone back, its later checkpoints are those of its former changes.
   const noteOptions = () =>
-    directory.writeConfig(
-      buildConfigFile(options, prepared, { ...(checkpoint ?? about), runId, initialSha256 }),
-    );
+    step === undefined ? noteChanges() : writeConfig(fileChanges(opening.base!));
   return {
     runId,
     directory,
     store: { ...store, write },
     checkpoint,
     initialWeights,
+    steering,
     noteOptions,
     goneBack,
   };
 }
 
 function directoryOptions(
-  { heldOut, tokenizer, tokenizerConfig }: PreparedRun,
+  { heldOut, tokenizer, tokenizerConfig, plan }: PreparedRun,
   log: Logger,
 ): RunDirectoryOptions {
   return {
     evaluates: heldOut !== undefined,
     tokenizer: tokenizer?.json,
     tokenizerConfig,
+    totalSteps: plan.totalSteps,
+    info: log.info,
     warn: log.warn,
   };
 }

@@ -194,27 +194,33 @@ async function resumedDirectory({
       ? { resumes: directory }
       : noRun;
   }
-  const dated = (await readdir('runs').catch(() => [])).map(async (name) => {
-    const config = await stat(join('runs', name, 'config.json')).catch(() => undefined);
-    return { name: join('runs', name), time: config?.mtimeMs ?? 0 };
-  });
-  const newestFirst = (await Promise.all(dated))
-    .filter(({ time }) => time > 0)
-    .toSorted((a, b) => b.time - a.time);
+  const newestFirst = await listRuns('runs');
   const [newest] = newestFirst;
   if (newest === undefined) return noRun;
-  for (const { name } of newestFirst) {
+  for (const name of newestFirst) {
     if ((await checkpointNames(join(name, 'checkpoints'))).length === 0) continue;
     const newer =
-      name === newest.name
+      name === newest
         ? ''
-        : ` ${newest.name} is newer, but has none: to use that, give --run-dir ${shellWord(newest.name)}.`;
+        : ` ${newest} is newer, but has none: to use that, give --run-dir ${shellWord(newest)}.`;
     return {
       resumes: resolve(name),
       choice: `Taking ${name}, the newest run with a checkpoint.${newer}`,
     };
   }
-  return { resumes: resolve(newest.name), choice: `Taking ${newest.name}, the newest run.` };
+  return { resumes: resolve(newest), choice: `Taking ${newest}, the newest run.` };
+}
+
+/** The paths of the runs in a folder, the one that was last started or resumed first. */
+export async function listRuns(folder: string): Promise<string[]> {
+  const dated = (await readdir(folder).catch(() => [])).map(async (name) => {
+    const config = await stat(join(folder, name, 'config.json')).catch(() => undefined);
+    return { path: join(folder, name), time: config?.mtimeMs ?? 0 };
+  });
+  return (await Promise.all(dated))
+    .filter(({ time }) => time > 0)
+    .toSorted((a, b) => b.time - a.time)
+    .map(({ path }) => path);
 }
 
 const maximumNear = 3;

@@ -470,6 +470,7 @@ export class Runtime {
     const { plan, carriers } = this.options;
     switch (effect.do) {
       case 'lend':
+        trainer.changeRates(this.state.cursor.step);
         this.send(loanMessage(effect, plan, trainer.model()!), effect.to);
         break;
       case 'send-model': {

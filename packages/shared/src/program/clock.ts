@@ -16,6 +16,9 @@ export interface Timer {
   unref?(): void;
 }
 
+/** Node runs a timeout of more than this, 24.8 days, at once. */
+const longestTimeoutMs = 2 ** 31 - 1;
+
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
   after(delayMs, callback) {
@@ -23,8 +26,21 @@ export const systemClock: Clock = {
       const turn = setImmediate(callback);
       return { cancel: () => clearImmediate(turn) };
     }
-    const timer = setTimeout(callback, delayMs);
-    return { cancel: () => clearTimeout(timer), unref: () => void timer.unref() };
+    let timer: NodeJS.Timeout;
+    let isReferenced = true;
+    const wait = (leftMs: number): void => {
+      const next = leftMs > longestTimeoutMs ? () => wait(leftMs - longestTimeoutMs) : callback;
+      timer = setTimeout(next, Math.min(leftMs, longestTimeoutMs));
+      if (!isReferenced) timer.unref();
+    };
+    wait(delayMs);
+    return {
+      cancel: () => clearTimeout(timer),
+      unref() {
+        isReferenced = false;
+        timer.unref();
+      },
+    };
   },
 };
 

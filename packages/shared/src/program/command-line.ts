@@ -50,7 +50,10 @@ export async function parseCommandLine<Table extends OptionTable>(
   if (unread.length > 0)
     refuse(`'${unread[0]}' follows a --, after which nothing is read: remove the --.`);
   const words = argv.map((word) => withPlainSwitch(withoutQuotes(word), table, refuse));
-  const parser = (await createParser(words)).strict();
+  const { positional } = usage;
+  const parser = await createParser(words);
+  if (positional === undefined) parser.strict();
+  else parser.strictOptions();
   for (const [name, { check }] of Object.entries(table)) {
     const flag = flagOf(name).slice(2);
     // Numbers are declared as strings: yargs adds up the values of a repeated number if the last is 1.
@@ -61,7 +64,18 @@ export async function parseCommandLine<Table extends OptionTable>(
     parser.option(flag, { ...kind, alias: flag === name ? [] : name });
   }
   parser.fail((message) => refuse(explain(message, argv, table)));
-  const typed = typedOptions(table, parser.parseSync());
+  const parsed: Record<string, unknown> = parser.parseSync();
+  const plain = (parsed['_'] as unknown[]).map(String);
+  if (positional !== undefined && plain.length > 0) {
+    const isList = table[positional]!.check.type === 'list';
+    const values = [parsed[positional] ?? [], plain].flat();
+    if (!isList && values.length > 1)
+      refuse(
+        `Unknown argument: ${plain.at(-1)!}. ${flagOf(positional)} is ${String(values[0])} already.`,
+      );
+    parsed[positional] = values;
+  }
+  const typed = typedOptions(table, parsed);
   for (const sentence of unreadOptions(words, table, process.env)) warn(sentence);
   return typed;
 }

@@ -15,6 +15,6 @@ export async function createParser(argv: readonly string[]): Promise<Argv> {
       .help(false)
       .version(false)
       // With expansion, an error names an unknown flag twice: bach-size, bachSize.
-      .parserConfiguration({ 'camel-case-expansion': false })
+      .parserConfiguration({ 'camel-case-expansion': false, 'parse-positional-numbers': false })
   );
 }

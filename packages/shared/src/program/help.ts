@@ -8,6 +8,8 @@ export interface ProgramUsage {
   readonly name: string;
   /** Arguments in the first line of --help. Default: '[OPTIONS]'. */
   readonly synopsis?: string;
+  /** The option that plain arguments stand for, such as `runDir`. Default: they are refused. */
+  readonly positional?: string;
   readonly purpose: string;
   /** The program's commands, and what each does. */
   readonly commands?: Readonly<Record<string, string>>;

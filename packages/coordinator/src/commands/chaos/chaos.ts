@@ -59,7 +59,8 @@ const chaosTable = {
 } as const satisfies OptionTable;
 const usage = {
   name: 'coordinator chaos',
-  synopsis: '--run-dir DIR [OPTIONS]',
+  synopsis: 'RUN [OPTIONS]',
+  positional: 'runDir',
   purpose:
     'Kills, stops and delays the local workers of a run that trains now, and reports whether it trained on.',
   examples: [

@@ -6,6 +6,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { objectIn } from '@lockstep/shared';
 import { createTail } from '../../reporting/live/tail.ts';
+import { readLastLoss } from '../../storage/run/line-files.ts';
 import { identityOf, type ProcessIdentity, startTimeMs } from './process-identity.ts';
 
 export type LiveRun = ReturnType<typeof openLiveRun>;
@@ -21,7 +22,6 @@ interface RecordedProcess {
 const toleranceMs = 1000;
 
 export function openLiveRun(path: string) {
-  const losses = createTail(join(path, 'losses.jsonl'));
   const events = createTail(join(path, 'events.jsonl'));
   const workers = new Map<string, RecordedProcess>();
   /**
@@ -30,13 +30,13 @@ export function openLiveRun(path: string) {
    */
   const totals = { steps: 0, repeated: 0, joined: 0, left: 0, reassigned: 0 };
   let started: RecordedProcess | undefined;
-  let lastStep = 0;
 
   const readEvent = (text: string): void => {
-    const { event, pid, time, worker, host, shards } = objectIn(text) ?? {};
+    const { event, pid, time, step, worker, host, shards } = objectIn(text) ?? {};
     const recorded = { pid: Number(pid), timeMs: Date.parse(String(time)) };
     if (event === 'coordinator-started') {
       started = recorded;
+      if (typeof step === 'number') totals.repeated += Math.max(0, totals.steps - step);
       workers.clear();
     } else if (event === 'coordinator-ended') started = undefined;
     else if (event === 'worker-joined') {
@@ -48,7 +48,6 @@ export function openLiveRun(path: string) {
     } else if (event === 'shards-reassigned' && Array.isArray(shards))
       totals.reassigned += shards.length;
   };
-  const readLoss = (text: string): void => void (lastStep = Number(objectIn(text)?.['step']));
   /** Finds the process of an event. Undefined if it has ended, even if its ID was used again. */
   const identify = async ({
     pid,
@@ -68,12 +67,7 @@ export function openLiveRun(path: string) {
      */
     async refresh(): Promise<void> {
       await events.read(readEvent);
-      if (!(await losses.read(readLoss))) {
-        // A resumed run has cut the file to the step of its checkpoint.
-        await losses.read(readLoss);
-        totals.repeated += Math.max(0, totals.steps - lastStep);
-      }
-      totals.steps = Math.max(totals.steps, lastStep);
+      totals.steps = Math.max(totals.steps, (await readLastLoss(path))?.step ?? 0);
     },
     totals: () => ({ ...totals, atMs: performance.now() }),
     coordinator,

@@ -24,6 +24,8 @@ const evaluateTable = {
 
 const usage = {
   name: 'coordinator evaluate',
+  synopsis: '[RUN] [OPTIONS]',
+  positional: 'runDir',
   purpose:
     'Scores the images, the table, the music, the sound or the video that a trained model generates: evaluation.json, and report.html with how each score was computed.',
   examples: [['coordinator evaluate --run-dir runs/mine', 'scores of the newest checkpoint']],

@@ -34,7 +34,8 @@ const exportTable = {
 
 const usage = {
   name: 'coordinator export',
-  synopsis: '--to DIR [OPTIONS]',
+  synopsis: '[RUN] --to DIR [OPTIONS]',
+  positional: 'runDir',
   purpose:
     'Writes a trained model for TensorFlow.js or ONNX Runtime, or a fine-tuned language model for PEFT, transformers or llama.cpp.',
   examples: [

@@ -37,7 +37,8 @@ const predictTable = {
 
 const usage = {
   name: 'coordinator predict',
-  synopsis: '--data PATH [OPTIONS]',
+  synopsis: '[RUN] --data PATH [OPTIONS]',
+  positional: 'runDir',
   purpose:
     'Predicts for new rows or images with a trained model. Writes them as CSV, each with the predicted number, or class and its probability.',
   examples: [

@@ -15,6 +15,8 @@ const sampleTable = {
 
 const usage = {
   name: 'coordinator sample',
+  synopsis: '[RUN] [OPTIONS]',
+  positional: 'runDir',
   purpose:
     'Generates samples with a trained model. Images: a PNG of each, one of all, and their values in samples.npy. Numbers: a table, samples.csv. Texts: on standard output, and a file of each. Music, sound and video: a MIDI, WAV or GIF file of each, its image, and one file that plays several.',
   examples: [

@@ -15,11 +15,12 @@ import { openFields, type OpenDataOptions } from '../../training/data/open-data.
 import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { readRunMetadata } from '../../setup/run-metadata.ts';
-import { findOrigin, runsNear } from '../../setup/origin.ts';
+import { findOrigin } from '../../setup/origin.ts';
 import { checkCheckpoint } from '../../setup/check-resume.ts';
 import { resolveInitFrom } from '../../setup/initial-weights/source.ts';
 import { planRun } from '../../setup/plan-run.ts';
 import type { PreparedRun } from '../../setup/plan.ts';
+import { missingRun } from '../find-runs.ts';
 
 export interface TrainedRun {
   /** The run directory. */
@@ -63,14 +64,7 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
   const commandLine = { typed: Object.fromEntries(given), resume: true, step, config: undefined };
   const origin = await findOrigin(commandLine, readsData ? ['recipe', 'data'] : ['recipe']);
-  if (origin.resumes === undefined) {
-    const near = runDir === undefined ? [] : await runsNear(runDir);
-    const meant = near.length === 0 ? '' : `, such as ${near.join(', ')}`;
-    throw new LockstepError(
-      'usage',
-      `${runDir ?? 'The directory runs/'} holds no run: give the directory of one with --run-dir${meant}.`,
-    );
-  }
+  if (origin.resumes === undefined) throw await missingRun(runDir);
   if (origin.choice !== undefined) log.info(origin.choice);
   const path = resolve(origin.resumes);
   const options = resolveOptions(commandLine, origin.base);

@@ -1,13 +1,11 @@
-/**
- * `coordinator watch`: serves the live page of runs from their directories, and changes nothing
- * there.
- */
-import { resolve } from 'node:path';
+/** `coordinator watch`: serves the live page of runs from their directories. */
+import { join, resolve } from 'node:path';
 import {
   createLogger,
   filePath,
   listOf,
   LockstepError,
+  type Logger,
   type OptionTable,
   readOptions,
   readToken,
@@ -18,12 +16,16 @@ import { createLiveFeed } from '../../reporting/live/live-feed.ts';
 import { pageRoutes } from '../../reporting/live/page-routes.ts';
 import { createRunView } from '../../reporting/live/run-view.ts';
 import { optionTable } from '../../options/option-table.ts';
-import { holdsRun } from '../../storage/run/run-directory.ts';
+import { parseCheckpointName } from '../../storage/checkpoint/name.ts';
+import { checkpointNames } from '../../storage/checkpoint/read.ts';
+import { reviewRun } from '../../storage/run/review-run.ts';
+import { findRuns } from '../find-runs.ts';
 
 const { metricsHost, metricsUrl, metricsToken } = optionTable;
 const watchTable = {
   runDir: {
-    describe: 'Run directories. Several runs are compared',
+    defaultDescription: 'the newest in runs/',
+    describe: 'Run directories, or folders of runs. Several runs are compared',
     placeholder: 'PATH ...',
     check: listOf(filePath),
   },
@@ -39,26 +41,21 @@ const watchTable = {
 const maximumRuns = 16;
 const usage = {
   name: 'coordinator watch',
-  synopsis: '--run-dir DIR ... [OPTIONS]',
-  purpose: 'Shows runs in a browser, finished or not, from their files. Changes nothing.',
-  examples: [['coordinator watch --run-dir runs/one runs/two', 'compare two runs']],
+  synopsis: '[RUN ...] [OPTIONS]',
+  positional: 'runDir',
+  purpose: 'Shows runs in a browser, finished or not, from their files.',
+  examples: [
+    ['coordinator watch', 'show the newest run'],
+    ['coordinator watch runs/one runs/two', 'compare two runs'],
+    ['coordinator watch runs', 'compare all runs in a folder'],
+  ],
 } as const;
 
 export async function watch(argv: readonly string[]): Promise<number> {
   const options = await readOptions(argv, watchTable, usage);
-  const paths = (options.runDir ?? []).map((path) => resolve(path));
-  if (paths.length === 0 || paths.length > maximumRuns)
-    throw new LockstepError(
-      'usage',
-      `coordinator watch needs 1 to ${maximumRuns} run directories: --run-dir DIR.`,
-    );
-  for (const path of paths)
-    if (!(await holdsRun(path)))
-      throw new LockstepError(
-        'usage',
-        `--run-dir ${path} holds no run: give the directory of one.`,
-      );
   const log = createLogger({ level: 'info' });
+  const paths = await choosePaths(options.runDir, log);
+  for (const path of paths) await indexRun(path, log);
   const runs = paths.map((path) => createRunView(path));
   const warn = (sentence: string): void => log.warn(sentence);
   const feed = createLiveFeed(runs, warn);
@@ -80,4 +77,28 @@ export async function watch(argv: readonly string[]): Promise<number> {
   await feed.end();
   await http.close();
   return 0;
+}
+
+async function choosePaths(named: readonly string[] | undefined, log: Logger): Promise<string[]> {
+  if (named === undefined) {
+    const [newest] = await findRuns(undefined);
+    log.info(`Taking ${newest}, the newest run.`);
+    return [resolve(newest)];
+  }
+  if (named.length === 0 || named.length > maximumRuns)
+    throw new LockstepError(
+      'usage',
+      `coordinator watch needs 1 to ${maximumRuns} run directories: --run-dir DIR.`,
+    );
+  const paths: string[] = [];
+  for (const path of named) paths.push(...(await findRuns(path)));
+  if (paths.length > maximumRuns)
+    log.info(`Showing ${maximumRuns} of ${paths.length} runs, the newest of a folder first.`);
+  return paths.slice(0, maximumRuns).map((path) => resolve(path));
+}
+
+/** Gives a long run of an earlier release the history that the page begins with. */
+async function indexRun(path: string, log: Logger): Promise<void> {
+  const [newest] = await checkpointNames(join(path, 'checkpoints'));
+  if (newest !== undefined) await reviewRun(path, parseCheckpointName(newest)!.step, log.info);
 }

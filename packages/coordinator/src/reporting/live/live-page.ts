@@ -8,7 +8,7 @@ import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import { type Rate, sinkOf } from '../fact.ts';
 import type { Status, WorkerStatus } from '../status.ts';
 import { causeWords, runningMean, type WorkerTimes } from '../worker-times.ts';
-import { createCurveStore } from './curve-store.ts';
+import { createCurveStore } from '../../storage/run/curve-store.ts';
 import { createLiveFeed } from './live-feed.ts';
 import type { Head, PhaseTimes, ShownPart, WorkerRow } from './messages.ts';
 import { pageRoutes } from './page-routes.ts';

@@ -4,7 +4,14 @@ import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { playableTypes } from '@lockstep/outputs';
 import { objectIn } from '@lockstep/shared';
-import { createCurveStore } from './curve-store.ts';
+import { recentEvents } from '../../storage/run/condense.ts';
+import { addEvaluationLine, addLossLine, createCurveStore } from '../../storage/run/curve-store.ts';
+import {
+  type Bookmark,
+  compareWithBookmark,
+  readSavedHistory,
+} from '../../storage/run/history-file.ts';
+import { evaluationsName, eventsName, lossesName } from '../../storage/run/line-files.ts';
 import { eventRow } from './event-text.ts';
 import type { EventRow, Head, RunState, WorkerRow } from './messages.ts';
 import { createTail } from './tail.ts';
@@ -16,7 +23,6 @@ type Line = Readonly<Record<string, unknown>>;
  * sets of `coordinator sample`.
  */
 export const gridFolders = ['grids', 'samples'] as const;
-const maximumEvents = 100;
 /** Most grids, and most texts, that the live page offers. */
 const maximumShown = 2_000;
 /** Time without new data after which a run may have been killed, if its events record no end. */
@@ -27,28 +33,39 @@ const outcomes: Readonly<Record<string, RunState>> = {
   failed: 'failed',
 };
 
-export function openRunFiles(path: string) {
-  const curves = createCurveStore();
-  const evaluations = createCurveStore();
+/** Opens a run at the history of its newest checkpoint, so that only later lines are read. */
+export async function openRunFiles(path: string) {
+  const history = await readSavedHistory(path);
+  /** A part of the history, if its file still has the lines that it sums up. */
+  const ifSound = async <Part extends { readonly bookmark: Bookmark }>(
+    name: string,
+    part: Part | undefined,
+  ): Promise<Part | undefined> =>
+    part && (await compareWithBookmark(join(path, name), part.bookmark)) === 'same'
+      ? part
+      : undefined;
+  const saved = {
+    losses: await ifSound(lossesName, history?.losses),
+    evaluations: await ifSound(evaluationsName, history?.evaluations),
+    events: await ifSound(eventsName, history?.events),
+  };
+  const curves = createCurveStore(undefined, saved.losses?.curves);
+  const evaluations = createCurveStore(undefined, saved.evaluations?.curves);
   const events = createEvents();
-  let step = 0;
+  for (const entry of saved.events?.entries ?? []) events.take(entry);
+  let step = saved.losses?.lastStep ?? 0;
 
-  function takeLoss({ step: now, ...groups }: Line): void {
-    if (typeof now !== 'number') return;
-    step = Math.max(step, now);
-    const stats = Object.entries(groups).flatMap(([group, values]) =>
-      named(values, (name) => `${group}.${name}`),
-    );
-    curves.add(now, Object.fromEntries(stats));
-  }
-  function takeEvaluation({ step, evaluation, metrics }: Line): void {
-    if (typeof step !== 'number' || typeof evaluation !== 'string') return;
-    evaluations.add(step, Object.fromEntries(named(metrics, (name) => `${evaluation} ${name}`)));
+  function takeLoss(line: Line): void {
+    if (typeof line['step'] === 'number') step = Math.max(step, line['step']);
+    addLossLine(curves, line);
   }
   const tails = [
-    { ...createTail(join(path, 'losses.jsonl')), take: takeLoss },
-    { ...createTail(join(path, 'evaluations.jsonl')), take: takeEvaluation },
-    { ...createTail(join(path, 'events.jsonl')), take: events.take },
+    { ...createTail(join(path, lossesName), saved.losses?.bookmark.bytes), take: takeLoss },
+    {
+      ...createTail(join(path, evaluationsName), saved.evaluations?.bookmark.bytes),
+      take: (line: Line) => addEvaluationLine(evaluations, line),
+    },
+    { ...createTail(join(path, eventsName), saved.events?.bookmark.bytes), take: events.take },
   ];
   return {
     curves,
@@ -97,7 +114,7 @@ function createEvents() {
     take(entry: Line): void {
       const row = eventRow(entry);
       if (row === undefined) return;
-      rows = [row, ...rows.slice(0, maximumEvents - 1)];
+      rows = [row, ...rows.slice(0, recentEvents - 1)];
       const text = (field: string): string => String(entry[field]);
       const name = text('worker');
       const worker = workers.get(name);
@@ -125,12 +142,6 @@ function createEvents() {
     },
     found: () => ({ rows, runId, best, end, workers: [...workers.values()] }),
   };
-}
-
-function named(values: unknown, nameOf: (name: string) => string): [string, unknown][] {
-  return typeof values === 'object'
-    ? Object.entries(values ?? {}).map(([name, value]) => [nameOf(name), value])
-    : [];
 }
 
 const optional = <T extends z.ZodType>(type: T) => type.optional().catch(undefined);
@@ -167,7 +178,7 @@ async function settingsIn(path: string) {
 
 /** Finds the state of a run whose events record no end, from the time when it last wrote. */
 async function activityIn(path: string): Promise<Pick<Head, 'state' | 'reason'>> {
-  const { mtimeMs = 0 } = (await stat(join(path, 'losses.jsonl')).catch(() => undefined)) ?? {};
+  const { mtimeMs = 0 } = (await stat(join(path, lossesName)).catch(() => undefined)) ?? {};
   if (Date.now() - mtimeMs <= quietMs)
     return { state: 'training', reason: 'The run is being written.' };
   return {

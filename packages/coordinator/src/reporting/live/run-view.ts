@@ -2,7 +2,7 @@
  * A run as the live page shows it, from its files. The coordinator that trains the run adds what no
  * file holds.
  */
-import { createCurveStore, type CurveStore } from './curve-store.ts';
+import { createCurveStore, type CurveStore } from '../../storage/run/curve-store.ts';
 import type { Head, RunParts } from './messages.ts';
 import { openRunFiles } from './run-files.ts';
 
@@ -19,17 +19,18 @@ export interface LiveRunSource {
 
 /** Opens a run for the live page. Leave `coordinated` out for a run of another process. */
 export function createRunView(path: string, coordinated?: LiveRunSource) {
-  let files = openRunFiles(path);
+  let files: Awaited<ReturnType<typeof openRunFiles>> | undefined;
   let shown: Omit<RunParts, 'curves' | 'evaluations' | 'speed'> | undefined;
   const speed = coordinated?.speed ?? createCurveStore();
   const sent = new Map<string, string>();
   const curves = () =>
-    Object.entries({ curves: files.curves, evaluations: files.evaluations, speed });
+    Object.entries({ curves: files!.curves, evaluations: files!.evaluations, speed });
   /** Reads what is new in the run's files. Call it before `all` and `news`. */
   async function refresh(): Promise<void> {
+    files ??= await openRunFiles(path);
     const found = await files.refresh();
     if (found === undefined) {
-      files = openRunFiles(path);
+      files = await openRunFiles(path);
       return refresh();
     }
     const { head, end, ...others } = found;

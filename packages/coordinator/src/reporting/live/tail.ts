@@ -8,10 +8,11 @@ const maximumLineBytes = 1024 * 1024;
 /** How many of the last bytes read are compared with the file at the next read: several lines. */
 const comparedBytes = 4096;
 
-export function createTail(path: string) {
-  let end = 0;
+/** `start`: where the first line to read begins. */
+export function createTail(path: string, start = 0) {
+  let end = start;
   let rest = Buffer.alloc(0);
-  let last = Buffer.alloc(0);
+  let last: Buffer = Buffer.alloc(0);
   let inode: number | undefined;
   function take(bytes: Buffer, line: (text: string) => void): void {
     end += bytes.length;
@@ -34,9 +35,11 @@ export function createTail(path: string) {
       try {
         return await withFile(path, 'r', async (file) => {
           const { size, ino } = await file.stat();
+          if (last.length === 0) last = await readAt(file, Math.max(0, end - comparedBytes), end);
           // Size and inode are not enough: a file that was cut may have grown again, and a new file
           // may get the inode of a deleted one.
-          const endsAsBefore = last.equals(await readAt(file, end - last.length, end));
+          const endsAsBefore =
+            end <= size && last.equals(await readAt(file, end - last.length, end));
           if (!endsAsBefore || (inode !== undefined && ino !== inode)) {
             [end, rest, last, inode] = [0, Buffer.alloc(0), Buffer.alloc(0), undefined];
             return false;

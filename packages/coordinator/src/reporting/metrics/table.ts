@@ -324,4 +324,12 @@ export const metricTable = {
     'lockstep_checkpoint_failures_total',
     'Checkpoints that could not be written. The one before stays valid.',
   ),
+  mirrorCheckpointTime: gauge(
+    'lockstep_mirror_checkpoint_timestamp_seconds',
+    'With --mirror-to: when the newest checkpoint that is whole in the bucket was written or resumed, in seconds since 1970. Before the first, when the run started.',
+  ),
+  mirrorCheckpointStep: gauge(
+    'lockstep_mirror_checkpoint_step',
+    'With --mirror-to: the step of the newest checkpoint that is whole in the bucket.',
+  ),
 } satisfies MetricTable;

@@ -9,10 +9,8 @@ import { checkpointNames, readCheckpoint } from '../../storage/checkpoint/read.t
 import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
 import type { BestEvaluation } from '../../storage/run/best-evaluations.ts';
 import { type Best, createBest } from '../../storage/run/best.ts';
-import type { CollapseWatch } from '../../storage/run/collapse.ts';
-import { readEvaluations } from '../../storage/run/line-files.ts';
+import { type CollapseWatch, createCollapseWatch } from '../../storage/run/collapse.ts';
 import { exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';
-import { openCollapseWatch } from '../../storage/run/review-run.ts';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import type { Callback, Watched } from './callback.ts';
 
@@ -28,7 +26,11 @@ export function keepBestCheckpoints(
   log: Logger,
 ): Callback {
   return {
-    keptSteps: (names) => findBestCheckpoints(judges, names).map(({ step }) => step),
+    keptSteps(names) {
+      judges.watch.condense(names);
+      judges.best?.condense(names);
+      return findBestCheckpoints(judges, names).map(({ step }) => step);
+    },
     async summarize() {
       const model = await readBestModel(judges, directory, log);
       if (model === undefined) return {};
@@ -39,25 +41,24 @@ export function keepBestCheckpoints(
 }
 
 /** Creates the judges of a run, and shows them the steps that it has trained already. */
-export async function openJudges(
+export function openJudges(
   { planned: { options, prepared }, run }: Watched,
   log: Logger,
-): Promise<RunJudges> {
+): RunJudges {
   const { qualityImages, totalSteps } = prepared.plan;
   const scores = qualityImages > 0 ? 'on' : canScoreQuality(prepared.recipe) ? 'off' : 'never';
-  const step = run.checkpoint?.cursor.step ?? 0;
   return {
-    best: await openBest(options, prepared, run, log),
-    watch: await openCollapseWatch(run.directory.path, step, { scores, totalSteps }),
+    best: openBest(options, prepared, run, log),
+    watch: createCollapseWatch({ scores, totalSteps }, run.directory.history.past()),
   };
 }
 
-async function openBest(
+function openBest(
   { keepBest: metric, patience }: Options,
   { recipe, plan: { totalSteps, qualityImages } }: PreparedRun,
-  { directory, checkpoint, goneBack }: OpenRun,
+  { directory, goneBack }: OpenRun,
   log: Logger,
-): Promise<Best | undefined> {
+): Best | undefined {
   if (metric === undefined) return undefined;
   const record = (found: BestEvaluation): void =>
     directory.appendEvent({ event: 'best-evaluation', ...found });
@@ -70,10 +71,7 @@ async function openBest(
     better: record,
     log,
   };
-  const evaluations = (await readEvaluations(directory.path)).filter(
-    ({ step }) => step <= (checkpoint?.cursor.step ?? 0),
-  );
-  const best = createBest(options, evaluations);
+  const best = createBest(options, directory.history.past().evaluations);
   // --step may remove the best evaluation: the event of the one that is the best then is written
   // again.
   void goneBack?.then(() => best.found() && record(best.found()!));

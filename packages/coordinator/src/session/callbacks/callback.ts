@@ -2,6 +2,7 @@
 import type { RunSink } from '../../reporting/fact.ts';
 import type { Metrics } from '../../reporting/metrics/metrics.ts';
 import type { OpenRun } from '../../setup/open-run.ts';
+import type { Mirror } from '../../storage/mirror/mirror.ts';
 import type { Export, TrainedNetwork } from '../../storage/run/results.ts';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
 import type { Summary } from '../../storage/run/summary.ts';
@@ -38,6 +39,8 @@ export interface StartedRun {
   readonly step: number;
   readonly directory: RunDirectory;
   readonly metrics: Metrics;
+  /** The size of the weights and optimizers, as a checkpoint has them; 0 until a worker has joined. */
+  readonly modelBytes: () => number;
 }
 
 export interface CompletedRun {
@@ -51,6 +54,7 @@ export interface CompletedRun {
 export interface Watched {
   readonly planned: PlannedTraining;
   readonly run: OpenRun;
+  readonly mirror?: Mirror | undefined;
 }
 
 /** Shows an evaluation to all callbacks, and merges their verdicts. */

@@ -1,7 +1,8 @@
-/** Tells of a run that has collapsed: once when it happens, and at its end with a way back. */
+/** Tells of a run that has collapsed: when it happens, and at its end with a way back. */
 import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
 import type { Advice } from '../../options/advice.ts';
+import { valueAfter } from '../../options/changes.ts';
 import { sinkOf } from '../../reporting/fact.ts';
 import type { Metrics } from '../../reporting/metrics/metrics.ts';
 import { weightsPath } from '../../setup/advice/new-run.ts';
@@ -14,20 +15,31 @@ import type { RunJudges } from './best-checkpoints.ts';
 import type { Callback, Watched } from './callback.ts';
 import { adviseTrainingAgain } from './train-again.ts';
 
-export function watchCollapse(judges: RunJudges, training: Watched, log: Logger): Callback {
+/** After a warning, a run that recovers and collapses again is not warned of for so many steps. */
+const quietSteps = 1000;
+
+export async function watchCollapse(
+  judges: RunJudges,
+  training: Watched,
+  log: Logger,
+): Promise<Callback> {
   const { best, watch } = judges;
   const { directory } = training.run;
+  let checkpoints: readonly string[] = await checkpointNames(directory.checkpointsPath);
   let metrics: Metrics;
-  let hasWarned = watch.first() !== undefined;
+  let wasCollapsed = findLastingCollapse(watch) !== undefined;
+  let warnedStep = watch.first()?.step ?? -Infinity;
   const report = (): void => {
     for (const sign of collapseSigns)
       metrics.instruments.runCollapsed.set({ sign }, watch.present(sign) === undefined ? 0 : 1);
-    const first = watch.first();
-    if (hasWarned || first === undefined) return;
-    hasWarned = true;
-    const reason = `The training has collapsed by step ${first.step}: ${first.facts}. It goes on, and may recover. If not, train with a lower --learning-rate.`;
+    const collapse = findLastingCollapse(watch);
+    const isNew = collapse !== undefined && !wasCollapsed;
+    wasCollapsed = collapse !== undefined;
+    if (!isNew || collapse.step < warnedStep + quietSteps) return;
+    warnedStep = collapse.step;
+    const reason = `The training has collapsed by step ${collapse.step}: ${collapse.facts}. It goes on, and may recover. If not, ${adviseGoingBack(judges, training, checkpoints)}`;
     log.warn(reason);
-    directory.appendEvent({ event: 'collapsed', step: first.step, reason });
+    directory.appendEvent({ event: 'collapsed', step: collapse.step, reason });
   };
   return {
     onStart(started) {
@@ -51,6 +63,10 @@ export function watchCollapse(judges: RunJudges, training: Watched, log: Logger)
         });
       return isBest ? { isBest } : {};
     },
+    keptSteps(names) {
+      checkpoints = names;
+      return [];
+    },
     async summarize() {
       const quality = watch.scores();
       const collapse = watch.first();
@@ -65,6 +81,28 @@ export function watchCollapse(judges: RunJudges, training: Watched, log: Logger)
   };
 }
 
+/** The end of a sentence, with the command that goes back to the last sound checkpoint. */
+function adviseGoingBack(judges: RunJudges, training: Watched, names: readonly string[]): string {
+  const [best] = findBestCheckpoints(judges, names);
+  // A private run cannot change its rate.
+  if (best?.isSound !== true || training.planned.prepared.plan.run.privacy !== undefined)
+    return 'train with a lower --learning-rate.';
+  const path = shellWord(training.run.directory.path);
+  return `stop it, and go back at a lower rate: ${commandFor('coordinator')} --resume --run-dir ${path} --step ${best.step} --learning-rate ${findLowerRate(training)}`;
+}
+
+function findLowerRate({ planned: { prepared }, run }: Watched): number {
+  // The flag sets the rate of all networks, and is to raise none.
+  const rates = Object.values(prepared.recipe.optimizers).map(({ learningRate }) => learningRate);
+  const ownRate = Math.min(...rates.filter((each) => each > 0));
+  const present =
+    valueAfter(run.steering.changes, 'learningRate', Infinity) ??
+    prepared.plan.resolvedFlags.learningRate ??
+    ownRate;
+  // Half of a rate that is far too high would collapse again.
+  return Number(Math.min(ownRate, present / 2).toPrecision(3));
+}
+
 /**
  * Ends the log of a run that has not recovered from a collapse with the command that trains on.
  * Epsilon would not cover the choice of a checkpoint, so a private run gets no advice.
@@ -76,18 +114,13 @@ async function adviseAfterCollapse(
 ): Promise<void> {
   const {
     recipe,
-    plan: { run, resolvedFlags },
+    plan: { run },
   } = training.planned.prepared;
   const { path, checkpointsPath } = training.run.directory;
   const collapse = findLastingCollapse(judges.watch);
   if (collapse === undefined || run.privacy !== undefined) return;
   const verdict = `The last model has collapsed: ${collapse.facts}.`;
-  // The flag sets the rate of all networks, and is to raise none.
-  const rates = Object.values(recipe.optimizers).map(({ learningRate }) => learningRate);
-  const ownRate = Math.min(...rates.filter((each) => each > 0));
-  // Half of a rate that is far too high would collapse again.
-  const lower = Math.min(ownRate, (resolvedFlags.learningRate ?? ownRate) / 2);
-  const learningRate = Number(lower.toPrecision(3));
+  const learningRate = findLowerRate(training);
   const warn = async (facts: string, lead: string, start: Advice['add'] = {}): Promise<void> => {
     const finding = { topic: 'collapse', problem: `${verdict} ${facts}` } as const;
     log.warn(await adviseTrainingAgain(training, finding, lead, { ...start, learningRate }));

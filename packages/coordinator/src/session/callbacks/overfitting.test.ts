@@ -10,8 +10,10 @@ const linesOf = (metric: string, values: readonly number[], more = {}, split = '
     samples: 100,
     metrics: { size: 1, [metric]: value, ...more },
   }));
-const lossesOf = (slope: number) =>
-  Array.from({ length: 40 }, (_, step) => ({ step: step + 1, value: 5 + slope * step }));
+const lossesOf = (slope: number) => (first: number, last: number) =>
+  Array.from({ length: 40 }, (_, step) => ({ step: step + 1, value: 5 + slope * step })).filter(
+    ({ step }) => step >= first && step <= last,
+  );
 const verdictOf = async (lines: ReturnType<typeof linesOf>, slope = -0.15): Promise<string> => {
   const course = courseOf(lines);
   return (course && (await verdictOn(course, lossesOf(slope)))) ?? '';

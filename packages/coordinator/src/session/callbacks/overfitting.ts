@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { exists, type Logger, orderOfMetric } from '@lockstep/shared';
 import { stepName } from '../../storage/checkpoint/name.ts';
-import { readEvaluations, readLosses } from '../../storage/run/line-files.ts';
-import { occasionalPhases } from '../../training/core/plan.ts';
+import { readLosses } from '../../storage/run/line-files.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
+import { occasionalPhases } from '../../training/core/plan.ts';
 import type { Callback, Watched } from './callback.ts';
 import { adviseTrainingAgain } from './train-again.ts';
 
@@ -62,20 +62,15 @@ export function courseOf(evaluations: readonly EvaluationLine[]): Course | undef
   };
 }
 
-/** The mean training loss of the `steps` steps up to each of `ends`. */
-async function meanLosses(
-  losses: AsyncIterable<Point> | Iterable<Point>,
-  ends: readonly number[],
-  steps: number,
-): Promise<number[]> {
-  const windows = ends.map((end) => ({ end, sum: 0, count: 0 }));
-  for await (const { step, value } of losses)
-    for (const window of windows) {
-      if (step > window.end || step <= window.end - steps) continue;
-      window.sum += value;
-      window.count += 1;
-    }
-  return windows.map(({ sum, count }) => sum / count);
+/** Reads the training loss of the steps from `first` to `last`. */
+type LossReader = (first: number, last: number) => AsyncIterable<Point> | Iterable<Point>;
+
+/** The mean training loss of the `steps` steps up to `end`. */
+async function meanLoss(readRange: LossReader, end: number, steps: number): Promise<number> {
+  let [sum, count] = [0, 0];
+  for await (const { value } of readRange(end - steps + 1, end))
+    [sum, count] = [sum + value, count + 1];
+  return sum / count;
 }
 
 /** The most steps over which the training loss is averaged. */
@@ -83,16 +78,17 @@ const mostAveragedSteps = 50;
 
 const rounded = (value: number): number => Number(value.toPrecision(4));
 
-/** Says what went wrong, if something did. `losses`: the training loss of each step. */
+/** Says what went wrong, if something did. */
 export async function verdictOn(
   { metric, best, last, hasDeclined, unbeatenBaseline }: Course,
-  losses: AsyncIterable<Point> | Iterable<Point>,
+  readRange: LossReader,
 ): Promise<string | undefined> {
   if (!hasDeclined && unbeatenBaseline === undefined) return undefined;
   // In its first steps, a model learns the baseline.
   const earlier = hasDeclined ? best.step : Math.ceil(last.step / 10);
   const steps = Math.min(mostAveragedSteps, Math.ceil(earlier / 2), last.step - earlier);
-  const [before = NaN, after = NaN] = await meanLosses(losses, [earlier, last.step], steps);
+  const before = await meanLoss(readRange, earlier, steps);
+  const after = await meanLoss(readRange, last.step, steps);
   const training = `the training loss went from ${rounded(before)} to ${rounded(after)}`;
   if (!hasDeclined)
     return after < before / 2
@@ -107,16 +103,18 @@ export async function verdictOn(
 
 export function warnOfOverfitting(training: Watched, log: Logger): Callback {
   const { planned, run } = training;
-  const { path, checkpointsPath } = run.directory;
+  const { path, checkpointsPath, history } = run.directory;
   // --keep-best has chosen the best model already, and epsilon would not cover the choice.
   const mayChoose = planned.options.keepBest === undefined && planned.options.epsilon === undefined;
   return {
     async onEnd(completed) {
       if (completed === undefined || completed.wasComplete) return;
-      const course = courseOf(await readEvaluations(path));
+      // The last checkpoint has followed the history to the end of the run.
+      const course = courseOf(history.past().evaluations);
+      const ignored = occasionalPhases(planned.prepared.plan.phases);
       const verdict =
         course &&
-        (await verdictOn(course, readLosses(path, occasionalPhases(planned.prepared.plan.phases))));
+        (await verdictOn(course, (first, last) => readLosses(path, first, last, ignored)));
       if (verdict === undefined) return;
       const { metric, best, hasDeclined } = course!;
       if (!hasDeclined || !mayChoose) return log.warn(verdict);

@@ -14,6 +14,7 @@ import {
   type Manifests,
 } from '@lockstep/shared';
 import { z } from 'zod';
+import { changesSchema } from '../../options/changes.ts';
 import type { SavedNetwork } from '../../training/arithmetic/model.ts';
 
 /**
@@ -21,6 +22,8 @@ import type { SavedNetwork } from '../../training/arithmetic/model.ts';
  */
 export const formatVersion = 2;
 export const headerFileName = 'checkpoint.json';
+/** The summary of the run's line files (`run/history.ts`). A checkpoint is whole without it. */
+export const historyFileName = 'history.json';
 /** The largest checkpoint.json that is read, far more than any topology takes. */
 export const maximumHeaderBytes = 64 * 1024 * 1024;
 
@@ -78,6 +81,8 @@ const header = z.strictObject({
   roundsIntoStep: count,
   /** How many rounds of training were left out because their gradients were not finite. */
   skippedRounds: count.exactOptional(),
+  /** The options that had changed by then, such as the learning rate. */
+  changes: changesSchema.exactOptional(),
   /**
    * The backend that computed the run, such as `wasm`. Only the fingerprint must be the same on a
    * resume.

@@ -70,7 +70,7 @@ export async function checkpointOfStep(directory: string, step: number): Promise
     names.length === 0
       ? 'has no checkpoint'
       : `has these checkpoints: ${names.toReversed().join(', ')}`;
-  const sentence = `There is no checkpoint of step ${step}: ${directory} ${found}. --keep says how many are kept.`;
+  const sentence = `There is no checkpoint of step ${step}: ${directory} ${found}. --keep and --keep-older say how many are kept.`;
   throw new LockstepError('resume-invalid', sentence);
 }
 
@@ -113,7 +113,8 @@ export async function checkpointNames(directory: string): Promise<string[]> {
     .toSorted((a, b) => comparePositions(parseCheckpointName(b)!, parseCheckpointName(a)!));
 }
 
-async function readHeader(path: string): Promise<Header> {
+/** Reads checkpoint.json alone. Throws `resume-invalid`. */
+export async function readHeader(path: string): Promise<Header> {
   const file = join(path, headerFileName);
   const size = await sizeOf(file);
   if (size > maximumHeaderBytes)

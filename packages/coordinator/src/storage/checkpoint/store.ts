@@ -9,13 +9,16 @@ import {
   removeDirectory,
   sha256InPieces,
   sweepTemporaries,
+  systemErrorCode,
   writeDirectoryAtomically,
 } from '@lockstep/shared';
+import { freeBytesAt } from '../disk/disk-space.ts';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { type EncodedCheckpoint, encodeCheckpoint } from './format.ts';
-import { type Checkpoint, headerFileName } from './header.ts';
-import { checkpointName, stepName } from './name.ts';
+import { type Checkpoint, headerFileName, historyFileName } from './header.ts';
+import { checkpointName, parseCheckpointName, stepName } from './name.ts';
 import { checkpointNames, isUsable } from './read.ts';
+import { countOlderThatFit, reservedCheckpoints, thinByAge } from './thinning.ts';
 
 /**
  * How training and the writing of a checkpoint share the model's memory, from which it is written.
@@ -33,6 +36,8 @@ export interface CheckpointWriteOptions {
   readonly signal: AbortSignal;
   /** Chooses, from the names of all checkpoints, the steps to keep however old they are. */
   readonly spare?: (names: readonly string[]) => readonly number[];
+  /** Makes the text of history.json. It runs beside the writing of the other files. */
+  readonly history?: () => Promise<string | undefined>;
 }
 
 export interface WrittenCheckpoint {
@@ -47,6 +52,8 @@ export interface CheckpointStore {
    * `disk`; older ones are then untouched.
    */
   write(checkpoint: Checkpoint, taking?: CheckpointWriteOptions): Promise<WrittenCheckpoint>;
+  /** Does work on the files of a checkpoint, which is not pruned until the work has ended. */
+  whilePinned<T>(name: string, work: () => Promise<T>): Promise<T>;
 }
 
 /**
@@ -56,10 +63,17 @@ export interface CheckpointStore {
 const largeBytes = 2 ** 25;
 
 /**
- * Opens a directory of checkpoints, and removes what a killed process left. `keep`: how many usable
- * ones to keep. Throws `disk`.
+ * Opens a directory of checkpoints, and removes what a killed process left. Throws `disk`.
+ *
+ * @param keep How many of the newest usable checkpoints to keep.
+ * @param olderBytes The budget for older ones, which are thinned by age (`thinning.ts`).
  */
-export async function openCheckpointStore(directory: string, keep = 3): Promise<CheckpointStore> {
+export async function openCheckpointStore(
+  directory: string,
+  keep = 3,
+  olderBytes = 0,
+  freeBytes: (path: string) => Promise<number> = freeBytesAt,
+): Promise<CheckpointStore> {
   if (!Number.isInteger(keep) || keep < 1)
     throw new Error(`keep is ${keep}; it must be an integer of at least 1`);
   await makeDirectory(directory);
@@ -69,8 +83,23 @@ export async function openCheckpointStore(directory: string, keep = 3): Promise<
    * weights again.
    */
   const checked = new Set<string>();
+  const pinned: string[] = [];
+  /** Checkpoints that `prune` would have removed if they were not pinned. */
+  const overdue = new Set<string>();
+  let budgetBytes = olderBytes;
   let previous: Promise<unknown> = Promise.resolve();
 
+  function inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const done = previous.then(work);
+    previous = done.catch(() => {});
+    return done;
+  }
+  async function remove(name: string): Promise<void> {
+    if (pinned.includes(name)) return void overdue.add(name);
+    await removeDirectory(join(directory, name));
+    checked.delete(name);
+    overdue.delete(name);
+  }
   async function writeAndPrune(
     checkpoint: Checkpoint,
     taking: CheckpointWriteOptions | undefined,
@@ -80,37 +109,70 @@ export async function openCheckpointStore(directory: string, keep = 3): Promise<
       roundsIntoStep: checkpoint.roundsIntoStep,
     });
     const path = join(directory, name);
-    const bytes = await writeFiles(path, encodeCheckpoint(checkpoint), taking);
+    const encoded = encodeCheckpoint(checkpoint);
+    const flatBytes = sizeOfFlats(encoded);
+    // Others may have filled the disk since the last checkpoint.
+    if (budgetBytes > 0 && (await freeBytes(directory)) < reservedCheckpoints * flatBytes)
+      await prune(name, flatBytes, taking);
+    const bytes = await writeFiles(path, encoded, taking).catch(async (error: unknown) => {
+      // A quota does not show in the free space. The next attempt gets the room of older ones.
+      if (
+        budgetBytes > 0 &&
+        /^(ENOSPC|EDQUOT)$/.test(systemErrorCode((error as Error).cause) ?? '')
+      )
+        await prune(name, flatBytes, taking, true).catch(() => {});
+      throw error;
+    });
     checked.add(name);
-    await prune(name, taking);
+    await prune(name, bytes, taking);
     return { path, bytes };
   }
   /**
-   * Keeps the newest usable checkpoints, the one just written, and the spared ones. Removes
-   * all older ones, usable or not.
+   * Keeps the newest usable checkpoints, the one named `current`, the spared ones, and a few of
+   * the older ones. Removes all others, usable or not. `isFull`: give up half of the older ones.
    */
-  async function prune(justWritten: string, taking?: CheckpointWriteOptions): Promise<void> {
+  async function prune(
+    current: string,
+    checkpointBytes: number,
+    taking: CheckpointWriteOptions | undefined,
+    isFull = false,
+  ): Promise<void> {
     const names = await checkpointNames(directory);
     const spared = taking?.spare?.(names).map(stepName) ?? [];
+    const older: string[] = [];
     let kept = 0;
     for (const name of names) {
-      if (spared.includes(name) && kept >= keep) continue;
-      if (name === justWritten) kept += 1;
-      else if (kept >= keep) {
-        await removeDirectory(join(directory, name));
-        checked.delete(name);
-      } else if (await isUsable(join(directory, name), checked.has(name))) {
+      if (name === current) kept += 1;
+      else if (kept < keep) {
+        if (!(await isUsable(join(directory, name), checked.has(name)))) continue;
         checked.add(name);
         kept += 1;
-      }
+      } else if (!spared.includes(name)) older.push(name);
     }
+    if (older.length === 0) return;
+    if (isFull) budgetBytes = Math.floor(older.length / 2) * checkpointBytes;
+    const limit = countOlderThatFit({
+      budgetBytes,
+      freeBytes: (await freeBytes(directory)) + older.length * checkpointBytes,
+      checkpointBytes,
+    });
+    const candidates = older.filter((name) => !overdue.has(name));
+    const stepOf = (name: string): number => parseCheckpointName(name)!.step;
+    const thinned = thinByAge(candidates.map(stepOf), stepOf(names[0]!), limit);
+    for (const name of older) if (!thinned.includes(candidates.indexOf(name))) await remove(name);
   }
   return {
     directory,
-    write(checkpoint, taking) {
-      const written = previous.then(() => writeAndPrune(checkpoint, taking));
-      previous = written.catch(() => {});
-      return written;
+    write: (checkpoint, taking) => inTurn(() => writeAndPrune(checkpoint, taking)),
+    async whilePinned(name, work) {
+      pinned.push(name);
+      try {
+        return await work();
+      } finally {
+        pinned.splice(pinned.indexOf(name), 1);
+        // If this fails, the next checkpoint removes it.
+        if (overdue.has(name)) await inTurn(() => remove(name)).catch(() => {});
+      }
     },
   };
 }
@@ -122,13 +184,20 @@ export async function removeNewer(path: string): Promise<string[]> {
   return newer;
 }
 
+function sizeOfFlats({ flats }: EncodedCheckpoint): number {
+  return [...flats.values()].reduce((sum, { byteLength }) => sum + byteLength, 0);
+}
+
 /** Writes the files of a checkpoint. Resolves with the size of all together. */
 async function writeFiles(
   path: string,
-  { flats, headerOf }: EncodedCheckpoint,
+  encoded: EncodedCheckpoint,
   taking?: CheckpointWriteOptions,
 ): Promise<number> {
-  const flatBytes = [...flats.values()].reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const { flats, headerOf } = encoded;
+  const flatBytes = sizeOfFlats(encoded);
+  const summarizing = taking?.history?.();
+  summarizing?.catch(() => {});
   const early: string[] = [];
   if (flatBytes < largeBytes)
     for (const bytes of flats.values()) early.push(await sha256InPieces(bytes));
@@ -139,9 +208,12 @@ async function writeFiles(
         ? early
         : await sha256OfFiles([...flats.keys()].map((name) => join(directory, name))),
     );
-    headerBytes = header.byteLength;
+    const history = await summarizing;
+    headerBytes = header.byteLength + Buffer.byteLength(history ?? '');
     await writeFile(join(directory, headerFileName), header);
+    if (history !== undefined) await writeFile(join(directory, historyFileName), history);
   };
-  await writeDirectoryAtomically(path, flats, { ...taking, complete });
+  // The next checkpoint must not begin its history before this one's has ended.
+  await writeDirectoryAtomically(path, flats, { ...taking, complete }).finally(() => summarizing);
   return flatBytes + headerBytes;
 }

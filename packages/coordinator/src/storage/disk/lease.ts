@@ -8,7 +8,7 @@
  * another one's lease when it renews its own, and must end.
  */
 import { randomBytes } from 'node:crypto';
-import { link, readFile, rm, writeFile } from 'node:fs/promises';
+import { link, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname, join } from 'node:path';
 import {
@@ -44,6 +44,8 @@ const renewEveryMs = 2000;
  */
 const expiresAfterMs = 15_000;
 const lookEveryMs = 250;
+/** By how much the clocks of two hosts may differ, for `findLeaseHolder`. */
+const toleratedSkewMs = 45_000;
 /** How often a process tries to take a lease. An attempt fails when another process is quicker. */
 const maximumAttempts = 5;
 
@@ -82,6 +84,31 @@ export async function acquireLease(directory: string, { clock, warn, scope }: Le
     }
   });
   return renewRegularly(path, own, clock, warn);
+}
+
+/**
+ * The process that holds a run's lease now, for a report. A holder on another host is judged by the
+ * lease's time, so by two clocks: nothing but a report may depend on this.
+ */
+export async function findLeaseHolder(
+  directory: string,
+): Promise<Pick<LeaseFile, 'host' | 'pid'> | undefined> {
+  const path = join(directory, leaseName);
+  const found = await stat(path).catch(() => undefined);
+  const holder = parse((await readIfThere(path).catch(() => undefined)) ?? '');
+  if (found === undefined || holder === undefined) return undefined;
+  const isRenewed = Date.now() - found.mtimeMs < toleratedSkewMs + expiresAfterMs;
+  const hasDied = holder.scope === (await scopeOfLocks()) && !processExists(holder.pid);
+  return isRenewed && !hasDied ? { host: holder.host, pid: holder.pid } : undefined;
+}
+
+function processExists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    // EPERM: it belongs to another user.
+    return systemErrorCode(error) !== 'ESRCH';
+  }
 }
 
 function renewRegularly(

@@ -13,6 +13,8 @@ import {
 } from '@lockstep/shared';
 
 const maximumLineBytes = 1024 * 1024;
+/** How much is read at a time, in a search from the end of a file. */
+const blockBytes = 64 * 1024;
 /** How many bytes may wait for a disk that does not answer. Further lines are dropped. */
 const maximumWaitingBytes = 16 * 1024 * 1024;
 /** The disk is tried again each time that so many lines have been dropped. */
@@ -121,8 +123,8 @@ export async function openLineFile(
 /** The position at which the last `count` lines of a file of `end` bytes begin. */
 async function startOfLastLines(file: FileHandle, end: number, count: number): Promise<number> {
   let lineEnds = 0;
-  for (let before = end; before > 0; before -= maximumLineBytes) {
-    const start = Math.max(0, before - maximumLineBytes);
+  for (let before = end; before > 0; before -= blockBytes) {
+    const start = Math.max(0, before - blockBytes);
     const bytes = await readAt(file, start, before);
     for (let at = bytes.length - 1; at >= 0; at -= 1)
       if (bytes[at] === 0x0a && (lineEnds += 1) > count) return start + at + 1;
@@ -131,8 +133,19 @@ async function startOfLastLines(file: FileHandle, end: number, count: number): P
 }
 
 async function openAtEnd(path: string): Promise<[file: FileHandle, end: number]> {
-  const end = await cutTornEnd(path);
-  return [await onDisk(path, () => open(path, constants.O_RDWR | constants.O_CREAT, 0o666)), end];
+  return onDisk(path, async () => {
+    const file = await open(path, constants.O_RDWR | constants.O_CREAT, 0o666);
+    try {
+      const { size } = await file.stat();
+      const end = await startOfLastLines(file, size, 0);
+      // A crash has left the last line unfinished.
+      if (end < size) await cutFile(path, end);
+      return [file, end];
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  });
 }
 
 export interface Line {
@@ -143,12 +156,12 @@ export interface Line {
   readonly isWhole: boolean;
 }
 
-/** Reads a file line by line, whatever its size. No lines if there is no file. */
-export async function* linesOf(path: string): AsyncGenerator<Line> {
+/** Reads a file line by line from byte `from` on, whatever its size. No lines if there is no file. */
+export async function* linesOf(path: string, from = 0): AsyncGenerator<Line> {
   let rest = Buffer.alloc(0);
-  let start = 0;
+  let start = from;
   try {
-    for await (const piece of createReadStream(path)) {
+    for await (const piece of createReadStream(path, from === 0 ? {} : { start: from })) {
       rest = Buffer.concat([rest, piece as Buffer]);
       for (let end = rest.indexOf(0x0a); end >= 0; end = rest.indexOf(0x0a)) {
         start += end + 1;
@@ -181,14 +194,4 @@ export async function cutFile(path: string, bytes: number): Promise<void> {
     await truncate(path, bytes);
     await sync(path);
   });
-}
-
-/** Cuts a last line that a crash left unfinished. Resolves with the file's length after that. */
-async function cutTornEnd(path: string): Promise<number> {
-  let end = 0;
-  for await (const line of linesOf(path)) {
-    if (line.isWhole) end = line.end;
-    else await cutFile(path, end);
-  }
-  return end;
 }

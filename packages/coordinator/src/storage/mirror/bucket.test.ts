@@ -13,9 +13,10 @@ import { test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { clientVersion, openBucket } from './bucket.ts';
+import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';
-import { createMirror } from './mirror.ts';
 import { restoreRun } from './restore.ts';
+import { openMirroredRun } from './testing.ts';
 
 /** What the client needs of S3, with one bucket `runs`. */
 function startStore(objects: Map<string, Buffer>): Server {
@@ -110,10 +111,10 @@ test('a store that is busy at every third request keeps a whole copy, of long fi
   };
   for (const [name, content] of Object.entries(files))
     await writeFile(join(directory, name), content);
-  const copy = createCopy(directory, bucket);
-  await copy({ whole: false });
+  const copy = createCopy(directory, trackContents(bucket, []));
+  await copy(Object.keys(files));
   await writeFile(join(directory, 'losses.jsonl'), 'line\nnext\n');
-  await copy({ whole: false });
+  await copy(Object.keys(files));
   assert.equal(await restoreRun(back, bucket), true);
   for (const [name, content] of Object.entries({ ...files, 'losses.jsonl': 'line\nnext\n' }))
     assert.equal(await readFile(join(back, name), 'utf8'), content, name);
@@ -135,8 +136,9 @@ test('a store that stays silent, before its answer or within it, is given up wit
   };
   await assert.rejects(bucket.list(), silence);
   await assert.rejects(bucket.get('half').then(text), silence);
-  const log = { warn: assert.fail } as never;
-  await assert.rejects(createMirror(directory, bucket, log).finish(), {
+  const run = await openMirroredRun(directory, { ...bucket, list: async () => [] });
+  t.after(run.kill);
+  await assert.rejects(run.mirror.finish(true), {
     code: 'disk',
     message: /sent nothing .* The run is whole in /,
   });

@@ -3,10 +3,18 @@
  * package @aws-sdk/client-s3 themselves, since it is as large as the coordinator. It finds
  * credentials, region and other stores in variables, ~/.aws or the machine's role.
  */
+import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import type * as Aws from '@aws-sdk/client-s3';
 import { LockstepError, readAt, withFile } from '@lockstep/shared';
+
+export interface StoredObject {
+  readonly name: string;
+  readonly bytes: number;
+  /** The store's ETag. */
+  readonly tag: string;
+}
 
 /**
  * Files in an S3 store, named by paths below the prefix. Every function throws `disk` if the store
@@ -14,15 +22,18 @@ import { LockstepError, readAt, withFile } from '@lockstep/shared';
  */
 export interface Bucket {
   readonly url: string;
+  /** All files in the bucket, without the empty objects that consoles make for folders. */
+  list(): Promise<StoredObject[]>;
   /**
-   * The names of all files in the bucket, without the empty objects that consoles make for folders.
-   */
-  list(): Promise<string[]>;
-  /**
-   * Uploads the bytes from `start` to `end` of a file, which may be growing; fewer if it was cut
-   * meanwhile.
+   * Uploads the bytes from `start` to `end` of a file, which may be growing; fewer if it ends
+   * before.
    */
   put(name: string, path: string, start: number, end: number): Promise<void>;
+  /**
+   * Whether an object has the bytes of a file from `start` on, by its tag, without a request. False
+   * also where tags are no hashes of the content, as with keys from KMS.
+   */
+  holds(object: StoredObject, path: string, start: number): Promise<boolean>;
   get(name: string): Promise<Readable>;
   remove(name: string): Promise<void>;
 }
@@ -87,15 +98,24 @@ export async function openBucket(
     url,
     list: () =>
       asking(async () => {
-        const names: string[] = [];
+        const objects: StoredObject[] = [];
         const pages = aws.paginateListObjectsV2({ client }, { Bucket: bucketName, Prefix: prefix });
         for await (const { Contents = [] } of pages)
-          names.push(...Contents.map(({ Key }) => Key!.slice(prefix.length)));
-        return names.filter((name) => name !== '' && !name.endsWith('/'));
+          for (const { Key, Size = 0, ETag = '' } of Contents)
+            objects.push({ name: Key!.slice(prefix.length), bytes: Size, tag: ETag });
+        return objects.filter(({ name }) => name !== '' && !name.endsWith('/'));
       }),
     put: (name, path, start, end) =>
-      withFile(path, 'r', (file) =>
-        asking(() => upload(aws, client, at(name), { file, start, end, partBytes })),
+      withFile(path, 'r', async (file) => {
+        const content = { file, start, end: Math.min(end, (await file.stat()).size), partBytes };
+        await asking(() => upload(aws, client, at(name), content));
+      }),
+    holds: ({ bytes, tag }, path, start) =>
+      withFile(
+        path,
+        'r',
+        async (file) =>
+          tag.replaceAll('"', '') === (await tagOf({ file, start, end: start + bytes, partBytes })),
       ),
     get: (name) =>
       asking(async () =>
@@ -115,18 +135,33 @@ interface Content {
   readonly partBytes: number;
 }
 
+const partLength = ({ start, end, partBytes }: Content): number =>
+  Math.max(partBytes, Math.ceil((end - start) / maximumParts));
+
+/** The ETag that `upload` gets: the MD5 of the content, or that of the MD5s of its parts. */
+async function tagOf(content: Content): Promise<string> {
+  const { file, start, end, partBytes } = content;
+  const md5 = (bytes: Uint8Array): Buffer => createHash('md5').update(bytes).digest();
+  if (end - start <= partBytes) return md5(await readAt(file, start, end)).toString('hex');
+  const parts: Buffer[] = [];
+  for (let from = start; from < end; from += partLength(content))
+    parts.push(md5(await readAt(file, from, Math.min(end, from + partLength(content)))));
+  return `${md5(Buffer.concat(parts)).toString('hex')}-${parts.length}`;
+}
+
 /** Uploads an object, in several parts where it is long: one request takes 5 GB at most. */
 async function upload(
   aws: typeof Aws,
   client: Aws.S3Client,
   object: { readonly Bucket: string; readonly Key: string },
-  { file, start, end, partBytes }: Content,
+  content: Content,
 ): Promise<void> {
+  const { file, start, end, partBytes } = content;
   if (end - start <= partBytes)
     return void (await client.send(
       new aws.PutObjectCommand({ ...object, Body: await readAt(file, start, end) }),
     ));
-  const step = Math.max(partBytes, Math.ceil((end - start) / maximumParts));
+  const step = partLength(content);
   const { UploadId } = await client.send(new aws.CreateMultipartUploadCommand(object));
   try {
     const Parts: Aws.CompletedPart[] = [];

@@ -1,232 +1,328 @@
-/** What is copied when. The store itself: test/lifecycle/mirror.test.ts. */
+/** What is copied when. The store itself: bucket.test.ts, and test/lifecycle/mirror.test.ts. */
 import assert from 'node:assert/strict';
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
-import { test } from 'node:test';
-import { type Logger, printed } from '@lockstep/shared';
-import type { CheckpointStore } from '../checkpoint/store.ts';
+import { describe, test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { LockstepError } from '@lockstep/shared';
+import fc from 'fast-check';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { withOwnCopies } from '../../setup/initial-weights/bases.ts';
-import type { Bucket } from './bucket.ts';
+import { latestCheckpoint } from '../checkpoint/read.ts';
+import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';
-import { createMirror } from './mirror.ts';
 import { restoreRun } from './restore.ts';
+import { memoryBucket, type MemoryBucket, openMirroredRun, stepsIn } from './testing.ts';
 
-function memoryBucket(): Bucket & {
-  readonly objects: Map<string, string>;
-  readonly requests: string[];
-} {
-  const objects = new Map<string, string>();
-  const requests = [] as string[];
-  return {
-    url: 's3://memory',
-    objects,
-    requests,
-    list: async () => [...objects.keys()],
-    async put(name, path, start, end) {
-      objects.set(name, (await readFile(path, 'latin1')).slice(start, end));
-      requests.push(`put ${name}`);
-    },
-    get: async (name) => Readable.from([Buffer.from(objects.get(name)!, 'latin1')]),
-    async remove(name) {
-      objects.delete(name);
-      requests.push(`remove ${name}`);
-    },
+/** Holds back the requests that match, until they are released. */
+function stall(bucket: MemoryBucket, pattern: RegExp) {
+  let release!: () => void;
+  let reach!: () => void;
+  const released = new Promise<void>((resolve) => (release = resolve));
+  const reached = new Promise<void>((resolve) => (reach = resolve));
+  bucket.network = async (request, arrive) => {
+    if (pattern.test(request)) await (reach(), released);
+    arrive();
   };
+  return { reached, release };
 }
 
-const silent = { info() {}, warn() {} } as unknown as Logger;
+const localCheckpoints = (path: string) => readdir(join(path, 'checkpoints'));
 
-test('the newest checkpoint is there before an older one is removed, and what has not changed is not copied again', async (t) => {
-  const directory = scratchDirectory(t);
-  const checkpoint = async (step: string): Promise<void> => {
-    await mkdir(join(directory, 'checkpoints', step), { recursive: true });
-    await writeFile(join(directory, 'checkpoints', step, 'checkpoint.json'), step);
-  };
-  await writeFile(join(directory, 'config.json'), '{}');
-  await writeFile(join(directory, 'lease.json'), 'of this process');
-  await mkdir(join(directory, '.tmp-unfinished'));
-  await writeFile(join(directory, '.tmp-unfinished', 'half'), '');
-  await checkpoint('one');
-  const bucket = memoryBucket();
-  const mirror = createMirror(directory, bucket, silent);
-  await mirror.finish();
-  bucket.objects.set('another/config.json', '{}');
-  await checkpoint('two');
-  await rm(join(directory, 'checkpoints', 'one'), { recursive: true });
-  await mirror.finish();
-  assert.deepEqual(bucket.requests, [
-    'put config.json',
-    'put checkpoints/one/checkpoint.json',
-    'put checkpoints/two/checkpoint.json',
-    'remove checkpoints/one/checkpoint.json',
-  ]);
-  assert.ok(bucket.objects.has('another/config.json'), 'another run, below this one');
-});
-
-test('a file that grows is sent about once, in few objects, and comes back whole; one that was written anew is sent anew', async (t) => {
-  const directory = scratchDirectory(t);
-  const other = join(scratchDirectory(t), 'run');
-  const bucket = memoryBucket();
-  let sent = 0;
-  const copy = createCopy(directory, {
-    ...bucket,
-    put: (...args) => ((sent += args[3] - args[2]), bucket.put(...args)),
+describe('mirror', () => {
+  test('uploads the newest checkpoint before any history, its header last', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    const run = await openMirroredRun(path, bucket);
+    await writeFile(join(path, 'lease.json'), 'of this process');
+    await mkdir(join(path, '.tmp-unfinished'));
+    await writeFile(join(path, '.tmp-unfinished', 'half'), '');
+    await run.train(10);
+    await run.mirror.settled();
+    const header = bucket.requests.indexOf('put checkpoints/step-000010/checkpoint.json');
+    assert.equal(bucket.requests[0], 'put config.json');
+    assert.deepEqual(bucket.requests.slice(header + 1).toSorted(), [
+      'put coordinator.log',
+      'put events.jsonl',
+      'put grids/step-000010.png',
+      'put losses.jsonl',
+    ]);
+    assert.equal(run.mirror.mirrored()!.step, 10);
+    await run.kill();
   });
-  const path = join(directory, 'losses.jsonl');
-  const copied = async (): Promise<string> => {
-    await rm(other, { recursive: true, force: true });
-    await restoreRun(other, bucket);
-    return readFile(join(other, 'losses.jsonl'), 'latin1');
-  };
-  let text = '';
-  for (let step = 0; step < 300; step += 1) {
-    text += `${JSON.stringify({ step, loss: step / 7 })}\n`.repeat(10);
-    await writeFile(path, text);
-    await copy({ whole: false });
-    if (step % 50 === 49) assert.ok((await copied()) === text, `after step ${step}`);
-    assert.ok(bucket.objects.size <= 31, `${bucket.objects.size} objects`);
-  }
-  assert.ok(sent < 3 * text.length, `${sent} of ${text.length} bytes`);
-  const another = `another${text}`;
-  await writeFile(path, another);
-  await copy({ whole: false });
-  assert.ok((await copied()) === another);
-  // As long as before, and with the same end.
-  await writeFile(path, `A${another.slice(1)}`);
-  await copy({ whole: false });
-  assert.ok((await copied()).startsWith('Another'));
-  await writeFile(path, another);
-  await copy({ whole: false });
-  await writeFile(path, `${another}more`);
-  await copy({ whole: false });
-  assert.ok((await copied()) === `${another}more`);
-  assert.equal(bucket.objects.size, 2);
-  await copy({ whole: true });
-  assert.deepEqual([...bucket.objects], [['losses.jsonl', `${another}more`]]);
-});
 
-test('a store that fails does not fail a checkpoint, and gets the next one', async (t) => {
-  const directory = scratchDirectory(t);
-  const bucket = memoryBucket();
-  const { put } = bucket;
-  let failures = 1;
-  const failing = {
-    ...bucket,
-    put: (...args: Parameters<Bucket['put']>) =>
-      failures-- > 0 ? Promise.reject(new Error('No.')) : put(...args),
-  };
-  const warnings: string[] = [];
-  const mirror = createMirror(directory, failing, {
-    ...silent,
-    warn: (sentence) => void warnings.push(printed(sentence)),
+  test('pins a checkpoint during its upload, and prunes it afterwards', async (t) => {
+    const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+    const run = await openMirroredRun(path, bucket, { spared: 10 });
+    await run.train(10);
+    await run.mirror.settled();
+    const slow = stall(bucket, /step-000020/);
+    await run.train(10);
+    await slow.reached;
+    for (let more = 0; more < 3; more += 1) await run.train(10);
+    assert.deepEqual(await localCheckpoints(path), ['step-000010', 'step-000020', 'step-000050']);
+    slow.release();
+    await run.mirror.finish(false);
+    assert.deepEqual(stepsIn(bucket), [10, 50]);
+    assert.deepEqual(await localCheckpoints(path), ['step-000010', 'step-000050']);
+    await run.kill();
   });
-  const written = { path: '', bytes: 0 };
-  const store = mirror.follow({ write: async () => written } as unknown as CheckpointStore);
-  await writeFile(join(directory, 'losses.jsonl'), 'one\n');
-  assert.equal(await store.write({} as never), written);
-  await store.write({} as never);
-  await mirror.finish();
-  assert.match(
-    warnings.join(),
-    /^The copy of this run is not up to date: No\. Training goes on; the next checkpoint tries again\.$/,
-  );
-  assert.deepEqual([...bucket.objects], [['losses.jsonl', 'one\n']]);
+
+  test('uploads checkpoints while previews are stuck', async (t) => {
+    const bucket = memoryBucket();
+    const run = await openMirroredRun(scratchDirectory(t), bucket);
+    const slow = stall(bucket, /grids/);
+    await run.train(10);
+    await slow.reached;
+    await run.train(10);
+    while (!stepsIn(bucket).includes(20)) await nextTurn();
+    slow.release();
+    await run.kill();
+    assert.equal(stepsIn(bucket).at(-1), 20);
+  });
+
+  test('a resume uploads nothing that the bucket has', async (t) => {
+    const [path, restored, bucket] = [scratchDirectory(t), scratchDirectory(t), memoryBucket()];
+    const first = await openMirroredRun(path, bucket, { keep: 2 });
+    for (let count = 0; count < 3; count += 1) await first.train(100).then(first.mirror.settled);
+    await first.kill();
+    await restoreRun(restored, bucket);
+    for (const directory of [restored, restored]) {
+      bucket.requests.length = 0;
+      const run = await openMirroredRun(directory, bucket, { keep: 2 });
+      await run.mirror.finish(false);
+      await run.kill();
+      assert.match(bucket.requests.join(), /^put events\.jsonl\.from-\d+$/);
+    }
+  });
+
+  test('removes later checkpoints and previews only if the run went back', async (t) => {
+    const [path, stale, bucket] = [scratchDirectory(t), scratchDirectory(t), memoryBucket()];
+    const first = await openMirroredRun(path, bucket, { keep: 9 });
+    await first.train(10);
+    await cp(path, stale, { recursive: true });
+    await first.train(90);
+    await first.mirror.finish(false).then(first.kill);
+
+    const behind = await openMirroredRun(stale, bucket, { keep: 9 });
+    await behind.train(10);
+    await behind.mirror.finish(false).then(behind.kill);
+    assert.deepEqual(stepsIn(bucket), [10, 20, 100]);
+    assert.match(behind.warnings.join(), /has a later checkpoint .*: step-000100/);
+
+    await rm(join(path, 'grids/step-000100.png'));
+    const back = await openMirroredRun(path, bucket, { keep: 9, backTo: 10 });
+    await back.train(5);
+    await back.mirror.finish(false).then(back.kill);
+    assert.deepEqual(stepsIn(bucket), [10, 15]);
+    assert.ok(!bucket.objects.has('grids/step-000100.png'));
+  });
+
+  test('warns of a failing store, and catches up at the next checkpoint', async (t) => {
+    const bucket = memoryBucket();
+    const run = await openMirroredRun(scratchDirectory(t), bucket);
+    const { network } = bucket;
+    bucket.network = () => Promise.reject(new Error('No.'));
+    await run.train(10).then(run.mirror.settled);
+    assert.deepEqual(run.warnings, [
+      'The copy of this run is not up to date: No. Training goes on; the next checkpoint tries again.',
+    ]);
+    bucket.network = network;
+    await run.train(10).then(run.mirror.finishAfterFailure).then(run.kill);
+    assert.deepEqual(stepsIn(bucket), [20]);
+  });
+
+  test('gives up its last upload at a deadline', async (t) => {
+    const bucket = memoryBucket();
+    const clock = {
+      nowMs: () => 0,
+      after: (_: number, due: () => void) => (queueMicrotask(due), { cancel() {} }),
+    };
+    const run = await openMirroredRun(scratchDirectory(t), bucket, { clock });
+    const slow = stall(bucket, /checkpoints/);
+    await run.train(10);
+    await assert.rejects(run.mirror.finish(false), {
+      code: 'disk',
+      message: /within 300 s.*--resume/,
+    });
+    slow.release();
+    await run.kill();
+  });
+
+  test('never loses progress through slow, failing and interrupted uploads', async (t) => {
+    const action = fc.constantFrom(
+      'train',
+      'train',
+      'train',
+      'wait',
+      'kill',
+      'lose-disk',
+      'go-back',
+    );
+    const fate = fc.constantFrom(
+      'fine',
+      'slow',
+      ...Array<string>(30).fill('fine'),
+      'slow',
+      'slow',
+      'slow',
+      'dropped',
+      'unanswered',
+    );
+    const world = fc.tuple(
+      fc.array(action, { minLength: 8, maxLength: 14 }),
+      fc.infiniteStream(fate),
+    );
+    const property = fc.asyncProperty(world, async ([actions, fates]) => {
+      const [path, bucket] = [scratchDirectory(t), memoryBucket()];
+      const { network: healthy } = bucket;
+      const faults: unknown[] = [];
+      /** The step that the bucket must not fall below. */
+      let secured = 0;
+      let wentBackTo = Infinity;
+      const held: (() => void)[] = [];
+      bucket.network = async (request, arrive) => {
+        const fate = fates.next().value as string;
+        if (fate === 'slow') await new Promise<void>((resolve) => held.push(resolve));
+        if (fate !== 'dropped') arrive();
+        try {
+          const newest = stepsIn(bucket).at(-1) ?? 0;
+          assert.ok(newest >= Math.min(secured, wentBackTo), `${request}: ${secured} to ${newest}`);
+          secured = newest;
+        } catch (error) {
+          faults.push(error);
+        }
+        if (fate === 'dropped' || fate === 'unanswered') throw new LockstepError('disk', 'Failed.');
+      };
+      const whileReleasing = async (work: Promise<void>): Promise<void> => {
+        const pump = setInterval(() => held.splice(0).forEach((release) => release()), 1);
+        await work.finally(() => clearInterval(pump));
+      };
+      const options = { keep: 1, spared: 10 };
+      let run = await openMirroredRun(path, bucket, options);
+      await run.train(10);
+      for (const each of actions) {
+        if (each === 'train') await run.train(10);
+        else if (each === 'wait') await whileReleasing(run.mirror.settled());
+        else {
+          await whileReleasing(run.kill());
+          if (each === 'lose-disk' && secured > 0) {
+            await rm(path, { recursive: true });
+            await restoreRun(path, bucket);
+            const { latest, skipped } = await latestCheckpoint(join(path, 'checkpoints'));
+            assert.deepEqual([latest!.checkpoint.cursor.step, skipped], [secured, []]);
+          }
+          const goesBack =
+            each === 'go-back' && (await localCheckpoints(path)).includes('step-000010');
+          if (goesBack) wentBackTo = 10;
+          run = await openMirroredRun(path, bucket, {
+            ...options,
+            backTo: goesBack ? 10 : undefined,
+          });
+        }
+      }
+      bucket.network = healthy;
+      await run.train(10);
+      await whileReleasing(run.mirror.finish(false).then(run.kill));
+      assert.deepEqual(faults, []);
+      assert.equal(stepsIn(bucket).at(-1), run.step());
+      const copy = scratchDirectory(t);
+      await restoreRun(copy, bucket);
+      const read = (directory: string) => readFile(join(directory, 'losses.jsonl'), 'utf8');
+      assert.equal(await read(copy), await read(path));
+    });
+    const seed = Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1);
+    await fc.assert(property, { seed, numRuns: 12, endOnFailure: true });
+  });
+
+  test('copies a local base once, before the first checkpoint', async (t) => {
+    const [path, restored, bucket] = [scratchDirectory(t), scratchDirectory(t), memoryBucket()];
+    const name = 'model.safetensors';
+    const file = { name, bytes: 7, sha256: 'abc', path: join(scratchDirectory(t), name) };
+    await writeFile(file.path, 'weights');
+    const bases = {
+      own: { sha256: 'abc', files: [file] },
+      published: { sha256: 'def', source: 'hf:a/b', files: [{ ...file, sha256: 'def' }] },
+    };
+    const first = await openMirroredRun(path, bucket, { bases });
+    await first
+      .train(1)
+      .then(() => first.mirror.finish(false))
+      .then(first.kill);
+    assert.deepEqual(bucket.requests.slice(0, 2), ['put config.json', 'put bases/abc.safetensors']);
+    await rm(file.path);
+    await restoreRun(restored, bucket);
+    const found = await withOwnCopies(bases, restored);
+    assert.equal(await readFile(found['own']!.files[0]!.path, 'utf8'), 'weights');
+    const second = await openMirroredRun(restored, bucket, { bases: found });
+    await second.mirror.finish(false).then(second.kill);
+    assert.equal(bucket.requests.filter((request) => request.includes('bases/')).length, 1);
+  });
 });
 
-test('a run comes back whole, and nowhere else than into its directory', async (t) => {
-  const directory = join(scratchDirectory(t), 'new', 'run');
-  const bucket = memoryBucket();
-  assert.equal(await restoreRun(directory, bucket), false);
-  bucket.objects
-    .set('config.json', '{}')
-    .set('checkpoints/one/checkpoint.json', 'one')
-    .set('../outside', '');
-  assert.equal(await restoreRun(directory, bucket), true);
-  assert.deepEqual((await readdir(directory, { recursive: true })).toSorted(), [
-    'checkpoints',
-    join('checkpoints', 'one'),
-    join('checkpoints', 'one', 'checkpoint.json'),
-    'config.json',
-    'outside',
-  ]);
-  assert.deepEqual(await readdir(join(directory, '..')), ['run']);
+describe('createCopy', () => {
+  test('sends a growing file in few pieces, and a rewritten one anew', async (t) => {
+    const [directory, other, bucket] = [scratchDirectory(t), scratchDirectory(t), memoryBucket()];
+    bucket.objects.set('another/losses.jsonl.from-5', Buffer.from('of a run below this one'));
+    const copy = createCopy(directory, trackContents(bucket, await bucket.list()));
+    const write = async (text: string): Promise<void> => {
+      await writeFile(join(directory, 'losses.jsonl'), text);
+      await copy(['losses.jsonl']);
+    };
+    const copied = async (): Promise<string> => {
+      await rm(other, { recursive: true, force: true });
+      await restoreRun(other, bucket);
+      return readFile(join(other, 'losses.jsonl'), 'latin1');
+    };
+    let text = '';
+    for (let step = 0; step < 300; step += 1) {
+      await write((text += `${JSON.stringify({ step, loss: step / 7 })}\n`.repeat(10)));
+      if (step % 50 === 49) assert.ok((await copied()) === text, `after step ${step}`);
+      assert.ok(bucket.objects.size <= 32, `${bucket.objects.size} objects`);
+    }
+    assert.ok(bucket.sentBytes < 3 * text.length, `${bucket.sentBytes} of ${text.length} bytes`);
+    const another = `another${text}`;
+    // The second is as long as the first, and has the same end.
+    for (const each of [another, `A${another.slice(1)}`, another, `${another}more`]) {
+      await write(each);
+      assert.ok((await copied()) === each);
+    }
+    assert.equal(bucket.objects.size, 3);
+    await copy(['losses.jsonl'], { whole: true });
+    assert.deepEqual([...bucket.objects.keys()], ['another/losses.jsonl.from-5', 'losses.jsonl']);
+  });
 });
 
-test('a store that is slower than checkpoints are removed keeps its last whole one', async (t) => {
-  const directory = scratchDirectory(t);
-  const bucket = memoryBucket();
-  bucket.objects.set('checkpoints/old/checkpoint.json', 'old');
-  await mkdir(join(directory, 'checkpoints', 'new'), { recursive: true });
-  for (const name of ['a.bin', 'checkpoint.json'])
-    await writeFile(join(directory, 'checkpoints', 'new', name), name);
-  const put: Bucket['put'] = async (...args) => {
-    await bucket.put(...args);
-    await rm(join(directory, 'checkpoints', 'new', 'checkpoint.json'));
+describe('restoreRun', () => {
+  const bucketWith = (objects: Record<string, string>): MemoryBucket => {
+    const bucket = memoryBucket();
+    for (const [name, text] of Object.entries(objects)) bucket.objects.set(name, Buffer.from(text));
+    return bucket;
   };
-  await assert.rejects(
-    createCopy(directory, { ...bucket, put })({ whole: false }),
-    /removed faster .* --keep/,
-  );
-  assert.ok(bucket.objects.has('checkpoints/old/checkpoint.json'));
-});
 
-test('a base that is not from the hub is copied once, before the first checkpoint, and a restored run uses that copy', async (t) => {
-  const directory = scratchDirectory(t);
-  const elsewhere = scratchDirectory(t);
-  const restored = join(scratchDirectory(t), 'run');
-  await mkdir(join(directory, 'checkpoints', 'one'), { recursive: true });
-  await writeFile(join(directory, 'checkpoints', 'one', 'checkpoint.json'), '');
-  await writeFile(join(directory, 'config.json'), '{}');
-  const file = {
-    name: 'model.safetensors',
-    bytes: 7,
-    sha256: 'abc',
-    path: join(elsewhere, 'model.safetensors'),
-  };
-  await writeFile(file.path, 'weights');
-  const bases = {
-    own: { sha256: 'abc', files: [file] },
-    published: { sha256: 'def', source: 'hf:a/b', files: [{ ...file, sha256: 'def' }] },
-  };
-  const bucket = memoryBucket();
-  await createMirror(directory, bucket, silent, bases).finish();
-  assert.deepEqual(bucket.requests, [
-    'put config.json',
-    'put bases/abc.safetensors',
-    'put checkpoints/one/checkpoint.json',
-  ]);
-  await rm(file.path);
-  await restoreRun(restored, bucket);
-  const found = await withOwnCopies(bases, restored);
-  assert.equal(await readFile(found['own']!.files[0]!.path, 'utf8'), 'weights');
-  await createMirror(restored, bucket, silent, found).finish();
-  assert.equal(bucket.requests.filter((request) => request.includes('bases/')).length, 1);
-});
+  test('writes only into its directory, and skips an unfinished checkpoint', async (t) => {
+    const directory = join(scratchDirectory(t), 'new', 'run');
+    assert.equal(await restoreRun(directory, bucketWith({})), false);
+    const bucket = bucketWith({
+      'config.json': '{}',
+      'checkpoints/step-000001/checkpoint.json': 'one',
+      'checkpoints/step-000002/net.weights.bin': 'two',
+      '../outside': '',
+    });
+    assert.equal(await restoreRun(directory, bucket), true);
+    assert.deepEqual((await readdir(directory, { recursive: true })).toSorted(), [
+      'checkpoints',
+      join('checkpoints', 'step-000001'),
+      join('checkpoints', 'step-000001', 'checkpoint.json'),
+      'config.json',
+      'outside',
+    ]);
+    assert.deepEqual(await readdir(join(directory, '..')), ['run']);
+  });
 
-test('a file comes back up to its first missing piece, and without pieces that were joined', async (t) => {
-  const bucket = memoryBucket();
-  const pieces = { '': 'abcd', '.from-2': 'cd', '.from-4': 'ef', '.from-8': 'ij' };
-  for (const [ending, text] of Object.entries(pieces))
-    bucket.objects.set(`losses.jsonl${ending}`, text);
-  const directory = join(scratchDirectory(t), 'run');
-  await restoreRun(directory, bucket);
-  assert.equal(await readFile(join(directory, 'losses.jsonl'), 'utf8'), 'abcdef');
-});
-
-test('an old best checkpoint does not replace a newer one in the bucket', async (t) => {
-  const directory = scratchDirectory(t);
-  const bucket = memoryBucket();
-  bucket.objects.set('checkpoints/step-000600/checkpoint.json', '600');
-  for (const name of ['step-000100', 'step-000700']) {
-    await mkdir(join(directory, 'checkpoints', name), { recursive: true });
-    await writeFile(join(directory, 'checkpoints', name, 'checkpoint.json'), name);
-  }
-  const put: Bucket['put'] = async (...args) => {
-    await bucket.put(...args);
-    await rm(join(directory, 'checkpoints', 'step-000700'), { recursive: true, force: true });
-  };
-  await assert.rejects(createCopy(directory, { ...bucket, put })({ whole: false }));
-  assert.ok(bucket.objects.has('checkpoints/step-000600/checkpoint.json'));
+  test('joins pieces up to the first missing one, without replaced ones', async (t) => {
+    const directory = join(scratchDirectory(t), 'run');
+    const pieces = { log: 'abcd', 'log.from-2': 'cd', 'log.from-4': 'ef', 'log.from-8': 'ij' };
+    await restoreRun(directory, bucketWith(pieces));
+    assert.equal(await readFile(join(directory, 'log'), 'utf8'), 'abcdef');
+  });
 });

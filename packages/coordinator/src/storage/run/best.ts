@@ -6,6 +6,7 @@ import { judgedMetric, judgedValue, type Logger } from '@lockstep/shared';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Verdict } from '../../training/core/events.ts';
 import { type BestEvaluation, findBestEvaluations } from './best-evaluations.ts';
+import { condenseEvaluations, type KeptEvaluation } from './condense.ts';
 
 export type Best = ReturnType<typeof createBest>;
 
@@ -37,11 +38,11 @@ export interface BestOptions {
  */
 export function createBest(
   { metric, patience = Infinity, totalSteps, lastEvaluation, better, log }: BestOptions,
-  history: readonly EvaluationLine[],
+  history: readonly KeptEvaluation[],
 ) {
   const judged = judgedMetric(metric)!;
   const { name, order } = judged;
-  const evaluations = [...history];
+  let evaluations = [...history];
   const findBest = (): BestEvaluation | undefined => findBestEvaluations(metric, evaluations)[0];
   /** The best evaluation after training began, by its number of samples: --patience counts from it. */
   const records = new Map<number, EvaluationLine>();
@@ -50,7 +51,7 @@ export function createBest(
   let lastStep: number | undefined;
   const metrics = new Set<string>();
 
-  const judge = (line: EvaluationLine): Verdict | undefined => {
+  const judge = (line: KeptEvaluation): Verdict | undefined => {
     const { step, evaluation } = line;
     for (const each of Object.keys(line.metrics)) metrics.add(`${evaluation}/${each}`);
     const value = judgedValue(judged, line);
@@ -61,7 +62,7 @@ export function createBest(
     const rivals = [records.get(line.samples) ?? [], line].flat();
     const isRecord = findBestEvaluations(metric, rivals)[0]?.step === step;
     if (isRecord) records.set(line.samples, line);
-    worse = isRecord ? 0 : worse + 1;
+    worse = isRecord ? 0 : worse + 1 + (line.omittedBefore ?? 0);
     return worse >= patience ? { stopsEarly: true } : {};
   };
   for (const line of history) judge(line);
@@ -104,7 +105,14 @@ export function createBest(
     metric,
     patience,
     totalSteps,
-    evaluations: evaluations as readonly EvaluationLine[],
+    /** The evaluations that still matter. */
+    get evaluations(): readonly EvaluationLine[] {
+      return evaluations;
+    },
+    /** Forgets evaluations that decide nothing any more. `names`: the checkpoints that exist. */
+    condense(names: readonly string[]): void {
+      evaluations = condenseEvaluations(evaluations, names);
+    },
     found: findBest,
     /** Whether --patience ended the run after this step. */
     endedWith: (step: number) => step === lastStep && worse >= patience,

@@ -150,3 +150,21 @@ test('the best checkpoint is one that exists, also with scores turned off, or by
   assert.equal(watch.present('quality'), undefined);
   assert.deepEqual(keptAmong(trained([2, 100], [500, 50]), 40, 80, 120), [80]);
 });
+
+test('a lasting rise of the loss is a collapse, and the steps before it are sound', () => {
+  const watch = trained([8, 100], [0.015, 1100], [7.4, 400]);
+  assert.match(watch.present('loss')!.facts, /risen from 0\.015 to 7\.4/);
+  assert.deepEqual([watch.first()!.step, keptAmong(watch, 500, 1000, 1500)], [1500, [1000]]);
+});
+
+test('a short rise, noise near 0, and the losses of a GAN are no collapse', () => {
+  const gan = createCollapseWatch({ scores: 'never', totalSteps: 1000 });
+  for (let step = 1; step <= 1000; step += 1)
+    gan.takeLoss(step, step < 300 ? 2 : 7, ['critic', 'generator']);
+  for (const watch of [
+    trained([8, 100], [0.1, 300], [7, 200], [0.1, 300]),
+    trained([2, 100], [1e-6, 300], [1e-3, 900]),
+    gan,
+  ])
+    assert.equal(watch.first(), undefined);
+});

@@ -5,9 +5,10 @@
 import { existsSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { LockstepError, onDisk, renamePatiently, syncDirectory } from '@lockstep/shared';
-import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { stepName } from '../checkpoint/name.ts';
 import { cutFile, linesOf, parseLine } from '../disk/line-file.ts';
+
+export const lossesName = 'losses.jsonl';
 
 /** The losses of one step, as losses.jsonl has them. Numbers that are not finite become null. */
 export interface LossLine {
@@ -19,13 +20,15 @@ export interface LossLine {
 
 /**
  * Makes losses.jsonl end with step `steps`. If earlier lines are missing, keeps it under another
- * name, and resolves with a warning.
+ * name, and resolves with a warning. `bytes`: the length of the lines up to that step, if they are
+ * known to be sound.
  */
-export async function cutLosses(path: string, steps: number): Promise<string | undefined> {
-  if (steps === 0) {
-    if (existsSync(path)) await cutFile(path, 0);
-    return undefined;
-  }
+export async function cutLosses(
+  path: string,
+  steps: number,
+  bytes = steps === 0 ? 0 : undefined,
+): Promise<string | undefined> {
+  if (bytes !== undefined) return void (await cutLines(path, bytes));
   const fault = await cutAfter(path, steps);
   if (fault === undefined) return undefined;
   const hasContent = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
@@ -80,26 +83,56 @@ async function setAside(path: string, nextStep: number): Promise<string> {
 
 export const evaluationsName = 'evaluations.jsonl';
 
-export async function readEvaluations(directory: string): Promise<EvaluationLine[]> {
-  const found: EvaluationLine[] = [];
-  for await (const line of linesOf(join(directory, evaluationsName))) {
-    const value = parseLine(line);
-    if (value !== undefined) found.push(value as unknown as EvaluationLine);
-  }
-  return found;
+/** Cuts a line file to a length, if it exists. Throws `disk`. */
+export async function cutLines(path: string, bytes: number): Promise<void> {
+  if (existsSync(path)) await cutFile(path, bytes);
 }
 
-/** The loss of each step in a run's losses.jsonl, summed over its phases that are not `ignored`. */
+/** The loss of the steps from `first` to `last` in a run's losses.jsonl, summed over its phases that are not `ignored`. */
 export async function* readLosses(
   directory: string,
+  first: number,
+  last: number,
   ignored: readonly string[] = [],
-): AsyncGenerator<{ step: number; value: number; phases: string[] }> {
-  for await (const line of linesOf(join(directory, 'losses.jsonl'))) {
-    const { step, loss = {} } = (parseLine(line) ?? {}) as { step?: number; loss?: object };
-    const counted = Object.fromEntries(
-      Object.entries(loss).filter(([phase]) => !ignored.includes(phase)),
-    );
-    if (step !== undefined) yield { step, value: totalLoss(counted), phases: Object.keys(counted) };
+): AsyncGenerator<{ step: number; value: number }> {
+  const path = join(directory, lossesName);
+  for await (const { step, loss = {} } of lossLinesOf(path, await findStep(path, first))) {
+    if (step > last) return;
+    const counted = Object.entries(loss as object).filter(([phase]) => !ignored.includes(phase));
+    if (step >= first) yield { step, value: totalLoss(Object.fromEntries(counted)) };
+  }
+}
+
+/** How near a binary search in losses.jsonl comes to its step. */
+const nearBytes = 64 * 1024;
+
+/** The last line of a run's losses.jsonl; undefined if it has none. */
+export async function readLastLoss(directory: string): Promise<LossLine | undefined> {
+  const path = join(directory, lossesName);
+  let last: LossLine | undefined;
+  for await (const line of lossLinesOf(path, await findStep(path, Infinity))) last = line;
+  return last;
+}
+
+/** A position in losses.jsonl shortly before the line of a step. */
+async function findStep(path: string, step: number): Promise<number> {
+  let [low, high] = [0, statSync(path, { throwIfNoEntry: false })?.size ?? 0];
+  while (high - low > nearBytes) {
+    const middle = Math.floor((low + high) / 2);
+    const lines = lossLinesOf(path, middle);
+    const { value } = await lines.next();
+    await lines.return();
+    if (value !== undefined && value.step < step) low = middle;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The sound lines of losses.jsonl from byte `start` on, which may lie within a line. */
+async function* lossLinesOf(path: string, start: number): AsyncGenerator<LossLine, void> {
+  for await (const line of linesOf(path, start)) {
+    const value = parseLine(line);
+    if (typeof value?.['step'] === 'number') yield value as LossLine;
   }
 }
 
@@ -109,19 +142,6 @@ export function totalLoss(byPhase: object): number {
     (sum: number, each: unknown) => sum + (Number.isFinite(each) ? (each as number) : 0),
     0,
   );
-}
-
-/** Cuts evaluations.jsonl after step `steps`, and before a torn last line. Throws `disk`. */
-export async function cutEvaluations(path: string, steps: number): Promise<void> {
-  let end = 0;
-  for await (const line of linesOf(path)) {
-    const value = parseLine(line) as EvaluationLine | undefined;
-    if (!line.isWhole || (value !== undefined && value.step > steps)) {
-      await cutFile(path, end);
-      break;
-    }
-    ({ end } = line);
-  }
 }
 
 /** Something that happened to a run. The names in `event` are public. */
@@ -143,8 +163,8 @@ export function eventLine(event: RunEvent, time: Date): string {
   const whole = { time: time.toISOString(), ...event };
   const line = JSON.stringify(whole);
   if (line.length <= maximumEventLength) return line;
-  const shortened = JSON.stringify({ ...whole, shortened: true }, (_, value: unknown) =>
-    shorten(value),
+  const shortened = JSON.stringify({ ...whole, shortened: true }, (key, value: unknown) =>
+    key === '' ? value : shorten(value),
   );
   if (shortened.length <= maximumEventLength) return shortened;
   return JSON.stringify({ time: whole.time, event: shorten(event.event), shortened: true });
@@ -153,7 +173,11 @@ export function eventLine(event: RunEvent, time: Date): string {
 function shorten(value: unknown): unknown {
   if (typeof value === 'string' && value.length > shortString)
     return `${value.slice(0, shortString)}…`;
-  return Array.isArray(value) ? value.slice(0, shortList) : value;
+  if (Array.isArray(value)) return value.slice(0, shortList);
+  // Such as the shards of each worker that ever joined.
+  return typeof value === 'object' && value !== null
+    ? Object.fromEntries(Object.entries(value).slice(0, shortList))
+    : value;
 }
 
 export const eventsName = 'events.jsonl';
@@ -172,26 +196,4 @@ export async function readFirstDevice(directory: string): Promise<string | undef
     if (event === 'worker-joined' && typeof device === 'string') return device;
   }
   return undefined;
-}
-
-/**
- * The highest term of earlier coordinators (0 if there were none), and the workers that an audit
- * found wrong, by events.jsonl.
- */
-export async function earlierLives(
-  path: string,
-): Promise<{ readonly term: number; readonly wrongWorkers: readonly string[] }> {
-  let last = 0;
-  const wrongWorkers = new Set<string>();
-  for await (const line of linesOf(path)) {
-    // Parsing all lines would take time.
-    if (!/coordinator-started|worker-wrong/.test(line.text)) continue;
-    const { event, worker, quarantined, epoch, term = epoch } = parseLine(line) ?? {};
-    // The term was called `epoch` up to version 0.1.0.
-    if (event === 'coordinator-started' && typeof term === 'number' && Number.isSafeInteger(term))
-      last = Math.max(last, term);
-    if (event === 'worker-wrong' && quarantined === true && typeof worker === 'string')
-      wrongWorkers.add(worker);
-  }
-  return { term: last, wrongWorkers: [...wrongWorkers] };
 }

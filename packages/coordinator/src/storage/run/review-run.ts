@@ -4,28 +4,9 @@ import { judgedMetric, LockstepError, type Logger } from '@lockstep/shared';
 import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import { type BestCheckpoint, findBestCheckpoints, type Judges } from './best-checkpoints.ts';
-import {
-  type CollapseWatch,
-  createCollapseWatch,
-  findLastingCollapse,
-  type WatchOptions,
-} from './collapse.ts';
-import { readEvaluations, readLosses } from './line-files.ts';
+import { createCollapseWatch, findLastingCollapse } from './collapse.ts';
+import { type History, type HistoryOptions, readHistory } from './history.ts';
 import { readRunConfig } from './run-directory.ts';
-
-/** Creates the watch of a run, and shows it the first `steps` steps, which are done already. */
-export async function openCollapseWatch(
-  path: string,
-  steps: number,
-  options: WatchOptions,
-): Promise<CollapseWatch> {
-  const watch = createCollapseWatch(options);
-  for await (const { step, value, phases } of readLosses(path))
-    if (step <= steps) watch.takeLoss(step, value, phases);
-  for (const line of await readEvaluations(path))
-    if (line.step <= steps) watch.takeEvaluation(line);
-  return watch;
-}
 
 /**
  * Tells a reader of a run's newest checkpoint if that has collapsed, or if another one is better.
@@ -39,10 +20,10 @@ export async function nameBestCheckpoint(
   log: Pick<Logger, 'info' | 'warn'>,
   keepBestLevel: 'info' | 'warn' = 'info',
 ): Promise<void> {
-  const judges = await readJudges(directory, newestStep).catch((error: unknown): Judges => {
+  const { judges } = await reviewRun(directory, newestStep, log.info).catch((error: unknown) => {
     if (!(error instanceof LockstepError)) throw error;
     log.warn(`The run's best checkpoint is unknown: ${error.message}`);
-    return {};
+    return { judges: {} as Judges };
   });
   const checkpoints = join(directory, 'checkpoints');
   const [best] = findBestCheckpoints(judges, await checkpointNames(checkpoints));
@@ -67,26 +48,33 @@ export async function findSoundStep(directory: string): Promise<number | 'newest
   const names = await checkpointNames(join(directory, 'checkpoints'));
   if (names.length === 0) return undefined;
   const newestStep = Math.max(...names.map((name) => parseCheckpointName(name)!.step));
-  const judges = await readJudges(directory, newestStep);
+  const { judges } = await reviewRun(directory, newestStep);
   if (findLastingCollapse(judges.watch) === undefined) return 'newest';
   return findBestCheckpoints(judges, names).find(({ isSound }) => isSound)?.step;
 }
 
-function describeChoice({ chosenBy, evaluation }: BestCheckpoint): string {
+export function describeChoice({ chosenBy, evaluation }: BestCheckpoint): string {
   if (evaluation === undefined) return 'the last before the loss rose';
   const flag = chosenBy === 'keep-best' ? ' (--keep-best)' : '';
   return `the best${flag}, with ${evaluation.metric} ${Number(evaluation.value.toPrecision(5))}`;
 }
 
-async function readJudges(directory: string, newestStep: number): Promise<Judges> {
+/** The judges of a stored run at one of its checkpoints, with the history that they have seen. */
+export async function reviewRun(
+  directory: string,
+  step: number,
+  info?: HistoryOptions['info'],
+): Promise<{ readonly history: History; readonly judges: Judges }> {
   const config = (await readRunConfig(directory).catch(() => undefined)) ?? {};
   const { keepBest, qualityImages, steps, epsilon } = config as Readonly<Record<string, unknown>>;
+  const totalSteps = typeof steps === 'number' ? steps : step;
+  const history = await readHistory(directory, step, { totalSteps, info });
   // Epsilon would not cover the choice of a checkpoint.
-  if (epsilon !== undefined) return {};
-  const watch = await openCollapseWatch(directory, newestStep, {
-    scores: qualityImages === undefined ? 'never' : qualityImages === 0 ? 'off' : 'on',
-    totalSteps: typeof steps === 'number' ? steps : newestStep,
-  });
-  if (typeof keepBest !== 'string' || judgedMetric(keepBest) === undefined) return { watch };
-  return { watch, best: { metric: keepBest, evaluations: await readEvaluations(directory) } };
+  if (epsilon !== undefined) return { history, judges: {} };
+  const past = history.past();
+  const scores = qualityImages === undefined ? 'never' : qualityImages === 0 ? 'off' : 'on';
+  const watch = createCollapseWatch({ scores, totalSteps }, past);
+  const hasBest = typeof keepBest === 'string' && judgedMetric(keepBest) !== undefined;
+  const best = hasBest ? { metric: keepBest, evaluations: past.evaluations } : undefined;
+  return { history, judges: { watch, best } };
 }

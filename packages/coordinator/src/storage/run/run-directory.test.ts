@@ -7,7 +7,8 @@ import { LockstepError } from '@lockstep/shared';
 import { openCheckpointStore } from '../checkpoint/store.ts';
 import { exampleCheckpoint } from '../checkpoint/testing.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
-import { earlierLives, eventLine, maximumEventLength } from './line-files.ts';
+import { readHistory } from './history.ts';
+import { eventLine, maximumEventLength } from './line-files.ts';
 import {
   createRunDirectory,
   holdsRun,
@@ -277,12 +278,11 @@ describe('epochs', () => {
         flag: 'a',
       },
     );
-    assert.deepEqual(await earlierLives(events), { term: 1, wrongWorkers: [] });
     const second = await resumeRunDirectory(path, 0, { warn: assert.fail });
     assert.equal(await second.recordStart({}), 2);
     assert.equal(await second.recordStart({}), 3);
     await second.close();
-    assert.equal((await earlierLives(events)).term, 3);
+    assert.equal((await readHistory(path, 0, {})).events().term, 3);
   });
 });
 
@@ -331,6 +331,9 @@ describe('an event line', () => {
       shards: Array.from({ length: 50 }, (_, index) => index),
       shortened: true,
     });
+    const names = Array.from({ length: 5000 }, (_, index) => [`worker-${index}`, 1]);
+    const ended = { event: 'x', step: 7, shardsCommitted: Object.fromEntries(names) };
+    assert.match(eventLine(ended, now()), /"step":7,.*"worker-49":1},"shortened":true}$/);
     const wide = eventLine(
       {
         event: 'x',

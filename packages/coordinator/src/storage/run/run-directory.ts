@@ -1,7 +1,7 @@
 /**
  * The run directory `runs/<name>/`: the files that a run writes for people and for its own resume.
  */
-import { mkdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join, parse, resolve } from 'node:path';
 import { tokenizerConfigName } from '@lockstep/data';
 import {
@@ -21,26 +21,32 @@ import { parseCheckpointName, stepName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import { leaseName } from '../disk/lease.ts';
 import { type LineFile, openLineFile } from '../disk/line-file.ts';
+import { type History, type HistoryOptions, readHistory } from './history.ts';
 import {
-  cutEvaluations,
+  cutLines,
   cutLosses,
-  earlierLives,
   evaluationsName,
   eventLine,
   eventsName,
   type LossLine,
-  readEvaluations,
+  lossesName,
   type RunEvent,
 } from './line-files.ts';
 import { secretName } from './privacy-secret.ts';
 import type { Summary } from './summary.ts';
 
-const previewFolders = { png: 'grids', txt: 'texts' } as const;
+export const previewFolders = { png: 'grids', txt: 'texts' } as const;
 type PreviewFormat = keyof typeof previewFolders;
 
 /** Returns the path, within the run directory, of a step's preview or of the file beside it. */
 export function previewPath(step: number, format: PreviewFormat, ending: string = format): string {
   return `${previewFolders[format]}/${stepName(step)}.${ending}`;
+}
+
+/** The step of a preview, or of the file beside it, by its path within the run directory. */
+export function previewStep(path: string): number | undefined {
+  const [, folder, step] = /^(\w+)\/step-(\d{6,15})\.\w+$/.exec(path) ?? [];
+  return Object.values(previewFolders).some((each) => each === folder) ? Number(step) : undefined;
 }
 
 export interface RunDirectory {
@@ -50,6 +56,8 @@ export interface RunDirectory {
   readonly modelPath: string;
   /** The directory of the networks as they were at the best evaluation. */
   readonly bestModelPath: string;
+  /** The summary of the line files, up to the step that the run resumed or last followed it to. */
+  readonly history: History;
   /** Names of workers that an audit found wrong before this process opened the run. */
   readonly wrongWorkers: readonly string[];
   /**
@@ -74,6 +82,8 @@ export interface RunDirectory {
    * worker can see the term.
    */
   recordStart(fields: Readonly<Record<string, unknown>>): Promise<number>;
+  /** The term of the last coordinator that has started. */
+  term(): number;
   /**
    * How many events, evaluations and grids this process has written: the live page reads them again
    * when it rises.
@@ -101,7 +111,7 @@ export interface RunDirectory {
   remove(): Promise<void>;
 }
 
-export interface RunDirectoryOptions {
+export interface RunDirectoryOptions extends HistoryOptions {
   readonly evaluates?: boolean;
   readonly now?: () => Date;
   /** Called with a warning if lines of the run's files are lost. */
@@ -117,8 +127,7 @@ export interface RunDirectoryOptions {
   readonly removeLater?: (() => Promise<void>) | undefined;
 }
 
-const configName = 'config.json';
-const lossesName = 'losses.jsonl';
+export const configName = 'config.json';
 const summaryName = 'summary.json';
 const logName = 'coordinator.log';
 const folders = ['grids', 'checkpoints', 'model'];
@@ -139,7 +148,7 @@ export async function createRunDirectory(
   await makeContents(path, options);
   await writeJson(join(path, configName), config);
   return {
-    ...(await openRunDirectory(path, 0, [], options)),
+    ...(await openRunDirectory(path, 0, await readHistory(path, 0, options), options)),
     remove: () => removeUnused(path, firstMade),
   };
 }
@@ -156,12 +165,16 @@ export async function resumeRunDirectory(
   await makeContents(path, options);
   for (const name of ['', 'grids', 'model', 'texts', 'best-model'])
     if (await exists(join(path, name))) await sweepTemporaries(join(path, name));
+  const history = await readHistory(path, completedSteps, options);
   const cut = async (): Promise<void> => {
     // Checkpoints first: after a crash in between, none lacks its losses.
     await options.removeLater?.();
-    const missing = await cutLosses(join(path, lossesName), completedSteps);
-    if (missing !== undefined) options.warn?.(missing);
-    await cutEvaluations(join(path, evaluationsName), completedSteps);
+    if (isDeferred) await removePreviewsAfter(path, completedSteps);
+    const missing = await cutLosses(join(path, lossesName), completedSteps, history.lossBytes());
+    await cutLines(join(path, evaluationsName), history.evaluationBytes());
+    if (missing === undefined) return;
+    options.warn?.(missing);
+    history.restartLosses();
   };
   let cutting: Promise<void> | undefined;
   const rewind = (): Promise<void> =>
@@ -172,14 +185,14 @@ export async function resumeRunDirectory(
     }));
   const isDeferred = options.removeLater !== undefined;
   if (!isDeferred) await rewind();
-  const evaluated = (await readEvaluations(path)).filter(({ step }) => step === completedSteps);
-  return openRunDirectory(
-    path,
-    completedSteps,
-    evaluated,
-    options,
-    isDeferred ? rewind : undefined,
-  );
+  return openRunDirectory(path, completedSteps, history, options, isDeferred ? rewind : undefined);
+}
+
+async function removePreviewsAfter(path: string, step: number): Promise<void> {
+  for (const folder of Object.values(previewFolders))
+    for (const name of await readdir(join(path, folder)).catch(() => []))
+      if ((previewStep(`${folder}/${name}`) ?? 0) > step)
+        await onDisk(path, () => rm(join(path, folder, name), { force: true }));
 }
 
 /**
@@ -241,7 +254,7 @@ export async function removeUntrained(path: string): Promise<void> {
 async function openRunDirectory(
   path: string,
   completedSteps: number,
-  evaluated: readonly EvaluationLine[],
+  history: History,
   { evaluates = false, now = () => new Date(), warn = () => {} }: RunDirectoryOptions,
   rewind?: () => Promise<void>,
 ): Promise<RunDirectory> {
@@ -262,16 +275,17 @@ async function openRunDirectory(
   };
   const appendEvent = (event: RunEvent): void => append(events, eventLine(event, now()));
   let lastStep = completedSteps;
-  const { wrongWorkers, ...earlier } = await earlierLives(join(path, eventsName));
-  let { term } = earlier;
+  let { term } = history.events();
   return {
     path,
     checkpointsPath: join(path, 'checkpoints'),
     logPath: join(path, logName),
     modelPath: join(path, 'model'),
     bestModelPath: join(path, 'best-model'),
-    wrongWorkers,
-    evaluated,
+    history,
+    wrongWorkers: [...history.events().wrongWorkers],
+    evaluated: history.past().evaluations.filter(({ step }) => step === completedSteps),
+    term: () => term,
     rewind: async () => rewind?.(),
     appendLoss(line) {
       if (line.step !== lastStep + 1)

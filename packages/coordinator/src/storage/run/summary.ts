@@ -1,7 +1,7 @@
 /** summary.json: what a finished run was, and what it made. People's scripts rely on the fields. */
 import { littleEndianBytes, type Privacy, sha256InPieces } from '@lockstep/shared';
 import type { BestEvaluation } from './best-evaluations.ts';
-import type { ScoredStep } from './collapse.ts';
+import type { ScoredStep } from './score-watch.ts';
 
 /**
  * Hashes of trained weights, by network: SHA-256, in hex, over all weights as little-endian float32

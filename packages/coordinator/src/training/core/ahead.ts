@@ -8,6 +8,7 @@
  * special rules for workers that die, freeze or join.
  */
 import { maximumRoundsAhead, msg, option, type UserMessage } from '@lockstep/shared';
+import { changesRateAfter } from '../../options/changes.ts';
 import {
   advance,
   type Cursor,
@@ -24,6 +25,7 @@ export function pausesAfterStep({ plan, idleAtStep }: State, cursor: Cursor): bo
   return (
     after.step === idleAtStep ||
     isDue(plan, after, plan.checkpointEverySteps) ||
+    changesRateAfter(plan.changes, after.step) ||
     isGridDue(plan, after) ||
     firstEvaluation(plan, after) !== undefined
   );

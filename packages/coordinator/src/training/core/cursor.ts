@@ -79,12 +79,18 @@ export function isDue(
 }
 
 export function isGridDue(
-  plan: Pick<Plan, 'totalSteps' | 'gridEverySteps' | 'earlyGrids' | 'gridSamples' | 'phases'>,
+  plan: Pick<
+    Plan,
+    'totalSteps' | 'gridEverySteps' | 'earlyGrids' | 'gridSamples' | 'gridsThinFromStep' | 'phases'
+  >,
   cursor: Cursor,
 ): boolean {
   if (plan.gridSamples === 0) return false;
   const isEarly = isStepBoundary(plan, cursor) && plan.earlyGrids?.includes(cursor.step) === true;
-  return isEarly || isDue(plan, cursor, plan.gridEverySteps);
+  let everySteps = plan.gridEverySteps;
+  for (let from = plan.gridsThinFromStep ?? Infinity; from < cursor.step; from *= 2)
+    everySteps *= 2;
+  return isEarly || isDue(plan, cursor, everySteps);
 }
 
 /**

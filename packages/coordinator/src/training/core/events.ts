@@ -143,6 +143,8 @@ export type Event =
    * The checkpoint under way has read the model, or was given up: the next commit may change it.
    */
   | { readonly type: 'checkpoint-taken' }
+  /** A user asks for a checkpoint. */
+  | { readonly type: 'checkpoint-requested' }
   /** The checkpoint under way is written, or has failed. */
   | { readonly type: 'checkpoint-settled' }
   /** An effect has failed, and those after it were not tried. No `code`: a bug of Lockstep. */

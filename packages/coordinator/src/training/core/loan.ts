@@ -9,6 +9,7 @@ import {
   modelSegmentsUnderWay,
   type RoundReport,
 } from '@lockstep/shared';
+import { changesRateAfter } from '../../options/changes.ts';
 import { pausesAfterStep, roundsAfter } from './ahead.ts';
 import { advance, type Cursor, isStepBoundary } from './cursor.ts';
 import type { Event } from './events.ts';
@@ -104,8 +105,10 @@ export function memberTimeoutMs({ plan }: State): number {
   return Math.floor(plan.workerTimeoutMs / 6);
 }
 
-function lacksModel({ cursor }: State, { replica }: Worker): boolean {
-  return replica?.round !== cursor.round;
+function lacksModel({ plan, cursor }: State, { replica }: Worker): boolean {
+  // A replica takes its learning rate with the model.
+  const changesRate = isStepBoundary(plan, cursor) && changesRateAfter(plan.changes, cursor.step);
+  return changesRate || replica?.round !== cursor.round;
 }
 
 function sendSegments(state: State, worker: Worker, from: number, before: number): void {

@@ -1,4 +1,5 @@
 /** Training rounds whose loss or gradient is not finite. */
+import { valueAfter } from '../../options/changes.ts';
 import { checkpoint, finish } from './end.ts';
 import type { Event } from './events.ts';
 import { endRound } from './rounds.ts';
@@ -28,7 +29,8 @@ export function repeatOrSkip(
     });
     return;
   }
-  if (state.plan.run.onNonfinite !== 'skip') {
+  const { changes = [], run } = state.plan;
+  if ((valueAfter(changes, 'onNonfinite', cursor.step) ?? run.onNonfinite) !== 'skip') {
     // A checkpoint may be overdue, because the previous one was still being written.
     if (state.checkpointDue) checkpoint(state);
     return finish(state, { outcome: 'failed', reason, code: 'diverged' });

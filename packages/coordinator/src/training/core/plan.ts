@@ -8,6 +8,7 @@ import {
   type Wildcard,
   type Work,
 } from '@lockstep/shared';
+import type { OptionChange } from '../../options/changes.ts';
 
 export interface PlannedPhase extends PhaseBatches {
   readonly name: string;
@@ -69,8 +70,12 @@ export interface Plan {
   readonly checkpointEverySteps: number;
   /** After how much time each checkpoint is written. Undefined: only by steps. */
   readonly checkpointEveryMs: number | undefined;
+  /** Options that change during the run. `run.onNonfinite` holds until the first such change. */
+  readonly changes?: readonly OptionChange[];
   /** After how many steps each grid of images is drawn. 0: only at the end. */
   readonly gridEverySteps: number;
+  /** From this step on, the steps between grids double whenever the run's age does. */
+  readonly gridsThinFromStep?: number;
   /** Further steps with a grid of images, before the first that `gridEverySteps` gives. */
   readonly earlyGrids?: readonly number[];
   /**

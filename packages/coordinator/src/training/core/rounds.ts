@@ -111,7 +111,13 @@ export function completeBoundary(state: State): void {
     state.checkpointDue = true;
   state.bestHeldUntilMs =
     state.bestDue && state.checkpointUnderway ? nowMs + modelHoldMs : undefined;
-  if (!(state.checkpointDue || state.bestDue) || state.checkpointUnderway) return;
+  if (state.checkpointDue || state.bestDue) beginCheckpoint(state);
+}
+
+/** Has a checkpoint written while the run goes on, unless one is under way. */
+export function beginCheckpoint(state: State): void {
+  const { nowMs } = state;
+  if (state.checkpointUnderway) return;
   state.checkpointDue = false;
   state.bestDue = false;
   state.checkpointUnderway = true;

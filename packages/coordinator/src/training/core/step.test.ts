@@ -1,6 +1,8 @@
 /** Set up a state, give it one event, look at the effects. No sockets, no clocks. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { defaultPreviews } from '../../options/option-table.ts';
+import { isGridDue } from './cursor.ts';
 import { describe as describeState } from './describe.ts';
 import type { Event } from './events.ts';
 import type { State } from './state.ts';
@@ -218,4 +220,22 @@ test('stop drops the round under way, checkpoints the cursor and says BYE to the
   const effects = step(state, { type: 'stop', reason: 'stopped by SIGINT' }, 0);
   assert.deepEqual(kinds(effects), ['checkpoint', 'bye', 'bye', 'finish']);
   assert.deepEqual(step(state, result(state, 'b', [2, 3]), 0), []);
+});
+
+test('a requested checkpoint is written at once while the run waits for workers', () => {
+  const state = create({ minWorkers: 2 });
+  assert.deepEqual(kinds(step(state, { type: 'checkpoint-requested' }, 0)), []);
+  join(state, 'a', 'b');
+  assert.deepEqual(kinds(step(state, { type: 'checkpoint-requested' }, 0)), []);
+  step(state, { type: 'down', peer: 'a' }, 10);
+  assert.deepEqual(kinds(step(state, { type: 'checkpoint-requested' }, 20)), ['checkpoint']);
+});
+
+test('default previews become rarer as a run ages', () => {
+  const { plan } = create({ ...defaultPreviews, gridSamples: 1, totalSteps: 1e9 });
+  const countUpTo = (last: number): number =>
+    Array.from({ length: last / 250 }, (_, index) => 250 * (index + 1)).filter((each) =>
+      isGridDue(plan, { step: each, phase: 0, repetition: 0, round: 0, samplePosition: 0 }),
+    ).length;
+  assert.deepEqual([25_000, 50_000, 800_000].map(countUpTo), [100, 150, 350]);
 });

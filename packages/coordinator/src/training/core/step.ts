@@ -34,7 +34,13 @@ import { takeNeed } from './needs.ts';
 import { repeatOrSkip } from './nonfinite.ts';
 import { idleIfDone, takeRequest } from './requests.ts';
 import { nextLateMs } from './pace.ts';
-import { commitOrWait, commitRound, completeBoundary, continueEvaluation } from './rounds.ts';
+import {
+  beginCheckpoint,
+  commitOrWait,
+  commitRound,
+  completeBoundary,
+  continueEvaluation,
+} from './rounds.ts';
 import { isIdle, readyWorkers, type State, type Worker } from './state.ts';
 import { describeDisagreement } from './verdicts.ts';
 
@@ -86,6 +92,12 @@ function handle(state: State, event: Event): void {
       return continueEvaluation(state, event);
     case 'checkpoint-taken':
       state.modelHeldUntilMs = undefined;
+      return;
+    case 'checkpoint-requested':
+      state.checkpointDue = true;
+      // A run that waits for workers completes no step, and its model is at rest.
+      if (isWaiting(state) && state.loan === undefined && state.fingerprint !== undefined)
+        beginCheckpoint(state);
       return;
     case 'checkpoint-settled':
       state.checkpointUnderway = false;

@@ -2,7 +2,22 @@
  * Curves of bounded size, whatever the length of a run: if there are too many points, the means of
  * neighbours replace them.
  */
-import type { Curves } from './messages.ts';
+
+/** The points from number `from` on, with a value or null for each in every curve. */
+export interface CurvePoints {
+  readonly from: number;
+  readonly steps: readonly number[];
+  readonly series: Readonly<Record<string, readonly (number | null)[]>>;
+}
+
+/** A store as JSON. `counts`: how many values each mean stands for. */
+export interface SavedCurves extends CurvePoints {
+  readonly stride: number;
+  readonly counts: Readonly<Record<string, readonly number[]>>;
+}
+
+/** A line of losses.jsonl or evaluations.jsonl, unchecked. */
+type Line = Readonly<Record<string, unknown>>;
 
 interface Point {
   /**
@@ -22,10 +37,10 @@ const maximumPoints = 1024;
 /** Most curves that are kept. Their names come from a recipe. */
 const maximumSeries = 64;
 
-export function createCurveStore(limit = maximumPoints) {
-  const names = new Set<string>();
-  let points: Point[] = [];
-  let stride = 1;
+export function createCurveStore(limit = maximumPoints, saved?: SavedCurves) {
+  const names = new Set(Object.keys(saved?.series ?? {}));
+  let points = saved === undefined ? [] : pointsOf(saved);
+  let stride = saved?.stride ?? 1;
   /**
    * Number of the first point that `news` has not returned yet; undefined if nothing has changed
    * since.
@@ -48,7 +63,7 @@ export function createCurveStore(limit = maximumPoints) {
     firstNew = 0;
   }
 
-  function curves(from: number): Curves {
+  function curves(from: number): CurvePoints {
     const shown = points.slice(from);
     const valuesOf = (name: string) => shown.map(({ sums }) => mean(sums.get(name)));
     return {
@@ -89,15 +104,50 @@ export function createCurveStore(limit = maximumPoints) {
       firstNew = Math.min(firstNew ?? Infinity, points.length - 1);
       if (points.length > limit) halve();
     },
-    all: (): Curves => curves(0),
+    all: (): CurvePoints => curves(0),
+    save(): SavedCurves {
+      const countsOf = (name: string) => points.map(({ sums }) => sums.get(name)?.count ?? 0);
+      const counts = Object.fromEntries([...names].map((name) => [name, countsOf(name)]));
+      return { ...curves(0), stride, counts };
+    },
     /** Points that are new or changed since the last call; undefined if there are none. */
-    news(): Curves | undefined {
+    news(): CurvePoints | undefined {
       if (firstNew === undefined) return undefined;
       const news = curves(firstNew);
       firstNew = undefined;
       return news;
     },
   };
+}
+
+/** Adds a line of losses.jsonl, as curves such as `loss.generator`. Ignores a damaged one. */
+export function addLossLine(curves: CurveStore, { step, ...groups }: Line): void {
+  if (typeof step !== 'number') return;
+  const stats = Object.entries(groups).flatMap(([group, values]) => named(values, `${group}.`));
+  curves.add(step, Object.fromEntries(stats));
+}
+
+/** Adds a line of evaluations.jsonl, as curves such as `test loss`. Ignores a damaged one. */
+export function addEvaluationLine(curves: CurveStore, { step, evaluation, metrics }: Line): void {
+  if (typeof step !== 'number' || typeof evaluation !== 'string') return;
+  curves.add(step, Object.fromEntries(named(metrics, `${evaluation} `)));
+}
+
+function named(values: unknown, prefix: string): [string, unknown][] {
+  return typeof values === 'object'
+    ? Object.entries(values ?? {}).map(([name, value]) => [prefix + name, value])
+    : [];
+}
+
+function pointsOf({ steps, series, counts, stride }: SavedCurves): Point[] {
+  return steps.map((lastStep, at) => {
+    const point: Point = { index: Math.floor((lastStep - 1) / stride), lastStep, sums: new Map() };
+    for (const [name, means] of Object.entries(series)) {
+      const count = counts[name]![at]!;
+      if (count > 0) addTo(point, name, means[at]! * count, count);
+    }
+    return point;
+  });
 }
 
 function addTo({ sums }: Point, name: string, sum: number, count: number): void {

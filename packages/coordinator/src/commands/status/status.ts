@@ -1,0 +1,31 @@
+/** `coordinator status`: says where a run stands, live or ended. */
+import { createLogger, type OptionTable, readOptions, truth } from '@lockstep/shared';
+import { findRuns, runDirTable } from '../find-runs.ts';
+import { formatStatus } from './format-status.ts';
+import { readStatus } from './read-status.ts';
+
+const statusTable = {
+  ...runDirTable,
+  json: { describe: 'Print a JSON object, for scripts', check: truth },
+} as const satisfies OptionTable;
+
+const usage = {
+  name: 'coordinator status',
+  synopsis: '[RUN] [OPTIONS]',
+  positional: 'runDir',
+  purpose:
+    'Says where a run stands, live or ended, which checkpoints it has, and how much disk it will need.',
+  examples: [
+    ['coordinator status', 'the newest run in runs/'],
+    ['coordinator status runs/mine --json', 'one run, for a script'],
+  ],
+} as const;
+
+export async function status(argv: readonly string[]): Promise<number> {
+  const { runDir, json } = await readOptions(argv, statusTable, usage);
+  const log = createLogger({ level: 'info', destination: process.stderr });
+  const [path] = await findRuns(runDir);
+  const found = await readStatus(path, log.info);
+  console.log(json ? JSON.stringify(found, undefined, 2) : formatStatus(found, Date.now()));
+  return 0;
+}

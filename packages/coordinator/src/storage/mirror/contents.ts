@@ -1,0 +1,65 @@
+/**
+ * What a bucket holds. It is listed once, and then known from this process's own requests: only one
+ * coordinator writes to a mirror.
+ */
+import { text } from 'node:stream/consumers';
+import { LockstepError } from '@lockstep/shared';
+import type { Bucket, StoredObject } from './bucket.ts';
+
+export type Contents = ReturnType<typeof trackContents>;
+
+/** How many requests of one kind are under way at a time. Each may hold 16 MB. */
+const concurrentRequests = 8;
+
+export function trackContents(bucket: Bucket, listed: readonly StoredObject[]) {
+  /** Undefined for an object that this process has written, or has tried to. */
+  const objects = new Map<string, StoredObject | undefined>(
+    listed.map((each) => [each.name, each]),
+  );
+  let isClosed = false;
+  const checkOpen = (): void => {
+    if (isClosed) throw new LockstepError('disk', `The upload to ${bucket.url} was given up.`);
+  };
+  return {
+    /** The names of all objects that the bucket may have. */
+    names: (): string[] => [...objects.keys()],
+    /** An object as it was listed, unless this process has touched it since. */
+    listed: (name: string): StoredObject | undefined => objects.get(name),
+    holds: bucket.holds,
+    async put(name: string, path: string, start = 0, end = Infinity): Promise<void> {
+      checkOpen();
+      // A request that fails may still have arrived.
+      objects.set(name, undefined);
+      await bucket.put(name, path, start, end);
+    },
+    async remove(name: string): Promise<void> {
+      checkOpen();
+      objects.set(name, undefined);
+      await bucket.remove(name);
+      objects.delete(name);
+    },
+    /** The text of an object that is still as it was listed; undefined for any other. */
+    readListed: async (name: string): Promise<string | undefined> =>
+      objects.get(name) && text(await bucket.get(name)),
+    /** Makes every further request fail. */
+    close: (): void => void (isClosed = true),
+  };
+}
+
+/**
+ * Does `work` for a few items at a time. After an error it begins no further item, waits for those
+ * under way, and throws.
+ */
+export async function forEachConcurrently<Item>(
+  items: readonly Item[],
+  work: (item: Item) => Promise<void>,
+): Promise<void> {
+  let next = 0;
+  const errors: unknown[] = [];
+  const takeItems = async (): Promise<void> => {
+    while (next < items.length && errors.length === 0)
+      await work(items[next++]!).catch((error: unknown) => errors.push(error));
+  };
+  await Promise.all(Array.from({ length: concurrentRequests }, takeItems));
+  if (errors.length > 0) throw errors[0];
+}

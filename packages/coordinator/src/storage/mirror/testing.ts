@@ -1,0 +1,118 @@
+/** A bucket in memory, and a run that is mirrored to it without training. */
+import { appendFile, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { type Clock, printed, type RunBases, sha256 } from '@lockstep/shared';
+import type { Checkpoint } from '../checkpoint/header.ts';
+import { checkpointOfStep, latestCheckpoint } from '../checkpoint/read.ts';
+import { openCheckpointStore, removeNewer } from '../checkpoint/store.ts';
+import { exampleCheckpoint } from '../checkpoint/testing.ts';
+import { createRunDirectory, holdsRun, resumeRunDirectory } from '../run/run-directory.ts';
+import type { Bucket } from './bucket.ts';
+import { createMirror } from './mirror.ts';
+
+export type MemoryBucket = ReturnType<typeof memoryBucket>;
+
+export function memoryBucket() {
+  const objects = new Map<string, Buffer>();
+  const bucket = {
+    url: 's3://memory',
+    objects,
+    requests: [] as string[],
+    sentBytes: 0,
+    /** Stands between a request and its effect: it may delay, drop or fail it. */
+    network: async (_request: string, arrive: () => void): Promise<void> => arrive(),
+    list: async () =>
+      [...objects].map(([name, bytes]) => ({ name, bytes: bytes.length, tag: sha256(bytes) })),
+    async put(name: string, path: string, start: number, end: number): Promise<void> {
+      const bytes = (await readFile(path)).subarray(start, end);
+      bucket.requests.push(`put ${name}`);
+      bucket.sentBytes += bytes.length;
+      await bucket.network(`put ${name}`, () => objects.set(name, bytes));
+    },
+    holds: async ({ bytes, tag }: { bytes: number; tag: string }, path: string, start: number) =>
+      sha256((await readFile(path)).subarray(start, start + bytes)) === tag,
+    get: async (name: string) => Readable.from([objects.get(name)!]),
+    async remove(name: string): Promise<void> {
+      bucket.requests.push(`remove ${name}`);
+      await bucket.network(`remove ${name}`, () => objects.delete(name));
+    },
+  };
+  return bucket satisfies Bucket;
+}
+
+/** The steps of the checkpoints that have a header in the bucket, ascending. Throws if one is torn. */
+export function stepsIn({ objects }: MemoryBucket): number[] {
+  const steps = [...objects].flatMap(([name, bytes]) => {
+    if (!name.endsWith('/checkpoint.json')) return [];
+    const { files, cursor } = JSON.parse(bytes.toString()) as Pick<Checkpoint, 'cursor'> & {
+      files: Record<string, { sha256: string }>;
+    };
+    for (const [file, expected] of Object.entries(files))
+      if (sha256(objects.get(name.replace('checkpoint.json', file)) ?? '') !== expected.sha256)
+        throw new Error(`${name} is in the bucket without its ${file}`);
+    return [cursor.step];
+  });
+  return steps.toSorted((a, b) => a - b);
+}
+
+interface RunOptions {
+  readonly keep?: number;
+  /** A step whose checkpoint is kept, as the best. */
+  readonly spared?: number;
+  /** As `--step`. */
+  readonly backTo?: number | undefined;
+  readonly bases?: RunBases;
+  readonly clock?: Clock;
+}
+
+/** Starts or resumes a run, as a coordinator does. */
+export async function openMirroredRun(path: string, bucket: Bucket, options: RunOptions = {}) {
+  const { keep = 1, spared, backTo, ...others } = options;
+  const isResumed = await holdsRun(path);
+  const created = isResumed ? undefined : await createRunDirectory(path, {});
+  const store = await openCheckpointStore(join(path, 'checkpoints'), keep);
+  const latest =
+    backTo === undefined
+      ? (await latestCheckpoint(store.directory)).latest
+      : await checkpointOfStep(store.directory, backTo);
+  let step = latest?.checkpoint.cursor.step ?? 0;
+  if (backTo !== undefined) await removeNewer(latest!.path);
+  const directory = created ?? (await resumeRunDirectory(path, step, {}));
+  const term = await directory.recordStart({});
+  if (backTo !== undefined) directory.appendEvent({ event: 'went-back', term });
+  const warnings: string[] = [];
+  const log = { info() {}, warn: (sentence: never) => void warnings.push(printed(sentence)) };
+  const mirror = createMirror(
+    { directory, store, checkpoint: latest?.checkpoint },
+    { bucket, listed: await bucket.list(), log: log as never, ...others },
+  );
+  await mirror.start();
+  return {
+    mirror,
+    warnings,
+    step: (): number => step,
+    /** Records some steps, with a preview and a checkpoint. Runs that went back get other weights. */
+    async train(steps: number): Promise<void> {
+      for (const end = step + steps; step < end;)
+        directory.appendLoss({ step: (step += 1), images: step });
+      await directory.writePreview(step, 'png', Buffer.from(`preview ${step}`));
+      await appendFile(directory.logPath, `step ${step}\n`);
+      await directory.flush();
+      await directory.history.follow(step);
+      const length = 4 + directory.history.events().wentBackInTerm;
+      await mirror.store.write(exampleCheckpoint(step, 0, length), {
+        taken() {},
+        signal: new AbortController().signal,
+        spare: () => (spared === undefined ? [] : [spared]),
+        history: async () => directory.history.encode(),
+      });
+    },
+    /** Ends the process, whatever is under way. */
+    async kill(): Promise<void> {
+      mirror.close();
+      await mirror.settled();
+      await directory.close();
+    },
+  };
+}

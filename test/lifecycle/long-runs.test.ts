@@ -1,0 +1,135 @@
+/** What the operator of a long run does: ask for its status and a checkpoint, go back, and steer. */
+import assert from 'node:assert/strict';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { describe, test } from 'node:test';
+import type { RunStatus } from '../../packages/coordinator/src/commands/status/read-status.ts';
+import {
+  endless,
+  needsSignals,
+  refusal,
+  startRun,
+  stopWith,
+  temporaryDirectory,
+  tinyRecipe,
+} from '../support/harness.ts';
+import { trainHere } from '../support/here.ts';
+import { startObjectStore } from '../support/object-store.ts';
+import { eventsNamed, quick, spawnOne, stepsDone } from '../support/scenarios.ts';
+
+const configOf = async (directory: string) =>
+  JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as { changes?: unknown };
+
+/** A recipe whose loss is infinite in step 26. */
+const badBatch = `export default {
+  name: 'bad-batch', batchSize: 4, epochs: 1, inputs: { x: { shape: [2], distribution: 'normal' } },
+  networks: { net: (tf) => tf.sequential({ layers: [tf.layers.dense({ name: 'out', units: 1, inputShape: [2] })] }) },
+  phases: [{ name: 'fit', updates: 'net', inputs: ['x', 'step'],
+    loss: ({ tf, networks, x, step }) => ({ loss: tf.div(tf.mean(tf.square(networks.net(x))), tf.abs(tf.sub(step, 25))) }) }],
+  optimizers: { net: { kind: 'sgd', learningRate: 0.01 } },
+};`;
+
+describe('long runs', { concurrency: false }, () => {
+  test(
+    'status and checkpoint reach a live run, and know a stopped one',
+    { skip: needsSignals },
+    async (t) => {
+      const run = await startRun(t, {
+        args: [...quick, ...spawnOne, ...endless, '--checkpoint-every', '0'],
+      });
+      const command = (...args: string[]) => refusal(t, 'coordinator', args);
+      await stepsDone(run, 3);
+      const written = await command('checkpoint', run.directory);
+      const [name] = await readdir(join(run.directory, 'checkpoints'));
+      assert.deepEqual(
+        [written.code, written.output.trim()],
+        [0, join(run.directory, 'checkpoints', name!)],
+      );
+      const live = JSON.parse(
+        (await command('status', dirname(run.directory), '--json')).output,
+      ) as RunStatus;
+      assert.deepEqual(
+        [live.state, live.coordinator?.pid, live.workers.length, live.checkpoints[0]?.name],
+        ['training', run.child.pid, 1, name],
+      );
+      assert.ok(live.step >= live.checkpoints[0]!.step && live.disk.neededBytes > 1e7);
+
+      await stopWith(run, 'SIGINT', 0);
+      const { output } = await command('status', run.directory);
+      assert.match(output, /^State +stopped: .*SIGINT\n(.*\n)*Resume .* --resume /m);
+      const late = await command('checkpoint', run.directory);
+      assert.deepEqual([late.code, /No coordinator trains the run/.test(late.output)], [14, true]);
+    },
+  );
+
+  test('--config repeats a run that went back at a lower rate, also in a mesh', async (t) => {
+    const first = [...quick, '--steps', '12', '--learning-rate', '0.002', '--grid-every', '11'];
+    const { directory } = await trainHere(t, { args: [...first, '--steps', '5'] });
+    const unchanged = await (
+      await trainHere(t, { directory, args: [...first, '--resume'] })
+    ).summary();
+    const back = ['--resume', '--step', '5', '--learning-rate', '0.001', '--steps', '9'];
+    const steered = await trainHere(t, { directory, args: back });
+    assert.match(steered.output(), /Changed: --learning-rate 0\.001 after step 5\./);
+    assert.deepEqual(await readdir(join(directory, 'grids')), [
+      'step-000005.png',
+      'step-000009.png',
+    ]);
+    // As a scheduler starts the job again.
+    const restarted = await trainHere(t, { directory, args: [...first, '--resume'] });
+    assert.match(restarted.output(), /the run keeps 0\.001/);
+    assert.match(restarted.output(), /Done: 12 steps, the last 3 of them in/);
+    assert.deepEqual((await configOf(directory)).changes, [{ afterStep: 5, learningRate: 0.001 }]);
+    const { weightsSha256 } = await restarted.summary();
+    assert.notDeepEqual(weightsSha256, unchanged.weightsSha256);
+    for (const topology of ['star', 'mesh']) {
+      const config = [
+        '--config',
+        join(directory, 'config.json'),
+        '--workers',
+        '2',
+        '--topology',
+        topology,
+      ];
+      const repeated = await trainHere(t, { args: [...config, '--recipe', tinyRecipe] });
+      assert.deepEqual((await repeated.summary()).weightsSha256, weightsSha256, topology);
+    }
+  });
+
+  test('a run that a bad batch ended is mirrored, and goes on elsewhere with --on-nonfinite skip', async (t) => {
+    const store = await startObjectStore();
+    t.after(() => store.close());
+    const recipe = join(await temporaryDirectory(t), 'bad-batch.mjs');
+    await writeFile(recipe, badBatch);
+    const args = [
+      ...spawnOne,
+      '--recipe',
+      recipe,
+      '--shards',
+      '1',
+      '--steps',
+      '40',
+      '--checkpoint-every',
+      '25',
+      '--mirror-to',
+      's3://runs/mine',
+    ];
+    const failed = await startRun(t, { args, environment: store.environment });
+    assert.equal((await failed.exited).code, 19, failed.output());
+    assert.match(failed.output(), /--resume --on-nonfinite skip --run-dir/);
+    assert.ok(store.objects.has('mine/checkpoints/step-000025/checkpoint.json'));
+
+    await rm(failed.directory, { recursive: true });
+    store.requests.length = 0;
+    const resumed = await startRun(t, {
+      args: [...args, '--resume', '--on-nonfinite', 'skip'],
+      environment: store.environment,
+    });
+    await resumed.completed();
+    assert.equal((await eventsNamed(resumed, 'round-skipped')).length, 1);
+    assert.deepEqual(
+      store.requests.filter((each) => /^PUT .*step-000025/.test(each)),
+      [],
+    );
+  });
+});
