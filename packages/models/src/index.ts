@@ -44,10 +44,14 @@ export {
   openRecipe,
   type RecipeDefinition,
   recipeModules,
+  isRecipePath,
+  readRecipeFiles,
+  type RecipeFiles,
   placeInFrames,
   recipePlace,
   whereIn,
 } from './recipes/recipe-file.ts';
+export { isCopiedPackageFile } from './recipes/recipe-copy.ts';
 export { type Adapter, adapterOf, mergeAdapter } from './families/llama/adapter.ts';
 export { isLlamaFamily, type LlamaConfig, parseLlamaConfig } from './families/llama/config.ts';
 export {

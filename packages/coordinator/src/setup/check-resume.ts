@@ -87,7 +87,7 @@ export function checkSources(
     refuse(
       `recipe '${run.recipe.name}'`,
       recipeFile === undefined ? ownVersion : 'Restore it, give its location with --recipe',
-      'nothing',
+      recipeFile === undefined ? 'nothing' : 'weights',
     );
   }
   if (was.datasetSha256 !== undefined && was.datasetSha256 !== dataset.sha256)

@@ -24,6 +24,7 @@ import {
 import { acquireLease } from '../storage/disk/lease.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
 import { checkVacant } from './advice/refusals.ts';
+import { trustCode } from './run-code/trust.ts';
 import type { RunRequest } from './request.ts';
 import { baseNamedBy } from './initial-weights/bases.ts';
 import type { Axis } from './initial-weights/axes.ts';
@@ -129,6 +130,8 @@ export async function openRun(
   log: Logger,
 ): Promise<OpenRun> {
   const { commandLine } = request;
+  // The code that this run trains with may be opened again from its copy.
+  if (prepared.code !== undefined) await trustCode(prepared.code.hash);
   const opening = toOpening(request, source, prepared, log);
   const { resumes, base, options } = opening;
   if (resumes !== undefined) {
@@ -386,13 +389,14 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
 }
 
 function directoryOptions(
-  { heldOut, tokenizer, tokenizerConfig, plan }: PreparedRun,
+  { heldOut, tokenizer, tokenizerConfig, plan, code }: PreparedRun,
   log: Logger,
 ): RunDirectoryOptions {
   return {
     evaluates: heldOut !== undefined,
     tokenizer: tokenizer?.json,
     tokenizerConfig,
+    recipeFiles: code?.files,
     totalSteps: plan.totalSteps,
     info: log.info,
     warn: log.warn,

@@ -23,6 +23,7 @@ import { withOwnCopies } from './initial-weights/bases.ts';
 import { openBucket } from '../storage/mirror/bucket.ts';
 import { restoreRun } from '../storage/mirror/restore.ts';
 import { loadTokenizer } from './resources.ts';
+import { chooseCode, trustTyped } from './run-code/run-code.ts';
 import { readRunMetadata } from './run-metadata.ts';
 import { holdsRun, readRunConfig } from '../storage/run/run-directory.ts';
 
@@ -32,7 +33,7 @@ export interface Origin {
   /** The step of the checkpoint to resume; undefined for the newest. */
   readonly step: number | undefined;
   readonly base: Base | undefined;
-  /** A sentence that says which run was taken, if no --run-dir named one. */
+  /** Says which run was taken, if no --run-dir named one, and that its copy of the recipe is. */
   readonly choice?: string | undefined;
   /** Warnings about the file of --config, or about the flags of a resumed run. */
   readonly warnings?: readonly string[];
@@ -42,13 +43,15 @@ const sources = { recipe: 'recipe-invalid', data: 'data-invalid' } as const;
 
 /**
  * Finds the run or the file that a command line starts from. `needed`: what must still be where
- * that file says, unless a flag names it.
+ * that file says, unless a flag names it. `onlyReads`: the run's model is used, and not trained on.
  */
 export async function findOrigin(
   commandLine: CommandLine,
   needed: readonly (keyof typeof sources)[] = ['recipe', 'data'],
+  onlyReads = false,
 ): Promise<Origin> {
   const { resume, config, step, typed } = commandLine;
+  await trustTyped(typed);
   const { resumes, choice } = resume ? await resumedDirectory(commandLine) : noRun;
   if (!resume && step !== undefined && typeof typed.initFrom === 'string')
     throw new LockstepError(
@@ -69,7 +72,10 @@ export async function findOrigin(
       : { file: await readRunConfig(resumes), warnings: [] as string[] };
   if (typeof file !== 'object' || file === null || Array.isArray(file))
     throw new LockstepError('config-invalid', `${path} is not a JSON object of options.`);
-  const base = withOwnTokenizer(path, await withOwnBases(path, file));
+  const stored = withOwnTokenizer(path, await withOwnBases(path, file));
+  // A file that a person wrote counts as a command line.
+  const isOfRun = resumes !== undefined || stored.file.about !== undefined;
+  const { base, remark } = isOfRun ? await chooseCode(stored, typed, onlyReads) : { base: stored, remark: undefined };
   for (const name of needed) {
     const nameOrPath = base.file[name];
     if (
@@ -88,7 +94,7 @@ export async function findOrigin(
   if (resumes !== undefined) warnings.push(...(await checkTokenizer(commandLine, base)));
   const isUntrained =
     resumes !== undefined && (await checkpointNames(join(resumes, 'checkpoints'))).length === 0;
-  return { resumes, step, base: { ...base, isUntrained }, choice, warnings };
+  return { resumes, step, base: { ...base, isUntrained }, choice: [choice, remark].filter(Boolean).join(' ') || undefined, warnings };
 }
 
 /**

@@ -46,6 +46,7 @@ export async function planRun(flags: Options, context: PlanContext): Promise<Pre
     const run = { ...plan.run, ...(bases && { bases }), ...(privacy && { privacy }) };
     return {
       ...(await openPlan(flags, { ...plan, run }, recipe, data, context)),
+      code: model.code,
       planWith(options, isResumed) {
         checkEvaluationFlags(recipe, options, !isResumed);
         const stored = isResumed ? context.stored : undefined;

@@ -176,6 +176,8 @@ export interface PrivacyKey {
 export interface PreparedRun {
   readonly plan: RunPlan;
   readonly recipe: Recipe;
+  /** The files of a recipe of the user's, of which the run keeps a copy. */
+  readonly code?: LoadedRecipe['code'];
   readonly dataset: OpenData;
   /** The samples of evaluations. Undefined for a run without any. */
   readonly heldOut: HeldOut | undefined;

@@ -6,6 +6,7 @@ import { namesSet } from '../options/settings.ts';
 import { refuseWithAdvice } from './advice/refusals.ts';
 import { findOrigin, type Origin } from './origin.ts';
 import { type Provenance, settingKey } from './plan-values.ts';
+import { checkUnchanged } from './run-code/run-code.ts';
 
 export interface RunRequest {
   readonly commandLine: CommandLine;
@@ -16,7 +17,9 @@ export interface RunRequest {
 export async function readRequest(commandLine: CommandLine): Promise<RunRequest> {
   const origin = await findOrigin(commandLine);
   try {
-    return { commandLine, origin, options: resolveOptions(commandLine, origin.base) };
+    const options = resolveOptions(commandLine, origin.base);
+    if (origin.resumes !== undefined) await checkUnchanged(origin.base!, options.recipe);
+    return { commandLine, origin, options };
   } catch (error) {
     return refuseWithAdvice(error, commandLine, origin);
   }

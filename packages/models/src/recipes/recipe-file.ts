@@ -26,7 +26,8 @@ import {
   type Settings,
 } from '@lockstep/shared';
 import * as authoring from './authoring.ts';
-import { linkedText, readRecipeModules, type RecipeModule } from './recipe-modules.ts';
+import { copyOf } from './recipe-copy.ts';
+import { linkedText, readRecipeModules, type RecipeModule, type RecipeModules } from './recipe-modules.ts';
 import { importable, rule, whereHint } from './recipe-source.ts';
 import { areDefaults, builtInHash } from './built-in-hash.ts';
 import { builtIn } from '../families/index.ts';
@@ -47,11 +48,23 @@ export interface LoadedRecipe {
   readonly ownHash?: string;
   /** Absolute path of the recipe's file; undefined for built-in recipes. */
   readonly file?: string;
+  /** The code that was loaded from files. */
+  readonly code?: RecipeFiles;
   /**
    * Arguments of the recipe function: a description of the data, and settings. Undefined if the
    * recipe is not made by a function.
    */
   readonly given?: RecipeArguments;
+}
+
+/** The code of a recipe with all that it imports, as it was read. */
+export interface RecipeFiles {
+  /** SHA-256 of the code alone, without the arguments of a recipe function. */
+  readonly hash: string;
+  /** The hashes that stored runs may have for this code, `hash` among them. */
+  readonly knownHashes: readonly string[];
+  /** The files of a copy that loads anywhere, by their paths in it. The recipe is the last. */
+  readonly files: ReadonlyMap<string, Uint8Array>;
 }
 
 /**
@@ -82,13 +95,26 @@ export interface RecipeDefinition {
   make(args?: RecipeArguments): LoadedRecipe;
 }
 
+/** Whether `--recipe` names a file, and no built-in recipe. */
+export function isRecipePath(nameOrFile: string): boolean {
+  return /[/\\]/.test(nameOrFile) || extname(nameOrFile) !== '';
+}
+
+/** Reads the files of a recipe, and runs none of them. Throws `recipe-invalid`. */
+export async function readRecipeFiles(path: string): Promise<RecipeFiles> {
+  return toRecipeFiles(await readRecipeModules(path));
+}
+
+function toRecipeFiles({ modules, hash, formerHashes, ownHash }: RecipeModules): RecipeFiles {
+  return { hash, knownHashes: [hash, ...formerHashes, ownHash], files: copyOf(modules) };
+}
+
 /**
  * Finds a built-in recipe by its name, or a file by its path, which has a slash or an extension.
  * Throws `recipe-invalid`.
  */
 export async function openRecipe(nameOrFile: string): Promise<RecipeDefinition> {
-  const isPath = /[/\\]/.test(nameOrFile) || extname(nameOrFile) !== '';
-  if (isPath) return fromFile(nameOrFile);
+  if (isRecipePath(nameOrFile)) return fromFile(nameOrFile);
   const found = builtIn(nameOrFile);
   const { settings, needs } = isRecipeFunction(found) ? found : {};
   return { settings, needs, make: (args) => loadBuiltInRecipe(nameOrFile, args) };
@@ -124,7 +150,9 @@ export function loadBuiltInRecipe(name: string, args?: RecipeArguments): LoadedR
 }
 
 async function fromFile(path: string): Promise<RecipeDefinition> {
-  const { modules, hash, formerHashes, ownHash } = await readRecipeModules(path);
+  const read = await readRecipeModules(path);
+  const { modules, hash, formerHashes, ownHash } = read;
+  const code = toRecipeFiles(read);
   const { file, subject } = modules.at(-1)!;
   const exported = await evaluate(modules);
   if (exported === undefined)
@@ -136,6 +164,7 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
       formerHashes,
       ...(modules.length === 1 ? {} : { ownHash }),
       file,
+      code,
     };
     return { settings: undefined, needs: undefined, make: () => loaded };
   }
@@ -148,7 +177,7 @@ async function fromFile(path: string): Promise<RecipeDefinition> {
       hash: hashWithArguments(hash, args),
       formerHashes: formerHashes.map((each) => hashWithArguments(each, args)),
     };
-    return { recipe: checkRecipe(made, subject), ...hashes, file, given: args };
+    return { recipe: checkRecipe(made, subject), ...hashes, file, code, given: args };
   };
   return { settings, needs: checkNeeds(exported, subject), make };
 }

@@ -7,6 +7,7 @@ import { dirname, extname, join, relative, resolve, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { decodeText, exists, invalidRecipe, sha256 } from '@lockstep/shared';
 import { PackageResolver } from './package-resolver.ts';
+import { findCopiedImport } from './recipe-copy.ts';
 import { importable, readRecipeSource, type RecipeCode, rule } from './recipe-source.ts';
 
 export interface RecipeModule {
@@ -20,7 +21,7 @@ export interface RecipeModule {
   readonly imports: ReadonlyMap<string, string>;
 }
 
-interface RecipeModules {
+export interface RecipeModules {
   /** All files of the recipe. Each follows those that it imports; the recipe itself is the last. */
   readonly modules: readonly RecipeModule[];
   /**
@@ -87,7 +88,8 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
       const isOwn = !isOfPackage && /^\.\.?\//.test(specifier);
       const found = isOwn
         ? await findImported(file, specifier, folder, subject)
-        : await findInPackage(packages, file, specifier, subject);
+        : ((await findCopiedImport(folder, file, specifier)) ??
+          (await findInPackage(packages, file, specifier, subject)));
       imports.set(specifier, found);
       await read(found, !isOwn, [...importers, file]);
     }

@@ -41,7 +41,7 @@ export const trainedRunTable = {
     describe: 'Step of the checkpoint to use',
     check: whole(0, 2 ** 31),
   },
-  recipe: { describe: 'Where the recipe file of the run is now, if it has moved', check: filePath },
+  recipe: { describe: "The run's recipe file, if it has moved or is not trusted yet", check: filePath },
 } as const satisfies OptionTable;
 
 export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {
@@ -63,7 +63,7 @@ export async function readTrainedRun(request: TrainedRunRequest, log: Logger): P
   const { runDir, step, recipe, data, readsData = false, ignoresData = false } = request;
   const given = Object.entries({ runDir, recipe, data }).filter(([, value]) => value !== undefined);
   const commandLine = { typed: Object.fromEntries(given), resume: true, step, config: undefined };
-  const origin = await findOrigin(commandLine, readsData ? ['recipe', 'data'] : ['recipe']);
+  const origin = await findOrigin(commandLine, readsData ? ['recipe', 'data'] : ['recipe'], true);
   if (origin.resumes === undefined) throw await missingRun(runDir);
   if (origin.choice !== undefined) log.info(origin.choice);
   const path = resolve(origin.resumes);

@@ -16,10 +16,11 @@ import {
 import { defaultRecipes } from '@lockstep/models';
 import { formatFlags } from '../../options/advice.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
-import { type ConfigFile, fileOptions, isSameRecipe } from '../../options/resolve-options.ts';
+import { type Base, type ConfigFile, fileOptions, isSameRecipe } from '../../options/resolve-options.ts';
 import { namesSet } from '../../options/settings.ts';
 import { readRunConfig } from '../../storage/run/run-directory.ts';
 import { type RunMetadata, readRunMetadata } from '../run-metadata.ts';
+import { chooseCode } from '../run-code/run-code.ts';
 import type { InitSource } from '../initial-weights/source.ts';
 
 /**
@@ -31,6 +32,7 @@ export const inheritedTopic = 'inherited';
 export interface EarlierRun {
   /** Its directory or checkpoint, as `--init-from` names it. */
   readonly nameOrPath: string;
+  readonly base: Base;
   readonly options: Options;
   readonly about: RunMetadata;
 }
@@ -55,6 +57,7 @@ export async function readEarlierRun(source: InitSource): Promise<EarlierRun | u
   const file = (await readRunConfig(source.directory)) as ConfigFile;
   return {
     nameOrPath: source.nameOrPath,
+    base: { path, file },
     options: fileOptions({ path, file }),
     about: readRunMetadata(file),
   };
@@ -109,8 +112,9 @@ export async function inheritOptions(
   isRepeat = false,
 ): Promise<Options> {
   if (source === undefined) return options;
-  const earlier = (await readEarlierRun(source))?.options;
-  if (earlier === undefined) return options;
+  const run = await readEarlierRun(source);
+  if (run === undefined) return options;
+  let earlier = run.options;
   if (earlier.epsilon !== undefined && options.epsilon === undefined)
     log.warn(
       `The run ${source.text} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
@@ -133,6 +137,12 @@ export async function inheritOptions(
   const taken = names.filter(
     (name) => options[name] === defaults[name] && earlier[name] !== defaults[name],
   );
+  const replaced = Object.fromEntries(
+    (['recipe', 'data'] as const).filter((name) => !taken.includes(name)).map((name) => [name, true]),
+  );
+  const { base, remark } = await chooseCode(run.base, replaced, false);
+  if (remark !== undefined) log.info(remark);
+  earlier = fileOptions(base);
   for (const name of taken) {
     if (name !== 'recipe' && name !== 'data') continue;
     const nameOrPath = earlier[name]!;

@@ -30,7 +30,7 @@ import { leaseName } from '../disk/lease.ts';
 import { checkpointRequestName } from '../run/checkpoint-request.ts';
 import { evaluationsName, eventsName, lossesName } from '../run/line-files.ts';
 import { secretName } from '../run/privacy-secret.ts';
-import { configName, previewStep, type RunDirectory } from '../run/run-directory.ts';
+import { configName, previewStep, recipeFolder, type RunDirectory } from '../run/run-directory.ts';
 import { type Bucket, NoAnswer, openBucket, type StoredObject } from './bucket.ts';
 import { isOlder, mirrorCheckpoints } from './checkpoints.ts';
 import { forEachConcurrently, trackContents } from './contents.ts';
@@ -63,7 +63,7 @@ const localFiles = [leaseName, checkpointRequestName, secretName];
 
 /** Whether a checkpoint is of no use without this file. */
 const isNeededToResume = (name: string): boolean =>
-  [configName, tokenizerName, tokenizerConfigName].includes(name);
+  [configName, tokenizerName, tokenizerConfigName].includes(name) || name.startsWith(`${recipeFolder}/`);
 
 /** The name of a base's file in a mirror, and so in a run directory that was restored from one. */
 export function copyNameOf({ sha256 }: BaseFile): string {

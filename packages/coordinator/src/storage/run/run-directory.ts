@@ -116,6 +116,8 @@ export interface RunDirectoryOptions extends HistoryOptions {
   readonly now?: () => Date;
   /** Called with a warning if lines of the run's files are lost. */
   readonly warn?: (sentence: string) => void;
+  /** The files of the recipe, by their paths in the run's copy of it. */
+  readonly recipeFiles?: ReadonlyMap<string, Uint8Array> | undefined;
   readonly tokenizer?: string | undefined;
   readonly tokenizerConfig?: string | undefined;
   /** The outermost directory that was made for this run already, to be removed with it. */
@@ -128,6 +130,8 @@ export interface RunDirectoryOptions extends HistoryOptions {
 }
 
 export const configName = 'config.json';
+/** The folder with the run's copy of its recipe, if that is a file. */
+export const recipeFolder = 'recipe-copy';
 const summaryName = 'summary.json';
 const logName = 'coordinator.log';
 const folders = ['grids', 'checkpoints', 'model'];
@@ -145,11 +149,12 @@ export async function createRunDirectory(
       `${path} holds a run already. Add --resume to continue it, or choose another --run-dir.`,
     );
   const firstMade = options.firstMade ?? (await makeDirectory(path));
+  const isCopyOwn = !(await exists(join(path, recipeFolder)));
   await makeContents(path, options);
   await writeJson(join(path, configName), config);
   return {
     ...(await openRunDirectory(path, 0, await readHistory(path, 0, options), options)),
-    remove: () => removeUnused(path, firstMade),
+    remove: () => removeUnused(path, firstMade, isCopyOwn),
   };
 }
 
@@ -342,9 +347,16 @@ async function closeAll(files: readonly LineFile[]): Promise<void> {
 
 async function makeContents(
   path: string,
-  { tokenizer, tokenizerConfig }: RunDirectoryOptions,
+  { recipeFiles, tokenizer, tokenizerConfig }: RunDirectoryOptions,
 ): Promise<void> {
   for (const name of folders) await makeDirectory(join(path, name));
+  for (const [name, bytes] of recipeFiles ?? []) {
+    const file = join(path, recipeFolder, name);
+    // The mirror would upload a file again that was written again.
+    if ((await readFile(file).catch(() => undefined))?.equals(bytes) === true) continue;
+    await makeDirectory(dirname(file));
+    await writeFileAtomically(file, bytes);
+  }
   if (tokenizer !== undefined) await writeFileAtomically(join(path, tokenizerName), tokenizer);
   if (tokenizerConfig !== undefined)
     await writeFileAtomically(join(path, tokenizerConfigName), tokenizerConfig);
@@ -354,7 +366,8 @@ async function makeContents(
  * Removes the directory of a run that never began, up to the first that was made. Only empty ones
  * go: others may use them.
  */
-async function removeUnused(path: string, firstMade: string | undefined): Promise<void> {
+async function removeUnused(path: string, firstMade: string | undefined, isCopyOwn: boolean): Promise<void> {
+  if (isCopyOwn) await rm(join(path, recipeFolder), { recursive: true, force: true }).catch(() => {});
   // config.json is written first and removed last: a directory without it is not a run that --resume
   // could continue.
   for (const name of [
