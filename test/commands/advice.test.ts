@@ -176,7 +176,7 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
           finding &&
           advise(
             finding,
-            situationOf(planned, await placeTraining(planned, {}, silentLogger)),
+            situationOf(planned, await placeTraining(planned, {}, silentLogger, cleanups)),
           ).print()
         );
       });

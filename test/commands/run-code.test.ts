@@ -38,13 +38,19 @@ async function trainOwn(t: TestContext) {
 
 /** Opens a run as `sample`, `predict`, `evaluate` and `export` do. Resolves with its recipe's file. */
 async function open(runDir: string, recipe?: string): Promise<string | undefined> {
-  const run = await readTrainedRun({ runDir, step: undefined, recipe }, plainLogger(() => {}));
+  const run = await readTrainedRun(
+    { runDir, step: undefined, recipe },
+    plainLogger(() => {}),
+  );
   return run.prepared.plan.recipeFile;
 }
 
 async function editConfig(directory: string, changes: object): Promise<void> {
   const path = join(directory, 'config.json');
-  await writeFile(path, JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), ...changes }));
+  await writeFile(
+    path,
+    JSON.stringify({ ...JSON.parse(await readFile(path, 'utf8')), ...changes }),
+  );
 }
 
 describe("a run's code", () => {
@@ -69,8 +75,15 @@ describe("a run's code", () => {
 
   test('--resume names the changed file, and both of its offers work', async (t) => {
     const { project, directory, copy } = await trainOwn(t);
-    const resume = (...more: string[]) => trainHere(t, { directory, args: ['--resume', '--steps', '4', ...more] });
-    const refused = async () => (await resume().then(() => assert.fail(), (error: Error) => error)).message;
+    const resume = (...more: string[]) =>
+      trainHere(t, { directory, args: ['--resume', '--steps', '4', ...more] });
+    const refused = async () =>
+      (
+        await resume().then(
+          () => assert.fail(),
+          (error: Error) => error,
+        )
+      ).message;
     await appendFile(join(project, 'node_modules/numbers/one.mjs'), '\n');
     assert.match(await refused(), /since a package that \S+mine\.ts imports has changed/);
     await appendFile(join(project, 'parts/size.ts'), '\n// A comment.');
@@ -78,8 +91,14 @@ describe("a run's code", () => {
     assert.match(message, /since \S+size\.ts has changed/);
     assert.ok(message.includes(`--recipe ${copy} `), message);
     const [, config, from] = /--config (\S+) .*--init-from ([^\s']+)/.exec(message)!;
-    const next = await trainHere(t, { args: ['--config', config!, '--init-from', from!], inherits: true });
-    assert.match(await readFile(join(next.directory, 'recipe-copy/parts/size.ts'), 'utf8'), /A comment/);
+    const next = await trainHere(t, {
+      args: ['--config', config!, '--init-from', from!],
+      inherits: true,
+    });
+    assert.match(
+      await readFile(join(next.directory, 'recipe-copy/parts/size.ts'), 'utf8'),
+      /A comment/,
+    );
     assert.equal((await (await resume('--recipe', copy)).summary()).steps, 4);
   });
 
@@ -87,10 +106,16 @@ describe("a run's code", () => {
     const { project, directory, copy } = await trainOwn(t);
     await rm(project, { recursive: true });
     cacheIn(t, await temporaryDirectory(t));
-    const refusal = { code: 'recipe-invalid', message: /not run before.* add --recipe \S+mine\.ts once/ };
+    const refusal = {
+      code: 'recipe-invalid',
+      message: /not run before.* add --recipe \S+mine\.ts once/,
+    };
     await assert.rejects(open(directory), refusal);
     await assert.rejects(trainHere(t, { directory, args: ['--resume'] }), refusal);
-    for (const args of [['--config', join(directory, 'config.json')], ['--init-from', directory]])
+    for (const args of [
+      ['--config', join(directory, 'config.json')],
+      ['--init-from', directory],
+    ])
       await assert.rejects(trainHere(t, { args, inherits: true }), refusal);
     await open(directory, copy);
     assert.equal(await open(directory), copy);
@@ -99,16 +124,27 @@ describe("a run's code", () => {
   test('config.json cannot point to code that came with the run', async (t) => {
     const { directory } = await trainOwn(t);
     // As after unpacking: the files are new, and the events old.
-    await appendFile(join(directory, 'events.jsonl'), '{"time":"2020-01-01T00:00:00Z","event":"x"}\n');
+    await appendFile(
+      join(directory, 'events.jsonl'),
+      '{"time":"2020-01-01T00:00:00Z","event":"x"}\n',
+    );
     await rm(join(directory, 'recipe-copy'), { recursive: true });
     const [inside, beside] = [join(directory, 'planted.mjs'), join(directory, '..', 'planted.mjs')];
     for (const path of [inside, beside]) await writeFile(path, "throw new Error('It ran.');");
     const throughProc = existsSync('/proc/self/root') ? [`/proc/self/root${beside}`] : [];
     for (const path of [inside, relative('', beside), ...throughProc]) {
       await editConfig(directory, { recipe: path, data: undefined });
-      await assert.rejects(open(directory), { code: 'recipe-invalid', message: /not run before/ }, path);
+      await assert.rejects(
+        open(directory),
+        { code: 'recipe-invalid', message: /not run before/ },
+        path,
+      );
       await editConfig(directory, { recipe: 'gan', data: path });
-      await assert.rejects(open(directory), { code: 'data-invalid', message: /not run before/ }, path);
+      await assert.rejects(
+        open(directory),
+        { code: 'data-invalid', message: /not run before/ },
+        path,
+      );
     }
   });
 
@@ -121,7 +157,10 @@ describe("a run's code", () => {
     // A recipe of the user's, and a run that was copied.
     await editConfig(directory, { recipe: join(project, 'mine.ts') });
     await rm(dirname(copy), { recursive: true });
-    await appendFile(join(directory, 'events.jsonl'), '{"time":"2020-01-01T00:00:00Z","event":"x"}\n');
+    await appendFile(
+      join(directory, 'events.jsonl'),
+      '{"time":"2020-01-01T00:00:00Z","event":"x"}\n',
+    );
     await trainHere(t, { directory, args: ['--resume', '--steps', '3'] });
     assert.ok(existsSync(copy));
   });

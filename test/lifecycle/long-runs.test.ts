@@ -116,7 +116,7 @@ describe('long runs', { concurrency: false }, () => {
     ];
     const failed = await startRun(t, { args, environment: store.environment });
     assert.equal((await failed.exited).code, 19, failed.output());
-    assert.match(failed.output(), /--resume --on-nonfinite skip --run-dir/);
+    assert.match(failed.output(), /--resume --run-dir \S+ --on-nonfinite skip/);
     assert.ok(store.objects.has('mine/checkpoints/step-000025/checkpoint.json'));
 
     await rm(failed.directory, { recursive: true });

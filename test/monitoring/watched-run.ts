@@ -22,7 +22,8 @@ export const settings = [
  * not private and does not score its images, and no worker leaves by itself. All others must have
  * one.
  */
-export const unanswered = /: (GPU|Which GPUs|Privacy budget|FID of|Coverage of|Workers that left|Age of the mirrored|Steps that the mirror)/;
+export const unanswered =
+  /: (GPU|Which GPUs|Privacy budget|FID of|Coverage of|Workers that left|Age of the mirrored|Steps that the mirror)/;
 
 /**
  * Adds an evaluation and a schedule to the tiny recipe, for the panels of evaluations and learning

@@ -240,12 +240,16 @@ export {
   describeGpus,
   freestGpu,
   gpuEnvironment,
+  gpuNumber,
   installedGpus,
   listGpus,
   noGpuEnvironment,
   queryGpus,
+  selectGpus,
   visibleGpus,
 } from './machine/gpus.ts';
+export { type KernelLock, scopeOfLocks, tryKernelLock } from './disk/kernel-lock.ts';
+export { claimGpus, type GpuClaim, type GpuRequest, noteGpuInUse } from './disk/gpu-claims.ts';
 export { findNodeShare, tasksOnNode } from './machine/slurm-step.ts';
 export { killFirst, watchMemoryKills } from './machine/memory-kills.ts';
 export { internalErrorExitCode, runProgram } from './program/program.ts';

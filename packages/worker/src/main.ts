@@ -36,11 +36,11 @@ async function main(): Promise<number> {
   const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
-  const { backend, device, pinsOnlyWritable, dataSha256, createCompute } = await openComputing(
-    options,
-    log,
+  const { backend, device, card, pinsOnlyWritable, dataSha256, createCompute } =
+    await openComputing(options, log);
+  log.info(
+    `Backend ${backend} on ${card ?? device}. Looking for a coordinator at ${options.connect}.`,
   );
-  log.info(`Backend ${backend} on ${device}. Looking for a coordinator at ${options.connect}.`);
   const restart = createRestart(backend, options.key !== standardInput);
   const metrics = await startMetrics(options, backend, device, log);
   const peer = randomBytes(8).toString('hex');
@@ -62,6 +62,7 @@ async function main(): Promise<number> {
       pid: process.pid,
       backend,
       device,
+      ...(card !== undefined && { card }),
       startedMs,
       ...(options.data !== undefined && { readsData: true }),
       ...metrics?.identity,

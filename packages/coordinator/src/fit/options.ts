@@ -8,6 +8,7 @@ const names = [
   'workers',
   'minWorkers',
   'spawn',
+  'gpus',
   'shards',
   'seed',
   'backend',

@@ -32,7 +32,10 @@ export function valueAfter<Name extends Steerable>(
   return changes.findLast((each) => each.afterStep <= completedSteps && name in each)?.[name];
 }
 
-export function changesRateAfter(changes: readonly OptionChange[] | undefined, step: number): boolean {
+export function changesRateAfter(
+  changes: readonly OptionChange[] | undefined,
+  step: number,
+): boolean {
   return changes?.some((each) => each.afterStep === step && 'learningRate' in each) === true;
 }
 

@@ -63,6 +63,7 @@ const groups: readonly HelpGroup<keyof Options | keyof typeof sourceTable | 'dry
     title: 'Workers',
     common: ['spawn', 'workers', 'bind', 'keys'],
     others: [
+      'gpus',
       'minWorkers',
       'backend',
       'joinTimeout',

@@ -35,6 +35,7 @@ import {
   wireFormats,
 } from '@lockstep/shared';
 import { recipeNames, defaultRecipes } from '@lockstep/models';
+import { gpuList } from './gpu-list.ts';
 
 /** Options that name a source of other options: a resumed run, or a config file. */
 export const sourceTable = {
@@ -245,14 +246,21 @@ const fixedTable = {
 const changeableTable = {
   workers: {
     defaultDescription:
-      '1; with --spawn, one for each NVIDIA GPU, or for each CPU core if there is none',
+      '1; with --spawn, one for each free NVIDIA GPU, or for each CPU core if there is none',
     describe: 'Start training when this many workers have joined',
     check: whole(1, 1024),
   },
   spawn: {
     describe:
-      'Also start the workers here: one for each NVIDIA GPU, or for each CPU core if there is none',
+      'Also start the workers here: one for each free NVIDIA GPU, or for each CPU core if there is none',
     check: truth,
+  },
+  gpus: {
+    defaultDescription: 'those that are free',
+    describe:
+      'With --spawn: the GPUs to use, by their numbers in nvidia-smi, such as 2,3. One worker starts on each',
+    placeholder: 'GPU,...',
+    check: gpuList,
   },
   minWorkers: {
     default: 1,

@@ -18,6 +18,7 @@ import {
   msg,
   option,
   type OptionTable,
+  runsOn,
 } from '@lockstep/shared';
 import { recipeNames } from '@lockstep/models';
 import { changesSchema, type OptionChange, sortChanges, steerableOptions } from './changes.ts';
@@ -101,7 +102,20 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
     typed.backend !== undefined && !options.spawn,
     msg`${option('backend')} applies to workers that the coordinator starts: add ${option('spawn')}, or give --backend to each worker instead.`,
   );
+  checkGpus(typed.gpus, options);
   return Object.freeze(options);
+}
+
+function checkGpus(typed: Options['gpus'], { spawn, backend }: Options): void {
+  if (!Array.isArray(typed)) return;
+  refuseIf(
+    !spawn,
+    msg`${option('gpus')} applies to workers that the coordinator starts: add ${option('spawn')}, or give --gpu to each worker instead.`,
+  );
+  refuseIf(
+    backend !== 'auto' && !runsOn(backend, 'nvidia-gpu'),
+    msg`${option('gpus')} chooses NVIDIA GPUs, which ${option({ backend })} does not use. Drop one of them.`,
+  );
 }
 
 /** Whoever says how many checkpoints to keep, or when to write them, gets no others unasked. */

@@ -37,9 +37,9 @@ export function createLogSink(log: Logger, isDriven = false): RunSink {
       if (entry.event === 'waiting') return;
       if (entry.event !== 'worker-joined')
         return log[levels[entry.event] ?? 'warn'](messageOf(entry, parts));
-      const { worker, backend, device, host, carrier } = entry;
+      const { worker, backend, device, card = device, host, carrier } = entry;
       log.info(
-        `Worker ${worker} joined: ${backend} on ${device}, host ${host}, tensors ${carrierWords[carrier]}.`,
+        `Worker ${worker} joined: ${backend} on ${card}, host ${host}, tensors ${carrierWords[carrier]}.`,
       );
     },
     // TF.js itself refuses to differentiate most of these operations. In a part of a loss they are

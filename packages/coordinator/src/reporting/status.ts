@@ -40,6 +40,8 @@ export interface WorkerStatus {
   readonly pid: number;
   readonly backend: string;
   readonly device: string;
+  /** The device as nvidia-smi numbers it, if that differs. */
+  readonly card?: string;
   readonly shardsCommitted: number;
   /** How much longer than usual the worker takes to send its results; null while unknown. */
   readonly lateSeconds: number | null;
@@ -99,7 +101,7 @@ export function statusOf(
 function workersOf(state: State, { standing, workerLabel, nowMs }: WorkerSources): WorkerStatus[] {
   const states = statesOfWorkers(state);
   return [...state.workers.values()].map(
-    ({ peer, name, host, pid, backend, device, shardsCommitted, reliability }) => {
+    ({ peer, name, host, pid, backend, device, card, shardsCommitted, reliability }) => {
       const { lateSeconds = null, cause = null } = standing(name) ?? {};
       const quarantined = reliability.quarantinedUntilMs > nowMs();
       const fields = {
@@ -107,6 +109,7 @@ function workersOf(state: State, { standing, workerLabel, nowMs }: WorkerSources
         pid,
         backend,
         device,
+        ...(card !== undefined && { card }),
         shardsCommitted,
         lateSeconds,
         lateBecause: cause,

@@ -2,13 +2,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { throughputUnit } from '@lockstep/outputs';
 import {
-  commandFor,
   fromReason,
   LockstepError,
   type Logger,
   msg,
   persistently,
-  shellWord,
   version,
 } from '@lockstep/shared';
 import { formatDuration } from '../reporting/progress-line.ts';
@@ -30,12 +28,15 @@ import type { Summary } from '../storage/run/summary.ts';
 import { countSamples } from '../training/core/cursor.ts';
 import type { Ending } from '../training/runtime.ts';
 import type { Callback } from './callbacks/callback.ts';
+import { type Placement, resumeCommand } from './place-workers.ts';
 import type { Session } from './session.ts';
 
 interface EndedRun {
   readonly prepared: PreparedRun;
   readonly run: OpenRun;
   readonly callbacks: readonly Callback[];
+  /** Absent if the run needed no workers. */
+  readonly placement?: Placement;
   readonly log: Logger;
 }
 
@@ -71,9 +72,7 @@ export async function conclude(
   });
   if (checkpointError === undefined) await persistently(directory.flush, log.warn);
   const resumeHint =
-    step === 0
-      ? ''
-      : ` Resume with: ${commandFor('coordinator')} --resume --run-dir ${shellWord(directory.path)}`;
+    step === 0 ? '' : ` Resume with: ${resumeCommand(directory.path, ended.placement)}`;
   const resumable = (error: unknown): unknown =>
     error instanceof LockstepError && error.code === 'disk'
       ? new LockstepError('disk', `${error.message}${resumeHint}`, { cause: error })
@@ -111,10 +110,10 @@ function divergenceAdvice(flaw: string | undefined): string {
 }
 
 /** The command that goes on without the round that was not finite, for a run that can. */
-async function skipAdvice({ prepared, run: { directory } }: EndedRun): Promise<string> {
+async function skipAdvice({ prepared, run: { directory }, placement }: EndedRun): Promise<string> {
   const hasCheckpoint = (await checkpointNames(directory.checkpointsPath)).length > 0;
   return hasCheckpoint && prepared.plan.run.privacy === undefined
-    ? ` To go on from the last checkpoint and skip such batches: ${commandFor('coordinator')} --resume --on-nonfinite skip --run-dir ${shellWord(directory.path)}`
+    ? ` To go on from the last checkpoint and skip such batches: ${resumeCommand(directory.path, placement)} --on-nonfinite skip`
     : '';
 }
 

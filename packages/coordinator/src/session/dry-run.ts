@@ -30,7 +30,7 @@ export function dryRun(
     await readAccess(options, log);
     const start = await previewRun(planned, context.source, withStoredBases(planned), log);
     checkSecret(prepared, options, start.checkpoint?.cursor.step ?? 0);
-    const placement = await placeTraining(planned, start, log);
+    const placement = await placeTraining(planned, start, log, cleanups);
     const workers = explainWorkers(planned, placement);
     print(
       formatPlan({ ...prepared.plan.values, ...explainPrecision(planned, placement), ...workers }),

@@ -1,10 +1,20 @@
 /** Decides how many workers a session has, and with which backend and where the local ones run. */
-import { type Gpu, type Logger, type RunSettings, system, usableCores } from '@lockstep/shared';
+import {
+  commandFor,
+  gpuNumber,
+  shellWord,
+  type Gpu,
+  type Logger,
+  type RunSettings,
+  system,
+  usableCores,
+} from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
 import type { Cores } from '../setup/advice/workers.ts';
 import { chooseBackend } from './local-workers/backend-check.ts';
-import { gpusForWorkers, preferModelOf } from './local-workers/gpus.ts';
+import type { Cleanups } from './cleanups.ts';
+import { gpusForWorkers, takeGpus } from './local-workers/gpus.ts';
 import {
   type Devices,
   findDevices,
@@ -37,11 +47,12 @@ interface Workload extends Pick<Placement, 'recipeFile'> {
   readonly gpus?: readonly Gpu[] | undefined;
 }
 
-/** Throws for options that cannot work. */
+/** Throws for options that cannot work. Other runs pass over the GPUs until the clean-up. */
 export async function placeWorkers(
   asked: Options,
   { recipeFile, run, weights, workerBytes, backends, device, gpus }: Workload,
   log: Logger,
+  cleanups: Pick<Cleanups, 'defer'>,
 ): Promise<Placement> {
   const options = { ...asked, backend: await chooseBackend(asked, backends, log.info) };
   if (!options.spawn) {
@@ -49,12 +60,15 @@ export async function placeWorkers(
     return { options, devices, recipeFile };
   }
   const weightBytes = weights.reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const found = gpus ?? (await gpusForWorkers(options, process.env, log));
+  const claim = await takeGpus(options, found, device, log);
+  cleanups.defer(claim.release);
   const devices = await findDevices(
     options,
     process.env,
     log,
     { run, weightBytes, workerBytes },
-    preferModelOf(device, gpus ?? (await gpusForWorkers(options, process.env, log))),
+    claim.gpus,
   );
   checkWorkers(options, devices.workers);
   planLocalWorkers({ ...options, endpoint: options.bind, recipeFile }, devices);
@@ -67,4 +81,18 @@ export async function placeWorkers(
     needsNative: system.hasNativeBackends && !(await offersThreads(options.backend)),
   };
   return { options, devices, cores, recipeFile };
+}
+
+/**
+ * The beginning of a printed command that resumes a run. config.json has `--gpus`, but not the GPUs
+ * that CUDA_VISIBLE_DEVICES has chosen, unless Slurm chooses them for each job.
+ */
+export function resumeCommand(path: string, placement?: Placement): string {
+  const { CUDA_VISIBLE_DEVICES: visible, SLURM_JOB_ID: job } = process.env;
+  const gpus = placement?.devices.gpus ?? [];
+  const isChosenByVariable =
+    visible !== undefined && job === undefined && placement?.options.gpus === undefined;
+  const names = gpus.map((gpu) => (gpu.uuid.startsWith('MIG-') ? gpu.uuid : gpuNumber(gpu)));
+  const choice = isChosenByVariable && gpus.length > 0 ? ` --gpus ${names.join(',')}` : '';
+  return `${commandFor('coordinator')} --resume --run-dir ${shellWord(path)}${choice}`;
 }

@@ -116,6 +116,7 @@ export async function placeTraining(
   { options, origin, expected, prepared: { plan } }: PlannedTraining,
   { checkpoint, initialWeights }: Partial<Pick<OpenRun, 'checkpoint' | 'initialWeights'>>,
   log: Logger,
+  cleanups: Cleanups,
 ): Promise<Placement> {
   const initial = [...(initialWeights?.networks.values() ?? [])].flat();
   const workload = {
@@ -134,7 +135,7 @@ export async function placeTraining(
         : await readFirstDevice(dirname(origin.base.path)),
     gpus: expected.gpus,
   };
-  return placeWorkers(options, workload, log);
+  return placeWorkers(options, workload, log, cleanups);
 }
 
 /**

@@ -55,7 +55,7 @@ export function runTraining(
         return finish(await finishRun({ prepared, run, callbacks, log }));
 
       checkSecret(prepared, planned.options, step);
-      const placement = await placeTraining(planned, run, log);
+      const placement = await placeTraining(planned, run, log, cleanups);
       for (const each of callbacks) each.onPlan?.(placement);
 
       const job = createTrainJob(planned, run, placement, program);
@@ -71,7 +71,11 @@ export function runTraining(
         run.lost.then((error) => Promise.reject(error)),
       ]).finally(stopWatching);
       if (ending.replanFor === undefined) {
-        const summary = await conclude({ prepared, run, callbacks, log }, session, ending);
+        const summary = await conclude(
+          { prepared, run, callbacks, placement, log },
+          session,
+          ending,
+        );
         await session.close(ending.outcome);
         return finish(summary);
       }

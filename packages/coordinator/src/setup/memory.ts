@@ -9,6 +9,7 @@ import {
   LockstepError,
   type MemoryNeed,
   runsOn,
+  selectGpus,
   type Logger,
   type ShardShape,
   sizeText,
@@ -18,7 +19,8 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 
-export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'>;
+export type MemoryFlags = Pick<Options, 'spawn' | 'backend' | 'workers' | 'shards'> &
+  Partial<Pick<Options, 'gpus'>>;
 
 /** The memory that workers on other hosts are assumed to have for stored activations. */
 const defaultActivationBytes = 4e9;
@@ -166,10 +168,12 @@ async function budgetFor({
   spawn,
   backend,
   workers = 1,
+  gpus: wanted,
 }: MemoryFlags): Promise<MemoryBudget | undefined> {
   if (!spawn || backend === 'webgpu') return undefined;
   const mayUseGpu = backend === 'auto' || runsOn(backend, 'nvidia-gpu');
-  const [gpu] = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
+  const visible = mayUseGpu ? await visibleGpus(process.env).catch(() => []) : [];
+  const [gpu] = mayUseGpu && typeof wanted === 'object' ? selectGpus(visible, wanted) : visible;
   const isWasm =
     backend === 'auto' && gpu === undefined
       ? !(await import('@lockstep/tensorflow')).isNativeInstalled()

@@ -83,7 +83,10 @@ function toOpening(
   prepared: PreparedRun,
   log: Logger,
 ): OpenRunOptions {
-  const { origin: { resumes, step, base }, options: asked } = request;
+  const {
+    origin: { resumes, step, base },
+    options: asked,
+  } = request;
   const recorded = resumes === undefined ? undefined : (base!.file.initFrom as string | undefined);
   const options = { ...asked, initFrom: source?.canonical ?? recorded };
   return { resumes, base, step, options, source, prepared, request, log };

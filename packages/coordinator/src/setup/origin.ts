@@ -75,7 +75,9 @@ export async function findOrigin(
   const stored = withOwnTokenizer(path, await withOwnBases(path, file));
   // A file that a person wrote counts as a command line.
   const isOfRun = resumes !== undefined || stored.file.about !== undefined;
-  const { base, remark } = isOfRun ? await chooseCode(stored, typed, onlyReads) : { base: stored, remark: undefined };
+  const { base, remark } = isOfRun
+    ? await chooseCode(stored, typed, onlyReads)
+    : { base: stored, remark: undefined };
   for (const name of needed) {
     const nameOrPath = base.file[name];
     if (
@@ -94,7 +96,13 @@ export async function findOrigin(
   if (resumes !== undefined) warnings.push(...(await checkTokenizer(commandLine, base)));
   const isUntrained =
     resumes !== undefined && (await checkpointNames(join(resumes, 'checkpoints'))).length === 0;
-  return { resumes, step, base: { ...base, isUntrained }, choice: [choice, remark].filter(Boolean).join(' ') || undefined, warnings };
+  return {
+    resumes,
+    step,
+    base: { ...base, isUntrained },
+    choice: [choice, remark].filter(Boolean).join(' ') || undefined,
+    warnings,
+  };
 }
 
 /**

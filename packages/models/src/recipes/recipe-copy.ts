@@ -31,7 +31,9 @@ export function copyOf(modules: readonly RecipeModule[]): Map<string, Uint8Array
     const ofPackages = [...imports]
       .map(([specifier, imported]) => [specifier, names.get(imported)!] as const)
       .filter(([, name]) => isCopiedPackageFile(name));
-    return ofPackages.length === 0 ? [] : [[names.get(file)!, Object.fromEntries(ofPackages)] as const];
+    return ofPackages.length === 0
+      ? []
+      : [[names.get(file)!, Object.fromEntries(ofPackages)] as const];
   });
   const tableText = `${JSON.stringify(Object.fromEntries(table), undefined, 2)}\n`;
   return new Map([

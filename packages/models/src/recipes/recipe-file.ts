@@ -27,7 +27,12 @@ import {
 } from '@lockstep/shared';
 import * as authoring from './authoring.ts';
 import { copyOf } from './recipe-copy.ts';
-import { linkedText, readRecipeModules, type RecipeModule, type RecipeModules } from './recipe-modules.ts';
+import {
+  linkedText,
+  readRecipeModules,
+  type RecipeModule,
+  type RecipeModules,
+} from './recipe-modules.ts';
 import { importable, rule, whereHint } from './recipe-source.ts';
 import { areDefaults, builtInHash } from './built-in-hash.ts';
 import { builtIn } from '../families/index.ts';

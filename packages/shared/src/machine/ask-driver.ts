@@ -3,7 +3,7 @@
  * through libcuda where that program is not installed.
  */
 import { execFile, type ExecFileException } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { delimiter, dirname, isAbsolute, join } from 'node:path';
@@ -102,6 +102,17 @@ export async function askNvidiaSmi(
     if (answer !== undefined && !isNotFound(answer.failure)) return answer;
   }
   throw unusableDriver('missing', 'No NVIDIA GPU can be used: nvidia-smi is not on the PATH');
+}
+
+/** The real path of the nvidia-smi that `askNvidiaSmi` runs; '' if none is found by that name. */
+export function locateNvidiaSmi(environment: Environment): string {
+  const onPath = (environment['PATH']?.split(delimiter) ?? []).map((folder) =>
+    join(folder, 'nvidia-smi'),
+  );
+  const file = [...onPath, ...findFiles('nvidia-smi', environment)].find((each) =>
+    existsSync(each),
+  );
+  return file === undefined ? '' : realpathSync(file);
 }
 
 /** Whether NVIDIA's driver library is installed. It is not loaded. */

@@ -42,6 +42,8 @@ const hello = z.object({
   pid: count,
   backend: name,
   device: name,
+  /** `device` with nvidia-smi's number of the GPU, if CUDA_VISIBLE_DEVICES has given it another. */
+  card: name.exactOptional(),
   /**
    * When the process started, in milliseconds since 1970 by its host's clock: of two workers with
    * one name, the newer one stays.

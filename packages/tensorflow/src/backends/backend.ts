@@ -127,6 +127,8 @@ export interface Backend {
   readonly name: string;
   /** The device's name for people: 'wasm (SIMD)', 'NVIDIA H100 (GPU 0)'. */
   readonly device: string;
+  /** The same with nvidia-smi's number of the GPU, if CUDA_VISIBLE_DEVICES has given it another. */
+  readonly card?: string;
   readonly tf: Tf;
   /** A sentence for the log that tells people about the device. */
   readonly remark?: string;

@@ -94,9 +94,10 @@ export async function loadCuda(gpu: Gpu): Promise<Backend> {
     accelerator,
     memory,
   });
+  const card = gpu.systemIndex !== undefined && { card: `${gpu.name} (GPU ${gpu.systemIndex})` };
   return accelerator === undefined
-    ? { ...backend, remark: slowAddon() }
-    : { ...backend, pinsOnlyWritable: !pinsReadOnlyMemory() };
+    ? { ...backend, ...card, remark: slowAddon() }
+    : { ...backend, ...card, pinsOnlyWritable: !pinsReadOnlyMemory() };
 }
 
 /**

@@ -88,7 +88,8 @@ function adviseShards(shards: number | 'none' | undefined): UserMessage | string
   return msg`Start a new run with ${more}, which a GPU computes one after the other`;
 }
 
-const anotherGpu = 'End them (nvidia-smi lists them), or choose another GPU.';
+const anotherGpu =
+  'End them (nvidia-smi lists them), or choose another GPU: --gpus for the coordinator, --gpu for a worker.';
 const otherVersions =
   "NVIDIA's kernel module and its libraries have different versions, as after an update: restart the machine.";
 

@@ -76,6 +76,7 @@ export function createAnswering(
         return {
           backend: loaded.name,
           device: loaded.device,
+          card: loaded.card,
           remark: loaded.remark,
           hasThreads: loaded.withThreads !== undefined,
           skipped,

@@ -2,7 +2,12 @@
 import {
   autoGpuBackend,
   type BackendChoice,
+  chooseGpu,
+  claimGpus,
   describeGpus,
+  type GpuListing,
+  listGpus,
+  noteGpuInUse,
   DriverError,
   type Gpu,
   LockstepError,
@@ -44,14 +49,35 @@ export async function findDevices(
 ): Promise<Devices> {
   const found = await gpusFor(backend, environment, log);
   if (found === undefined) return { backend, gpus: Array.from({ length: processes }) };
-  const indices = found.slice(0, processes).map(({ index }) => String(index));
-  if (found.length >= processes)
+  if (found.length >= processes) {
+    // The claim ends with this process.
+    const { gpus } = await claimGpus(found, { count: processes }, environment, log);
+    const indices = gpus.map(({ index }) => String(index));
     return { backend: backend === 'auto' ? autoGpuBackend : backend, gpus: indices };
+  }
   const advice = `Use --processes ${Math.max(1, found.length)}, or --backend wasm for processes on the CPU.`;
   throw new LockstepError(
     'gpu-unavailable',
     `--processes ${processes} takes a GPU for each. Visible: ${describeGpus(found)}. ${advice}`,
   );
+}
+
+/**
+ * Lists the GPUs for a worker that computes in its own process, and has other runs pass over the one
+ * that it takes. Without `--gpu`, the list has only that one, which is free if any is.
+ */
+export async function findOwnGpu(
+  wanted: string | undefined,
+  environment: NodeJS.ProcessEnv,
+  log: Logger,
+): Promise<GpuListing> {
+  const listing = await listGpus(environment, { log });
+  if (wanted !== undefined) {
+    await noteGpuInUse(chooseGpu(listing.gpus, wanted, listing.problem), environment);
+    return listing;
+  }
+  const { gpus } = await claimGpus(listing.gpus, { count: 1 }, environment, log);
+  return { ...listing, gpus: [...gpus] };
 }
 
 /** The GPUs that processes with this backend can use. Undefined if they need none. */

@@ -82,6 +82,7 @@ export type ReplicaQuestion =
 export interface BackendFacts {
   readonly backend: string;
   readonly device: string;
+  readonly card?: string | undefined;
   readonly remark: string | undefined;
   readonly hasThreads: boolean;
   readonly skipped: readonly Skipped[];

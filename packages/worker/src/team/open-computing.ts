@@ -1,5 +1,5 @@
 /** Opens the backend of a worker: in its own process, or in a team of processes. */
-import { findLauncher, listGpus, type Logger, type Recipe, systemClock } from '@lockstep/shared';
+import { findLauncher, type Logger, type Recipe, systemClock } from '@lockstep/shared';
 import { backendFor, loadBackend, ownLoaders } from '@lockstep/tensorflow';
 import { createCompute } from '../compute/compute.ts';
 import type { Compute } from '../compute/compute-interface.ts';
@@ -11,7 +11,7 @@ import { supplyingSamples } from '../compute/inputs/supply-samples.ts';
 import type { Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
 import { chooseThreads } from './choose-threads.ts';
-import { findDevices, processesFor } from './devices.ts';
+import { findDevices, findOwnGpu, processesFor } from './devices.ts';
 import { openTeam } from './team.ts';
 import { startTeamProcess } from './team-process.ts';
 import { cacheByVariant, keepVariants } from './variants.ts';
@@ -19,6 +19,8 @@ import { cacheByVariant, keepVariants } from './variants.ts';
 export interface WorkerBackend {
   readonly backend: string;
   readonly device: string;
+  /** The device as nvidia-smi numbers it, if that differs. */
+  readonly card: string | undefined;
   /** That of a backend in this process. */
   readonly pinsOnlyWritable: boolean;
   /**
@@ -70,9 +72,11 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
   if (loaded.remark !== undefined) log.warn(loaded.remark);
   const threaded = { threads: workerOptions.threads, processes, hasThreads: loaded.hasThreads };
   const threadsFor = cacheByVariant(async (run) => chooseThreads(threaded, run, log));
+  const times = processes === 1 ? '' : `${processes} x `;
   return {
     backend: loaded.backend,
-    device: processes === 1 ? loaded.device : `${processes} x ${loaded.device}`,
+    device: `${times}${loaded.device}`,
+    card: loaded.card && `${times}${loaded.card}`,
     pinsOnlyWritable: 'pinsOnlyWritable' in loaded && loaded.pinsOnlyWritable,
     dataSha256: () => own?.sha256,
     async createCompute(run) {
@@ -88,15 +92,15 @@ export async function openComputing(workerOptions: Options, log: Logger): Promis
 }
 
 async function openHere(options: Options, log: Logger) {
-  const loaders = { ...ownLoaders, findGpus: () => listGpus(process.env, { log }) };
+  const loaders = { ...ownLoaders, findGpus: () => findOwnGpu(options.gpu, process.env, log) };
   const { backend, skipped } = await loadBackend(options.backend, options.gpu, loaders);
-  const { name, device, remark, pinsOnlyWritable = false } = backend;
+  const { name, device, card, remark, pinsOnlyWritable = false } = backend;
   const hasThreads = backend.withThreads !== undefined;
   const create = keepVariants((run, recipe: Recipe) =>
     createCompute({ backend: backendFor(run, backend), recipe, run, warn: log.warn }),
   );
   return {
-    loaded: { backend: name, device, remark, skipped, pinsOnlyWritable, hasThreads },
+    loaded: { backend: name, device, card, remark, skipped, pinsOnlyWritable, hasThreads },
     createCompute: create,
   };
 }

@@ -19,6 +19,7 @@ export interface LocalPoolOptions {
 const oneWorker = {
   spawn: true,
   workers: 1,
+  gpus: undefined,
   minWorkers: 1,
   audit: 0,
   topology: 'star',

@@ -41,7 +41,10 @@ export const trainedRunTable = {
     describe: 'Step of the checkpoint to use',
     check: whole(0, 2 ** 31),
   },
-  recipe: { describe: "The run's recipe file, if it has moved or is not trusted yet", check: filePath },
+  recipe: {
+    describe: "The run's recipe file, if it has moved or is not trusted yet",
+    check: filePath,
+  },
 } as const satisfies OptionTable;
 
 export interface TrainedRunRequest extends ValuesOf<typeof trainedRunTable> {

@@ -9,7 +9,7 @@ const maximumLength = 400;
 const sentences: Readonly<Record<string, string>> = {
   'coordinator-started': 'Coordinator started (term {term}) after step {step}.',
   'coordinator-ended': 'Coordinator ended, {outcome}: {reason}',
-  'worker-joined': 'Worker {worker} joined: {device}, host {host}.',
+  'worker-joined': 'Worker {worker} joined: {card}, host {host}.',
   'worker-left': 'Worker {worker} is gone: {reason}',
   'worker-failed': 'Worker {worker} failed: {reason}',
   'worker-refused': 'Worker {worker} was refused: {reason}',
@@ -30,8 +30,9 @@ export function sentenceOf(entry: Entry): string {
   const event = String(entry['event']);
   const other = entry['reason'] === undefined ? '{event}' : '{reason}';
   const sentence = Object.hasOwn(sentences, event) ? sentences[event]! : other;
+  const fields: Entry = { card: entry['device'], ...entry };
   const text = sentence.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
-    word(name === 'path' ? basename(String(entry[name])) : entry[name]),
+    word(name === 'path' ? basename(String(fields[name])) : fields[name]),
   );
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }

@@ -50,6 +50,7 @@ function workerRow({
   name,
   host,
   device,
+  card = device,
   state,
   shardsCommitted,
   lateSeconds,
@@ -63,7 +64,7 @@ function workerRow({
   return {
     name,
     host,
-    device,
+    device: card,
     state,
     shards: shardsCommitted,
     note: [...(quarantined ? ['In quarantine'] : []), ...late].join('. '),

@@ -136,7 +136,12 @@ function createEvents() {
         if (typeof value === 'number' && typeof step === 'number')
           best = { metric: text('metric'), value, step };
       } else if (row.event === 'worker-joined')
-        workers.set(name, { name, host: text('host'), device: text('device'), state: 'joined' });
+        workers.set(name, {
+          name,
+          host: text('host'),
+          device: text('card' in entry ? 'card' : 'device'),
+          state: 'joined',
+        });
       else if (row.event === 'worker-left' && worker !== undefined)
         workers.set(name, { ...worker, state: 'gone', note: text('reason').slice(0, 200) });
     },

@@ -62,7 +62,7 @@ test('names, types and labels are an interface: dashboards and alerts hold on to
     'gauge lockstep_checkpoint_last_success_timestamp_seconds{}',
     'gauge lockstep_checkpoint_size_bytes{}',
     'counter lockstep_checkpoint_failures_total{}',
-'gauge lockstep_mirror_checkpoint_timestamp_seconds{}',
-'gauge lockstep_mirror_checkpoint_step{}',
+    'gauge lockstep_mirror_checkpoint_timestamp_seconds{}',
+    'gauge lockstep_mirror_checkpoint_step{}',
   ]);
 });

@@ -11,6 +11,7 @@ import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
 import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
 import { collapseSigns, findLastingCollapse, lowestFid } from '../../storage/run/collapse.ts';
 import { totalLoss } from '../../storage/run/line-files.ts';
+import { resumeCommand } from '../place-workers.ts';
 import type { RunJudges } from './best-checkpoints.ts';
 import type { Callback, Watched } from './callback.ts';
 import { adviseTrainingAgain } from './train-again.ts';
@@ -27,6 +28,7 @@ export async function watchCollapse(
   const { directory } = training.run;
   let checkpoints: readonly string[] = await checkpointNames(directory.checkpointsPath);
   let metrics: Metrics;
+  let resume: string;
   let wasCollapsed = findLastingCollapse(watch) !== undefined;
   let warnedStep = watch.first()?.step ?? -Infinity;
   const report = (): void => {
@@ -37,11 +39,12 @@ export async function watchCollapse(
     wasCollapsed = collapse !== undefined;
     if (!isNew || collapse.step < warnedStep + quietSteps) return;
     warnedStep = collapse.step;
-    const reason = `The training has collapsed by step ${collapse.step}: ${collapse.facts}. It goes on, and may recover. If not, ${adviseGoingBack(judges, training, checkpoints)}`;
+    const reason = `The training has collapsed by step ${collapse.step}: ${collapse.facts}. It goes on, and may recover. If not, ${adviseGoingBack(judges, training, checkpoints, resume)}`;
     log.warn(reason);
     directory.appendEvent({ event: 'collapsed', step: collapse.step, reason });
   };
   return {
+    onPlan: (placement) => void (resume = resumeCommand(directory.path, placement)),
     onStart(started) {
       metrics = started.metrics;
       report();
@@ -82,13 +85,17 @@ export async function watchCollapse(
 }
 
 /** The end of a sentence, with the command that goes back to the last sound checkpoint. */
-function adviseGoingBack(judges: RunJudges, training: Watched, names: readonly string[]): string {
+function adviseGoingBack(
+  judges: RunJudges,
+  training: Watched,
+  names: readonly string[],
+  resume: string,
+): string {
   const [best] = findBestCheckpoints(judges, names);
   // A private run cannot change its rate.
   if (best?.isSound !== true || training.planned.prepared.plan.run.privacy !== undefined)
     return 'train with a lower --learning-rate.';
-  const path = shellWord(training.run.directory.path);
-  return `stop it, and go back at a lower rate: ${commandFor('coordinator')} --resume --run-dir ${path} --step ${best.step} --learning-rate ${findLowerRate(training)}`;
+  return `stop it, and go back at a lower rate: ${resume} --step ${best.step} --learning-rate ${findLowerRate(training)}`;
 }
 
 function findLowerRate({ planned: { prepared }, run }: Watched): number {

@@ -4,7 +4,14 @@
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { autoBackends, backendNames, commandFor, driverTimeoutMs } from '@lockstep/shared';
+import {
+  autoBackends,
+  autoGpuBackend,
+  freestGpu,
+  backendNames,
+  commandFor,
+  driverTimeoutMs,
+} from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { workerFile } from './worker-package.ts';
 
@@ -68,9 +75,10 @@ export async function whyNot(
   environment: NodeJS.ProcessEnv,
   timeoutMs?: number,
 ): Promise<string | undefined> {
-  return (
-    await checkBackend(backend, { environment, ...(timeoutMs === undefined ? {} : { timeoutMs }) })
-  ).reason;
+  // The first GPU may be one that others have filled.
+  const gpu = backend === autoGpuBackend ? await freestGpu(environment) : undefined;
+  const check = { environment, ...(gpu && { gpu: gpu.uuid }), ...(timeoutMs && { timeoutMs }) };
+  return (await checkBackend(backend, check)).reason;
 }
 
 /**

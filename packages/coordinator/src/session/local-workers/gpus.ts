@@ -1,11 +1,15 @@
 import {
+  claimGpus,
   DriverError,
   type Gpu,
+  type GpuClaim,
+  gpuNumber,
   type Logger,
   type UserMessage,
   msg,
   option,
   runsOn,
+  selectGpus,
   visibleGpus,
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
@@ -14,17 +18,23 @@ import { whyNot } from './backend-check.ts';
 const levels = { missing: 'debug', broken: 'warn', slow: 'warn' } as const;
 
 /**
- * The GPUs for spawned workers, one each. For `auto`: none, and a warning says why, unless cuda
- * works and there are enough for all.
+ * The GPUs from which spawned workers get one each. For `auto` without `--gpus`: none, and a warning
+ * says why, unless cuda works and there are enough for all.
  */
 export async function gpusForWorkers(
-  { backend, workers }: Pick<Options, 'backend' | 'workers'>,
+  {
+    backend,
+    workers,
+    gpus: wanted,
+  }: Pick<Options, 'backend' | 'workers'> & Partial<Pick<Options, 'gpus'>>,
   environment: NodeJS.ProcessEnv,
   log: Logger,
   check: (backend: 'cuda', environment: NodeJS.ProcessEnv) => Promise<string | undefined> = whyNot,
 ): Promise<readonly Gpu[]> {
-  if (backend !== 'auto')
-    return runsOn(backend, 'nvidia-gpu') ? visibleGpus(environment, { log }) : [];
+  if (backend !== 'auto' && !runsOn(backend, 'nvidia-gpu')) return [];
+  if (typeof wanted === 'object')
+    return selectGpus(await visibleGpus(environment, { log }), wanted);
+  if (backend !== 'auto') return visibleGpus(environment, { log });
   const gpus = await gpusIfListed(environment, log);
   if (gpus.length === 0) return [];
   const reasons = [tooFew(gpus.length, workers), await check('cuda', environment)].filter(
@@ -33,6 +43,31 @@ export async function gpusForWorkers(
   if (reasons.length === 0) return gpus;
   log.warn(reasons.reduce((all, reason) => msg`${all} ${reason}`, 'Workers run on the CPU:'));
   return [];
+}
+
+/**
+ * Takes the GPUs of a session's local workers among those of `gpusForWorkers`, and has other runs
+ * pass over them. `device`: that on which a stored run has trained.
+ */
+export async function takeGpus(
+  {
+    workers,
+    gpus: wanted,
+    allowMixedNumerics,
+  }: Pick<Options, 'workers' | 'gpus' | 'allowMixedNumerics'>,
+  found: readonly Gpu[],
+  device: string | undefined,
+  log: Logger,
+): Promise<GpuClaim> {
+  const isChosen = typeof wanted === 'object';
+  const preferred = preferModelOf(device, found);
+  const keepsModel = found.some(({ name }) => device?.includes(`${name} (`));
+  const request = { count: workers, mixesModels: allowMixedNumerics, keepsModel, isChosen };
+  const claim = await claimGpus(preferred, request, process.env, log);
+  if (workers !== undefined || allowMixedNumerics) return claim;
+  // `findDevices` names the GPUs of other models, which stay idle.
+  const idle = isChosen ? [] : found.filter(({ name }) => name !== claim.gpus[0]?.name);
+  return { ...claim, gpus: [...claim.gpus, ...idle] };
 }
 
 /**
@@ -52,10 +87,10 @@ export function gpusOfOneModel(gpus: readonly Gpu[], log: Logger): readonly Gpu[
   const model = gpus[0]?.name;
   const idle = gpus
     .filter(({ name }) => name !== model)
-    .map(({ index, name }) => `GPU ${index} (${name})`);
+    .map((gpu) => `GPU ${gpuNumber(gpu)} (${gpu.name})`);
   if (idle.length > 0)
     log.info(
-      `Only the GPUs named ${model} are used, and not ${idle.join(', ')}: other models compute other bits. CUDA_VISIBLE_DEVICES chooses others, and --allow-mixed-numerics uses all.`,
+      `Only the GPUs named ${model} are used, and not ${idle.join(', ')}: other models compute other bits. --gpus chooses others, and --allow-mixed-numerics uses all.`,
     );
   return gpus.filter(({ name }) => name === model);
 }

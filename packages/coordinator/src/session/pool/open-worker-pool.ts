@@ -22,7 +22,7 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
   };
   return new WorkerPool(first, (driver, signal) =>
     withCleanups(async (cleanups) => {
-      const placement = await placeWorkers(options, workload, log);
+      const placement = await placeWorkers(options, workload, log, cleanups);
       const job = createPoolJob(setup, placement, driver, log);
       const host = createHost(placement, await readAccess(options, log), program);
       const session = await openSession(job, host, await listCallbacks(options, program));

@@ -16,7 +16,12 @@ import {
 import { defaultRecipes } from '@lockstep/models';
 import { formatFlags } from '../../options/advice.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
-import { type Base, type ConfigFile, fileOptions, isSameRecipe } from '../../options/resolve-options.ts';
+import {
+  type Base,
+  type ConfigFile,
+  fileOptions,
+  isSameRecipe,
+} from '../../options/resolve-options.ts';
 import { namesSet } from '../../options/settings.ts';
 import { readRunConfig } from '../../storage/run/run-directory.ts';
 import { type RunMetadata, readRunMetadata } from '../run-metadata.ts';
@@ -138,7 +143,9 @@ export async function inheritOptions(
     (name) => options[name] === defaults[name] && earlier[name] !== defaults[name],
   );
   const replaced = Object.fromEntries(
-    (['recipe', 'data'] as const).filter((name) => !taken.includes(name)).map((name) => [name, true]),
+    (['recipe', 'data'] as const)
+      .filter((name) => !taken.includes(name))
+      .map((name) => [name, true]),
   );
   const { base, remark } = await chooseCode(run.base, replaced, false);
   if (remark !== undefined) log.info(remark);

@@ -4,7 +4,12 @@
  */
 import { readFile } from 'node:fs/promises';
 import { basename, dirname, extname, join, relative, resolve } from 'node:path';
-import { isCopiedPackageFile, isRecipePath, readRecipeFiles, type RecipeFiles } from '@lockstep/models';
+import {
+  isCopiedPackageFile,
+  isRecipePath,
+  readRecipeFiles,
+  type RecipeFiles,
+} from '@lockstep/models';
 import {
   commandFor,
   decodeText,

@@ -37,7 +37,8 @@ export async function isTrusted({ path, hash, isCopy }: NamedCode, run: string):
   const entry = hash && (await stat(join(trustFolder(), hash)).catch(() => undefined));
   if (entry && isOwn(entry)) return true;
   // A relative path, or one through /proc/self/cwd, finds a file that came with the run anywhere.
-  if (isCopy === true || !isAbsolute(path) || /^\/(proc|dev\/fd)\//.test(resolve(path))) return false;
+  if (isCopy === true || !isAbsolute(path) || /^\/(proc|dev\/fd)\//.test(resolve(path)))
+    return false;
   const [file, directory] = await Promise.all([realpath(path), realpath(run)]);
   const owner = await stat(file);
   const isBesideRun = !file.startsWith(directory + sep) && (isOwn(owner) || owner.uid === 0);

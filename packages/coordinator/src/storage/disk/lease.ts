@@ -17,12 +17,12 @@ import {
   LockstepError,
   onDisk,
   renamePatiently,
+  scopeOfLocks,
   succeeds,
   systemErrorCode,
   valueIn,
 } from '@lockstep/shared';
 import { z } from 'zod';
-import { scopeOfLocks } from './kernel-lock.ts';
 
 export const leaseName = 'lease.json';
 

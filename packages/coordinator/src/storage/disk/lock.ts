@@ -7,6 +7,7 @@ import { realpath } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import {
+  type KernelLock,
   LockstepError,
   msg,
   objectIn,
@@ -14,8 +15,8 @@ import {
   sha256,
   system,
   systemErrorCode,
+  tryKernelLock,
 } from '@lockstep/shared';
-import { type KernelLock, tryKernelLock } from './kernel-lock.ts';
 
 const kinds = {
   'run-directory': { name: 'run directory', other: msg`another ${option('runDir')}` },

@@ -63,7 +63,8 @@ const localFiles = [leaseName, checkpointRequestName, secretName];
 
 /** Whether a checkpoint is of no use without this file. */
 const isNeededToResume = (name: string): boolean =>
-  [configName, tokenizerName, tokenizerConfigName].includes(name) || name.startsWith(`${recipeFolder}/`);
+  [configName, tokenizerName, tokenizerConfigName].includes(name) ||
+  name.startsWith(`${recipeFolder}/`);
 
 /** The name of a base's file in a mirror, and so in a run directory that was restored from one. */
 export function copyNameOf({ sha256 }: BaseFile): string {

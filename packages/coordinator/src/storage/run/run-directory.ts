@@ -366,8 +366,13 @@ async function makeContents(
  * Removes the directory of a run that never began, up to the first that was made. Only empty ones
  * go: others may use them.
  */
-async function removeUnused(path: string, firstMade: string | undefined, isCopyOwn: boolean): Promise<void> {
-  if (isCopyOwn) await rm(join(path, recipeFolder), { recursive: true, force: true }).catch(() => {});
+async function removeUnused(
+  path: string,
+  firstMade: string | undefined,
+  isCopyOwn: boolean,
+): Promise<void> {
+  if (isCopyOwn)
+    await rm(join(path, recipeFolder), { recursive: true, force: true }).catch(() => {});
   // config.json is written first and removed last: a directory without it is not a run that --resume
   // could continue.
   for (const name of [

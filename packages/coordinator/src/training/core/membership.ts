@@ -206,7 +206,7 @@ export function admit(
   event: Extract<Event, { type: 'ready' }>,
 ): void {
   const { manifestKey, manifests, fingerprint, dataSha256, remark, carrier, replicaFault } = event;
-  const { name, peer, host, pid, backend, device } = worker;
+  const { name, peer, host, pid, backend, device, card } = worker;
   const { round } = state.cursor;
   const { variant } = state.plan.run;
   if (worker.isReady || event.variant !== worker.welcomedVariant) return;
@@ -228,7 +228,7 @@ export function admit(
     return refuse(state, peer, 'recipe-mismatch', reason);
   }
   if (fingerprint !== state.fingerprint && !state.plan.allowMixedNumerics) {
-    const reason = msg`Its results differ in their last bits from those of the run (backend ${backend}, ${device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same backend and kind of device everywhere, or give the coordinator ${option('allowMixedNumerics')} and give up equal bits.`;
+    const reason = msg`Its results differ in their last bits from those of the run (backend ${backend}, ${card ?? device}; fingerprint ${fingerprint.slice(0, 12)}, the run has ${state.fingerprint.slice(0, 12)}). Use the same backend and kind of device everywhere, or give the coordinator ${option('allowMixedNumerics')} and give up equal bits.`;
     return refuse(state, peer, 'numerics-mismatch', reason);
   }
   if (dataSha256 !== undefined && dataSha256 !== state.plan.dataSha256) {
@@ -260,6 +260,7 @@ export function admit(
         pid,
         backend,
         device,
+        ...(card !== undefined && { card }),
         fingerprint,
         carrier,
         round,

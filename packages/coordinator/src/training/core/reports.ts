@@ -86,6 +86,7 @@ export type RecordEntry =
       readonly pid: number;
       readonly backend: string;
       readonly device: string;
+      readonly card?: string;
       readonly fingerprint: string;
       readonly carrier: CarrierName;
       readonly round: number;

@@ -19,14 +19,11 @@ import { readFile, readlink } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { constants as osConstants, hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import {
-  cacheFolderOfUser,
-  loadKoffi,
-  makeDirectory,
-  sha256,
-  system,
-  systemErrorCode,
-} from '@lockstep/shared';
+import { sha256 } from '../numbers/sha256.ts';
+import { loadKoffi } from '../program/koffi.ts';
+import { system } from '../program/system.ts';
+import { cacheFolderOfUser } from '../program/user-folders.ts';
+import { makeDirectory, systemErrorCode } from './files.ts';
 
 export interface KernelLock {
   readonly release: () => Promise<void>;
