@@ -48,7 +48,7 @@ function valuesOf(name: string, { check, default: defaultValue }: OptionSpec): [
   const all =
     check.type === 'list'
       ? [['a=1'], ['b=2']]
-      : [true, false, ...numbers, ...texts, ...places, ...choices];
+      : [true, false, ...numbers, ...texts, ...places, ...choices, [2, 3], [4, 5]];
   const fitting = all.filter((value) => {
     try {
       return isDeepStrictEqual(check(name, value), value);

@@ -279,6 +279,7 @@ async function openRunDirectory(
     handedOver += 1;
   };
   const appendEvent = (event: RunEvent): void => append(events, eventLine(event, now()));
+  const previews = shownFiles(path, () => void (handedOver += 1));
   let lastStep = completedSteps;
   let { term } = history.events();
   return {
@@ -315,7 +316,11 @@ async function openRunDirectory(
       for (const file of files) await file.flush();
     },
     writeConfig: (config) => writeJson(join(path, configName), config),
-    ...shownFiles(path, () => void (handedOver += 1)),
+    async writePreview(step, ...rest) {
+      // Going back removes the later previews, which this one must not be among.
+      if (step > completedSteps) await rewind?.();
+      return previews.writePreview(step, ...rest);
+    },
     writeSummary: (summary) => writeJson(join(path, summaryName), summary),
     close: () => closeAll(files),
     remove: async () => {},
