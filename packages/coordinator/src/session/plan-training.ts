@@ -61,7 +61,7 @@ export async function planTraining(
     source,
     given: traceOptions(request, options),
     replacesRecipe:
-      isRepeat && !isSameRecipe(options.recipe, origin.base!.file.recipe as Options['recipe']),
+      isRepeat && !isSameRecipe(options.recipe, origin.base.file.recipe as Options['recipe']),
     isDryRun,
     secret: await openSecret(options, origin.resumes),
     log,

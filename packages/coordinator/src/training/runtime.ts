@@ -26,7 +26,7 @@ import {
   type Welcome,
 } from '@lockstep/shared';
 import { committedOf } from './arithmetic/lent-model.ts';
-import { lowerRates } from './arithmetic/lower-rates.ts';
+import { changeRates, lowerRates } from './arithmetic/lower-rates.ts';
 import { type Model, savedModel } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
 import { createTrainer, type Trainer, type TrainerOptions } from './arithmetic/trainer.ts';
@@ -470,7 +470,7 @@ export class Runtime {
     const { plan, carriers } = this.options;
     switch (effect.do) {
       case 'lend':
-        trainer.changeRates(this.state.cursor.step);
+        changeRates(trainer.model()!, plan.changes, this.state.cursor.step);
         this.send(loanMessage(effect, plan, trainer.model()!), effect.to);
         break;
       case 'send-model': {

@@ -6,7 +6,14 @@ import { readFile } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { ignoring, invalidRecipe, portablePath, valueIn } from '@lockstep/shared';
 import { z } from 'zod';
-import type { RecipeModule } from './recipe-modules.ts';
+
+interface SourceFile {
+  readonly file: string;
+  readonly isOfPackage: boolean;
+  readonly bytes: Uint8Array;
+  /** Paths of the files that it imports, by specifier. */
+  readonly imports: ReadonlyMap<string, string>;
+}
 
 const packagesFolder = '.packages';
 const tableName = `${packagesFolder}/imports.json`;
@@ -17,7 +24,7 @@ const tableSchema = z.record(z.string(), z.record(z.string(), z.string()));
 export const isCopiedPackageFile = (name: string): boolean => name.startsWith(`${packagesFolder}/`);
 
 /** The content of each file of a copy, by its path in the copy. The recipe itself is the last. */
-export function copyOf(modules: readonly RecipeModule[]): Map<string, Uint8Array> {
+export function copyOf(modules: readonly SourceFile[]): Map<string, Uint8Array> {
   const folder = dirname(modules.at(-1)!.file);
   const names = new Map(
     modules.map(({ file, isOfPackage }, index) => [

@@ -68,11 +68,9 @@ export async function parseCommandLine<Table extends OptionTable>(
   const plain = (parsed['_'] as unknown[]).map(String);
   if (positional !== undefined && plain.length > 0) {
     const isList = table[positional]!.check.type === 'list';
-    const values = [parsed[positional] ?? [], plain].flat();
+    const values = [(parsed[positional] ?? []) as string | string[], plain].flat();
     if (!isList && values.length > 1)
-      refuse(
-        `Unknown argument: ${plain.at(-1)!}. ${flagOf(positional)} is ${String(values[0])} already.`,
-      );
+      refuse(`Unknown argument: ${plain.at(-1)!}. ${flagOf(positional)} is ${values[0]!} already.`);
     parsed[positional] = values;
   }
   const typed = typedOptions(table, parsed);

@@ -22,7 +22,7 @@ import {
   type Logger,
   sizeText,
 } from '@lockstep/shared';
-import { copyNameOf } from '../../storage/mirror/mirror.ts';
+import { copyNameOf } from '../../storage/mirror/uploads.ts';
 import type { InitSource } from './source.ts';
 
 /** The inputs that decide the bases of a new run. */

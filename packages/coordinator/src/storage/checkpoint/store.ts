@@ -16,9 +16,10 @@ import { freeBytesAt } from '../disk/disk-space.ts';
 import { sha256OfFiles } from '../disk/hash-files.ts';
 import { type EncodedCheckpoint, encodeCheckpoint } from './format.ts';
 import { type Checkpoint, headerFileName, historyFileName } from './header.ts';
-import { checkpointName, parseCheckpointName, stepName } from './name.ts';
-import { checkpointNames, isUsable } from './read.ts';
-import { countOlderThatFit, reservedCheckpoints, thinByAge } from './thinning.ts';
+import { checkpointName } from './name.ts';
+import { createPruner } from './prune.ts';
+import { checkpointNames } from './read.ts';
+import { reservedCheckpoints } from './thinning.ts';
 
 /**
  * How training and the writing of a checkpoint share the model's memory, from which it is written.
@@ -78,27 +79,13 @@ export async function openCheckpointStore(
     throw new Error(`keep is ${keep}; it must be an integer of at least 1`);
   await makeDirectory(directory);
   await sweepTemporaries(directory);
-  /**
-   * Checkpoints that this process wrote or has read in full, so that `prune` need not read their
-   * weights again.
-   */
-  const checked = new Set<string>();
-  const pinned: string[] = [];
-  /** Checkpoints that `prune` would have removed if they were not pinned. */
-  const overdue = new Set<string>();
-  let budgetBytes = olderBytes;
+  const pruner = createPruner(directory, { keep, olderBytes, freeBytes });
   let previous: Promise<unknown> = Promise.resolve();
 
   function inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = previous.then(work);
     previous = done.catch(() => {});
     return done;
-  }
-  async function remove(name: string): Promise<void> {
-    if (pinned.includes(name)) return void overdue.add(name);
-    await removeDirectory(join(directory, name));
-    checked.delete(name);
-    overdue.delete(name);
   }
   async function writeAndPrune(
     checkpoint: Checkpoint,
@@ -112,66 +99,28 @@ export async function openCheckpointStore(
     const encoded = encodeCheckpoint(checkpoint);
     const flatBytes = sizeOfFlats(encoded);
     // Others may have filled the disk since the last checkpoint.
-    if (budgetBytes > 0 && (await freeBytes(directory)) < reservedCheckpoints * flatBytes)
-      await prune(name, flatBytes, taking);
+    if (olderBytes > 0 && (await freeBytes(directory)) < reservedCheckpoints * flatBytes)
+      await pruner.prune(name, flatBytes, taking?.spare);
     const bytes = await writeFiles(path, encoded, taking).catch(async (error: unknown) => {
       // A quota does not show in the free space. The next attempt gets the room of older ones.
-      if (
-        budgetBytes > 0 &&
-        /^(ENOSPC|EDQUOT)$/.test(systemErrorCode((error as Error).cause) ?? '')
-      )
-        await prune(name, flatBytes, taking, true).catch(() => {});
+      if (olderBytes > 0 && /^(ENOSPC|EDQUOT)$/.test(systemErrorCode((error as Error).cause) ?? ''))
+        await pruner.prune(name, flatBytes, taking?.spare, true).catch(() => {});
       throw error;
     });
-    checked.add(name);
-    await prune(name, bytes, taking);
+    pruner.noteUsable(name);
+    await pruner.prune(name, bytes, taking?.spare);
     return { path, bytes };
-  }
-  /**
-   * Keeps the newest usable checkpoints, the one named `current`, the spared ones, and a few of
-   * the older ones. Removes all others, usable or not. `isFull`: give up half of the older ones.
-   */
-  async function prune(
-    current: string,
-    checkpointBytes: number,
-    taking: CheckpointWriteOptions | undefined,
-    isFull = false,
-  ): Promise<void> {
-    const names = await checkpointNames(directory);
-    const spared = taking?.spare?.(names).map(stepName) ?? [];
-    const older: string[] = [];
-    let kept = 0;
-    for (const name of names) {
-      if (name === current) kept += 1;
-      else if (kept < keep) {
-        if (!(await isUsable(join(directory, name), checked.has(name)))) continue;
-        checked.add(name);
-        kept += 1;
-      } else if (!spared.includes(name)) older.push(name);
-    }
-    if (older.length === 0) return;
-    if (isFull) budgetBytes = Math.floor(older.length / 2) * checkpointBytes;
-    const limit = countOlderThatFit({
-      budgetBytes,
-      freeBytes: (await freeBytes(directory)) + older.length * checkpointBytes,
-      checkpointBytes,
-    });
-    const candidates = older.filter((name) => !overdue.has(name));
-    const stepOf = (name: string): number => parseCheckpointName(name)!.step;
-    const thinned = thinByAge(candidates.map(stepOf), stepOf(names[0]!), limit);
-    for (const name of older) if (!thinned.includes(candidates.indexOf(name))) await remove(name);
   }
   return {
     directory,
     write: (checkpoint, taking) => inTurn(() => writeAndPrune(checkpoint, taking)),
     async whilePinned(name, work) {
-      pinned.push(name);
+      const unpin = pruner.pin(name);
       try {
         return await work();
       } finally {
-        pinned.splice(pinned.indexOf(name), 1);
         // If this fails, the next checkpoint removes it.
-        if (overdue.has(name)) await inTurn(() => remove(name)).catch(() => {});
+        if (unpin()) await inTurn(() => pruner.remove(name)).catch(() => {});
       }
     },
   };
@@ -197,7 +146,7 @@ async function writeFiles(
   const { flats, headerOf } = encoded;
   const flatBytes = sizeOfFlats(encoded);
   const summarizing = taking?.history?.();
-  summarizing?.catch(() => {});
+  const summarized = summarizing?.catch(() => {});
   const early: string[] = [];
   if (flatBytes < largeBytes)
     for (const bytes of flats.values()) early.push(await sha256InPieces(bytes));
@@ -213,7 +162,11 @@ async function writeFiles(
     await writeFile(join(directory, headerFileName), header);
     if (history !== undefined) await writeFile(join(directory, historyFileName), history);
   };
-  // The next checkpoint must not begin its history before this one's has ended.
-  await writeDirectoryAtomically(path, flats, { ...taking, complete }).finally(() => summarizing);
+  try {
+    await writeDirectoryAtomically(path, flats, { ...taking, complete });
+  } finally {
+    // The next checkpoint must not begin its history before this one's has ended.
+    await summarized;
+  }
   return flatBytes + headerBytes;
 }

@@ -23,15 +23,16 @@ export function checkpointOf(object: string): string | undefined {
 export const objectName = (checkpoint: string, file: string): string =>
   `checkpoints/${checkpoint}/${file}`;
 
-export const isOlder = (one: string, other: string): boolean =>
+const isOlder = (one: string, other: string): boolean =>
   comparePositions(parseCheckpointName(one)!, parseCheckpointName(other)!) < 0;
 
-export function mirrorCheckpoints(
-  store: Pick<CheckpointStore, 'directory' | 'whilePinned'>,
-  contents: Contents,
-) {
-  /** The files, with their hashes, of the checkpoints that are known to be whole in the bucket. */
-  const known = new Map<string, unknown>();
+type PinningStore = Pick<CheckpointStore, 'directory' | 'whilePinned'>;
+/** The files, with their hashes, of the checkpoints that are known to be whole in the bucket. */
+type KnownFiles = Map<string, unknown>;
+
+export function mirrorCheckpoints(store: PinningStore, contents: Contents) {
+  const known: KnownFiles = new Map();
+  const upload = createUpload(store, contents, known);
   /** For checkpoints of earlier coordinators: in which term their run had last gone back. */
   const branches = new Map<string, number>();
   const names = (): string[] => [
@@ -48,6 +49,60 @@ export function mirrorCheckpoints(
       contents.remove,
     );
   }
+  async function isAbandoned(name: string, wentBackInTerm: number): Promise<boolean> {
+    if (wentBackInTerm === 0) return false;
+    if (!branches.has(name)) {
+      const history = await contents.readListed(objectName(name, historyFileName));
+      branches.set(name, decodeHistory(history ?? '')?.events.wentBackInTerm ?? 0);
+    }
+    return branches.get(name)! < wentBackInTerm;
+  }
+
+  return {
+    upload,
+    /** The last checkpoint after `newest`, unless the run has gone back from it. */
+    async findLater(
+      newest: string | undefined,
+      wentBackInTerm: number,
+    ): Promise<string | undefined> {
+      const last = names()
+        .filter((name) => contents.listed(objectName(name, headerFileName)))
+        .reduce((one, other) => (one === undefined || isOlder(one, other) ? other : one), newest);
+      return last === newest || (await isAbandoned(last!, wentBackInTerm)) ? undefined : last;
+    },
+    /**
+     * Removes the checkpoints after `newest` from which the run has gone back. Others stay: this
+     * run directory may only be behind the bucket, and then comes to them again.
+     */
+    async removeAbandoned(newest: string, wentBackInTerm: number): Promise<void> {
+      for (const name of names())
+        if (isOlder(newest, name) && (await isAbandoned(name, wentBackInTerm))) await remove(name);
+    },
+    /** Removes the checkpoints before `newest`, which is whole in the bucket, that the run has pruned. */
+    async removePruned(newest: string): Promise<void> {
+      const kept = await checkpointNames(store.directory);
+      for (const name of names())
+        if (isOlder(name, newest) && !kept.includes(name)) await remove(name);
+    },
+    /** Uploads the checkpoints before `newest` that the run keeps, and the bucket lacks. */
+    async uploadOlder(newest: string): Promise<void> {
+      for (const name of await checkpointNames(store.directory))
+        if (
+          isOlder(name, newest) &&
+          !known.has(name) &&
+          (await isUsable(join(store.directory, name), true))
+        )
+          await upload(name);
+    },
+  };
+}
+
+/** Makes the function that uploads a checkpoint, and resolves with false if the run has removed it. */
+function createUpload(
+  store: PinningStore,
+  contents: Contents,
+  known: KnownFiles,
+): (name: string) => Promise<boolean> {
   /** Whether the bucket has these files of a checkpoint. Earlier releases sent the header first. */
   async function hasFiles(
     name: string,
@@ -90,8 +145,7 @@ export function mirrorCheckpoints(
     known.set(name, files);
     return true;
   }
-  /** Uploads a checkpoint. Resolves with false if the run has removed it. */
-  const upload = (name: string): Promise<boolean> =>
+  return (name: string): Promise<boolean> =>
     store.whilePinned(name, () => {
       const path = join(store.directory, name);
       return onDisk(path, () => uploadPinned(name)).catch(async (error: unknown) => {
@@ -99,39 +153,4 @@ export function mirrorCheckpoints(
         return false;
       });
     });
-
-  return {
-    names,
-    upload,
-    /**
-     * Removes the checkpoints after `newest` from which the run has gone back. Others stay: this
-     * run directory may only be behind the bucket, and then comes to them again.
-     */
-    async removeAbandoned(newest: string, wentBackInTerm: number): Promise<void> {
-      if (wentBackInTerm === 0) return;
-      for (const name of names().filter((each) => isOlder(newest, each))) {
-        if (!branches.has(name)) {
-          const history = await contents.readListed(objectName(name, historyFileName));
-          branches.set(name, decodeHistory(history ?? '')?.events.wentBackInTerm ?? 0);
-        }
-        if (branches.get(name)! < wentBackInTerm) await remove(name);
-      }
-    },
-    /** Removes the checkpoints before `newest`, which is whole in the bucket, that the run has pruned. */
-    async removePruned(newest: string): Promise<void> {
-      const kept = await checkpointNames(store.directory);
-      for (const name of names())
-        if (isOlder(name, newest) && !kept.includes(name)) await remove(name);
-    },
-    /** Uploads the checkpoints before `newest` that the run keeps, and the bucket lacks. */
-    async uploadOlder(newest: string): Promise<void> {
-      for (const name of await checkpointNames(store.directory))
-        if (
-          isOlder(name, newest) &&
-          !known.has(name) &&
-          (await isUsable(join(store.directory, name), true))
-        )
-          await upload(name);
-    },
-  };
 }

@@ -28,7 +28,7 @@ export async function cutLosses(
   steps: number,
   bytes = steps === 0 ? 0 : undefined,
 ): Promise<string | undefined> {
-  if (bytes !== undefined) return void (await cutLines(path, bytes));
+  if (bytes !== undefined) return cutLines(path, bytes).then(() => undefined);
   const fault = await cutAfter(path, steps);
   if (fault === undefined) return undefined;
   const hasContent = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;

@@ -20,11 +20,13 @@ export async function nameBestCheckpoint(
   log: Pick<Logger, 'info' | 'warn'>,
   keepBestLevel: 'info' | 'warn' = 'info',
 ): Promise<void> {
-  const { judges } = await reviewRun(directory, newestStep, log.info).catch((error: unknown) => {
-    if (!(error instanceof LockstepError)) throw error;
-    log.warn(`The run's best checkpoint is unknown: ${error.message}`);
-    return { judges: {} as Judges };
-  });
+  const { judges } = await reviewRun(directory, newestStep, log.info).catch(
+    (error: unknown): { judges: Judges } => {
+      if (!(error instanceof LockstepError)) throw error;
+      log.warn(`The run's best checkpoint is unknown: ${error.message}`);
+      return { judges: {} };
+    },
+  );
   const checkpoints = join(directory, 'checkpoints');
   const [best] = findBestCheckpoints(judges, await checkpointNames(checkpoints));
   const collapse = findLastingCollapse(judges.watch);

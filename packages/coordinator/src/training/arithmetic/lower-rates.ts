@@ -1,5 +1,6 @@
-/** Learning rates that follow an evaluation (`reduceOnPlateau`). */
+/** Learning rates that follow an evaluation (`reduceOnPlateau`), or a change by the user. */
 import type { Failure, Recipe, RunSettings } from '@lockstep/shared';
+import { type OptionChange, valueAfter } from '../../options/changes.ts';
 import type { EvaluationLine } from './evaluation.ts';
 import type { Model } from './model.ts';
 
@@ -36,4 +37,15 @@ export function lowerRates(
     }
   }
   return { sentences };
+}
+
+/** Gives the optimizers the learning rate that the run's changes have set after so many steps. */
+export function changeRates(
+  model: Model,
+  changes: readonly OptionChange[] | undefined,
+  completedSteps: number,
+): void {
+  const rate = changes && valueAfter(changes, 'learningRate', completedSteps);
+  if (rate !== undefined)
+    for (const { optimizer } of model.values()) optimizer.setLearningRate(rate);
 }

@@ -16,7 +16,7 @@ import {
   type Recipe,
   type Threads,
 } from '@lockstep/shared';
-import { valueAfter } from '../../options/changes.ts';
+import { changeRates } from './lower-rates.ts';
 import type { Cursor, EvaluationBatch } from '../core/cursor.ts';
 import type { Do, TaskKind } from '../core/events.ts';
 import type { Plan } from '../core/plan.ts';
@@ -72,15 +72,7 @@ export function createTrainer(options: TrainerOptions) {
   let request = preview;
   const commit = createCommit(clock);
 
-  /** Gives the optimizers the learning rate that the run has after so many steps. */
-  function changeRates(completedSteps: number): void {
-    const rate = valueAfter(plan.changes ?? [], 'learningRate', completedSteps);
-    if (rate !== undefined)
-      for (const { optimizer } of model!.values()) optimizer.setLearningRate(rate);
-  }
-
   return {
-    changeRates,
     /** The networks in training. Undefined until the first worker is ready. */
     model: (): Model | undefined => model,
     *initialise(manifests: Manifests): Chunked<void> {
@@ -91,7 +83,7 @@ export function createTrainer(options: TrainerOptions) {
       request = (effect.request as GenerateRequest | undefined) ?? preview;
       if (effect.evaluation !== undefined) evaluation!.begin(effect.evaluation);
       if (effect.task !== 'gradient' || effect.isLent) return;
-      changeRates(effect.cursor.step);
+      changeRates(model!, plan.changes, effect.cursor.step);
       pool ??= createSumPool(plan, model!);
       round = beginRound(
         {
