@@ -118,6 +118,7 @@ export const slowFiles: Readonly<Record<string, number>> = {
   'test/gpu/stand-in/llama.test.ts': 90,
   'test/commands/bad-input.isolated.test.ts': 90,
   'test/onnx/operations.test.ts': 80,
+  'test/numerics/layers/layers.isolated.test.ts': 120,
   'test/smoke/same-bits.test.ts': 30,
   'test/smoke/main-job.test.ts': 30,
 };

@@ -17,6 +17,7 @@ import { tfjsNodeBackend } from '../../../packages/tensorflow/src/backends/compi
 import { loadNativePackage } from '../../../packages/tensorflow/src/backends/native-library.ts';
 import { referenceTf } from '../../../packages/tensorflow/src/backends/testing/evaluate.ts';
 import { createCompute } from '../../../packages/worker/src/compute/compute.ts';
+import { isLong } from '../../support/form.ts';
 import { busyWeights } from '../../support/numerics.ts';
 import { layerCases, type LayerCase, notLayers } from './cases.ts';
 import { type Penalized, tryPenalty } from './penalty.ts';
@@ -32,7 +33,7 @@ export interface Tried {
 
 export interface TriedAll {
   readonly layers: Readonly<Record<string, Tried>>;
-  /** The same layers under a gradient penalty; only on `wasm` and `tensorflow`. */
+  /** The same layers under a gradient penalty; on `wasm`, and in the long form on `tensorflow`. */
   readonly penalized: Readonly<Record<string, Penalized>>;
   /** Names of layers in the installed TF.js that no case of `cases.ts` uses. */
   readonly forgotten: readonly string[];
@@ -103,7 +104,7 @@ for (const [name, layer] of Object.entries(layerCases)) {
   layers[name] = { ...tried, ...(operations === undefined ? {} : { operations: [...operations] }) };
 }
 const penalized: Record<string, Penalized> = {};
-if (backend.name === 'wasm' || backend.name === 'tensorflow')
+if (backend.name === 'wasm' || (backend.name === 'tensorflow' && isLong))
   for (const [name, layer] of Object.entries(layerCases))
     if (layers[name]!.values !== undefined && layer.integersBelow === undefined && !layer.isFirst)
       penalized[name] = await tryPenalty(backend, layer);
