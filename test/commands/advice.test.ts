@@ -220,7 +220,7 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
       command,
     );
     assert.doesNotMatch((await train(t, command)).output(), /WARN/);
-    const refusal = await plan(`--resume --run-dir ${first.directory} --learning-rate 0.1`);
+    const refusal = await plan(`--resume --run-dir ${first.directory} --seed 7`);
     assert.match(refusal, /--init-from \S+step-000[12]00 /);
   },
   async 'changed-resume'(t) {

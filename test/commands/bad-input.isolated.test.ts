@@ -100,10 +100,10 @@ const cases: Readonly<
     },
     'an unknown command': coordinator(
       'foo --spawn',
-      /There is no command 'foo'\. Commands are train, inspect, sample, predict, evaluate, export, watch, recipe, doctor, plan, keys, slurm, chaos\. See coordinator --help\./,
+      /There is no command 'foo'\. Commands are train, inspect, sample, predict, evaluate, export, status, checkpoint, watch, recipe, doctor, plan, keys, slurm, chaos\. See coordinator --help\./,
     ),
     'watch: a place without a run': {
-      ...coordinator('watch', /--run-dir \S+ holds no run: give the directory of one\./),
+      ...coordinator('watch', /\S+ holds no run: give the directory of one with --run-dir/),
       bare: true,
     },
     'watch: an unknown flag': {

@@ -78,7 +78,7 @@ describe('long runs', { concurrency: false }, () => {
     // As a scheduler starts the job again.
     const restarted = await trainHere(t, { directory, args: [...first, '--resume'] });
     assert.match(restarted.output(), /the run keeps 0\.001/);
-    assert.match(restarted.output(), /Done: 12 steps, the last 3 of them in/);
+    assert.match(restarted.output(), /Done: 12 steps \(the last 3 in/);
     assert.deepEqual((await configOf(directory)).changes, [{ afterStep: 5, learningRate: 0.001 }]);
     const { weightsSha256 } = await restarted.summary();
     assert.notDeepEqual(weightsSha256, unchanged.weightsSha256);

@@ -126,17 +126,15 @@ test('a rate that follows an evaluation falls at the same steps in a run that wa
   });
 });
 
-test('a resumed run keeps its rate, and the command that is advised instead goes on from its weights with another', async (t) => {
+test('a resume with another seed is advised a new run from its weights and optimizers', async (t) => {
   const recipe = await recipeWith(t, 'momentum: 0.5');
   const { directory } = await trainHere(t, { args: [...recipe, ...steps(2)] });
-  const refused = trainHere(t, { directory, args: ['--resume', '--learning-rate', '0.01'] });
+  const refused = trainHere(t, { directory, args: ['--resume', '--seed', '7'] });
   const message = await refused.then(
     () => '',
     (error: Error) => error.message,
   );
-  const command = /npx --no -- coordinator (--config .* --learning-rate 0\.01 .*)'\.$/m.exec(
-    message,
-  )?.[1];
+  const command = /npx --no -- coordinator (--config .* --seed 7 .*)'\.$/m.exec(message)?.[1];
   assert.ok(command !== undefined, message);
   const run = await trainHere(t, { args: command.split(' ') });
   await run.completed();

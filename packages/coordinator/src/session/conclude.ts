@@ -141,10 +141,9 @@ async function complete(ended: EndedRun, { runtime, recording }: Session): Promi
   const { exports, summary } = await collectResults(ended, totalSteps, networks, measured);
   await persistently(() => writeResults(directory, exports, summary), log.warn);
   const resumedStep = ended.run.checkpoint?.cursor.step ?? 0;
-  const timed = resumedStep === 0 ? '' : `, the last ${totalSteps - resumedStep} of them`;
-  log.info(
-    `Done: ${totalSteps} steps${timed} in ${formatDuration(seconds)}, ${Math.round(rate)} ${unit}/s.`,
-  );
+  const took = `in ${formatDuration(seconds)}`;
+  const timed = resumedStep === 0 ? took : `(the last ${totalSteps - resumedStep} ${took})`;
+  log.info(`Done: ${totalSteps} steps ${timed}, ${Math.round(rate)} ${unit}/s.`);
   logResults(summary, directory, log);
   for (const each of callbacks) await each.onEnd?.({ summary, networks, wasComplete: false });
   return summary;
