@@ -97,9 +97,10 @@ export async function findLeaseHolder(
   const found = await stat(path).catch(() => undefined);
   const holder = parse((await readIfThere(path).catch(() => undefined)) ?? '');
   if (found === undefined || holder === undefined) return undefined;
-  const isRenewed = Date.now() - found.mtimeMs < toleratedSkewMs + expiresAfterMs;
-  const hasDied = holder.scope === (await scopeOfLocks()) && !processExists(holder.pid);
-  return isRenewed && !hasDied ? { host: holder.host, pid: holder.pid } : undefined;
+  // A holder in a container may have this host's scope, and still no process id here.
+  const mayBeDead = holder.scope === (await scopeOfLocks()) && !processExists(holder.pid);
+  const limitMs = mayBeDead ? 2 * renewEveryMs : toleratedSkewMs + expiresAfterMs;
+  return Date.now() - found.mtimeMs < limitMs ? { host: holder.host, pid: holder.pid } : undefined;
 }
 
 function processExists(pid: number): boolean {
