@@ -19,11 +19,11 @@ export const settings = [
 
 /**
  * Matches questions that may have no answer: most machines that run tests have no GPU, the run is
- * not private and does not score its images, and no worker leaves by itself. All others must have
- * one.
+ * not private, has no mirror and does not score its images, and no worker leaves by itself. All
+ * others must have one.
  */
 export const unanswered =
-  /: (GPU|Which GPUs|Privacy budget|FID of|Coverage of|Workers that left|Age of the mirrored|Steps that the mirror)/;
+  /: (GPU|Which GPUs|Privacy budget|FID of|Coverage of|Workers that left|Age of the mirrored|Steps that the mirror|lockstep_mirror_)/;
 
 /**
  * Adds an evaluation and a schedule to the tiny recipe, for the panels of evaluations and learning
