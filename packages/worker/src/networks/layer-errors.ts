@@ -50,12 +50,18 @@ function within<Result>(tf: Tf, rewrite: (message: string) => string, run: () =>
     }
     return result;
   } catch (error) {
-    if (error instanceof Error && !(error instanceof LockstepError) && !attributed.has(error)) {
+    if (mayBeOfLayer(error) && !attributed.has(error)) {
       attributed.add(error);
       error.message = rewrite(error.message);
     }
     throw error;
   }
+}
+
+/** Not for Lockstep's own errors, nor for TensorFlow's other than 3, a wrong argument: a lost GPU. */
+function mayBeOfLayer(error: unknown): error is Error {
+  if (!(error instanceof Error) || error instanceof LockstepError) return false;
+  return !/TF_Status: (?!3\b)/.test(error.message);
 }
 
 function explain(layer: Layer, inputs: unknown, message: string): string {
