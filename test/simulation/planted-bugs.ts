@@ -182,7 +182,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: `${core}/cursor.ts`,
     find: 'if (runsInStep(later, step)) return true;',
     replace: '',
-    world: 14,
+    world: 11,
   },
   {
     name: 'a late flat is added to its farthest sibling first',
