@@ -74,7 +74,7 @@ export async function takeGpus(
  * Puts the model of GPU first on which a stored run has trained, since no other gives its bits.
  * `device` is as a worker has reported it: 'NVIDIA L4 (GPU 0)'.
  */
-export function preferModelOf(device: string | undefined, gpus: readonly Gpu[]): readonly Gpu[] {
+function preferModelOf(device: string | undefined, gpus: readonly Gpu[]): readonly Gpu[] {
   const isSame = ({ name }: Gpu): boolean => device?.includes(`${name} (`) === true;
   return gpus.toSorted((one, other) => Number(isSame(other)) - Number(isSame(one)));
 }

@@ -35,7 +35,7 @@ import {
 import { secretName } from './privacy-secret.ts';
 import type { Summary } from './summary.ts';
 
-export const previewFolders = { png: 'grids', txt: 'texts' } as const;
+const previewFolders = { png: 'grids', txt: 'texts' } as const;
 type PreviewFormat = keyof typeof previewFolders;
 
 /** Returns the path, within the run directory, of a step's preview or of the file beside it. */
