@@ -30,13 +30,13 @@ export function openLiveRun(path: string) {
    */
   const totals = { steps: 0, repeated: 0, joined: 0, left: 0, reassigned: 0 };
   let started: RecordedProcess | undefined;
+  let lastStep = 0;
 
   const readEvent = (text: string): void => {
-    const { event, pid, time, step, worker, host, shards } = objectIn(text) ?? {};
+    const { event, pid, time, worker, host, shards } = objectIn(text) ?? {};
     const recorded = { pid: Number(pid), timeMs: Date.parse(String(time)) };
     if (event === 'coordinator-started') {
       started = recorded;
-      if (typeof step === 'number') totals.repeated += Math.max(0, totals.steps - step);
       workers.clear();
     } else if (event === 'coordinator-ended') started = undefined;
     else if (event === 'worker-joined') {
@@ -67,7 +67,11 @@ export function openLiveRun(path: string) {
      */
     async refresh(): Promise<void> {
       await events.read(readEvent);
-      totals.steps = Math.max(totals.steps, (await readLastLoss(path))?.step ?? 0);
+      const step = (await readLastLoss(path))?.step ?? 0;
+      // A resumed run has cut the file to the step of its checkpoint.
+      if (step < lastStep) totals.repeated += totals.steps - step;
+      lastStep = step;
+      totals.steps = Math.max(totals.steps, step);
     },
     totals: () => ({ ...totals, atMs: performance.now() }),
     coordinator,
