@@ -300,10 +300,10 @@ const commands: Record<string, (checkout: Checkout, t: TestContext) => Promise<v
     assert.equal(code, 0, output);
     assert.match(output, /Recipe conv-gan: 1 steps? of batch 128 in 4 shards/);
   },
-  'coordinator watch --run-dir DIR': async (checkout) => {
-    const { output: newest } = await checkout.run('ls -t runs | head -1');
+  'coordinator status --json': prints('coordinator status --json', /"state": "completed"/),
+  'coordinator watch runs': async (checkout) => {
     // Ctrl-C after it has served its page once.
-    const watch = spawn('coordinator', ['watch', '--run-dir', `runs/${newest.trim()}`], {
+    const watch = spawn('coordinator', ['watch', 'runs'], {
       cwd: checkout.directory,
       env: checkout.environment,
       detached: true,
@@ -337,15 +337,20 @@ const firstCommands = [
   'coordinator doctor',
   'node examples/data.mjs',
   'coordinator --spawn',
-  'coordinator watch --run-dir DIR',
+  'coordinator status --json',
+  'coordinator watch runs',
 ];
 
 const onFourGpus = {
   file: 'test/gpu/stand-in/machines.test.ts',
   name: 'four workers train the GAN on four GPUs',
 };
+const ownLayers = {
+  file: 'test/onnx/own-layers.test.ts',
+  name: 'trains alike on two workers, and its ONNX model draws what sample does',
+};
 /**
- * These commands download gigabytes, need a GPU or run the tests. Each names the test or the line
+ * These commands download gigabytes, need a GPU, take long or run the tests. Each names the test or the line
  * of the gate that covers it.
  */
 const coveredElsewhere: Record<string, TestReference> = {
@@ -357,6 +362,8 @@ const coveredElsewhere: Record<string, TestReference> = {
     file: 'test/commands/advice.test.ts',
     name: '--dry-run explains the steps',
   },
+  'coordinator --spawn --recipe examples/conv-wgan-gp.ts': ownLayers,
+  'coordinator export --format onnx --to digits': ownLayers,
   'npm run docs': { file: '.ci/run', name: 'npm run build --prefix site' },
   'npm run test:gpu': {
     file: 'test/gpu/gpu.test.ts',
