@@ -74,12 +74,15 @@ describe('a recipe whose loss is infinite in some rounds', { concurrency: 2 }, (
     assert.equal((JSON.parse(header) as { skippedRounds: number }).skippedRounds, skipped.length);
 
     const changed = await refusal(t, 'coordinator', [
-      ...args,
+      '--resume',
+      '--steps',
+      '200',
       '--on-nonfinite',
       'stop',
       '--run-dir',
       first.directory,
     ]);
-    assert.equal(changed.code, errorTable['resume-invalid'].exitCode);
+    assert.equal(changed.code, errorTable.diverged.exitCode, changed.output);
+    assert.match(changed.output, /Changed: --on-nonfinite stop after step 40/);
   });
 });

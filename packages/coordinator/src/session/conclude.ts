@@ -9,6 +9,7 @@ import {
   persistently,
   version,
 } from '@lockstep/shared';
+import { announceChanges } from '../reporting/announce.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { OpenRun } from '../setup/open-run.ts';
 import type { PreparedRun } from '../setup/plan.ts';
@@ -158,6 +159,7 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
   const { runId, directory } = run;
   const { totalSteps } = ended.prepared.plan;
   const { cursor, backend } = run.checkpoint!;
+  announceChanges(run.steering, log);
   await run.begun();
   await directory.rewind();
   const networks = trainedNetworks(run.checkpoint!);

@@ -6,6 +6,7 @@ import { valueAfter } from '../../options/changes.ts';
 import { sinkOf } from '../../reporting/fact.ts';
 import type { Metrics } from '../../reporting/metrics/metrics.ts';
 import { weightsPath } from '../../setup/advice/new-run.ts';
+import { stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames } from '../../storage/checkpoint/read.ts';
 import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
 import { findBestEvaluations } from '../../storage/run/best-evaluations.ts';
@@ -49,6 +50,10 @@ export async function watchCollapse(
       metrics = started.metrics;
       report();
       return sinkOf({
+        // On a slow disk, the best checkpoint may not be there yet when the warning names it.
+        'write-checkpoint'({ checkpoint: { cursor, isLast } }) {
+          if (!isLast) checkpoints = [...checkpoints, stepName(cursor.step)];
+        },
         'report-step'({ line }) {
           watch.takeLoss(line.step, totalLoss(line.loss), Object.keys(line.loss));
           report();
