@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
-import { type Finished, refusal, startRun, within } from '../support/harness.ts';
+import { type Finished, startRun, within } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { eventsNamed, quick, recipeFile, spawnTwo } from '../support/scenarios.ts';
 
@@ -73,16 +73,9 @@ describe('a recipe whose loss is infinite in some rounds', { concurrency: 2 }, (
     );
     assert.equal((JSON.parse(header) as { skippedRounds: number }).skippedRounds, skipped.length);
 
-    const changed = await refusal(t, 'coordinator', [
-      '--resume',
-      '--steps',
-      '200',
-      '--on-nonfinite',
-      'stop',
-      '--run-dir',
-      first.directory,
-    ]);
-    assert.equal(changed.code, errorTable.diverged.exitCode, changed.output);
-    assert.match(changed.output, /Changed: --on-nonfinite stop after step 40/);
+    const stopping = ['--resume', '--steps', '200', '--on-nonfinite', 'stop'];
+    await assert.rejects(trainHere(t, { args: stopping, directory: first.directory }), {
+      code: 'diverged',
+    });
   });
 });

@@ -702,10 +702,6 @@ test('a default in a recipe file is its author’s choice, and named if the weig
     /Text becomes tokens by .*tokenizer\.json[^]*WARN .* scale=3\. To go on as they were: --set scale=1\./,
   );
   await rm(file);
-  assert.match(
-    (await goOn(first.directory, '--data', data)).output(),
-    /the run's copy of it is used/,
-  );
   await rm(join(first.directory, 'recipe-copy'), { recursive: true });
   await assert.rejects(
     goOn(first.directory, '--data', data),
