@@ -254,11 +254,11 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'a file is restored with a gap in it',
     file: 'packages/coordinator/src/storage/mirror/restore.ts',
-    find: 'start === size',
-    replace: 'start >= size',
+    find: 'start !== size',
+    replace: 'start < size',
     shownBy: unit(
       'coordinator/src/storage/mirror/mirror',
-      'a file comes back up to its first missing piece',
+      'joins pieces up to the first missing one',
     ),
   },
   {

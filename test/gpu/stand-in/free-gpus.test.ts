@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import {
-  endless,
   eventually,
   start,
   startRun,
@@ -19,7 +18,7 @@ describe('free GPUs on the stand-in', { skip: withoutCuda }, () => {
     const directory = await temporaryDirectory(t);
     const machine = await standIn(directory, { gpus: 4, busyGpus: [1] });
     const environment = { ...machine, CUDA_VISIBLE_DEVICES: '1,2,3' };
-    const args = [...quick, ...endless, '--spawn', '--workers', '1'];
+    const args = [...quick, '--steps', '9999999', '--spawn', '--workers', '1'];
     const run = await startRun(t, { args, environment });
     await eventually(run, 'a step', () => / step \d+\//.test(run.output()), timeoutMs);
     assert.match(run.output(), /Passing over GPU 1 \(other processes hold/);

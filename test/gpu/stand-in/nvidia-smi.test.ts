@@ -98,7 +98,7 @@ test('a lost GPU keeps its place in CUDA_VISIBLE_DEVICES', async (t) => {
   const { env } = await createMachine(t, { lostGpus: [1] });
   for (const CUDA_VISIBLE_DEVICES of ['1,3', [1, 3].map(gpuUuid).join()])
     assert.deepEqual(await visibleGpus({ ...env, CUDA_VISIBLE_DEVICES }), [
-      { index: 1, uuid: gpuUuid(3), name: oneA100.name },
+      { index: 1, systemIndex: 3, uuid: gpuUuid(3), name: oneA100.name },
     ]);
   await assert.rejects(visibleGpus({ ...env, CUDA_VISIBLE_DEVICES: '1' }), { fault: 'broken' });
 });
@@ -127,7 +127,9 @@ test(
       PATH: env.PATH,
     });
     const four = { ...(await withGpus(4)), CUDA_VISIBLE_DEVICES: '2' };
-    assert.deepEqual(await visibleGpus(four), [{ index: 0, uuid: gpuUuid(2), name: oneA100.name }]);
+    assert.deepEqual(await visibleGpus(four), [
+      { index: 0, systemIndex: 2, uuid: gpuUuid(2), name: oneA100.name },
+    ]);
     const { memoryBytes, computeCapability } = (await installedGpus(four))[3]!;
     assert.deepEqual([memoryBytes, computeCapability], [40 * 2 ** 30, '8.0']);
     assert.deepEqual(await gpusForWorkers(auto, await withGpus(0), log, cudaWorks), []);
