@@ -20,7 +20,8 @@ test(`${worlds} worlds keep their rules`, async () => {
 });
 
 test('worlds whose phases skip steps and share batches keep their rules', async () => {
-  const seeds = Array.from({ length: 2 * worlds }, (_, index) => worlds + 1 + index);
+  // World 37 is a pool whose first step leaves out the first phase.
+  const seeds = [37, ...Array.from({ length: 2 * worlds }, (_, index) => worlds + 1 + index)];
   for (const seed of seeds.filter(drawsLazyPhases)) await simulate(seed);
 });
 

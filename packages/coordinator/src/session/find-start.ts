@@ -1,13 +1,7 @@
 import { type Checkpoint, checkpointManifests } from '../storage/checkpoint/header.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { manifestKeyOf } from '../training/arithmetic/manifest-key.ts';
-import {
-  firstBatchOf,
-  firstEvaluation,
-  isGridDue,
-  nextPhase,
-  startOfRun,
-} from '../training/core/cursor.ts';
+import { firstBatchOf, firstCursor, firstEvaluation, isGridDue } from '../training/core/cursor.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { Start } from '../training/core/state.ts';
 
@@ -28,7 +22,7 @@ export async function findStart(
     initialEvaluation !== undefined && { evaluation: firstBatchOf(plan, initialEvaluation) };
   if (checkpoint === undefined)
     return {
-      cursor: { ...startOfRun, phase: nextPhase(plan, 0) },
+      cursor: firstCursor(plan),
       versions: Object.fromEntries(plan.networks.map((name) => [name, 0])),
       ...initial,
       gridDue: false,

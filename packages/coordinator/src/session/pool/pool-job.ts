@@ -18,7 +18,7 @@ import { type Checkpoint, checkpointManifests } from '../../storage/checkpoint/h
 import { createRunDirectory } from '../../storage/run/run-directory.ts';
 import { manifestKeyOf } from '../../training/arithmetic/manifest-key.ts';
 import { createModel } from '../../training/arithmetic/model.ts';
-import { startOfRun } from '../../training/core/cursor.ts';
+import { firstCursor } from '../../training/core/cursor.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import type { Driver, Variant } from '../../training/driver.ts';
 import { nameSharedWeights } from '../../training/wire/outbound.ts';
@@ -65,7 +65,7 @@ export function createPoolJob(
     async open(endpoint, cleanups) {
       const plan = planPool(setup, driver, devices, endpoint);
       const start = {
-        cursor: startOfRun,
+        cursor: firstCursor(plan),
         versions: Object.fromEntries(plan.networks.map((name) => [name, 0])),
         gridDue: false,
         ...(checkpoint && { manifestKey: manifestKeyOf(checkpointManifests(checkpoint)) }),

@@ -21,6 +21,11 @@ type Phases = Pick<Plan, 'phases'>;
 /** The position before the first round, if the recipe's first phase runs in the first step. */
 export const startOfRun: Cursor = { step: 0, phase: 0, repetition: 0, round: 0, samplePosition: 0 };
 
+/** The position before the first round: at the first phase that runs in the first step. */
+export function firstCursor(plan: Phases): Cursor {
+  return { ...startOfRun, phase: nextPhase(plan, 0) };
+}
+
 /** The index of the first phase after `after` that runs in a step, or -1. */
 export function nextPhase({ phases }: Phases, step: number, after = -1): number {
   return phases.findIndex((phase, index) => index > after && runsInStep(phase, step));
