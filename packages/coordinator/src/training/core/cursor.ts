@@ -27,7 +27,7 @@ export function firstCursor(plan: Phases): Cursor {
 }
 
 /** The index of the first phase after `after` that runs in a step, or -1. */
-export function nextPhase({ phases }: Phases, step: number, after = -1): number {
+function nextPhase({ phases }: Phases, step: number, after = -1): number {
   return phases.findIndex((phase, index) => index > after && runsInStep(phase, step));
 }
 
