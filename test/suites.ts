@@ -15,6 +15,7 @@ export const quickSuites: readonly string[] = ['packages', 'repository', 'simula
  */
 export const sideFeatures: readonly string[] = [
   'packages/coordinator/src/reporting/live/',
+  'packages/coordinator/src/storage/checkpoint/store.test.ts',
   'packages/coordinator/src/storage/disk/',
   'packages/coordinator/src/storage/mirror/',
   'packages/coordinator/src/storage/run/',
