@@ -7,7 +7,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { hugePages } from '../packages/coordinator/src/session/local-workers/worker-process.ts';
+import { hugePages } from '../packages/coordinator/src/machine/local-workers/worker-process.ts';
 import { type CarrierEntry, carrierFault } from './carriers.ts';
 import { build, serve, type Serving, temporaryDirectory } from './coordinator.ts';
 import { largeRecipe } from './large-recipe.ts';

@@ -13,16 +13,16 @@ import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
 import { LockstepError, loggerFrom, printed, silentLogger, usableCores } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
-import { withCleanups } from '../../packages/coordinator/src/session/cleanups.ts';
+import { withCleanups } from '../../packages/coordinator/src/machine/cleanups.ts';
 import { dryRun } from '../../packages/coordinator/src/session/dry-run.ts';
 import {
   placeTraining,
   planTraining,
-} from '../../packages/coordinator/src/session/plan-training.ts';
-import { situationOf } from '../../packages/coordinator/src/session/review-plan.ts';
-import { advise, topics } from '../../packages/coordinator/src/setup/advice/advise.ts';
-import { findWaitingGpus } from '../../packages/coordinator/src/setup/advice/workers.ts';
-import { readRequest } from '../../packages/coordinator/src/setup/request.ts';
+} from '../../packages/coordinator/src/planning/plan-training.ts';
+import { situationOf } from '../../packages/coordinator/src/planning/review-plan.ts';
+import { advise, topics } from '../../packages/coordinator/src/planning/advice/advise.ts';
+import { findWaitingGpus } from '../../packages/coordinator/src/planning/advice/workers.ts';
+import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { fewDigits } from '../support/few-digits.ts';
 import { start, temporaryDirectory } from '../support/harness.ts';

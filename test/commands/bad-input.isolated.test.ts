@@ -18,7 +18,7 @@ import { parseCommandLine } from '../../packages/coordinator/src/options/command
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
 import { runTraining } from '../../packages/coordinator/src/session/train.ts';
-import { readRequest } from '../../packages/coordinator/src/setup/request.ts';
+import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import { isLong } from '../support/form.ts';
 import type { lateCodes } from '../support/exit-codes.ts';
 import {

@@ -7,11 +7,11 @@ import fc from 'fast-check';
 import { recipeNames } from '@lockstep/models';
 import { type DeviceKind, flagOf, LockstepError, silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
-import { resolveInitFrom } from '../../packages/coordinator/src/setup/initial-weights/source.ts';
-import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
-import type { PlanValues } from '../../packages/coordinator/src/setup/plan-values.ts';
-import type { RunPlan } from '../../packages/coordinator/src/setup/plan.ts';
-import { readRequest, traceOptions } from '../../packages/coordinator/src/setup/request.ts';
+import { resolveInitFrom } from '../../packages/coordinator/src/planning/initial-weights/source.ts';
+import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
+import type { PlanValues } from '../../packages/coordinator/src/planning/plan-values.ts';
+import type { RunPlan } from '../../packages/coordinator/src/planning/plan.ts';
+import { readRequest, traceOptions } from '../../packages/coordinator/src/planning/request.ts';
 import type {
   OpenData,
   OpenDataOptions,

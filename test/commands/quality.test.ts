@@ -8,7 +8,7 @@ import { plainLogger, silentLogger } from '@lockstep/shared';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
+import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
 import type { Summary } from '../../packages/coordinator/src/storage/run/summary.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { type Finished, refusal, root, temporaryDirectory } from '../support/harness.ts';

@@ -32,7 +32,7 @@ import { samplingTable } from '../../packages/coordinator/src/commands/trained/w
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
 import { describeRun } from '../../packages/coordinator/src/reporting/describe-run.ts';
-import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
+import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
 import { writeRecipeData } from '../support/recipe-data.ts';

@@ -12,7 +12,7 @@ import { checkFields, loadDataset } from '@lockstep/data';
 import { LockstepError, silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { planModel } from '../../packages/coordinator/src/setup/plan-run.ts';
+import { planModel } from '../../packages/coordinator/src/planning/plan-run.ts';
 import { idx, npy, said, writeFiles } from '../../packages/data/src/testing.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn } from '../support/here.ts';

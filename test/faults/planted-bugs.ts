@@ -24,7 +24,7 @@ const unit = (file: string, name: string): TestReference => ({
 export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'workers that are spawned are not told the recipe',
-    file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
+    file: 'packages/coordinator/src/machine/local-workers/plan-local-workers.ts',
     find: 'recipe: recipeFile,',
     replace: 'recipe: undefined,',
     shownBy: inSuite(
@@ -34,7 +34,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'a worker that is stopped outlives its coordinator',
-    file: 'packages/coordinator/src/session/local-workers/worker-process.ts',
+    file: 'packages/coordinator/src/machine/local-workers/worker-process.ts',
     find: '    ...launcher,\n',
     replace: '    ...launcher.slice(0, 0),\n',
     shownBy: inSuite(
@@ -44,7 +44,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'a worker that was killed is not started again',
-    file: 'packages/coordinator/src/session/local-workers/processes.ts',
+    file: 'packages/coordinator/src/machine/local-workers/processes.ts',
     find: 'timer = clock.after(backoffMs, start);',
     replace: '',
     shownBy: inSuite(
@@ -54,7 +54,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'a worker that freezes is never killed',
-    file: 'packages/coordinator/src/session/local-workers/processes.ts',
+    file: 'packages/coordinator/src/machine/local-workers/processes.ts',
     find: '      process?.kill();\n    });\n  }',
     replace: '    });\n  }',
     shownBy: inSuite(
@@ -115,7 +115,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'every key opens a run that has keys',
-    file: 'packages/coordinator/src/session/keys/run-keys.ts',
+    file: 'packages/coordinator/src/machine/keys/run-keys.ts',
     find: 'authorized.has(key) || ',
     replace: "authorized.has(key) || key !== '' || ",
     shownBy: inSuite('network/keys', 'a run with keys lets in no stranger'),
@@ -146,7 +146,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'everybody on the machine can read the keys',
-    file: 'packages/coordinator/src/session/keys/make-keys.ts',
+    file: 'packages/coordinator/src/machine/keys/make-keys.ts',
     find: 'mode: 0o600',
     replace: 'mode: 0o644',
     shownBy: inSuite(
@@ -194,7 +194,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   },
   {
     name: 'four of eight GPUs have no worker',
-    file: 'packages/coordinator/src/session/local-workers/plan-local-workers.ts',
+    file: 'packages/coordinator/src/machine/local-workers/plan-local-workers.ts',
     find: '(gpus.length || workersOnCpu(',
     replace: '(gpus.length / 2 || workersOnCpu(',
     shownBy: inSuite('lifecycle/gpus', 'eight GPUs: --spawn alone starts a worker for each'),

@@ -189,7 +189,7 @@ export const faults: readonly Fault[] = [
         'after kill -9 of a spawned worker: it is started again, each time a little later',
       ),
       beside(
-        'coordinator/src/session/local-workers/processes',
+        'coordinator/src/machine/local-workers/processes',
         'a worker whose work never counts is given up after six restarts',
       ),
     ],

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
-import { checkBackend } from '../../packages/coordinator/src/session/local-workers/backend-check.ts';
+import { checkBackend } from '../../packages/coordinator/src/machine/local-workers/backend-check.ts';
 import { repository, requireBuild } from '../support/tensorflow.ts';
 
 test('a second npm run native has nothing to do and says so', (context) => {

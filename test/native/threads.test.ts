@@ -23,9 +23,9 @@ import {
 import { backendFor, useArithmetic } from '@lockstep/tensorflow';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { resolveOptions } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { resolveInitFrom } from '../../packages/coordinator/src/setup/initial-weights/source.ts';
-import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
-import type { PreparedRun } from '../../packages/coordinator/src/setup/plan.ts';
+import { resolveInitFrom } from '../../packages/coordinator/src/planning/initial-weights/source.ts';
+import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
+import type { PreparedRun } from '../../packages/coordinator/src/planning/plan.ts';
 import { decodeRunGraph } from '../../packages/tensorflow/src/backends/compile/graph-def.ts';
 import { openSession } from '../../packages/tensorflow/src/backends/compile/session.ts';
 import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tfjs-node.ts';

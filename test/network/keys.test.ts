@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { copyFile, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, test, type TestContext } from 'node:test';
-import { makeKeys as keysCommand } from '../../packages/coordinator/src/session/keys/make-keys.ts';
+import { makeKeys as keysCommand } from '../../packages/coordinator/src/machine/keys/make-keys.ts';
 import {
   endless,
   eventually,

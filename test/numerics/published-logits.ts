@@ -3,8 +3,8 @@
  * takes them, without a run.
  */
 import { type Recipe, silentLogger } from '@lockstep/shared';
-import { takeWeights } from '../../packages/coordinator/src/setup/initial-weights/initial-weights.ts';
-import { readInitFrom } from '../../packages/coordinator/src/setup/initial-weights/testing.ts';
+import { takeWeights } from '../../packages/coordinator/src/planning/initial-weights/initial-weights.ts';
+import { readInitFrom } from '../../packages/coordinator/src/planning/initial-weights/testing.ts';
 import { createLogits } from '../../packages/worker/src/compute/generation/generate.ts';
 import { buildNetworks, manifestsOf } from '../../packages/worker/src/networks/networks.ts';
 import { wasm } from '../support/numerics.ts';

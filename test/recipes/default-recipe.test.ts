@@ -12,8 +12,8 @@ import {
   type Base,
   resolveOptions,
 } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { buildConfigFile } from '../../packages/coordinator/src/setup/config-file.ts';
-import { planRun } from '../../packages/coordinator/src/setup/plan-run.ts';
+import { buildConfigFile } from '../../packages/coordinator/src/planning/config-file.ts';
+import { planRun } from '../../packages/coordinator/src/planning/plan-run.ts';
 import { npy, writeFiles } from '../../packages/data/src/testing.ts';
 import { type Finished, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';

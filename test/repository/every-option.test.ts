@@ -15,7 +15,7 @@ import {
   optionsWithoutEffect,
   resolveOptions,
 } from '../../packages/coordinator/src/options/resolve-options.ts';
-import { findOrigin } from '../../packages/coordinator/src/setup/origin.ts';
+import { findOrigin } from '../../packages/coordinator/src/planning/origin.ts';
 import { unreadOptions } from '../../packages/shared/src/program/unread-options.ts';
 import { optionTable as workerTable } from '../../packages/worker/src/options/option-table.ts';
 import { resolveOptions as resolveWorker } from '../../packages/worker/src/options/resolve-options.ts';

@@ -19,12 +19,13 @@ const rooms: Readonly<Record<string, readonly string[]>> = {
     'commands',
     'session',
     'reporting',
-    'setup',
+    'planning',
+    'machine',
     'storage',
     'training',
     'options',
   ],
-  worker: ['team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
+  worker: ['backend', 'team', 'wire', 'compute', 'mesh', 'networks', 'metrics', 'core', 'options'],
   outputs: [
     'export',
     'predict',
@@ -117,10 +118,10 @@ for (const [name, floors] of Object.entries(rooms)) {
   });
 }
 
-test('no stage of setup/ imports another', () => {
-  const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'setup');
-  const ofStages = imports.filter(({ to }) => to.startsWith('setup/stages/'));
-  assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['setup/plan-run.ts']);
+test('no stage of planning/ imports another', () => {
+  const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'planning');
+  const ofStages = imports.filter(({ to }) => to.startsWith('planning/stages/'));
+  assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['planning/plan-run.ts']);
 });
 
 test('training loads no code that exports or predicts', () => {

@@ -14,7 +14,7 @@ import { createResidentBatches } from '../../packages/coordinator/src/training/d
 import { createResidentHeldOut } from '../../packages/coordinator/src/training/data/held-out.ts';
 import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
 import type { Fact } from '../../packages/coordinator/src/reporting/fact.ts';
-import { planPhases } from '../../packages/coordinator/src/setup/stages/plan-schedule.ts';
+import { planPhases } from '../../packages/coordinator/src/planning/stages/plan-schedule.ts';
 import { createMetrics } from '../../packages/coordinator/src/reporting/metrics/metrics.ts';
 import type { Progress } from '../../packages/coordinator/src/reporting/progress.ts';
 import type { Ending, Runtime } from '../../packages/coordinator/src/training/runtime.ts';

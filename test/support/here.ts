@@ -13,7 +13,7 @@ import { runTraining } from '../../packages/coordinator/src/session/train.ts';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import { createConsole } from '../../packages/coordinator/src/reporting/console.ts';
 import { createLogFile } from '../../packages/coordinator/src/reporting/log-file.ts';
-import { readRequest } from '../../packages/coordinator/src/setup/request.ts';
+import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
 import { backendFor } from '../../packages/tensorflow/src/backends/execution.ts';
 import { createCompute } from '../../packages/worker/src/compute/compute.ts';

@@ -16,7 +16,7 @@ import { terminalConfirm } from './reporting/confirm.ts';
 import { createConsole } from './reporting/console.ts';
 import { createEarlyHealth } from './reporting/http/early-health.ts';
 import { createLogFile } from './reporting/log-file.ts';
-import { readRequest } from './setup/request.ts';
+import { readRequest } from './planning/request.ts';
 
 const logFile = createLogFile();
 
@@ -65,7 +65,7 @@ const commands: Readonly<Record<keyof typeof commandPurposes, Command>> = {
   recipe: async (argv) => (await import('./commands/recipe/print-recipe.ts')).printRecipe(argv),
   doctor: async (argv) => (await import('./commands/doctor/doctor.ts')).doctor(argv),
   plan: async (argv) => (await import('./commands/planning/plan-command.ts')).plan(argv),
-  keys: async (argv) => (await import('./session/keys/make-keys.ts')).makeKeys(argv),
+  keys: async (argv) => (await import('./machine/keys/make-keys.ts')).makeKeys(argv),
   slurm: async (argv) => (await import('./commands/slurm/slurm.ts')).slurm(argv, trainCommand),
   chaos: async (argv) => (await import('./commands/chaos/chaos.ts')).chaos(argv),
 };

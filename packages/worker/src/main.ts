@@ -24,7 +24,7 @@ import type { Options } from './options/option-table.ts';
 import { openListener } from './mesh/listener.ts';
 import { createMesh } from './mesh/mesh.ts';
 import { choosePort } from './metrics/choose-port.ts';
-import { openComputing } from './team/open-computing.ts';
+import { openBackend } from './backend/open-backend.ts';
 import { defaultName, resolveOptions } from './options/resolve-options.ts';
 import { runWorker } from './runtime.ts';
 import { createSharing } from './wire/sharing.ts';
@@ -36,8 +36,10 @@ async function main(): Promise<number> {
   const log = createLogger({ level: options.logLevel });
   for (const warning of warnings) log.warn(warning);
   const stopRequested = Promise.race([stopSignals(log), coordinatorProcessGone()]);
-  const { backend, device, card, pinsOnlyWritable, dataSha256, createCompute } =
-    await openComputing(options, log);
+  const { backend, device, card, pinsOnlyWritable, dataSha256, createCompute } = await openBackend(
+    options,
+    log,
+  );
   log.info(
     `Backend ${backend} on ${card ?? device}. Looking for a coordinator at ${options.connect}.`,
   );

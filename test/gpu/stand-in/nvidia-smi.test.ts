@@ -16,7 +16,7 @@ import {
   visibleGpus,
 } from '@lockstep/shared';
 import { examineGpus } from '../../../packages/coordinator/src/commands/doctor/gpus.ts';
-import { gpusForWorkers } from '../../../packages/coordinator/src/session/local-workers/gpus.ts';
+import { gpusForWorkers } from '../../../packages/coordinator/src/machine/local-workers/gpus.ts';
 import { createMetrics, gpusEveryMs } from '../../../packages/worker/src/metrics/metrics.ts';
 import { findDevices } from '../../../packages/worker/src/team/devices.ts';
 import { temporaryDirectory } from '../../support/harness.ts';

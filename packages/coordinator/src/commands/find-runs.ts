@@ -1,6 +1,6 @@
 /** Finds the runs that a command's argument names. */
 import { filePath, LockstepError, type OptionTable } from '@lockstep/shared';
-import { listRuns, runsNear } from '../setup/origin.ts';
+import { listRuns, runsNear } from '../planning/origin.ts';
 import { holdsRun } from '../storage/run/run-directory.ts';
 
 export const runDirTable = {

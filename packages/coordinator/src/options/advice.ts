@@ -1,5 +1,5 @@
 /**
- * Advice is a change to the user's own command line. `setup/advice/` tries it before it is printed.
+ * Advice is a change to the user's own command line. `planning/advice/` tries it before it is printed.
  * Pure.
  */
 import { commandFor, flagOf, shellWord } from '@lockstep/shared';

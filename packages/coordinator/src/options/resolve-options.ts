@@ -30,7 +30,7 @@ import { mergeSettings } from './settings.ts';
 
 /**
  * The content of a config.json, unchecked. `about` says what the run was made with
- * (`setup/config-file.ts`).
+ * (`planning/config-file.ts`).
  */
 export type ConfigFile = { readonly [K in keyof Options]?: unknown } & {
   readonly about?: unknown;

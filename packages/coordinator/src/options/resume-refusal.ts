@@ -3,7 +3,7 @@ import { LockstepError } from '@lockstep/shared';
 /** What a new run can take from one that cannot be resumed. */
 export type Reusable = 'nothing' | 'weights' | 'weights and optimizers';
 
-/** Refuses a change to a resumed run. `setup/advice/refusals.ts` adds the command for a new run. */
+/** Refuses a change to a resumed run. `planning/advice/refusals.ts` adds the command for a new run. */
 export class ResumeRefusal extends LockstepError {
   /** What is wrong, and how to resume after all, without a full stop. */
   readonly problem: string;

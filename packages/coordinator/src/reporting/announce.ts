@@ -18,8 +18,8 @@ import {
 import { describeChanges, type Steering } from '../options/changes.ts';
 import type { DatasetInfo } from '@lockstep/data';
 import { type Options, optionTable } from '../options/option-table.ts';
-import type { OpenRun } from '../setup/open-run.ts';
-import type { PreparedRun } from '../setup/plan.ts';
+import type { OpenRun } from '../planning/open-run.ts';
+import type { PreparedRun } from '../planning/plan.ts';
 import { summarizePlan } from './plan-table.ts';
 
 export interface Addresses {

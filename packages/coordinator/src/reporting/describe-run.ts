@@ -1,5 +1,5 @@
 import type { RunDescription } from '@lockstep/outputs';
-import type { PreparedRun } from '../setup/plan.ts';
+import type { PreparedRun } from '../planning/plan.ts';
 
 /** Describes the run in the directory `path` to a kind of output. */
 export function describeRun({ recipe, dataset, plan }: PreparedRun, path: string): RunDescription {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { advise, withoutPlanner } from '../setup/advice/advise.ts';
-import { findWaitingGpus } from '../setup/advice/workers.ts';
+import { advise, withoutPlanner } from '../planning/advice/advise.ts';
+import { findWaitingGpus } from '../planning/advice/workers.ts';
 import type { Fact } from './fact.ts';
 import { measureGpuUtilization } from './gpu-utilization.ts';
 

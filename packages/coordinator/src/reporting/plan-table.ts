@@ -1,7 +1,7 @@
 /** A plan's values with their origins: all as a table, and the main ones as a line of the log. */
 import { flagOf } from '@lockstep/shared';
 import { optionTable } from '../options/option-table.ts';
-import { describeOrigin, labelOf, type PlanValues, settingKey } from '../setup/plan-values.ts';
+import { describeOrigin, labelOf, type PlanValues, settingKey } from '../planning/plan-values.ts';
 
 /** A longer value, such as a path, shifts only its own row. */
 const widestColumn = 22;

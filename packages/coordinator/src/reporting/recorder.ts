@@ -6,7 +6,7 @@ import type { DatasetInfo } from '@lockstep/data';
 import { type Clock, countRounds, type Recipe } from '@lockstep/shared';
 import type { Checkpoint } from '../storage/checkpoint/header.ts';
 import type { CheckpointWriter } from '../storage/checkpoint/writer.ts';
-import type { Numerics } from '../setup/config-file.ts';
+import type { Numerics } from '../planning/config-file.ts';
 import type { NotFinite } from '../training/arithmetic/round.ts';
 import { countSamples } from '../training/core/cursor.ts';
 import { occasionalPhases, type Plan } from '../training/core/plan.ts';

@@ -11,8 +11,8 @@ import {
 } from '@lockstep/shared';
 import { announceChanges } from '../reporting/announce.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
-import type { OpenRun } from '../setup/open-run.ts';
-import type { PreparedRun } from '../setup/plan.ts';
+import type { OpenRun } from '../planning/open-run.ts';
+import type { PreparedRun } from '../planning/plan.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
 import {
   areExported,
@@ -29,7 +29,7 @@ import type { Summary } from '../storage/run/summary.ts';
 import { countSamples } from '../training/core/cursor.ts';
 import type { Ending } from '../training/runtime.ts';
 import type { Callback } from './callbacks/callback.ts';
-import { type Placement, resumeCommand } from './place-workers.ts';
+import { type Placement, resumeCommand } from '../planning/place-workers.ts';
 import type { Session } from './session.ts';
 
 interface EndedRun {

@@ -4,19 +4,19 @@
  */
 import type { Logger } from '@lockstep/shared';
 import { announceChanges } from '../reporting/announce.ts';
-import { planChanges } from '../setup/plan-changes.ts';
+import { planChanges } from '../planning/plan-changes.ts';
 import { formatPlan } from '../reporting/plan-table.ts';
-import { checkSecret } from '../setup/check-resume.ts';
-import { previewRun } from '../setup/open-run.ts';
-import { derived, type PlanValues } from '../setup/plan-values.ts';
-import type { PreparedRun } from '../setup/plan.ts';
-import type { RunRequest } from '../setup/request.ts';
-import { readRunMetadata } from '../setup/run-metadata.ts';
-import { withCleanups } from './cleanups.ts';
+import { checkSecret } from '../planning/check-resume.ts';
+import { previewRun } from '../planning/open-run.ts';
+import { derived, type PlanValues } from '../planning/plan-values.ts';
+import type { PreparedRun } from '../planning/plan.ts';
+import type { RunRequest } from '../planning/request.ts';
+import { readRunMetadata } from '../planning/run-metadata.ts';
+import { withCleanups } from '../machine/cleanups.ts';
 import { readAccess } from './host.ts';
-import type { Placement } from './place-workers.ts';
-import { placeTraining, type PlannedTraining, planTraining } from './plan-training.ts';
-import { remarkOnPlan, warnOfPlan } from './review-plan.ts';
+import type { Placement } from '../planning/place-workers.ts';
+import { placeTraining, type PlannedTraining, planTraining } from '../planning/plan-training.ts';
+import { remarkOnPlan, warnOfPlan } from '../planning/review-plan.ts';
 
 export function dryRun(
   request: RunRequest,

@@ -5,7 +5,7 @@ import type { RecorderOptions } from '../reporting/recorder.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import type { TrainingFact } from '../training/observers.ts';
 import type { RuntimeOptions } from '../training/runtime.ts';
-import type { Cleanups } from './cleanups.ts';
+import type { Cleanups } from '../machine/cleanups.ts';
 
 export interface Job {
   readonly recipe: Recipe;

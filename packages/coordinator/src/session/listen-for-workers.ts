@@ -6,7 +6,7 @@ import {
   type ZmqServer,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { RunKeys } from './keys/run-keys.ts';
+import type { RunKeys } from '../machine/keys/run-keys.ts';
 
 interface Listening extends Pick<ListenOptions, 'whenNeeded'> {
   readonly options: Pick<Options, 'bind' | 'encrypt'>;

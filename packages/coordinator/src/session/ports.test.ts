@@ -3,7 +3,7 @@ import { describe, test } from 'node:test';
 import { LockstepError, msg } from '@lockstep/shared';
 import { parseCommandLine } from '../options/command-line.ts';
 import { type ConfigFile, resolveOptions } from '../options/resolve-options.ts';
-import type { RunRequest } from '../setup/request.ts';
+import type { RunRequest } from '../planning/request.ts';
 import { listPortChoices, openFirstFree } from './ports.ts';
 
 /** How many addresses a run tries for `--bind` and for `--metrics-port`. */

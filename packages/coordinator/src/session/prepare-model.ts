@@ -9,13 +9,13 @@ import {
   type Recipe,
   type RunSettings,
 } from '@lockstep/shared';
-import { takeWeights } from '../setup/initial-weights/initial-weights.ts';
-import type { OpenRun } from '../setup/open-run.ts';
+import { takeWeights } from '../planning/initial-weights/initial-weights.ts';
+import type { OpenRun } from '../planning/open-run.ts';
 import { checkpointManifests } from '../storage/checkpoint/header.ts';
 import { lowerRates } from '../training/arithmetic/lower-rates.ts';
 import { createModel, type Model } from '../training/arithmetic/model.ts';
 import type { Job } from './job.ts';
-import { unsuitableShards } from './warnings.ts';
+import { unsuitableShards } from '../planning/warnings.ts';
 
 interface ModelSettings {
   readonly recipe: Recipe;

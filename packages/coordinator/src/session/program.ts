@@ -1,10 +1,10 @@
 /** The program around a session: the `coordinator` command, or a user's script. Types only. */
-import type { ListenOptions, Logger, Stop } from '@lockstep/shared';
+import type { ListenOptions, Logger } from '@lockstep/shared';
+import type { PlanningProgram } from '../planning/plan-training.ts';
 import type { Console } from '../reporting/console.ts';
 import type { EarlyHealth } from '../reporting/http/early-health.ts';
 import type { LogFile } from '../reporting/log-file.ts';
 import type { TrainingStep } from '../reporting/training-steps.ts';
-import type { Confirm } from './local-workers/offer-native.ts';
 
 export interface Program {
   readonly log: Logger;
@@ -21,13 +21,9 @@ export interface Program {
   readonly onWorkersLost?: () => void;
 }
 
-export interface TrainingProgram extends Program {
+export interface TrainingProgram extends Program, PlanningProgram {
   readonly startProgress: Console['startProgress'];
   readonly logFile: LogFile;
-  /** Resolves when a person or a scheduler asks to stop the run. */
-  readonly stop: Promise<Omit<Stop, 'code'>>;
-  /** Absent if nobody can be asked. */
-  readonly confirm?: Confirm | undefined;
   /** Whether coordinator and workers start and end together, as in a job of Slurm. */
   readonly isOneJob?: boolean;
   readonly onStep?: ((step: TrainingStep) => void) | undefined;

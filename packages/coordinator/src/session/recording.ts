@@ -7,7 +7,7 @@ import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkp
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { savedModel } from '../training/arithmetic/model.ts';
 import type { Callback, StartedRun } from './callbacks/callback.ts';
-import type { Cleanups } from './cleanups.ts';
+import type { Cleanups } from '../machine/cleanups.ts';
 import type { Host } from './host.ts';
 import type { JobFiles } from './job.ts';
 import type { ReportedRun, Reporting } from './start-reporting.ts';

@@ -11,7 +11,7 @@ import { type Options, optionNames, sourceTable } from '../options/option-table.
 import { createConsole } from '../reporting/console.ts';
 import { createLogFile } from '../reporting/log-file.ts';
 import type { ProgressStream } from '../reporting/progress.ts';
-import { readRequest } from '../setup/request.ts';
+import { readRequest } from '../planning/request.ts';
 import type { TrainingProgram } from './program.ts';
 import { runTraining, type TrainingResult } from './train.ts';
 

@@ -5,11 +5,11 @@
 import type { TrainingObserver } from '../training/observers.ts';
 import { type Ending, Runtime } from '../training/runtime.ts';
 import { type Callback, judgeEvaluation } from './callbacks/callback.ts';
-import { Cleanups } from './cleanups.ts';
+import { Cleanups } from '../machine/cleanups.ts';
 import type { Host } from './host.ts';
 import type { Job, OpenJob } from './job.ts';
-import type { LocalWorkers } from './local-workers/processes.ts';
-import { workerGraceMs } from './local-workers/spawn-workers.ts';
+import type { LocalWorkers } from '../machine/local-workers/processes.ts';
+import { workerGraceMs } from '../machine/local-workers/spawn-workers.ts';
 import { type Recording, startRecording } from './recording.ts';
 
 export interface Session {

@@ -16,7 +16,7 @@ import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
 import type { Runtime } from '../training/runtime.ts';
-import type { Cleanups } from './cleanups.ts';
+import type { Cleanups } from '../machine/cleanups.ts';
 import { adviseOnMetricsPort, openFirstFree, type PortChoices } from './ports.ts';
 import type { Program } from './program.ts';
 

@@ -5,15 +5,15 @@ import { durationMs, evaluationName, exists, qualityIndex, version } from '@lock
 import { defaultPreviews } from '../options/option-table.ts';
 import { announce, announceChanges } from '../reporting/announce.ts';
 import { describeRun } from '../reporting/describe-run.ts';
-import { specForWorkers } from '../setup/data-decisions.ts';
-import type { OpenRun } from '../setup/open-run.ts';
+import { specForWorkers } from '../planning/data-decisions.ts';
+import type { OpenRun } from '../planning/open-run.ts';
 import { previewPath } from '../storage/run/run-directory.ts';
 import type { Plan } from '../training/core/plan.ts';
 import { findStart } from './find-start.ts';
 import type { Job } from './job.ts';
-import type { Placement } from './place-workers.ts';
-import type { PlannedTraining } from './plan-training.ts';
-import { planWorkers } from './plan-workers.ts';
+import type { Placement } from '../planning/place-workers.ts';
+import type { PlannedTraining } from '../planning/plan-training.ts';
+import { planWorkers } from '../planning/plan-workers.ts';
 import { prepareModel } from './prepare-model.ts';
 import type { TrainingProgram } from './program.ts';
 

@@ -2,14 +2,14 @@
  * One run from its options to its end. What can be refused is refused before workers can connect.
  */
 import { backgroundClock } from '@lockstep/shared';
-import { checkSecret } from '../setup/check-resume.ts';
-import { openRun, type OpenRun } from '../setup/open-run.ts';
-import type { RunRequest } from '../setup/request.ts';
+import { checkSecret } from '../planning/check-resume.ts';
+import { openRun, type OpenRun } from '../planning/open-run.ts';
+import type { RunRequest } from '../planning/request.ts';
 import { type Mirror, openMirror } from '../storage/mirror/mirror.ts';
 import { watchCheckpointRequests } from '../storage/run/checkpoint-request.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import { listCallbacks } from './callbacks/index.ts';
-import { type Cleanups, withCleanups } from './cleanups.ts';
+import { type Cleanups, withCleanups } from '../machine/cleanups.ts';
 import { conclude, finishRun } from './conclude.ts';
 import { createHost, readAccess } from './host.ts';
 import {
@@ -17,7 +17,7 @@ import {
   type PlannedTraining,
   planTraining,
   replanTraining,
-} from './plan-training.ts';
+} from '../planning/plan-training.ts';
 import { listPortChoices } from './ports.ts';
 import type { TrainingProgram } from './program.ts';
 import { openSession } from './session.ts';

@@ -19,7 +19,7 @@ import { tensorsOf } from '../wire/inbound.ts';
 import { createSharing, type MemorySharing } from '../wire/sharing.ts';
 import { type Answers, flatsOf, type TeamRequest } from './messages.ts';
 import { createReplicaAnswering } from './replica-answering.ts';
-import { keepVariants } from './variants.ts';
+import { keepVariants } from '../compute/variants.ts';
 
 type RequestOfKind<Kind extends TeamRequest['ask']> = Extract<TeamRequest, { ask: Kind }>;
 

@@ -2,12 +2,8 @@
 import {
   autoGpuBackend,
   type BackendChoice,
-  chooseGpu,
   claimGpus,
   describeGpus,
-  type GpuListing,
-  listGpus,
-  noteGpuInUse,
   DriverError,
   type Gpu,
   LockstepError,
@@ -60,24 +56,6 @@ export async function findDevices(
     'gpu-unavailable',
     `--processes ${processes} takes a GPU for each. Visible: ${describeGpus(found)}. ${advice}`,
   );
-}
-
-/**
- * Lists the GPUs for a worker that computes in its own process, and has other runs pass over the one
- * that it takes. Without `--gpu`, the list has only that one, which is free if any is.
- */
-export async function findOwnGpu(
-  wanted: string | undefined,
-  environment: NodeJS.ProcessEnv,
-  log: Logger,
-): Promise<GpuListing> {
-  const listing = await listGpus(environment, { log });
-  if (wanted !== undefined) {
-    await noteGpuInUse(chooseGpu(listing.gpus, wanted, listing.problem), environment);
-    return listing;
-  }
-  const { gpus } = await claimGpus(listing.gpus, { count: 1 }, environment, log);
-  return { ...listing, gpus: [...gpus] };
 }
 
 /** The GPUs that processes with this backend can use. Undefined if they need none. */

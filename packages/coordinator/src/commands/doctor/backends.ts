@@ -11,7 +11,7 @@ import {
   system,
   tensorflowFit,
 } from '@lockstep/shared';
-import { type BackendFinding, checkBackend } from '../../session/local-workers/backend-check.ts';
+import { type BackendFinding, checkBackend } from '../../machine/local-workers/backend-check.ts';
 import { type Finding, findingOf } from './finding.ts';
 import { type FoundGpus, wholeGpu } from './gpus.ts';
 import type { NativeBuild } from './native-builds.ts';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { hasLibcuda } from '@lockstep/shared';
-import type { BackendFinding } from '../../session/local-workers/backend-check.ts';
+import type { BackendFinding } from '../../machine/local-workers/backend-check.ts';
 import { examineBackends } from './backends.ts';
 import { describeFinding } from './finding.ts';
 import { examineGpus } from './gpus.ts';

@@ -1,5 +1,5 @@
 import { type BackendName, hasThreads } from '@lockstep/shared';
-import { threadsOnCpu } from '../../session/local-workers/plan-local-workers.ts';
+import { threadsOnCpu } from '../../machine/local-workers/plan-local-workers.ts';
 import { type Finding, findingOf } from './finding.ts';
 
 /** Says how many threads workers get here, for each of the `working` backends that has threads. */

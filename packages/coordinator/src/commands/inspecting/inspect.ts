@@ -29,15 +29,15 @@ import {
 } from '@lockstep/data';
 import { optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
-import { kindOfThisMachine } from '../../session/expected-devices.ts';
-import { describeClass } from '../../setup/class-sizes.ts';
-import { mergeDecisions } from '../../setup/data-decisions.ts';
-import { type RunMetadata, readRunMetadata } from '../../setup/run-metadata.ts';
-import { findOrigin } from '../../setup/origin.ts';
-import { resolveInitFrom } from '../../setup/initial-weights/source.ts';
-import { planModel } from '../../setup/plan-run.ts';
-import type { ConfiguredModel } from '../../setup/plan.ts';
-import { inheritOptions } from '../../setup/fine-tuning/earlier-run.ts';
+import { kindOfThisMachine } from '../../planning/expected-devices.ts';
+import { describeClass } from '../../planning/class-sizes.ts';
+import { mergeDecisions } from '../../planning/data-decisions.ts';
+import { type RunMetadata, readRunMetadata } from '../../planning/run-metadata.ts';
+import { findOrigin } from '../../planning/origin.ts';
+import { resolveInitFrom } from '../../planning/initial-weights/source.ts';
+import { planModel } from '../../planning/plan-run.ts';
+import type { ConfiguredModel } from '../../planning/plan.ts';
+import { inheritOptions } from '../../planning/fine-tuning/earlier-run.ts';
 import { gridOf, mediaOf, readSamples, sampleLines, type Samples } from './samples.ts';
 
 const ownTable = {

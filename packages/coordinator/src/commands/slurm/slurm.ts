@@ -6,11 +6,11 @@ import { execFile, spawn } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { backendTable, LockstepError, visibleGpus } from '@lockstep/shared';
-import { workerFile } from '../../session/local-workers/worker-package.ts';
+import { workerFile } from '../../machine/local-workers/worker-package.ts';
 import { type CommandLine, parseCommandLine } from '../../options/command-line.ts';
 import { type Options, optionTable } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
-import { findOrigin } from '../../setup/origin.ts';
+import { findOrigin } from '../../planning/origin.ts';
 import {
   coordinatorDefaults,
   gpusOf,

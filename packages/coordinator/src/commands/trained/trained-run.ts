@@ -14,12 +14,12 @@ import { nameBestCheckpoint } from '../../storage/run/review-run.ts';
 import { openFields, type OpenDataOptions } from '../../training/data/open-data.ts';
 import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
-import { readRunMetadata } from '../../setup/run-metadata.ts';
-import { findOrigin } from '../../setup/origin.ts';
-import { checkCheckpoint } from '../../setup/check-resume.ts';
-import { resolveInitFrom } from '../../setup/initial-weights/source.ts';
-import { planRun } from '../../setup/plan-run.ts';
-import type { PreparedRun } from '../../setup/plan.ts';
+import { readRunMetadata } from '../../planning/run-metadata.ts';
+import { findOrigin } from '../../planning/origin.ts';
+import { checkCheckpoint } from '../../planning/check-resume.ts';
+import { resolveInitFrom } from '../../planning/initial-weights/source.ts';
+import { planRun } from '../../planning/plan-run.ts';
+import type { PreparedRun } from '../../planning/plan.ts';
 import { missingRun } from '../find-runs.ts';
 
 export interface TrainedRun {

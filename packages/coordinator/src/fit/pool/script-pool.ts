@@ -6,7 +6,7 @@ import type { Options } from '../../options/option-table.ts';
 import { resolveOptions } from '../../options/resolve-options.ts';
 import { createConsole } from '../../reporting/console.ts';
 import { createLogFile } from '../../reporting/log-file.ts';
-import { type Devices, workersOnCpu } from '../../session/local-workers/plan-local-workers.ts';
+import { type Devices, workersOnCpu } from '../../machine/local-workers/plan-local-workers.ts';
 import { openWorkerPool } from '../../session/pool/open-worker-pool.ts';
 import type { PoolSetup } from '../../session/pool/pool-job.ts';
 import { commandLineOf, streamTo } from '../../session/run-in-program.ts';

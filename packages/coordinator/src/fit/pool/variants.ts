@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { type LoadedRecipe, loadRecipe, nameRecipeFile } from '@lockstep/models';
 import { exists, onDisk, sha256 } from '@lockstep/shared';
 import { type Options, optionTable } from '../../options/option-table.ts';
-import { collectRunSettings } from '../../setup/stages/plan-numerics.ts';
+import { collectRunSettings } from '../../planning/stages/plan-numerics.ts';
 import type { Variant } from '../../training/driver.ts';
 import type { ModelSource } from '../model-source.ts';
 import type { WeightSync } from '../weight-sync.ts';

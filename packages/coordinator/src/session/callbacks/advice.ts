@@ -3,10 +3,10 @@ import { hostname } from 'node:os';
 import type { Logger } from '@lockstep/shared';
 import { measureGpuUtilization } from '../../reporting/gpu-utilization.ts';
 import { createNetworkAdvice } from '../../reporting/network-advice.ts';
-import { advise, withoutPlanner } from '../../setup/advice/advise.ts';
-import { findWaitingGpus } from '../../setup/advice/workers.ts';
-import type { Placement } from '../place-workers.ts';
-import { remarkOnPlan, situationOf, warnOfPlan } from '../review-plan.ts';
+import { advise, withoutPlanner } from '../../planning/advice/advise.ts';
+import { findWaitingGpus } from '../../planning/advice/workers.ts';
+import type { Placement } from '../../planning/place-workers.ts';
+import { remarkOnPlan, situationOf, warnOfPlan } from '../../planning/review-plan.ts';
 import type { Callback, Watched } from './callback.ts';
 
 export function adviseOnPlan({ planned }: Watched, log: Logger): Callback {

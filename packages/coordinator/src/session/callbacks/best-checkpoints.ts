@@ -2,8 +2,8 @@
 import { join } from 'node:path';
 import { canScoreQuality, LockstepError, type Logger, qualityName } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import type { OpenRun } from '../../setup/open-run.ts';
-import type { PreparedRun } from '../../setup/plan.ts';
+import type { OpenRun } from '../../planning/open-run.ts';
+import type { PreparedRun } from '../../planning/plan.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
 import { checkpointNames, readCheckpoint } from '../../storage/checkpoint/read.ts';
 import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';

@@ -1,7 +1,7 @@
 /** The interface of features that watch a run, like the callbacks of Keras or Lightning. */
 import type { RunSink } from '../../reporting/fact.ts';
 import type { Metrics } from '../../reporting/metrics/metrics.ts';
-import type { OpenRun } from '../../setup/open-run.ts';
+import type { OpenRun } from '../../planning/open-run.ts';
 import type { Mirror } from '../../storage/mirror/mirror.ts';
 import type { Export, TrainedNetwork } from '../../storage/run/results.ts';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
@@ -9,8 +9,8 @@ import type { Summary } from '../../storage/run/summary.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import type { Verdict } from '../../training/core/events.ts';
 import type { Plan } from '../../training/core/plan.ts';
-import type { Placement } from '../place-workers.ts';
-import type { PlannedTraining } from '../plan-training.ts';
+import type { Placement } from '../../planning/place-workers.ts';
+import type { PlannedTraining } from '../../planning/plan-training.ts';
 
 /** The hooks, in the order of a run. A callback may end a run, but never changes its weights. */
 export interface Callback {

@@ -1,7 +1,7 @@
 import type { UserMessage } from '@lockstep/shared';
 import type { Advice } from '../../options/advice.ts';
-import { advise, type Finding } from '../../setup/advice/advise.ts';
-import { readBase, repeatRun } from '../../setup/advice/new-run.ts';
+import { advise, type Finding } from '../../planning/advice/advise.ts';
+import { readBase, repeatRun } from '../../planning/advice/new-run.ts';
 import type { Watched } from './callback.ts';
 
 /** The message of a run that has ended badly, with the command that repeats it with other options. */

@@ -3,9 +3,9 @@ import { fromReason, LockstepError, type Logger, persistently } from '@lockstep/
 import type { Ending } from '../../training/runtime.ts';
 import { WorkerPool } from '../../training/worker-pool.ts';
 import { listCallbacks } from '../callbacks/index.ts';
-import { withCleanups } from '../cleanups.ts';
+import { withCleanups } from '../../machine/cleanups.ts';
 import { createHost, readAccess } from '../host.ts';
-import { placeWorkers } from '../place-workers.ts';
+import { placeWorkers } from '../../planning/place-workers.ts';
 import type { Program } from '../program.ts';
 import { openSession, type Session } from '../session.ts';
 import { createPoolJob, type PoolSetup } from './pool-job.ts';

@@ -10,10 +10,10 @@ import {
 import type { Options } from '../../options/option-table.ts';
 import { announceAddresses } from '../../reporting/announce.ts';
 import type { LogFile } from '../../reporting/log-file.ts';
-import { advise, withoutPlanner } from '../../setup/advice/advise.ts';
-import { findIdleCores, findIdleWorkers, findSmallShards } from '../../setup/advice/workers.ts';
-import type { Numerics } from '../../setup/config-file.ts';
-import { planPhases } from '../../setup/stages/plan-schedule.ts';
+import { advise, withoutPlanner } from '../../planning/advice/advise.ts';
+import { findIdleCores, findIdleWorkers, findSmallShards } from '../../planning/advice/workers.ts';
+import type { Numerics } from '../../planning/config-file.ts';
+import { planPhases } from '../../planning/stages/plan-schedule.ts';
 import { type Checkpoint, checkpointManifests } from '../../storage/checkpoint/header.ts';
 import { createRunDirectory } from '../../storage/run/run-directory.ts';
 import { manifestKeyOf } from '../../training/arithmetic/manifest-key.ts';
@@ -22,12 +22,12 @@ import { firstCursor } from '../../training/core/cursor.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import type { Driver, Variant } from '../../training/driver.ts';
 import { nameSharedWeights } from '../../training/wire/outbound.ts';
-import type { Cleanups } from '../cleanups.ts';
+import type { Cleanups } from '../../machine/cleanups.ts';
 import type { Job, JobFiles, OpenJob } from '../job.ts';
-import { type Devices, sharingNote } from '../local-workers/plan-local-workers.ts';
-import type { Placement } from '../place-workers.ts';
-import { planWorkers } from '../plan-workers.ts';
-import { unsuitableShards } from '../warnings.ts';
+import { type Devices, sharingNote } from '../../machine/local-workers/plan-local-workers.ts';
+import type { Placement } from '../../planning/place-workers.ts';
+import { planWorkers } from '../../planning/plan-workers.ts';
+import { unsuitableShards } from '../../planning/warnings.ts';
 
 export interface PoolSetup extends Pick<OpenJob, 'intercept'> {
   readonly options: Options;

@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LockstepError } from '@lockstep/shared';
 import fc from 'fast-check';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
-import { withOwnCopies } from '../../setup/initial-weights/bases.ts';
+import { withOwnCopies } from '../../planning/initial-weights/bases.ts';
 import { latestCheckpoint } from '../checkpoint/read.ts';
 import { trackContents } from './contents.ts';
 import { createCopy } from './copy.ts';

@@ -1,26 +1,34 @@
 /** Gathers what the planner needs to know of this machine and of earlier runs, and calls it. */
 import { dirname } from 'node:path';
-import { type DeviceKind, type Logger, silentLogger } from '@lockstep/shared';
+import { type DeviceKind, type Logger, silentLogger, type Stop } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { isSameRecipe } from '../options/resolve-options.ts';
-import { refuseWithAdvice } from '../setup/advice/refusals.ts';
-import { checkSources } from '../setup/check-resume.ts';
-import { checkBestFlags, checkEvaluated } from '../setup/evaluations.ts';
-import { inheritOptions } from '../setup/fine-tuning/earlier-run.ts';
-import { localPath, resolveInitFrom } from '../setup/initial-weights/source.ts';
-import type { OpenRun } from '../setup/open-run.ts';
-import { type Origin, runsNear } from '../setup/origin.ts';
-import { planRun } from '../setup/plan-run.ts';
-import type { PlanContext, PreparedRun } from '../setup/plan.ts';
-import { type RunRequest, traceOptions } from '../setup/request.ts';
-import { readRunMetadata } from '../setup/run-metadata.ts';
+import { refuseWithAdvice } from './advice/refusals.ts';
+import { checkSources } from './check-resume.ts';
+import { checkBestFlags, checkEvaluated } from './evaluations.ts';
+import { inheritOptions } from './fine-tuning/earlier-run.ts';
+import { localPath, resolveInitFrom } from './initial-weights/source.ts';
+import type { OpenRun } from './open-run.ts';
+import { type Origin, runsNear } from './origin.ts';
+import { planRun } from './plan-run.ts';
+import type { PlanContext, PreparedRun } from './plan.ts';
+import { type RunRequest, traceOptions } from './request.ts';
+import { readRunMetadata } from './run-metadata.ts';
 import { readFirstDevice } from '../storage/run/line-files.ts';
 import { openSecret } from '../storage/run/privacy-secret.ts';
-import type { Cleanups } from './cleanups.ts';
+import type { Cleanups } from '../machine/cleanups.ts';
 import { expectDevices, type ExpectedDevices } from './expected-devices.ts';
-import { createNativeOffer } from './local-workers/offer-native.ts';
+import { type Confirm, createNativeOffer } from '../machine/local-workers/offer-native.ts';
 import { type Placement, placeWorkers } from './place-workers.ts';
-import type { TrainingProgram } from './program.ts';
+
+/** What planning needs of the program around it. */
+export interface PlanningProgram {
+  readonly log: Logger;
+  /** Resolves when a person or a scheduler asks to stop the run. */
+  readonly stop: Promise<Omit<Stop, 'code'>>;
+  /** Absent if nobody can be asked. */
+  readonly confirm?: Confirm | undefined;
+}
 
 /** Its `options` include those that it inherits from the run of `--init-from`. */
 export interface PlannedTraining extends RunRequest {
@@ -35,7 +43,7 @@ export interface PlannedTraining extends RunRequest {
  */
 export async function planTraining(
   request: RunRequest,
-  program: Pick<TrainingProgram, 'log' | 'stop' | 'confirm'>,
+  program: PlanningProgram,
   cleanups: Cleanups,
 ): Promise<PlannedTraining | undefined> {
   const { commandLine, origin, options: asked } = request;

@@ -11,10 +11,11 @@ import { supplyingSamples } from '../compute/inputs/supply-samples.ts';
 import type { Run } from '../core/events.ts';
 import type { Options } from '../options/option-table.ts';
 import { chooseThreads } from './choose-threads.ts';
-import { findDevices, findOwnGpu, processesFor } from './devices.ts';
-import { openTeam } from './team.ts';
-import { startTeamProcess } from './team-process.ts';
-import { cacheByVariant, keepVariants } from './variants.ts';
+import { findDevices, processesFor } from '../team/devices.ts';
+import { openTeam } from '../team/team.ts';
+import { startTeamProcess } from '../team/team-process.ts';
+import { cacheByVariant, keepVariants } from '../compute/variants.ts';
+import { findOwnGpu } from './own-gpu.ts';
 
 export interface WorkerBackend {
   readonly backend: string;
@@ -35,7 +36,7 @@ export interface WorkerBackend {
  * Loads what computes for a worker. Throws `backend-unavailable`, `gpu-unavailable` or
  * `data-invalid`.
  */
-export async function openComputing(workerOptions: Options, log: Logger): Promise<WorkerBackend> {
+export async function openBackend(workerOptions: Options, log: Logger): Promise<WorkerBackend> {
   const processes =
     workerOptions.processes === 0
       ? await processesFor(workerOptions.backend, process.env, log)

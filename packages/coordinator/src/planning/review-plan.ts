@@ -1,19 +1,19 @@
 /** The warnings and the advice with which a run begins, and with which `--dry-run` ends. */
 import { type Logger, msg } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import { advise, type Finding, type Situation } from '../setup/advice/advise.ts';
-import { findFewUpdates, findNoScores, findSpentSchedule } from '../setup/advice/length.ts';
+import { advise, type Finding, type Situation } from './advice/advise.ts';
+import { findFewUpdates, findNoScores, findSpentSchedule } from './advice/length.ts';
 import {
   findIdleCores,
   findIdleWorkers,
   findSmallShards,
   findUnevenShards,
   type Sharing,
-} from '../setup/advice/workers.ts';
-import { describeScores } from '../setup/evaluations.ts';
-import type { RunPlan } from '../setup/plan.ts';
-import { describePrivacy } from '../setup/privacy.ts';
-import { sharingNote } from './local-workers/plan-local-workers.ts';
+} from './advice/workers.ts';
+import { describeScores } from './evaluations.ts';
+import type { RunPlan } from './plan.ts';
+import { describePrivacy } from './privacy.ts';
+import { sharingNote } from '../machine/local-workers/plan-local-workers.ts';
 import type { Placement } from './place-workers.ts';
 import type { PlannedTraining } from './plan-training.ts';
 import { unreachedPhases, unsuitableSchedules } from './warnings.ts';

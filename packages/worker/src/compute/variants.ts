@@ -1,6 +1,6 @@
 /** Keeps the variants of a pool compiled, so that a loop can turn from one model to another. */
 import type { Reason } from '@lockstep/shared';
-import type { LocalCompute } from '../compute/compute-interface.ts';
+import type { LocalCompute } from './compute-interface.ts';
 import type { Run } from '../core/events.ts';
 
 type Create<Value, Rest extends unknown[]> = (run: Run, ...rest: Rest) => Promise<Value>;

@@ -14,8 +14,8 @@ import {
   visibleGpus,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { Origin } from '../setup/origin.ts';
-import { gpusForWorkers } from './local-workers/gpus.ts';
+import type { Origin } from './origin.ts';
+import { gpusForWorkers } from '../machine/local-workers/gpus.ts';
 
 export interface ExpectedDevices {
   readonly kind: DeviceKind;

@@ -11,17 +11,17 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { checkWorkers, defaultWorkers } from '../options/resolve-options.ts';
-import type { Cores } from '../setup/advice/workers.ts';
-import { chooseBackend } from './local-workers/backend-check.ts';
-import type { Cleanups } from './cleanups.ts';
-import { gpusForWorkers, takeGpus } from './local-workers/gpus.ts';
+import type { Cores } from './advice/workers.ts';
+import { chooseBackend } from '../machine/local-workers/backend-check.ts';
+import type { Cleanups } from '../machine/cleanups.ts';
+import { gpusForWorkers, takeGpus } from '../machine/local-workers/gpus.ts';
 import {
   type Devices,
   findDevices,
   offersThreads,
   workersOnCpu,
   planLocalWorkers,
-} from './local-workers/plan-local-workers.ts';
+} from '../machine/local-workers/plan-local-workers.ts';
 
 export interface Placement {
   /** The session's options, with the backend that was chosen. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Manifest, Recipe, Schedule, StateParameter } from '@lockstep/shared';
-import type { RunPlan } from '../setup/plan.ts';
+import type { RunPlan } from './plan.ts';
 import { unsuitableSchedules, unsuitableShards } from './warnings.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;

@@ -8,7 +8,7 @@ import {
   shardSizes,
   stepsUntilZero,
 } from '@lockstep/shared';
-import type { PreparedRun, RunPlan } from '../setup/plan.ts';
+import type { PreparedRun, RunPlan } from './plan.ts';
 
 /**
  * Warnings about learning rates that are 0 before the run ends, or whose warm-up is longer than the
