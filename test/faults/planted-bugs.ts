@@ -249,7 +249,10 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/shared/src/optimizer/plateau.ts',
     find: 'plateauHasBest: 1, plateauWorse: 0 }',
     replace: 'plateauHasBest: 1 }',
-    shownBy: unit('shared/src/optimizer/plateau', 'a better one begins the count anew'),
+    shownBy: unit(
+      'shared/src/optimizer/plateau',
+      'lowers the factor after evaluations without improvement, down to a minimum',
+    ),
   },
   {
     name: 'a file is restored with a gap in it',

@@ -534,7 +534,7 @@ export const faults: readonly Fault[] = [
     fault: 'The disk reports errors, or is read-only',
     expected: 'As a full disk. No failed write counts as done, and no partial file is left.',
     tests: [
-      beside('shared/src/disk/files', 'in ${kind} leaves the old file and nothing else'),
+      beside('shared/src/disk/files', 'a failure in ${kind} leaves only the old file'),
       beside(
         'coordinator/src/storage/checkpoint/store',
         'full or read-only: older checkpoints stay',
@@ -640,7 +640,7 @@ export const faults: readonly Fault[] = [
       own('flood', 'frames longer than the protocol allows'),
       beside(
         'shared/src/protocol/transport/pieces',
-        'of a frame longer than any tensor may be are refused before anything is joined',
+        'are rejected early for a frame above the maximum tensor size',
       ),
     ],
   },
@@ -657,7 +657,10 @@ export const faults: readonly Fault[] = [
     tests: [
       inSuite('commands/bad-input.isolated', 'the endpoint, by a program that is not Lockstep'),
       inSuite('commands/bad-input.isolated', 'an address of another machine'),
-      beside('shared/src/program/http/listen', 'a port that is taken is refused by the real thing'),
+      beside(
+        'shared/src/program/http/listen',
+        'fails on a port in use without disturbing its owner',
+      ),
     ],
   },
   {

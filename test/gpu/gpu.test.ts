@@ -7,7 +7,7 @@ import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { temporaryDirectory } from '../support/harness.ts';
@@ -61,44 +61,54 @@ async function createEnvironment(
   return { ...machine, ...withoutVulkan, XDG_CACHE_HOME: join(directory, 'cache') };
 }
 
-test('a report begins with what doctor found, and a backend that fails does not stop the others', async (t) => {
-  // Other tests of the short form have the same gradients on the stand-in.
-  const backend = withoutCuda || !isLong ? 'wasm' : 'cuda';
-  const recipes = isLong ? ['classifier', 'resnet-classifier'] : ['classifier'];
-  const { code, report } = await testGpu(
-    t,
-    [
-      '--recipes',
-      recipes.join(),
-      '--backends',
-      `webgpu,${backend}`,
-      '--checks',
-      'gradients,recipes',
-    ],
-    await createEnvironment(t, backend === 'cuda' ? { computes: true } : undefined),
-  );
-  assert.equal(code, 1, report);
-  assert.match(report, /^```text\nfine +versions +Lockstep /);
-  assert.match(
-    report,
-    /^\| webgpu \| gradients of classifier \| FAILS \| webgpu computed no gradients: .+ \|$/m,
-  );
-  assert.match(
-    report,
-    /^\| (cuda|wasm) \| gradients of classifier \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m,
-  );
-  assert.match(report, /^\| webgpu \| training classifier \| FAILS \| .+ \|$/m);
-  for (const recipe of recipes)
-    assert.ok(
-      report.includes(`| ${backend} | training ${recipe} | holds | Trained 2 steps. |`),
-      report,
-    );
-});
+/**
+ * The stand-in interprets every kernel, so all recipes take long. Speed is measured on GPUs that
+ * only count. A report begins with doctor, which trains on each GPU, so only the checks with several
+ * workers get four.
+ */
+const onStandIn = [
+  { flags: '--checks gradients', computes: true },
+  { flags: '--checks workers,recipes', computes: true, gpus: 4 },
+  { flags: '--checks card', computes: true, fewestRows: 4 },
+  { flags: '--checks speed', computes: false, gpus: 4 },
+];
 
-test(
-  'an archive trains where there is neither this checkout nor npm',
-  { skip: longOnly },
-  async (t) => {
+describe('GPU test report', () => {
+  test("starts with doctor's findings and continues after a failing backend", async (t) => {
+    // Other tests of the short form have the same gradients on the stand-in.
+    const backend = withoutCuda || !isLong ? 'wasm' : 'cuda';
+    const recipes = isLong ? ['classifier', 'resnet-classifier'] : ['classifier'];
+    const { code, report } = await testGpu(
+      t,
+      [
+        '--recipes',
+        recipes.join(),
+        '--backends',
+        `webgpu,${backend}`,
+        '--checks',
+        'gradients,recipes',
+      ],
+      await createEnvironment(t, backend === 'cuda' ? { computes: true } : undefined),
+    );
+    assert.equal(code, 1, report);
+    assert.match(report, /^```text\nfine +versions +Lockstep /);
+    assert.match(
+      report,
+      /^\| webgpu \| gradients of classifier \| FAILS \| webgpu computed no gradients: .+ \|$/m,
+    );
+    assert.match(
+      report,
+      /^\| (cuda|wasm) \| gradients of classifier \| holds \| Bits repeat; \S+ from \w+ \(0\.001 is allowed\)\. \|$/m,
+    );
+    assert.match(report, /^\| webgpu \| training classifier \| FAILS \| .+ \|$/m);
+    for (const recipe of recipes)
+      assert.ok(
+        report.includes(`| ${backend} | training ${recipe} | holds | Trained 2 steps. |`),
+        report,
+      );
+  });
+
+  test('the packed archive trains without the checkout or npm', { skip: longOnly }, async (t) => {
     const directory = await temporaryDirectory(t);
     const archive = join(directory, 'gpu.tar.gz');
     await writeArchive(archive, ['webgpu']);
@@ -123,37 +133,33 @@ test(
     assert.match(stdout, /^holds +wasm, gradients of gpt: /m);
     // `gpt` reads text, which lies in the archive.
     assert.match(stdout, /^holds +wasm, training gpt: /m);
-  },
-);
-
-test('gradients on WebGPU repeat and agree with the CPU', { skip: longOnly }, async (t) => {
-  if ((await webgpu(t)) === undefined) return;
-  const { code, report } = await testGpu(t, [
-    ...twoRecipes,
-    '--backends',
-    'webgpu',
-    '--checks',
-    'gradients',
-  ]);
-  assert.equal(code, 0, report);
-});
-
-/**
- * The stand-in interprets every kernel, so all recipes take long. Speed is measured on GPUs that
- * only count. A report begins with doctor, which trains on each GPU, so only the checks with several
- * workers get four.
- */
-const onStandIn = [
-  { flags: '--checks gradients', computes: true },
-  { flags: '--checks workers,recipes', computes: true, gpus: 4 },
-  { flags: '--checks card', computes: true, fewestRows: 4 },
-  { flags: '--checks speed', computes: false, gpus: 4 },
-];
-
-for (const { flags, computes, gpus = 1, fewestRows = 5 } of onStandIn)
-  test(`${flags} holds on the stand-in`, { skip: withoutCuda || longOnly }, async (t) => {
-    const args = ['--backends', 'cuda', ...flags.split(' ')];
-    const { code, report } = await testGpu(t, args, await createEnvironment(t, { gpus, computes }));
-    assert.equal(code, 0, report);
-    assert.ok(report.match(/^\| cuda \| /gm)!.length >= fewestRows, report);
   });
+
+  test('WebGPU gradients are deterministic and match the CPU', { skip: longOnly }, async (t) => {
+    if ((await webgpu(t)) === undefined) return;
+    const { code, report } = await testGpu(t, [
+      ...twoRecipes,
+      '--backends',
+      'webgpu',
+      '--checks',
+      'gradients',
+    ]);
+    assert.equal(code, 0, report);
+  });
+
+  for (const { flags, computes, gpus = 1, fewestRows = 5 } of onStandIn)
+    test(
+      `the checks of ${flags} pass on the simulated GPU`,
+      { skip: withoutCuda || longOnly },
+      async (t) => {
+        const args = ['--backends', 'cuda', ...flags.split(' ')];
+        const { code, report } = await testGpu(
+          t,
+          args,
+          await createEnvironment(t, { gpus, computes }),
+        );
+        assert.equal(code, 0, report);
+        assert.ok(report.match(/^\| cuda \| /gm)!.length >= fewestRows, report);
+      },
+    );
+});

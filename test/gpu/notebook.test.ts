@@ -7,7 +7,7 @@ import { launch, root, temporaryDirectory } from '../support/harness.ts';
 
 const skip = process.platform === 'linux' ? false : 'notebooks with GPUs run on Linux';
 
-test('the notebook stops as soon as a worker has failed, and names it', { skip }, async (t) => {
+test('the GPU notebook stops at the first failed worker and names it', { skip }, async (t) => {
   const notebook = await readFile(join(root, 'examples/gpus.ipynb'), 'utf8');
   const { cells } = JSON.parse(notebook) as { cells: { source: string[] }[] };
   const texts = cells.map(({ source }) => source.join(''));

@@ -19,7 +19,7 @@ import { allDigits } from '../../support/few-digits.ts';
 import { longOnly } from '../../support/form.ts';
 
 test(
-  'a base is uploaded once, and so is the data',
+  'a frozen base model and the data are uploaded to the GPU once',
   { skip: withoutCuda || longOnly },
   async (t) => {
     const directory = await temporaryDirectory(t);

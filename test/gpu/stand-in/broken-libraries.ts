@@ -1,6 +1,6 @@
 /** A GPU that fails under a worker's computations. failures.test.ts runs this file on the stand-in. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import { initialFlat, mnistArguments, newestArithmetic } from '@lockstep/shared';
 import { loadBackend } from '@lockstep/tensorflow';
@@ -20,38 +20,40 @@ for (const [network, manifest] of Object.entries(compute.manifests))
 const job = { phase: 1, round: 1, shards: [0], samples: new Uint8Array(0) };
 await compute.gradient(job);
 
-for (const [part, message] of [
-  ['cudnn', /^cuDNN has failed on this GPU \(.*CUDNN_STATUS_EXECUTION_FAILED.* --arithmetic 7,/],
-  ['cublas', /^The GPU may have failed \(.*failed to launch/],
-] as const)
-  test(`${part} fails in a round, and in the checks before the first`, async (t) => {
-    breakGpu(directory, process.pid, part);
-    t.after(() => breakGpu(directory, process.pid, 'none'));
-    await assert.rejects(compute.gradient(job), { code: 'compute-failed', message });
-    await assert.rejects(compute.fingerprint(), { code: 'compute-failed', message });
+describe('broken CUDA libraries', () => {
+  for (const [part, message] of [
+    ['cudnn', /^cuDNN has failed on this GPU \(.*CUDNN_STATUS_EXECUTION_FAILED.* --arithmetic 7,/],
+    ['cublas', /^The GPU may have failed \(.*failed to launch/],
+  ] as const)
+    test(`a failure of ${part} is reported in training and in the startup checks`, async (t) => {
+      breakGpu(directory, process.pid, part);
+      t.after(() => breakGpu(directory, process.pid, 'none'));
+      await assert.rejects(compute.gradient(job), { code: 'compute-failed', message });
+      await assert.rejects(compute.fingerprint(), { code: 'compute-failed', message });
+    });
+
+  test('CUDA is told to load its kernels lazily', () => {
+    assert.equal(process.env['CUDA_MODULE_LOADING'], 'LAZY');
   });
 
-test('CUDA is told to load its kernels lazily', () => {
-  assert.equal(process.env['CUDA_MODULE_LOADING'], 'LAZY');
-});
-
-test("a TensorFlow that takes no GPU names the installer, unless it is the installer's", async (t) => {
-  const refuse = async (): Promise<string> =>
-    (await gpuRefusal({ index: 0, uuid: gpuUuid(0), name: oneA100.name }, 'it takes the CPU'))
-      .message;
-  assert.match(await refuse(), /TF_CPP_MIN_LOG_LEVEL=0/);
-  const store = storeDirectory();
-  t.after(() => (process.env['LOCKSTEP_NATIVE_DIR'] = store));
-  process.env['LOCKSTEP_NATIVE_DIR'] = directory;
-  assert.match(await refuse(), /own addon.*lockstep-native\S* --cuda'/);
-});
-
-test('another process takes the memory, and the failed round leaves no tensor', async () => {
-  takeMemory(directory, process.pid, oneA100.memoryMebibytes - 200);
-  const before = compute.tensorCount();
-  await assert.rejects(compute.gradient({ ...job, batchSize: 20_000 }), {
-    code: 'gpu-unavailable',
-    message: /memory is full.* --shards 4,.*other processes/,
+  test('a TensorFlow that finds no GPU recommends the installer, unless installed by it', async (t) => {
+    const refuse = async (): Promise<string> =>
+      (await gpuRefusal({ index: 0, uuid: gpuUuid(0), name: oneA100.name }, 'it takes the CPU'))
+        .message;
+    assert.match(await refuse(), /TF_CPP_MIN_LOG_LEVEL=0/);
+    const store = storeDirectory();
+    t.after(() => (process.env['LOCKSTEP_NATIVE_DIR'] = store));
+    process.env['LOCKSTEP_NATIVE_DIR'] = directory;
+    assert.match(await refuse(), /own addon.*lockstep-native\S* --cuda'/);
   });
-  assert.equal(compute.tensorCount(), before);
+
+  test('running out of GPU memory fails the round without leaking tensors', async () => {
+    takeMemory(directory, process.pid, oneA100.memoryMebibytes - 200);
+    const before = compute.tensorCount();
+    await assert.rejects(compute.gradient({ ...job, batchSize: 20_000 }), {
+      code: 'gpu-unavailable',
+      message: /memory is full.* --shards 4,.*other processes/,
+    });
+    assert.equal(compute.tensorCount(), before);
+  });
 });

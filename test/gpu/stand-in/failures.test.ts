@@ -37,7 +37,7 @@ function assertEnginesFit(t: TestContext, convolutionsFile: string, card: Card):
   assert.ok(engines.length >= 20 && largest > 0 && largest <= workspaceMebibytes);
 }
 
-describe('on the stand-in', { skip: withoutCuda }, () => {
+describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
   for (const [machine, sentence] of [
     [{ busyGpus: [0] }, /CUDA_ERROR_OUT_OF_MEMORY\. Other processes fill its memory/],
     [{ contextError: 46 }, /CUDA_ERROR_DEVICE_UNAVAILABLE\. It is in exclusive/],
@@ -46,7 +46,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     [{ initError: 999 }, /cuInit gives CUDA_ERROR_UNKNOWN\. Check it/],
     [{ broken: 'gpu' }, /CUDA_ERROR_ECC_UNCORRECTABLE\. Check it/],
   ] as const)
-    test(`a GPU with ${JSON.stringify(machine)} is refused in the driver's words`, async (t) => {
+    test(`rejects a GPU with ${JSON.stringify(machine)}, quoting the driver`, async (t) => {
       const directory = await temporaryDirectory(t);
       const flags = ['--gpu', '0', '--connect', `ipc://${directory}/nobody`];
       const worker = start(t, 'worker', flags, await standIn(directory, machine));
@@ -59,7 +59,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     ['mesh', longOnly],
   ] as const)
     test(
-      `the default GAN and the real cuDNN's workspaces fit a card of 4 GB that pins no read-only memory (${topology})`,
+      `the default GAN and cuDNN's workspaces fit a 4 GB card (${topology})`,
       { skip },
       async (t) => {
         const convolutionsFile = join(await temporaryDirectory(t), 'convolutions.jsonl');
@@ -95,7 +95,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     ['shard', { memoryMebibytes: 1000 }, /OOM when allocating/],
   ] as const)
     test(
-      `a ${what} that does not fit changes no engine, and the advised --shards train`,
+      `a ${what} that does not fit fails without fallback; the advised --shards works`,
       { skip: longOnly },
       async (t) => {
         const { code, output, counts } = await train(t, machine, '--steps 2');
@@ -110,19 +110,19 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
   const neverFits = { ...laptop, workspaceMebibytes: 3000 };
   const oneSmallStep = '--steps 1 --batch-size 8 --set width=16 depth=0 --grid-every 0';
 
-  test('a workspace that never fits ends a new run, which takes no other engine', async (t) => {
+  test('a cuDNN workspace that never fits ends the run without engine fallback', async (t) => {
     const { code, output, counts } = await train(t, neverFits, oneSmallStep);
     assert.deepEqual([code, counts.fallbackConvolutions], [12, 0], output);
     assert.match(output, /workspace/);
   });
 
-  test('a run of arithmetic 7 takes the engine that fits, as it did when it began', async (t) => {
+  test('a run with --arithmetic 7 falls back to a cuDNN engine that fits', async (t) => {
     const { code, output, counts } = await train(t, neverFits, `${oneSmallStep} --arithmetic 7`);
     assert.ok(code === 0 && counts.fallbackConvolutions > 0, output);
   });
 
   test(
-    'a first engine that fails names the option with which the run trains',
+    'a failing cuDNN engine suggests an option with which the run trains',
     { skip: longOnly },
     async (t) => {
       const machine = { firstEngineFails: true };
@@ -133,7 +133,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     },
   );
 
-  test("failures of cuBLAS, cuDNN and memory are the GPU's, at the start and in a round", (t) =>
+  test('reports cuBLAS, cuDNN and memory errors as GPU failures', (t) =>
     assertPassesOnStandIn(t, 'test/gpu/stand-in/broken-libraries.ts', { computes: false }));
 
   test('doctor names a cuDNN that does not work', { skip: longOnly }, async (t) => {
@@ -146,6 +146,6 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     assert.match(doctor.output(), /cuDNN has failed on this GPU/);
   });
 
-  test('TF32 causes no false alarm', (t) =>
+  test('TF32 rounding does not fail the startup checks', (t) =>
     assertPassesOnStandIn(t, 'test/gpu/stand-in/tf32.ts', { hasTensorCores: true }));
 });

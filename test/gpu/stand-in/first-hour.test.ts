@@ -43,24 +43,24 @@ async function install(t: TestContext, differences: Partial<Machine>) {
   return { output, opened };
 }
 
-describe('on the stand-in', { skip: withoutCuda }, () => {
-  test('the installer tries one GPU, and a free one', async (t) => {
+describe('first use of a GPU on the stand-in', { skip: withoutCuda }, () => {
+  test('the installer tests only one GPU, and picks a free one', async (t) => {
     const { output, opened } = await install(t, { gpus: 4, busyGpus: [0, 1, 3] });
     assert.doesNotMatch(output, /No GPU was usable/);
     assert.equal(opened, 0b0100);
   });
 
-  test('where all GPUs are busy, it installs all the same, and says why it took the CPU', async (t) => {
+  test('the installer succeeds when all GPUs are busy, and says so', async (t) => {
     const { output } = await install(t, { gpus: 2, busyGpus: [0, 1] });
     assert.match(output, /No GPU was usable just now \(on GPU 0 it ended with .* other processes/);
   });
 
-  test('it tries a convolution, and quotes a cuDNN that fails', async (t) => {
+  test("the installer tests a convolution and quotes cuDNN's error", async (t) => {
     const { output } = await install(t, { broken: 'cudnn' });
     assert.match(output, /No GPU was usable just now \(on GPU 0 .*CUDNN_STATUS_EXECUTION_FAILED/);
   });
 
-  test("the real cuDNN takes none of its parts from the system's, under any name", async (t) => {
+  test("the installed cuDNN loads none of the system's cuDNN libraries", async (t) => {
     const directory = await temporaryDirectory(t);
     const machine = await standIn(directory);
     const build = join(storeDirectory(), 'cuda');

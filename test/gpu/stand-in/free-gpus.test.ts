@@ -14,7 +14,7 @@ import { standIn, withoutCuda } from './stand-in.ts';
 const timeoutMs = 600_000;
 
 describe('free GPUs on the stand-in', { skip: withoutCuda }, () => {
-  test('a run and a worker pass over a full GPU, and over each other', async (t) => {
+  test("a run and a worker skip full GPUs and each other's GPUs", async (t) => {
     const directory = await temporaryDirectory(t);
     const machine = await standIn(directory, { gpus: 4, busyGpus: [1] });
     const environment = { ...machine, CUDA_VISIBLE_DEVICES: '1,2,3' };

@@ -56,7 +56,7 @@ const ways = [
 const references = new Map<string, ReturnType<typeof train>>();
 
 for (const { title, both, gpu, tolerance = 1e-4, skip = false } of ways)
-  test(`llama ${title} agrees with the CPU`, { skip: withoutCuda || skip }, async (t) => {
+  test(`Llama ${title} on the GPU matches the CPU`, { skip: withoutCuda || skip }, async (t) => {
     if (!requireBuild(t)) return;
     const onCpu = `${both}--backend tensorflow --precision float32`;
     if (!references.has(onCpu)) references.set(onCpu, train(t, onCpu));

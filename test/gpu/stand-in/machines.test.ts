@@ -54,13 +54,13 @@ async function loadedWorker(
   return worker;
 }
 
-describe('on the stand-in', { skip: withoutCuda }, () => {
+describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
   for (const [topology, way] of [
     ['auto', 'star'],
     ['mesh', 'replicas'],
   ] as const)
     test(
-      `four workers train the GAN on four GPUs (${way}), Prometheus shows it, and the run outlives a GPU that fails`,
+      `four workers train the GAN on four GPUs and survive one failing (${way})`,
       { skip: skipWithoutPrometheus || (topology === 'mesh' && longOnly) },
       async (t) => {
         const { directory, environment } = await machine(t, { gpus: 4 });
@@ -156,7 +156,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
       },
     );
 
-  test("the installed libraries and compilers are taken, whatever the system's search paths have", async (t) => {
+  test("prefers the installed libraries and compilers over the system's", async (t) => {
     const { directory, environment } = await machine(t);
     const system = join(directory, 'system');
     await mkdir(system);
@@ -186,13 +186,13 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     assert.equal(existsSync(join(system, 'used')), false);
   });
 
-  test("a worker prints only Lockstep's own lines, also where oneDNN is on, as it is with AVX-512", async (t) => {
+  test('a worker prints no TensorFlow notices, even with oneDNN on', async (t) => {
     const { environment } = await machine(t);
     const worker = await loadedWorker(t, { ...environment, TF_ENABLE_ONEDNN_OPTS: '1' });
     assert.match(worker.output(), /^\S+ INFO Backend cuda on Stand-in A100 .*\n$/);
   });
 
-  test('a library that is gone is named, in a warning where the worker takes the CPU instead', async (t) => {
+  test('names a missing library, in a warning if falling back to the CPU', async (t) => {
     const { directory, environment } = await machine(t);
     const whole = join(storeDirectory(), 'cuda');
     const damaged = join(directory, 'native/cuda');
@@ -249,7 +249,7 @@ describe('on the stand-in', { skip: withoutCuda }, () => {
     ['8.0', '470.256.02', '525.60'],
     ['9.0', '535.183.01', '555'],
   ] as const)
-    test(`driver ${driver} is too old for compute capability ${computeCapability}, and the worker says which is not`, async (t) => {
+    test(`a worker rejects driver ${driver} for compute capability ${computeCapability} and names a newer one`, async (t) => {
       const worker = await loadedWorker(
         t,
         (await machine(t, { computeCapability, driver })).environment,

@@ -61,7 +61,7 @@ async function trainOnGpus(t: TestContext, gpus: number, topology: string): Prom
 }
 
 test(
-  'the default GAN has the losses of the CPU, and equal bits for one GPU and several, in a star and as replicas, through a kill',
+  'the default GAN is bit-identical across GPU counts, topologies and a killed worker',
   { skip: withoutCuda },
   async (t) => {
     if (!requireBuild(t)) return;

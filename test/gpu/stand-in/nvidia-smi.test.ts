@@ -46,7 +46,7 @@ async function createMachine(t: TestContext, first: NvidiaSmi) {
   };
 }
 
-test('a slow driver is waited for, with advice that helps', async (t) => {
+test('waits for a slow driver and prints working advice', async (t) => {
   const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const found = gpusForWorkers(auto, env, log, cudaWorks);
@@ -56,7 +56,7 @@ test('a slow driver is waited for, with advice that helps', async (t) => {
   t.mock.timers.reset();
 });
 
-test('a driver that hangs is waited for once, and the CPU is taken with a warning', async (t) => {
+test('waits once for a hung driver, then uses the CPU with a warning', async (t) => {
   const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const found = gpusForWorkers(auto, env, log, cudaWorks);
@@ -74,7 +74,7 @@ for (const nvidiaSmi of [
   { lostGpus: [3] },
   { lostGpus: [0, 2] },
 ])
-  test(`beside lost GPUs the others keep their indices: ${JSON.stringify(nvidiaSmi)}`, async (t) => {
+  test(`healthy GPUs keep their indices when others are lost: ${JSON.stringify(nvidiaSmi)}`, async (t) => {
     const { env, log, warnings } = await createMachine(t, nvidiaSmi);
     const healthy = [0, 1, 2, 3].filter((index) => !nvidiaSmi.lostGpus.includes(index));
     const { gpus, problem } = await listGpus(env);
@@ -103,7 +103,7 @@ test('a lost GPU keeps its place in CUDA_VISIBLE_DEVICES', async (t) => {
   await assert.rejects(visibleGpus({ ...env, CUDA_VISIBLE_DEVICES: '1' }), { fault: 'broken' });
 });
 
-test('with all GPUs lost, a team takes the CPU with a warning', async (t) => {
+test('a multi-process worker uses the CPU with a warning if all GPUs are lost', async (t) => {
   const { env, log, warnings } = await createMachine(t, { lostGpus: [0, 1, 2, 3] });
   const { gpus } = await findDevices({ backend: 'auto', processes: 2 }, env, log);
   assert.deepEqual(gpus, [undefined, undefined]);
@@ -137,7 +137,7 @@ test(
   },
 );
 
-test('during a run, metrics follow GPUs that are lost, and a driver that turns slow', async (t) => {
+test('metrics reflect lost GPUs and a slow driver during a run', async (t) => {
   const { env, change } = await createMachine(t, {});
   let timeMs = 0;
   const { registry } = createMetrics({

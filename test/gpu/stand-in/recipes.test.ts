@@ -87,7 +87,7 @@ async function exercise(t: TestContext, recipes: readonly string[]) {
 const representatives = ['conv-gan', 'dcgan', 'classifier'];
 
 test(
-  'phases, evaluations and samples run on the GPU, and each downloads its result once',
+  'phases, evaluations and sampling run on the GPU with one download each',
   { skip: withoutCuda },
   (t) =>
     exercise(
@@ -102,22 +102,25 @@ test(
     ),
 );
 
-test('so they do with XLA, and in every precision', { skip: withoutCuda || longOnly }, (t) =>
-  exercise(t, [
-    'gan:xla',
-    'dcgan:xla',
-    'gan:graph:bf16',
-    'dcgan:graph:bf16',
-    'gan:graph:float32',
-    'gpt:xla',
-  ]),
+test(
+  'phases, evaluations and sampling stay on the GPU with XLA in every precision',
+  { skip: withoutCuda || longOnly },
+  (t) =>
+    exercise(t, [
+      'gan:xla',
+      'dcgan:xla',
+      'gan:graph:bf16',
+      'dcgan:graph:bf16',
+      'gan:graph:float32',
+      'gpt:xla',
+    ]),
 );
 
-test('LoRA', { skip: withoutCuda }, async (t) => {
+test('LoRA on the GPU', { skip: withoutCuda }, async (t) => {
   const [line = '', inHalf = ''] = await countCalls(t, ['llama', 'llama:graph:half']);
 
   await t.test(
-    'a step moves the adapter, its gradient and tokens, and each generated token its logits',
+    'transfers only the adapter, gradients and tokens per step, and logits per generated token',
     () => {
       const { gradientBytes, step, samples } = JSON.parse(line) as Exercised;
       // The base has 54 kB.
@@ -129,14 +132,11 @@ test('LoRA', { skip: withoutCuda }, async (t) => {
     },
   );
 
-  await t.test(
-    'with --precision half, every product has 16 bits, and nothing falls to the CPU',
-    () => {
-      const { step } = JSON.parse(inHalf) as Exercised;
-      assert.ok(
-        step.products > 0 && step.products16 === step.products && step.downloads === 1,
-        inHalf,
-      );
-    },
-  );
+  await t.test('--precision half uses 16-bit products without CPU fallback', () => {
+    const { step } = JSON.parse(inHalf) as Exercised;
+    assert.ok(
+      step.products > 0 && step.products16 === step.products && step.downloads === 1,
+      inHalf,
+    );
+  });
 });

@@ -3,7 +3,7 @@ import { assertPassesOnStandIn } from './run-test-file.ts';
 import { withoutCuda } from './stand-in.ts';
 
 test(
-  'replicas on a GPU have the bits of a star, and a missing wait shows',
+  'GPU replicas match the parameter server bit for bit, and missing synchronization is detected',
   { skip: withoutCuda },
   (t) => assertPassesOnStandIn(t, 'test/gpu/stand-in/replicas.ts'),
 );

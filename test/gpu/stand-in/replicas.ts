@@ -3,7 +3,7 @@
  * registered shared memory. replicas.test.ts runs this file on the stand-in that computes.
  */
 import assert from 'node:assert/strict';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import {
   coordinatesOf,
@@ -87,37 +87,6 @@ const workersByWire: Record<string, number[]> = isLong
   ? { float32: [1, 2, 3], 'bf16-both': [2], 'fp8-int8': [3] }
   : { float32: [3] };
 
-for (const [wire, workerCounts] of Object.entries(workersByWire))
-  test(`--wire ${wire}: ${workerCounts.join(', ')} replicas on GPUs give the weights, losses and evaluations of a star`, async (t) => {
-    for (const workers of workerCounts) {
-      const results: number[] = [];
-      const driver = driverWith('cuMemHostRegister_v2', (register) => (...args) => {
-        results.push(register(...args));
-        return results.at(-1)!;
-      });
-      const run = await train(t, ['--wire', wire, '--workers', String(workers)], { driver });
-      assert.deepEqual(await resultOf(run), await starResult(t, wire));
-      await assertLent(run);
-      assert.match(run.output(), /weights and optimizer stay on the GPU/);
-      // Only the memory of exchanges is registered, and the driver refuses none of it.
-      if (workers === 1) assert.deepEqual(results, []);
-      else assert.ok(results.includes(0) && !results.includes(invalidValue), results.join());
-    }
-  });
-
-test('so they do when their slices travel in messages', async (t) => {
-  const run = await train(t, ['--workers', '2', '--carrier', 'inline']);
-  assert.deepEqual(await resultOf(run), await starResult(t));
-});
-
-for (const wait of ['cuStreamWaitEvent', 'cuStreamSynchronize'])
-  test(`without ${wait}, the check of a GPU finds wrong numbers`, async () => {
-    const { accelerator } = await gpuBackend({ driver: driverWith(wait, () => () => 0) });
-    assert.match(findDisagreement(accelerator!.openGpu!(assert.fail)) ?? 'nothing', / instead of /);
-    // Kernels that nobody has waited for would write into the tensors of later tests.
-    assert.equal(nvidiaDriver('cuCtxSynchronize()')(), 0);
-  });
-
 /** Where a GPU's memory can run out once it holds a replica. */
 type Place = 'the first round' | 'a later round' | 'an exchange' | 'an evaluation';
 
@@ -183,107 +152,11 @@ const shortages = [
   ['an evaluation', 1],
 ] as const;
 
-for (const [place, workers] of isLong ? shortages : shortages.slice(0, 2))
-  test(`a replica that lacks memory in ${place} moves to the host, and keeps its bits`, async (t) => {
-    const { wrap, hasFailed } = runOutOfMemory(place);
-    const run = await train(t, ['--workers', String(workers)], { wrap });
-    assert.deepEqual(await resultOf(run), await starResult(t));
-    await assertLent(run);
-    assert.ok(hasFailed());
-  });
-
-test('a tensor that a kernel has overwritten is read anew', async () => {
-  const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
-  const flat = gpu.allocate(2);
-  for (const values of [Float32Array.of(1, 2), Float32Array.of(3, 4)]) {
-    gpu.upload(flat, values);
-    gpu.wait();
-    assert.deepEqual(flat.tensor.dataSync(), values);
-  }
-});
-
-test('neither pinned memory nor tensors grow from one run and its replica to the next', async () => {
-  const recipe = builtInRecipe('gan');
-  const run = { seed: 5, batchSize: 2, shardCount: 1, arithmetic: newestArithmetic };
-  const backend = backendFor({ ...run, execution: 'graph' }, await gpuBackend());
-  const samples = new Uint8Array(2 * 784);
-  const held = new Set<string>();
-  for (let life = 0; life < 3; life += 1) {
-    const compute = await createCompute({ backend, recipe, run });
-    const replica = await replicaOf(compute, recipe);
-    (await replica.gradient({ phase: 0, round: 0, shards: [0], samples })).close(false);
-    await replica.read({ array: 0, start: 0, end: 1000 });
-    replica.dispose();
-    compute.dispose();
-    const { pinnedBytes } = countsOf(process.env['STAND_IN_DIRECTORY']!, process.pid);
-    held.add(`${pinnedBytes} bytes, ${tf.memory().numTensors} tensors`);
-  }
-  assert.equal(held.size, 1, [...held].join('; '));
-});
-
 const staged = [
   ['dcgan', { wire: 'bf16' }],
   ['gpt', {}],
   ['gan', { precision: 'bf16' }],
 ] as const;
-
-for (const [name, way] of isLong ? staged : staged.slice(0, 1))
-  test(`${name}: stages pass their comparison, and a replica's sums are a star's, round after round`, async () => {
-    const recipe = builtInRecipe(name);
-    const run = {
-      seed: 5,
-      batchSize: 3,
-      shardCount: 3,
-      arithmetic: newestArithmetic,
-      execution: 'graph' as const,
-      ...way,
-    };
-    const backend = backendFor(run, await gpuBackend());
-    const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
-    const replica = await replicaOf(compute, recipe);
-    const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[0]!), run.batchSize);
-    const tensorCounts = new Set<number>();
-    for (const round of isLong ? [0, 2, 4] : [0, 2]) {
-      const samples = new Uint8Array(sampleBytes(blocks));
-      samples.set(fixedSamples(blocks[0]!.input, run.batchSize + round).subarray(-samples.length));
-      const job = { phase: 0, round, shards: [0, 1, 2], samples };
-      const { sums, outcomes, close } = await replica.gradient(job);
-      const total = sums!.read(
-        0,
-        { start: 0, end: sums!.length },
-        () => new Float32Array(sums!.length),
-      );
-      close(false);
-      const apart = await compute.gradient(job);
-      assert.deepEqual(outcomes, apart.outcomes);
-      assert.equal(
-        total.findIndex((sum, index) => !Object.is(sum, apart.flats[0]![index])),
-        -1,
-      );
-      tensorCounts.add(compute.tensorCount());
-    }
-    assert.equal(tensorCounts.size, 1, 'no tensor leaks');
-    replica.dispose();
-    compute.dispose();
-  });
-
-// The stand-in takes minutes for the larger recipes.
-for (const [name, recipe, way] of isLong ? buckets.cases : buckets.cases.slice(0, 2))
-  test(`a GPU's buckets have the bits of the whole gradient, with ${name}`, async () => {
-    const run = {
-      ...buckets.run,
-      arithmetic: newestArithmetic,
-      execution: 'graph' as const,
-      ...way,
-    };
-    const backend = backendFor(run, await gpuBackend());
-    const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
-    const replica = await replicaOf(compute, recipe);
-    const counts = await buckets.assertEqualInBuckets(replica, recipe, compute.tensorCount);
-    assert.ok(counts.includes(8));
-    replica.dispose();
-    compute.dispose();
-  });
 
 /** The PTX with the first `find` of a kernel replaced. */
 function changed(kernel: string, find: string, replace: string): string {
@@ -292,75 +165,211 @@ function changed(kernel: string, find: string, replace: string): string {
   return kernelsPtx.slice(0, at) + replace + kernelsPtx.slice(at + find.length);
 }
 
-test('a GPU that computes any kernel otherwise is noticed before training', async () => {
-  const disagreement = async (ptx: string) =>
-    findDisagreement((await gpuBackend({ ptx })).accelerator!.openGpu!(assert.fail));
-  assert.equal(await disagreement(kernelsPtx), undefined);
-  for (const [kernel, find, replace] of [
-    ['add', 'add.rn.f32', 'sub.rn.f32'],
-    ['multiply', 'mul.rn.f64', 'add.rn.f64'],
-    ['roundToBfloat16', '32767', '32768'],
-    ['roundToBytes', 'max.u32', 'min.u32'],
-    ['squares', 'mul.rn.f64', 'mul.rn.f32'],
-    ['update', 'sqrt.rn.f32', 'mov.f32'],
-    ['moveState', 'mul.rn.f32', 'div.rn.f32'],
-    ['scatter', 'ld.global.f32', 'ld.global.u16'],
-    ['noise', 'mul.hi.u32', 'mul.lo.s32'],
-    ['noise', 'sqrt.rn.f64', 'mov.f64'],
-  ] as const)
-    assert.match(
-      (await disagreement(changed(kernel, find, replace))) ?? 'nothing',
-      / instead of /,
-      kernel,
-    );
-});
+describe('GPU replicas', () => {
+  for (const [wire, workerCounts] of Object.entries(workersByWire))
+    test(`--wire ${wire}: ${workerCounts.join(', ')} replicas match the parameter server's weights, losses and evaluations`, async (t) => {
+      for (const workers of workerCounts) {
+        const results: number[] = [];
+        const driver = driverWith('cuMemHostRegister_v2', (register) => (...args) => {
+          results.push(register(...args));
+          return results.at(-1)!;
+        });
+        const run = await train(t, ['--wire', wire, '--workers', String(workers)], { driver });
+        assert.deepEqual(await resultOf(run), await starResult(t, wire));
+        await assertLent(run);
+        assert.match(run.output(), /weights and optimizer stay on the GPU/);
+        // Only the memory of exchanges is registered, and the driver refuses none of it.
+        if (workers === 1) assert.deepEqual(results, []);
+        else assert.ok(results.includes(0) && !results.includes(invalidValue), results.join());
+      }
+    });
 
-test('a check that fails leaves no kernel running on the memory that it frees', async () => {
-  const { accelerator } = await gpuBackend({ ptx: changed('squares', 'mul.rn.f64', 'mul.rn.f32') });
-  const gpu = accelerator!.openGpu!(assert.fail);
-  const calls: string[] = [];
-  const disagreement = findDisagreement({
-    ...gpu,
-    update(update) {
-      calls.push('update');
-      gpu.update(update);
-    },
-    wait() {
-      calls.push('wait');
+  test('match the parameter server when gradient slices are sent as messages', async (t) => {
+    const run = await train(t, ['--workers', '2', '--carrier', 'inline']);
+    assert.deepEqual(await resultOf(run), await starResult(t));
+  });
+
+  for (const wait of ['cuStreamWaitEvent', 'cuStreamSynchronize'])
+    test(`the GPU self-check detects wrong results without ${wait}`, async () => {
+      const { accelerator } = await gpuBackend({ driver: driverWith(wait, () => () => 0) });
+      assert.match(
+        findDisagreement(accelerator!.openGpu!(assert.fail)) ?? 'nothing',
+        / instead of /,
+      );
+      // Kernels that nobody has waited for would write into the tensors of later tests.
+      assert.equal(nvidiaDriver('cuCtxSynchronize()')(), 0);
+    });
+
+  for (const [place, workers] of isLong ? shortages : shortages.slice(0, 2))
+    test(`a replica out of memory in ${place} moves to the host with identical results`, async (t) => {
+      const { wrap, hasFailed } = runOutOfMemory(place);
+      const run = await train(t, ['--workers', String(workers)], { wrap });
+      assert.deepEqual(await resultOf(run), await starResult(t));
+      await assertLent(run);
+      assert.ok(hasFailed());
+    });
+
+  test('a tensor overwritten by a kernel is downloaded again', async () => {
+    const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
+    const flat = gpu.allocate(2);
+    for (const values of [Float32Array.of(1, 2), Float32Array.of(3, 4)]) {
+      gpu.upload(flat, values);
       gpu.wait();
-    },
+      assert.deepEqual(flat.tensor.dataSync(), values);
+    }
   });
-  assert.match(disagreement!, /^the norm of a gradient/);
-  assert.deepEqual(calls.slice(-2), ['update', 'wait']);
-});
 
-test("a GPU draws the noise of a CPU, over many of its logarithms' and sines' arguments", async () => {
-  const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
-  const length = 1001;
-  const count = isLong ? 20_000 : 100;
-  const flat = gpu.allocate(length * count);
-  const found = gpu.staging('noise')(length * count);
-  gpu.drawRows(flat, 'normal', length, coordinatesOf(5, 6, 7, 8));
-  gpu.download(found, flat);
-  gpu.wait();
-  const expected = inputRows({ shape: [length], distribution: 'normal' }, 5, 6, 7, 8, count);
-  assert.equal(
-    expected.findIndex((number, index) => !Object.is(number, found[index])),
-    -1,
-  );
-});
-
-test('a GPU that was noticed trains in a star, with a warning, to the same weights', async (t) => {
-  const faulty = await train(t, ['--workers', '1'], {
-    ptx: changed('update', 'sqrt.rn.f32', 'mov.f32'),
+  test('leak neither pinned memory nor tensors between runs', async () => {
+    const recipe = builtInRecipe('gan');
+    const run = { seed: 5, batchSize: 2, shardCount: 1, arithmetic: newestArithmetic };
+    const backend = backendFor({ ...run, execution: 'graph' }, await gpuBackend());
+    const samples = new Uint8Array(2 * 784);
+    const held = new Set<string>();
+    for (let life = 0; life < 3; life += 1) {
+      const compute = await createCompute({ backend, recipe, run });
+      const replica = await replicaOf(compute, recipe);
+      (await replica.gradient({ phase: 0, round: 0, shards: [0], samples })).close(false);
+      await replica.read({ array: 0, start: 0, end: 1000 });
+      replica.dispose();
+      compute.dispose();
+      const { pinnedBytes } = countsOf(process.env['STAND_IN_DIRECTORY']!, process.pid);
+      held.add(`${pinnedBytes} bytes, ${tf.memory().numTensors} tensors`);
+    }
+    assert.equal(held.size, 1, [...held].join('; '));
   });
-  assert.match(
-    faulty.output(),
-    /warn.*Worker local-0: Its GPU does not compute as the coordinator does: an update by \w+ gives/i,
-  );
-  assert.deepEqual(
-    (await eventsNamed(faulty, 'topology')).map(({ way }) => way),
-    ['star'],
-  );
-  assert.deepEqual(await resultOf(faulty), await starResult(t));
+
+  for (const [name, way] of isLong ? staged : staged.slice(0, 1))
+    test(`${name}: staged gradients match the parameter server's sums in every round`, async () => {
+      const recipe = builtInRecipe(name);
+      const run = {
+        seed: 5,
+        batchSize: 3,
+        shardCount: 3,
+        arithmetic: newestArithmetic,
+        execution: 'graph' as const,
+        ...way,
+      };
+      const backend = backendFor(run, await gpuBackend());
+      const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
+      const replica = await replicaOf(compute, recipe);
+      const blocks = sampleBlocks(dataInputsOf(recipe, recipe.phases[0]!), run.batchSize);
+      const tensorCounts = new Set<number>();
+      for (const round of isLong ? [0, 2, 4] : [0, 2]) {
+        const samples = new Uint8Array(sampleBytes(blocks));
+        samples.set(
+          fixedSamples(blocks[0]!.input, run.batchSize + round).subarray(-samples.length),
+        );
+        const job = { phase: 0, round, shards: [0, 1, 2], samples };
+        const { sums, outcomes, close } = await replica.gradient(job);
+        const total = sums!.read(
+          0,
+          { start: 0, end: sums!.length },
+          () => new Float32Array(sums!.length),
+        );
+        close(false);
+        const apart = await compute.gradient(job);
+        assert.deepEqual(outcomes, apart.outcomes);
+        assert.equal(
+          total.findIndex((sum, index) => !Object.is(sum, apart.flats[0]![index])),
+          -1,
+        );
+        tensorCounts.add(compute.tensorCount());
+      }
+      assert.equal(tensorCounts.size, 1, 'no tensor leaks');
+      replica.dispose();
+      compute.dispose();
+    });
+
+  // The stand-in takes minutes for the larger recipes.
+  for (const [name, recipe, way] of isLong ? buckets.cases : buckets.cases.slice(0, 2))
+    test(`gradient buckets are bit-identical to the whole gradient, with ${name}`, async () => {
+      const run = {
+        ...buckets.run,
+        arithmetic: newestArithmetic,
+        execution: 'graph' as const,
+        ...way,
+      };
+      const backend = backendFor(run, await gpuBackend());
+      const compute = await createCompute({ backend, recipe, run, warn: assert.fail });
+      const replica = await replicaOf(compute, recipe);
+      const counts = await buckets.assertEqualInBuckets(replica, recipe, compute.tensorCount);
+      assert.ok(counts.includes(8));
+      replica.dispose();
+      compute.dispose();
+    });
+
+  test('the self-check detects any miscomputing kernel before training', async () => {
+    const disagreement = async (ptx: string) =>
+      findDisagreement((await gpuBackend({ ptx })).accelerator!.openGpu!(assert.fail));
+    assert.equal(await disagreement(kernelsPtx), undefined);
+    for (const [kernel, find, replace] of [
+      ['add', 'add.rn.f32', 'sub.rn.f32'],
+      ['multiply', 'mul.rn.f64', 'add.rn.f64'],
+      ['roundToBfloat16', '32767', '32768'],
+      ['roundToBytes', 'max.u32', 'min.u32'],
+      ['squares', 'mul.rn.f64', 'mul.rn.f32'],
+      ['update', 'sqrt.rn.f32', 'mov.f32'],
+      ['moveState', 'mul.rn.f32', 'div.rn.f32'],
+      ['scatter', 'ld.global.f32', 'ld.global.u16'],
+      ['noise', 'mul.hi.u32', 'mul.lo.s32'],
+      ['noise', 'sqrt.rn.f64', 'mov.f64'],
+    ] as const)
+      assert.match(
+        (await disagreement(changed(kernel, find, replace))) ?? 'nothing',
+        / instead of /,
+        kernel,
+      );
+  });
+
+  test('a failed self-check waits for running kernels before freeing their memory', async () => {
+    const { accelerator } = await gpuBackend({
+      ptx: changed('squares', 'mul.rn.f64', 'mul.rn.f32'),
+    });
+    const gpu = accelerator!.openGpu!(assert.fail);
+    const calls: string[] = [];
+    const disagreement = findDisagreement({
+      ...gpu,
+      update(update) {
+        calls.push('update');
+        gpu.update(update);
+      },
+      wait() {
+        calls.push('wait');
+        gpu.wait();
+      },
+    });
+    assert.match(disagreement!, /^the norm of a gradient/);
+    assert.deepEqual(calls.slice(-2), ['update', 'wait']);
+  });
+
+  test('GPU noise is bit-identical to CPU noise over many arguments', async () => {
+    const gpu = (await gpuBackend()).accelerator!.openGpu!(assert.fail);
+    const length = 1001;
+    const count = isLong ? 20_000 : 100;
+    const flat = gpu.allocate(length * count);
+    const found = gpu.staging('noise')(length * count);
+    gpu.drawRows(flat, 'normal', length, coordinatesOf(5, 6, 7, 8));
+    gpu.download(found, flat);
+    gpu.wait();
+    const expected = inputRows({ shape: [length], distribution: 'normal' }, 5, 6, 7, 8, count);
+    assert.equal(
+      expected.findIndex((number, index) => !Object.is(number, found[index])),
+      -1,
+    );
+  });
+
+  test('a GPU that fails the self-check falls back to the star topology with a warning', async (t) => {
+    const faulty = await train(t, ['--workers', '1'], {
+      ptx: changed('update', 'sqrt.rn.f32', 'mov.f32'),
+    });
+    assert.match(
+      faulty.output(),
+      /warn.*Worker local-0: Its GPU does not compute as the coordinator does: an update by \w+ gives/i,
+    );
+    assert.deepEqual(
+      (await eventsNamed(faulty, 'topology')).map(({ way }) => way),
+      ['star'],
+    );
+    assert.deepEqual(await resultOf(faulty), await starResult(t));
+  });
 });

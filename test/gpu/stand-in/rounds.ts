@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import { initialFlat, sha256 } from '@lockstep/shared';
 import { openAccelerator } from '../../../packages/tensorflow/src/backends/accelerator/accelerator.ts';
@@ -76,63 +76,71 @@ const runs: [name: string, recipe: string, flags: string, ways: Way[]][] = [
 ];
 const ballot = { votes: () => [0, 1], note() {} };
 
-for (const [name, recipe, flags, taken] of runs)
-  for (const way of taken)
-    test(`${name}, in ${way}`, async (t) => {
-      const common = (await everyUpdateRun(t, 3)).map((each) =>
-        each === everyUpdate ? recipe : each,
-      );
-      const args = [...common, ...`${flags} ${ways[way]}`.split(' ')];
-      const run = await trainHere(t, { args, backendOf, ballot, warn: assert.fail });
-      const { weightsSha256, losses } = await resultOf(run);
-      assertStored(name, { weightsSha256, losses });
+describe('training rounds on a GPU', () => {
+  for (const [name, recipe, flags, taken] of runs)
+    for (const way of taken)
+      test(`${name} matches its stored hash in ${way}`, async (t) => {
+        const common = (await everyUpdateRun(t, 3)).map((each) =>
+          each === everyUpdate ? recipe : each,
+        );
+        const args = [...common, ...`${flags} ${ways[way]}`.split(' ')];
+        const run = await trainHere(t, { args, backendOf, ballot, warn: assert.fail });
+        const { weightsSha256, losses } = await resultOf(run);
+        assertStored(name, { weightsSha256, losses });
+      });
+
+  // A whole private run draws a secret key, and so has no hash.
+  test('clipped gradients of differential privacy match their stored hash', async () => {
+    const privacy = { maxGradNorm: 1 } as never;
+    const run = { seed: 5, batchSize: 6, shardCount: 3, arithmetic: 7, privacy };
+    const compute = await createCompute({
+      backend: await backendOf(),
+      recipe: builtInRecipe('vae'),
+      run,
     });
-
-// A whole private run draws a secret key, and so has no hash.
-test('the clipped gradients of a private round', async () => {
-  const privacy = { maxGradNorm: 1 } as never;
-  const run = { seed: 5, batchSize: 6, shardCount: 3, arithmetic: 7, privacy };
-  const compute = await createCompute({
-    backend: await backendOf(),
-    recipe: builtInRecipe('vae'),
-    run,
+    for (const [network, manifest] of Object.entries(compute.manifests))
+      compute.setWeights(network, 0, initialFlat(manifest, 1, 0));
+    const samples = Uint8Array.from({ length: 5 * 784 }, (_, index) => (index * index) % 251);
+    const job = {
+      phase: 0,
+      round: 0,
+      shards: [0, 1, 2],
+      samples,
+      poisson: { samples: 5, seed: 9 },
+    };
+    const { flats, outcomes } = await compute.gradient(job);
+    assertStored('privacy', { sum: [...flats[0]!], outcomes });
+    compute.dispose();
   });
-  for (const [network, manifest] of Object.entries(compute.manifests))
-    compute.setWeights(network, 0, initialFlat(manifest, 1, 0));
-  const samples = Uint8Array.from({ length: 5 * 784 }, (_, index) => (index * index) % 251);
-  const job = { phase: 0, round: 0, shards: [0, 1, 2], samples, poisson: { samples: 5, seed: 9 } };
-  const { flats, outcomes } = await compute.gradient(job);
-  assertStored('privacy', { sum: [...flats[0]!], outcomes });
-  compute.dispose();
-});
 
-test('other shards need no other graphs, in a star and in a replica', async (t) => {
-  const recipe = builtInRecipe('gan');
-  const run = { seed: 5, batchSize: 8, shardCount: 8, arithmetic: 7 };
-  const compute = await createCompute({
-    backend: await backendOf(),
-    recipe,
-    run,
-    warn: assert.fail,
-  });
-  const replica = await replicaOf(compute, recipe);
-  const table = { count: 8, rows: new Map([['real', new Uint8Array(8 * 784)]]) } as never;
-  const place = { step: 0, phase: 0, samplePosition: 0 };
-  const added = t.mock.method(bindingOf(tf)!, 'addFunction');
-  async function countNewGraphs(shards: number[]): Promise<number> {
-    added.mock.resetCalls();
-    const job = { ...place, shards, samples: new Uint8Array(0), table, next: place };
-    for (const round of [0, 1]) {
-      await compute.gradient({ ...job, round }, (_, length) => new Float32Array(length));
-      compute.workAhead({ round: round + 1, shards });
+  test('reassigned shards reuse the compiled graphs in both topologies', async (t) => {
+    const recipe = builtInRecipe('gan');
+    const run = { seed: 5, batchSize: 8, shardCount: 8, arithmetic: 7 };
+    const compute = await createCompute({
+      backend: await backendOf(),
+      recipe,
+      run,
+      warn: assert.fail,
+    });
+    const replica = await replicaOf(compute, recipe);
+    const table = { count: 8, rows: new Map([['real', new Uint8Array(8 * 784)]]) } as never;
+    const place = { step: 0, phase: 0, samplePosition: 0 };
+    const added = t.mock.method(bindingOf(tf)!, 'addFunction');
+    async function countNewGraphs(shards: number[]): Promise<number> {
+      added.mock.resetCalls();
+      const job = { ...place, shards, samples: new Uint8Array(0), table, next: place };
+      for (const round of [0, 1]) {
+        await compute.gradient({ ...job, round }, (_, length) => new Float32Array(length));
+        compute.workAhead({ round: round + 1, shards });
+      }
+      (await replica.gradient({ ...job, round: 0 })).close(false);
+      return added.mock.callCount();
     }
-    (await replica.gradient({ ...job, round: 0 })).close(false);
-    return added.mock.callCount();
-  }
-  assert.ok((await countNewGraphs([0, 1])) > 0);
-  for (const shards of [[2, 3], [5], [1, 2, 3], [0, 1, 6, 7]])
-    assert.equal(await countNewGraphs(shards), 0, shards.join());
-  assert.equal(await countNewGraphs([0, 1, 2, 3]), 1, 'the sum of four terms');
-  replica.dispose();
-  compute.dispose();
+    assert.ok((await countNewGraphs([0, 1])) > 0);
+    for (const shards of [[2, 3], [5], [1, 2, 3], [0, 1, 6, 7]])
+      assert.equal(await countNewGraphs(shards), 0, shards.join());
+    assert.equal(await countNewGraphs([0, 1, 2, 3]), 1, 'the sum of four terms');
+    replica.dispose();
+    compute.dispose();
+  });
 });

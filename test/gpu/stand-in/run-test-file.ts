@@ -25,5 +25,5 @@ export async function assertPassesOnStandIn(
   // A skipped suite counts no test as skipped, but it passes none.
   const [, passed, skipped] = /pass (\d+)[^]*skipped (\d+)/.exec(run.output())!;
   assert.ok(Number(passed) > 0 && skipped === '0', run.output());
-  for (const line of run.output().match(/(?<=^✔ ).*/gm) ?? []) t.diagnostic(line);
+  for (const line of run.output().match(/(?<=^ *✔ ).*/gm) ?? []) t.diagnostic(line);
 }

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { start, startRun, temporaryDirectory } from '../../support/harness.ts';
 import { longOnly } from '../../support/form.ts';
 import { rtx4090, shapes, t4, writeEmptyLlama, writeLongChats } from './language-models.ts';
@@ -53,52 +53,6 @@ async function train(
   return { run, estimate, counts };
 }
 
-test(
-  'four blocks of a Llama 1B on a T4 take at most the estimate, and not much less',
-  { skip: withoutCuda || longOnly },
-  async (t) => {
-    const setup = await setUp(t, { ...shapes['1b'], num_hidden_layers: 4 }, t4, eachTensor);
-    const { estimate, counts } = await train(t, setup, '--grid-every', '0');
-    assert.ok(counts.peakDeviceBytes <= estimate && estimate <= 1.2 * counts.peakDeviceBytes);
-    assert.ok(counts.products16 > 0);
-  },
-);
-
-test(
-  'a model that does not fit is refused with the flag that makes it fit',
-  { skip: withoutCuda },
-  async (t) => {
-    const { folder, environment, args } = await setUp(t, shapes['8b'], t4);
-    const refused = start(
-      t,
-      'coordinator',
-      [...args, '--run-dir', join(folder, 'run')],
-      environment,
-    );
-    assert.equal((await refused.exited).code, 2);
-    assert.match(
-      refused.output(),
-      /TensorFlow on the GPU Stand-in T4 has 14\.6 GB\. It would fit with --set bits=8,/,
-    );
-  },
-);
-
-test(
-  'XLA trains the rows of untrained tokens too, whose constants are large',
-  { skip: withoutCuda || longOnly },
-  async (t) => {
-    const { run } = await train(
-      t,
-      await setUp(t, { ...shapes['1b'], num_hidden_layers: 2 }, {}),
-      '--execution',
-      'xla',
-      '--grid-every',
-      '0',
-    );
-    assert.match(run.output(), /never trained tokens/);
-  },
-);
-
 const fitting = [
   ['1b', t4],
   ['3b', t4],
@@ -106,29 +60,77 @@ const fitting = [
   ['8b', t4, '--set', 'bits=8'],
   ['8b', t4, '--set', 'bits=4'],
 ] as const;
-for (const [size, machine, ...flags] of fitting)
+
+describe('GPU memory estimates', () => {
   test(
-    `${[size, ...flags].join(' ')} trains within its estimate, samples and exports on a ${machine.name}`,
+    'four Llama 1B blocks on a T4 use slightly less than estimated',
     { skip: withoutCuda || longOnly },
     async (t) => {
-      const setup = await setUp(t, shapes[size], machine, eachTensor);
-      const { run, estimate, counts } = await train(t, setup, ...flags);
-      const sample = start(
-        t,
-        'coordinator',
-        ['sample', '--run-dir', run.directory, '--prompt', 'Hi', '--length', '3'],
-        setup.environment,
-      );
-      assert.equal((await sample.exited).code, 0, sample.output());
-      const to = join(setup.folder, 'adapter');
-      const exporting = start(
-        t,
-        'coordinator',
-        ['export', '--run-dir', run.directory, '--to', to],
-        setup.environment,
-      );
-      assert.equal((await exporting.exited).code, 0, exporting.output());
-      assert.ok((await readdir(to)).includes('adapter_model.safetensors'));
+      const setup = await setUp(t, { ...shapes['1b'], num_hidden_layers: 4 }, t4, eachTensor);
+      const { estimate, counts } = await train(t, setup, '--grid-every', '0');
       assert.ok(counts.peakDeviceBytes <= estimate && estimate <= 1.2 * counts.peakDeviceBytes);
+      assert.ok(counts.products16 > 0);
     },
   );
+
+  test(
+    'a model that does not fit is refused with the flag that makes it fit',
+    { skip: withoutCuda },
+    async (t) => {
+      const { folder, environment, args } = await setUp(t, shapes['8b'], t4);
+      const refused = start(
+        t,
+        'coordinator',
+        [...args, '--run-dir', join(folder, 'run')],
+        environment,
+      );
+      assert.equal((await refused.exited).code, 2);
+      assert.match(
+        refused.output(),
+        /TensorFlow on the GPU Stand-in T4 has 14\.6 GB\. It would fit with --set bits=8,/,
+      );
+    },
+  );
+
+  test(
+    'XLA trains the embedding rows of untrained tokens despite large constants',
+    { skip: withoutCuda || longOnly },
+    async (t) => {
+      const { run } = await train(
+        t,
+        await setUp(t, { ...shapes['1b'], num_hidden_layers: 2 }, {}),
+        '--execution',
+        'xla',
+        '--grid-every',
+        '0',
+      );
+      assert.match(run.output(), /never trained tokens/);
+    },
+  );
+  for (const [size, machine, ...flags] of fitting)
+    test(
+      `${[size, ...flags].join(' ')} trains within its estimate, samples and exports on a ${machine.name}`,
+      { skip: withoutCuda || longOnly },
+      async (t) => {
+        const setup = await setUp(t, shapes[size], machine, eachTensor);
+        const { run, estimate, counts } = await train(t, setup, ...flags);
+        const sample = start(
+          t,
+          'coordinator',
+          ['sample', '--run-dir', run.directory, '--prompt', 'Hi', '--length', '3'],
+          setup.environment,
+        );
+        assert.equal((await sample.exited).code, 0, sample.output());
+        const to = join(setup.folder, 'adapter');
+        const exporting = start(
+          t,
+          'coordinator',
+          ['export', '--run-dir', run.directory, '--to', to],
+          setup.environment,
+        );
+        assert.equal((await exporting.exited).code, 0, exporting.output());
+        assert.ok((await readdir(to)).includes('adapter_model.safetensors'));
+        assert.ok(counts.peakDeviceBytes <= estimate && estimate <= 1.2 * counts.peakDeviceBytes);
+      },
+    );
+});

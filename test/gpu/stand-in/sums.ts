@@ -79,14 +79,14 @@ const phases = models.map(phaseOf);
 const oneEach = models.map(() => 1);
 
 describe('ordered sums on a GPU', () => {
-  test('twenty random models repeat their gradients as whole graphs', () => {
+  test('twenty random models give deterministic gradients as whole graphs', () => {
     const counts = models.map((model, index) =>
       countResults(() => phases[index]!(inputsOf(model)).gradient),
     );
     assert.deepEqual(counts, oneEach);
   });
 
-  test('their stages repeat the gradients of the whole graphs', () => {
+  test('staged graphs give the same gradients as whole graphs', () => {
     const counts = models.map((model, index) => {
       const phase = phases[index]!;
       const stages = phase.inStages!(inputsOf(model), { cut: 'none' });
@@ -102,7 +102,7 @@ describe('ordered sums on a GPU', () => {
     assert.deepEqual(counts, oneEach);
   });
 
-  test('their evaluations repeat the sums of eager execution', () => {
+  test('evaluations give the same sums as eager execution', () => {
     const counts = models.map((model) => {
       const eager = ({ weights, inputs }: PhaseInputs) =>
         model.forward([...weights['net']!], inputs);
@@ -118,7 +118,7 @@ describe('ordered sums on a GPU', () => {
     assert.deepEqual(counts, oneEach);
   });
 
-  test("a stored run's arithmetic keeps TensorFlow's own order", (t) => {
+  test("older runs keep TensorFlow's own summation order", (t) => {
     t.after(() => useArithmetic(tf, newestArithmetic));
     const sumIn = (arithmetic: number): number => {
       useArithmetic(tf, arithmetic);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { builtInRecipe, recipeNames } from '@lockstep/models';
 import {
   defineRecipe,
@@ -70,60 +70,62 @@ async function open(recipe: Recipe, precision: Precision, settings: Partial<RunS
   return compute;
 }
 
-test('this GPU rounds as TF32 does', async () => {
-  const gradientIn = async (precision: Precision) =>
-    (await (await open(mean, precision)).gradient(job)).flats[0]!;
-  const distance = relativeDistance(await gradientIn('tf32'), await gradientIn('float32'));
-  assert.ok(distance > 1e-4 && distance < 3e-2, String(distance));
-});
-
 const names = isLong ? recipeNames.filter((name) => !largeRecipes.includes(name)) : ['conv-gan'];
-for (const name of names)
-  test(`the losses of ${name} are found to be the means of their shards`, async () => {
-    const [recipe, device] = [builtInRecipe(name), inPrecision('tf32')];
-    const networks = await buildNetworks(tf, recipe);
-    const runner = createRecipeRunner(device, recipe, networks, 8);
-    const weights = Object.fromEntries(
-      Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
-        network,
-        [
-          ...split(initialFlat(manifest, 1, 0)),
-          ...(manifest.state ? splitState(initialFlat(manifest.state, 1, 1)) : []),
-        ],
-      ]),
-    );
-    for (const [index, { inputs, isPerShard }] of recipe.phases.entries())
-      assert.ok(
-        isPerShard ??
-          (await areMeansOfShards(recipe, inputs, 4, runner.loss(index, weights), device)),
+
+describe('TF32 on a GPU', () => {
+  test('the simulated GPU rounds to TF32', async () => {
+    const gradientIn = async (precision: Precision) =>
+      (await (await open(mean, precision)).gradient(job)).flats[0]!;
+    const distance = relativeDistance(await gradientIn('tf32'), await gradientIn('float32'));
+    assert.ok(distance > 1e-4 && distance < 3e-2, String(distance));
+  });
+  for (const name of names)
+    test(`the losses of ${name} pass the shard-mean check`, async () => {
+      const [recipe, device] = [builtInRecipe(name), inPrecision('tf32')];
+      const networks = await buildNetworks(tf, recipe);
+      const runner = createRecipeRunner(device, recipe, networks, 8);
+      const weights = Object.fromEntries(
+        Object.entries(networks).map(([network, { manifest, split, splitState }]) => [
+          network,
+          [
+            ...split(initialFlat(manifest, 1, 0)),
+            ...(manifest.state ? splitState(initialFlat(manifest.state, 1, 1)) : []),
+          ],
+        ]),
       );
+      for (const [index, { inputs, isPerShard }] of recipe.phases.entries())
+        assert.ok(
+          isPerShard ??
+            (await areMeansOfShards(recipe, inputs, 4, runner.loss(index, weights), device)),
+        );
+    });
+
+  test('the shard-mean check still detects shard-dependent losses and empty shards', async () => {
+    const compute = await open(masked, 'tf32');
+    const remarks: string[] = [];
+    await compute.fingerprint(({ reason }) => remarks.push(reason));
+    assert.match(remarks.join(), /results depend on --shards/);
+    assert.equal((await compute.gradient(job)).outcomes[0]!.weight, 0);
   });
 
-test('a loss that depends on the shards is still noticed, and so is a shard without samples', async () => {
-  const compute = await open(masked, 'tf32');
-  const remarks: string[] = [];
-  await compute.fingerprint(({ reason }) => remarks.push(reason));
-  assert.match(remarks.join(), /results depend on --shards/);
-  assert.equal((await compute.gradient(job)).outcomes[0]!.weight, 0);
-});
-
-test('a private run, which computes in float32, is not refused', async () => {
-  const compute = await open(mean, 'float32', { privacy: { maxGradNorm: 1 } as never });
-  assert.match(await compute.fingerprint(({ reason }) => assert.fail(reason)), /^\w{64}$/);
-});
-
-if (isLong)
-  test("fit takes the GPU's first loss for that of the script", async (t) => {
-    const options = {
-      backend: 'cuda',
-      shards: 1,
-      runDir: join(await temporaryDirectory(t), 'run'),
-    };
-    const script = launch(t, [
-      process.execPath,
-      join(root, 'test/fixtures/fit-script.cjs'),
-      JSON.stringify(options),
-    ]);
-    assert.equal((await script.exited).code, 0, script.output());
-    assert.doesNotMatch(script.output(), /WARN/);
+  test('a differentially private run computes in float32 and is accepted', async () => {
+    const compute = await open(mean, 'float32', { privacy: { maxGradNorm: 1 } as never });
+    assert.match(await compute.fingerprint(({ reason }) => assert.fail(reason)), /^\w{64}$/);
   });
+
+  if (isLong)
+    test("fit accepts the GPU's first loss as matching the script's", async (t) => {
+      const options = {
+        backend: 'cuda',
+        shards: 1,
+        runDir: join(await temporaryDirectory(t), 'run'),
+      };
+      const script = launch(t, [
+        process.execPath,
+        join(root, 'test/fixtures/fit-script.cjs'),
+        JSON.stringify(options),
+      ]);
+      assert.equal((await script.exited).code, 0, script.output());
+      assert.doesNotMatch(script.output(), /WARN/);
+    });
+});

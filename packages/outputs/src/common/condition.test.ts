@@ -1,6 +1,6 @@
 /** What --class and --prompt ask of a model, and what is said if it cannot draw that. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import {
   type ClassSpec,
@@ -20,44 +20,46 @@ const learned = (label: Partial<ClassSpec>): Recipe => {
   });
 };
 
-test('a class is found however its accents are stored, and in any letter case', () => {
-  const recipe = learned({ classes: 2, names: ['Thé', 'Café'.normalize('NFD')] });
-  assert.equal(readCondition(recipe, { class: 'café', prompt: undefined }, log), 1);
-  assert.throws(
-    () => readCondition(recipe, { class: 'Bar', prompt: undefined }, log),
-    /--class Bar: the model has no such class\. Its classes are Thé, /,
-  );
-});
-
-test('a model of images without classes has none to choose from', () => {
-  for (const asked of [
-    { class: 'dog', prompt: undefined },
-    { class: undefined, prompt: 'dog' },
-  ])
+describe('readCondition', () => {
+  test('matches a class name regardless of Unicode normalization and case', () => {
+    const recipe = learned({ classes: 2, names: ['Thé', 'Café'.normalize('NFD')] });
+    assert.equal(readCondition(recipe, { class: 'café', prompt: undefined }, log), 1);
     assert.throws(
-      () => readCondition(learned({}), asked, log),
-      /has learned images without (classes|captions)\. Drop it\.$/,
+      () => readCondition(recipe, { class: 'Bar', prompt: undefined }, log),
+      /--class Bar: the model has no such class\. Its classes are Thé, /,
     );
-});
+  });
 
-test('a number is the name or the value of a class, and an index only among words', () => {
-  const read = (typed: string, label: Partial<ClassSpec>) =>
-    readCondition(learned({ classes: 2, ...label }), { class: typed }, log);
-  const stored = { names: ['coat', 'bag'], values: [4, 8] };
-  assert.equal(read('1', { names: ['1', '2'] }), 0);
-  assert.equal(read('7', { names: ['003', '007'] }), 1);
-  assert.equal(read('-1', { names: ['-1', '1'] }), 0);
-  assert.equal(read('8', stored), 1);
-  assert.equal(read('1', { names: ['cat', 'dog'] }), 1);
-  for (const label of [{ names: ['1', '2'] }, { names: ['7', 'other'] }, stored])
-    assert.throws(() => read('0', label), /no such class/);
-});
+  test('rejects a class for an image model without classes', () => {
+    for (const asked of [
+      { class: 'dog', prompt: undefined },
+      { class: undefined, prompt: 'dog' },
+    ])
+      assert.throws(
+        () => readCondition(learned({}), asked, log),
+        /has learned images without (classes|captions)\. Drop it\.$/,
+      );
+  });
 
-test('a class without samples is drawn only on request, and with a warning', () => {
-  const recipe = learned({ classes: 4, counts: [0, 5, 0, 5] });
-  assert.deepEqual([...new Set(conditionRows(recipe, 0, 64)['label'])], [1, 3]);
-  const warnings: unknown[] = [];
-  const warn = (sentence: unknown): void => void warnings.push(sentence);
-  assert.equal(readCondition(recipe, { class: '2' }, { ...log, warn }), 2);
-  assert.match(warnings.join(), /no training samples of this class.* Its classes are 1, 3\./);
+  test('reads a number as an index only if class names are words', () => {
+    const read = (typed: string, label: Partial<ClassSpec>) =>
+      readCondition(learned({ classes: 2, ...label }), { class: typed }, log);
+    const stored = { names: ['coat', 'bag'], values: [4, 8] };
+    assert.equal(read('1', { names: ['1', '2'] }), 0);
+    assert.equal(read('7', { names: ['003', '007'] }), 1);
+    assert.equal(read('-1', { names: ['-1', '1'] }), 0);
+    assert.equal(read('8', stored), 1);
+    assert.equal(read('1', { names: ['cat', 'dog'] }), 1);
+    for (const label of [{ names: ['1', '2'] }, { names: ['7', 'other'] }, stored])
+      assert.throws(() => read('0', label), /no such class/);
+  });
+
+  test('generates a class without training samples only on request, with a warning', () => {
+    const recipe = learned({ classes: 4, counts: [0, 5, 0, 5] });
+    assert.deepEqual([...new Set(conditionRows(recipe, 0, 64)['label'])], [1, 3]);
+    const warnings: unknown[] = [];
+    const warn = (sentence: unknown): void => void warnings.push(sentence);
+    assert.equal(readCondition(recipe, { class: '2' }, { ...log, warn }), 2);
+    assert.match(warnings.join(), /no training samples of this class.* Its classes are 1, 3\./);
+  });
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { checkEmpty, fillDirectory } from './export-directory.ts';
 
 const writing =
@@ -10,20 +10,22 @@ const writing =
   (staging: string) =>
     Promise.all(names.map((name) => writeFile(join(staging, name), name)));
 
-test("an export that ends while its files are moved into place can be repeated, and a user's file still stops it", async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'lockstep-export-'));
-  t.after(() => rm(directory, { recursive: true }));
-  const blocked = async (staging: string) => {
-    await writing('first', 'index.html')(staging);
-    await mkdir(join(directory, 'index.html/in the way'), { recursive: true });
-  };
-  await assert.rejects(fillDirectory(directory, blocked));
-  assert.ok((await readdir(directory)).includes('first'));
-  await checkEmpty(directory);
-  await writeFile(join(directory, 'mine.txt'), '');
-  await assert.rejects(checkEmpty(directory), /is not empty \(mine\.txt\)/);
-  await rm(join(directory, 'mine.txt'));
-  await fillDirectory(directory, writing('second'));
-  assert.deepEqual(await readdir(directory), ['second']);
-  await assert.rejects(checkEmpty(directory), /is not empty \(second\)/);
+describe('export directory', () => {
+  test('allows repeating an interrupted export, but never overwrites user files', async (t) => {
+    const directory = await mkdtemp(join(tmpdir(), 'lockstep-export-'));
+    t.after(() => rm(directory, { recursive: true }));
+    const blocked = async (staging: string) => {
+      await writing('first', 'index.html')(staging);
+      await mkdir(join(directory, 'index.html/in the way'), { recursive: true });
+    };
+    await assert.rejects(fillDirectory(directory, blocked));
+    assert.ok((await readdir(directory)).includes('first'));
+    await checkEmpty(directory);
+    await writeFile(join(directory, 'mine.txt'), '');
+    await assert.rejects(checkEmpty(directory), /is not empty \(mine\.txt\)/);
+    await rm(join(directory, 'mine.txt'));
+    await fillDirectory(directory, writing('second'));
+    assert.deepEqual(await readdir(directory), ['second']);
+    await assert.rejects(checkEmpty(directory), /is not empty \(second\)/);
+  });
 });

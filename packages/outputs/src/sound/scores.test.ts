@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { soundFormat } from '../../../data/src/media/sound/format.ts';
 import { spectrogramOf } from '../../../data/src/media/sound/spectrogram.ts';
 import { noise, tone } from '../../../data/src/media/sound/testing.ts';
@@ -26,37 +26,39 @@ function tones(count: number, seed: number): Samples {
   return { samples, labels };
 }
 
-test('the measures tell new sounds from copies, from one sound, from the wrong class and from the baseline', () => {
-  const references = { training: tones(70, 1), heldOut: tones(40, 2) };
-  const { training, heldOut } = references;
-  const measured = (set: Samples) =>
-    Object.fromEntries(measure(set, references, format).map(({ name, value }) => [name, value]));
-  const real = measured(heldOut);
-  assert.ok(
-    real['right class'] === 100 &&
-      Math.abs(real['variety']! - 1) < 0.2 &&
-      real['distance to training']! > 1,
-    JSON.stringify(real),
-  );
-  assert.equal(measured(training)['distance to training'], 0);
-  assert.ok(
-    measured({ ...heldOut, samples: heldOut.labels.map((label) => heldOut.samples[label]!) })[
-      'variety'
-    ]! < 1e-6,
-  );
-  assert.equal(
-    measured({ ...heldOut, labels: heldOut.labels.map((label) => 1 - label) })['right class'],
-    0,
-  );
-  assert.ok(measured(baseline(references, format))['change']! > 1.5 * real['change']!);
+describe('sound scores', () => {
+  test('metrics distinguish novel sounds from copies, collapse, wrong classes and the baseline', () => {
+    const references = { training: tones(70, 1), heldOut: tones(40, 2) };
+    const { training, heldOut } = references;
+    const measured = (set: Samples) =>
+      Object.fromEntries(measure(set, references, format).map(({ name, value }) => [name, value]));
+    const real = measured(heldOut);
+    assert.ok(
+      real['right class'] === 100 &&
+        Math.abs(real['variety']! - 1) < 0.2 &&
+        real['distance to training']! > 1,
+      JSON.stringify(real),
+    );
+    assert.equal(measured(training)['distance to training'], 0);
+    assert.ok(
+      measured({ ...heldOut, samples: heldOut.labels.map((label) => heldOut.samples[label]!) })[
+        'variety'
+      ]! < 1e-6,
+    );
+    assert.equal(
+      measured({ ...heldOut, labels: heldOut.labels.map((label) => 1 - label) })['right class'],
+      0,
+    );
+    assert.ok(measured(baseline(references, format))['change']! > 1.5 * real['change']!);
 
-  assert.equal(warnOfCopies(heldOut.samples, training.samples, format), undefined);
-  const copies = training.samples
-    .slice(-6)
-    .map((sample) => Float32Array.from(sample, (level, at) => level + (at % 3) - 1));
-  const twice = [...training.samples, ...training.samples];
-  assert.match(
-    warnOfCopies([...heldOut.samples.slice(0, 4), ...copies], twice, format)!,
-    /^6 of the 10 sounds are nearly the same/,
-  );
+    assert.equal(warnOfCopies(heldOut.samples, training.samples, format), undefined);
+    const copies = training.samples
+      .slice(-6)
+      .map((sample) => Float32Array.from(sample, (level, at) => level + (at % 3) - 1));
+    const twice = [...training.samples, ...training.samples];
+    assert.match(
+      warnOfCopies([...heldOut.samples.slice(0, 4), ...copies], twice, format)!,
+      /^6 of the 10 sounds are nearly the same/,
+    );
+  });
 });

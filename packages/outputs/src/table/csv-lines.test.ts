@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { csvLine } from './csv-lines.ts';
 
-test('text that a spreadsheet would compute stays text, and numbers stay numbers', () => {
-  for (const cell of ['=1+1', '+A1', '-2+3', '@SUM(A1)', '＝1'])
-    assert.equal(csvLine([cell], ','), `'${cell}\n`);
-  assert.equal(csvLine(['-1.5', '+2e3', '-5%', '-', 'a=b', ''], ','), '-1.5,+2e3,-5%,-,a=b,\n');
-  assert.equal(
-    csvLine(['a;=1', ' =1', 'say "no"\n', 'a|b'], '|'),
-    `"a;=1"|' =1|"say ""no""\n"|"a|b"\n`,
-  );
+describe('CSV output', () => {
+  test('escapes text that a spreadsheet would run as a formula, but not numbers', () => {
+    for (const cell of ['=1+1', '+A1', '-2+3', '@SUM(A1)', '＝1'])
+      assert.equal(csvLine([cell], ','), `'${cell}\n`);
+    assert.equal(csvLine(['-1.5', '+2e3', '-5%', '-', 'a=b', ''], ','), '-1.5,+2e3,-5%,-,a=b,\n');
+    assert.equal(
+      csvLine(['a;=1', ' =1', 'say "no"\n', 'a|b'], '|'),
+      `"a;=1"|' =1|"say ""no""\n"|"a|b"\n`,
+    );
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { comparedColumn } from './compared-column.ts';
 import { type Table, tableScores } from './table-scores.ts';
 import { tableSections } from './table-sections.ts';
@@ -19,38 +19,40 @@ const scoresOf = (synthetic: Table): Record<string, number> =>
     compared(synthetic).scores.map(({ name, value }) => [name, Math.round(value)]),
   );
 
-test('a copy of the real table has no error, teaches as much, and shows as a copy', () => {
-  assert.deepEqual(scoresOf(training), {
-    'Error of single columns': 0,
-    'Error of pairs': 0,
-    'Error of pairs, if independent': 50,
-    'Accuracy, trained on synthetic rows': 100,
-    'Accuracy, trained on real rows': 100,
-    'Accuracy of the commonest class': 51,
-    'Nearest real row, from synthetic rows': 0,
-    'Nearest real row, from real rows': 0,
-    'Copies among synthetic rows': 100,
-    'Copies among real rows': 0,
+describe('table scores', () => {
+  test('a copy of the real table scores zero error and 100% copies', () => {
+    assert.deepEqual(scoresOf(training), {
+      'Error of single columns': 0,
+      'Error of pairs': 0,
+      'Error of pairs, if independent': 50,
+      'Accuracy, trained on synthetic rows': 100,
+      'Accuracy, trained on real rows': 100,
+      'Accuracy of the commonest class': 51,
+      'Nearest real row, from synthetic rows': 0,
+      'Nearest real row, from real rows': 0,
+      'Copies among synthetic rows': 100,
+      'Copies among real rows': 0,
+    });
   });
-});
 
-test('right columns with the wrong relation show in the pairs, the classifier and the distances', () => {
-  const scores = scoresOf([training[0]!, column((row) => Number(row <= 200))]);
-  assert.deepEqual(
-    [
-      'Error of single columns',
-      'Error of pairs',
-      'Accuracy, trained on synthetic rows',
-      'Copies among synthetic rows',
-    ].map((name) => scores[name]),
-    [0, 100, 0, 0],
-  );
-  // The nearest real row of the same kind is a quarter of the ranks away, in one of two columns.
-  assert.equal(scores['Nearest real row, from synthetic rows'], 13);
-});
+  test('detects correct columns with wrong correlations', () => {
+    const scores = scoresOf([training[0]!, column((row) => Number(row <= 200))]);
+    assert.deepEqual(
+      [
+        'Error of single columns',
+        'Error of pairs',
+        'Accuracy, trained on synthetic rows',
+        'Copies among synthetic rows',
+      ].map((name) => scores[name]),
+      [0, 100, 0, 0],
+    );
+    // The nearest real row of the same kind is a quarter of the ranks away, in one of two columns.
+    assert.equal(scores['Nearest real row, from synthetic rows'], 13);
+  });
 
-test('empty cells are an error of their column, and names are escaped on the page', () => {
-  const found = compared([column((row) => (row % 4 === 0 ? NaN : row)), training[1]!]);
-  assert.ok(Math.abs(found.columns[0]!.error - 0.25) < 1e-9);
-  assert.match(tableSections(found).join(), /\(empty\).*&lt;kind&gt;/s);
+  test('counts empty cells as column errors, and escapes names in HTML', () => {
+    const found = compared([column((row) => (row % 4 === 0 ? NaN : row)), training[1]!]);
+    assert.ok(Math.abs(found.columns[0]!.error - 0.25) < 1e-9);
+    assert.match(tableSections(found).join(), /\(empty\).*&lt;kind&gt;/s);
+  });
 });

@@ -51,7 +51,7 @@ function record(t: TestContext, fail?: 'sync' | 'rename'): string[] {
 }
 
 describe(
-  'what survives power loss',
+  'durable writes',
   { skip: process.platform === 'win32' && 'Windows cannot sync a directory' },
   () => {
     test('a file is synced, then renamed, then its directory is synced', async (t) => {
@@ -98,9 +98,9 @@ describe(
   },
 );
 
-describe('a failure half-way', () => {
+describe('interrupted writes', () => {
   for (const kind of ['sync', 'rename'] as const) {
-    test(`in ${kind} leaves the old file and nothing else`, async (t) => {
+    test(`a failure in ${kind} leaves only the old file`, async (t) => {
       const path = join(scratchDirectory(t), 'config.json');
       writeFileSync(path, 'old');
       record(t, kind);
@@ -112,7 +112,7 @@ describe('a failure half-way', () => {
       assert.deepEqual(readdirSync(join(path, '..')), ['config.json']);
     });
 
-    test(`in ${kind} leaves the old directory and nothing else`, async (t) => {
+    test(`a failure in ${kind} leaves only the old directory`, async (t) => {
       const parent = scratchDirectory(t);
       const path = join(parent, 'x');
       await writeDirectoryAtomically(path, new Map([['old', Buffer.from('0')]]));
@@ -126,7 +126,7 @@ describe('a failure half-way', () => {
     });
   }
 
-  test('between moving the old directory aside and the new one in place restores the old one', async (t) => {
+  test('a failure between the two renames restores the old directory', async (t) => {
     const parent = scratchDirectory(t);
     const path = join(parent, 'x');
     await writeDirectoryAtomically(path, new Map([['old', Buffer.from('0')]]));
@@ -147,74 +147,77 @@ describe('a failure half-way', () => {
   });
 });
 
-test('a directory is made with its parents, and the outermost that was made is told', async (t) => {
-  const directory = scratchDirectory(t);
-  assert.equal(await makeDirectory(join(directory, 'a/b/c')), join(directory, 'a'));
-  assert.equal(await makeDirectory(join(directory, 'a/b/d')), join(directory, 'a/b/d'));
-  assert.equal(await makeDirectory(join(directory, 'a/b')), undefined);
-  writeFileSync(join(directory, 'file'), '');
-  for (const path of ['file', 'file/in'])
-    await assert.rejects(
-      makeDirectory(join(directory, path)),
-      /there is a file where a directory is needed/,
-    );
-  // As of a disk that is not mounted. On Windows, a link needs a privilege.
-  if (process.platform === 'win32') return;
-  symlinkSync(join(directory, 'gone'), join(directory, 'link'));
-  await assert.rejects(makeDirectory(join(directory, 'link/in')), /it, or its folder, is gone/);
-});
+describe('file helpers', () => {
+  test('creates a directory with its parents and returns the outermost new one', async (t) => {
+    const directory = scratchDirectory(t);
+    assert.equal(await makeDirectory(join(directory, 'a/b/c')), join(directory, 'a'));
+    assert.equal(await makeDirectory(join(directory, 'a/b/d')), join(directory, 'a/b/d'));
+    assert.equal(await makeDirectory(join(directory, 'a/b')), undefined);
+    writeFileSync(join(directory, 'file'), '');
+    for (const path of ['file', 'file/in'])
+      await assert.rejects(
+        makeDirectory(join(directory, path)),
+        /there is a file where a directory is needed/,
+      );
+    // As of a disk that is not mounted. On Windows, a link needs a privilege.
+    if (process.platform === 'win32') return;
+    symlinkSync(join(directory, 'gone'), join(directory, 'link'));
+    await assert.rejects(makeDirectory(join(directory, 'link/in')), /it, or its folder, is gone/);
+  });
 
-test(
-  'where nothing can be made it says so, and does not try for ever',
-  { timeout: 60_000, skip: process.platform !== 'linux' },
-  async () => {
-    for (const path of ['/proc/x', '/proc/x/y'])
-      await assert.rejects(makeDirectory(path), {
-        code: 'disk',
-        message: 'Cannot make /proc/x: nothing can be made in /proc. Choose a directory on a disk.',
-      });
-  },
-);
+  test(
+    'fails instead of looping when a directory cannot be created',
+    { timeout: 60_000, skip: process.platform !== 'linux' },
+    async () => {
+      for (const path of ['/proc/x', '/proc/x/y'])
+        await assert.rejects(makeDirectory(path), {
+          code: 'disk',
+          message:
+            'Cannot make /proc/x: nothing can be made in /proc. Choose a directory on a disk.',
+        });
+    },
+  );
 
-test('sweeping removes only temporary files, and moves back what was set aside', async (t) => {
-  const directory = scratchDirectory(t);
-  for (const name of [
-    '.tmp-a',
-    '.tmp-removed-b',
-    '.tmp-replaced-c',
-    '.tmp-replaced-d',
-    'd',
-    '.hidden',
-  ])
-    mkdirSync(join(directory, name));
-  writeFileSync(join(directory, '.tmp-e'), '');
-  await sweepTemporaries(directory);
-  assert.deepEqual(readdirSync(directory), ['.hidden', 'c', 'd']);
-});
+  test('cleanup removes only temporary files and restores displaced ones', async (t) => {
+    const directory = scratchDirectory(t);
+    for (const name of [
+      '.tmp-a',
+      '.tmp-removed-b',
+      '.tmp-replaced-c',
+      '.tmp-replaced-d',
+      'd',
+      '.hidden',
+    ])
+      mkdirSync(join(directory, name));
+    writeFileSync(join(directory, '.tmp-e'), '');
+    await sweepTemporaries(directory);
+    assert.deepEqual(readdirSync(directory), ['.hidden', 'c', 'd']);
+  });
 
-test('errors of the operating system become sentences with the path and what to do; others pass unchanged', () => {
-  for (const code of [
-    'ENOSPC',
-    'EDQUOT',
-    'EROFS',
-    'EACCES',
-    'EPERM',
-    'EIO',
-    'EMFILE',
-    'ENFILE',
-    'ENOTDIR',
-    'EEXIST',
-    'ENOENT',
-    'ELOOP',
-  ]) {
-    const error = diskError(Object.assign(new Error(code), { code, errno: -1 }), '/runs/one');
-    assert.ok(error instanceof LockstepError);
-    assert.equal(error.code, 'disk');
-    assert.match(
-      error.message,
-      new RegExp(`^Cannot (write|use|open) /runs/one: .*${code}.*\\. [A-Z].*\\.$`),
-    );
-  }
-  const bug = new TypeError('undefined is not a function');
-  assert.equal(diskError(bug, '/runs/one'), bug);
+  test('adds the path and advice to system errors, and passes others through', () => {
+    for (const code of [
+      'ENOSPC',
+      'EDQUOT',
+      'EROFS',
+      'EACCES',
+      'EPERM',
+      'EIO',
+      'EMFILE',
+      'ENFILE',
+      'ENOTDIR',
+      'EEXIST',
+      'ENOENT',
+      'ELOOP',
+    ]) {
+      const error = diskError(Object.assign(new Error(code), { code, errno: -1 }), '/runs/one');
+      assert.ok(error instanceof LockstepError);
+      assert.equal(error.code, 'disk');
+      assert.match(
+        error.message,
+        new RegExp(`^Cannot (write|use|open) /runs/one: .*${code}.*\\. [A-Z].*\\.$`),
+      );
+    }
+    const bug = new TypeError('undefined is not a function');
+    assert.equal(diskError(bug, '/runs/one'), bug);
+  });
 });

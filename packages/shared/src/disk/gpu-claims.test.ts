@@ -44,7 +44,7 @@ describe(
   'claimGpus',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' },
   () => {
-    test('passes over GPUs that others use, but not one with a desktop', async (t) => {
+    test('skips GPUs in use, but not one that only runs a desktop', async (t) => {
       const { numbers, said } = await machineWith(t, [16000, 900, 5000, 0])({});
       assert.deepEqual(numbers, [1, 3]);
       assert.match(
@@ -68,7 +68,7 @@ describe(
       assert.deepEqual((await claim({})).numbers, one.numbers);
     });
 
-    test('shares the GPUs with the most room if too few are free', async (t) => {
+    test('shares the GPUs with the most free memory if too few are free', async (t) => {
       assert.deepEqual(
         (await machineWith(t, [16300, 9000, 5000, 0])({ count: 3 })).numbers,
         [3, 2, 1],
@@ -76,7 +76,7 @@ describe(
       assert.deepEqual((await machineWith(t, [16300, 9000, 5000])({})).numbers, [2, 1]);
     });
 
-    test('takes one model, and another only if a new run finds the best in use', async (t) => {
+    test('picks GPUs of one model, switching models only for a new run', async (t) => {
       const models = ['A100', 'A100', 'L4', 'L4'];
       assert.deepEqual(
         (await machineWith(t, [9000, 0, 0, 0], { models })({ count: 2 })).numbers,
@@ -92,7 +92,7 @@ describe(
       );
     });
 
-    test("takes chosen GPUs by nvidia-smi's numbers, also if they are in use", async (t) => {
+    test('claims explicitly chosen nvidia-smi indices, even if in use', async (t) => {
       const claim = machineWith(t, [0, 0, 9000, 0], { visible: '3,2' });
       const { numbers, said } = await claim({}, [2, 'GPU-03']);
       assert.deepEqual(numbers, [2, 3]);

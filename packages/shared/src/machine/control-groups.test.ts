@@ -12,7 +12,7 @@ const system =
   };
 
 describe('memoryLimitBytes', () => {
-  test('the tightest limit along the path counts, in v2', () => {
+  test('uses the tightest limit along a cgroup v2 path', () => {
     const files = {
       'slurm/memory.max': 9000,
       'slurm/job_7/memory.max': 2000,
@@ -24,7 +24,7 @@ describe('memoryLimitBytes', () => {
     assert.equal(memoryLimitBytes(system('0::/slurm/job_7/task_0\n', throttled)), 1500);
   });
 
-  test('v1 wins on a system that has both versions', () => {
+  test('prefers cgroup v1 if both versions are mounted', () => {
     const files = {
       'memory/job_7/memory.limit_in_bytes': 2000,
       'memory/job_7/task_0/memory.limit_in_bytes': '9223372036854771712',
@@ -32,7 +32,7 @@ describe('memoryLimitBytes', () => {
     assert.equal(memoryLimitBytes(system('4:memory:/job_7/task_0\n0::/\n', files)), 2000);
   });
 
-  test("a container's limit at the mount counts, whatever its path", () => {
+  test("reads a container's limit at the mount point, whatever its path", () => {
     assert.equal(memoryLimitBytes(system('0::/\n', { 'memory.max': 2000 })), 2000);
     const files = { 'memory/memory.limit_in_bytes': 2000 };
     assert.equal(memoryLimitBytes(system('4:memory:/docker/ab\n', files)), 2000);
@@ -44,12 +44,12 @@ describe('memoryLimitBytes', () => {
 });
 
 describe('cpuQuotaCores', () => {
-  test("the quota of a user's slice counts, rounded up", () => {
+  test("uses the quota of the user's slice, rounded up", () => {
     const files = { 'user.slice/cpu.max': '150000 100000', 'user.slice/ssh/cpu.max': 'max 100000' };
     assert.equal(cpuQuotaCores(system('0::/user.slice/ssh\n', files)), 2);
   });
 
-  test('a quota of v1 counts, and cpuset is another controller', () => {
+  test('reads a cgroup v1 quota and ignores the cpuset controller', () => {
     const files = {
       'cpu/job/cpu.cfs_quota_us': 400_000,
       'cpu/job/cpu.cfs_period_us': 100_000,
@@ -59,7 +59,7 @@ describe('cpuQuotaCores', () => {
     assert.equal(cpuQuotaCores(system('5:cpuset:/\n3:cpu,cpuacct:/job/task\n', files)), 4);
   });
 
-  test('a missing or unreadable quota limits nothing', () => {
+  test('treats a missing or unreadable quota as unlimited', () => {
     for (const text of ['max 100000', '', 'nonsense'])
       assert.equal(cpuQuotaCores(system('0::/\n', { 'cpu.max': text })), Infinity);
   });

@@ -62,7 +62,7 @@ describe(
   'visibleGpus',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' },
   () => {
-    it('a PATH that cannot be searched is no broken driver', { skip: hasDriver }, async () => {
+    it('does not report an unsearchable PATH as a broken driver', { skip: hasDriver }, async () => {
       const at = (...names: string[]): string => path.join(folder, ...names);
       // It gives EACCES as a closed folder does, and to root too.
       await mkdir(at('closed', 'nvidia-smi'), { recursive: true });
@@ -75,7 +75,7 @@ describe(
       }
     });
 
-    it('asks nvidia-smi for a list, and takes all of it without CUDA_VISIBLE_DEVICES', async () => {
+    it('lists all GPUs of nvidia-smi if CUDA_VISIBLE_DEVICES is unset', async () => {
       const gpus = await visibleGpus(await machine(`[ "$*" = -L ] || exit 9; ${list}`));
       assert.deepEqual(gpus[0], {
         index: 0,
@@ -140,7 +140,7 @@ describe(
       assert.deepEqual([only?.uuid, others], ['MIG-GPU-dddd3333-0000/13/0', []]);
     });
 
-    it('asks no driver where every GPU is hidden', async () => {
+    it('does not query the driver if all GPUs are hidden', async () => {
       for (const hidden of ['', ' ', '-1', '-1,0'])
         assert.deepEqual(await visibleGpus(await machine('exit 9', hidden)), []);
     });
@@ -155,7 +155,7 @@ describe(
         ),
     );
 
-    it("repeats the driver's own words", async () => {
+    it("quotes the driver's error message", async () => {
       const environment = await machine(
         'echo "NVIDIA-SMI has failed because it couldn\'t communicate with the NVIDIA driver."; exit 9',
       );
@@ -165,7 +165,7 @@ describe(
       );
     });
 
-    it('refuses an answer of another form', async () => {
+    it('rejects malformed nvidia-smi output', async () => {
       await assert.rejects(
         visibleGpus(await machine('echo "Segmentation fault"')),
         faulty('broken', /answered 'Segmentation fault'/),
@@ -176,7 +176,7 @@ describe(
       );
     });
 
-    it('ends a driver that does not answer', async () => {
+    it('kills an nvidia-smi that does not answer', async () => {
       // Reads from a pipe that nobody writes to.
       await assert.rejects(
         visibleGpus(await machine('read forever'), { timeoutMs: 100 }),
@@ -190,13 +190,13 @@ describe(
   'chooseGpu',
   { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi' },
   () => {
-    it('counts among the visible GPUs, not among all', async () => {
+    it('indexes the visible GPUs, not all GPUs', async () => {
       const gpus = await visibleGpus(await machine(list, '2,0'));
       assert.equal(chooseGpu(gpus, '1').uuid, 'GPU-aaaa0000-0000');
       assert.equal(chooseGpu(gpus, '0').uuid, 'GPU-cccc2222-0000');
     });
 
-    it('takes a UUID, or the beginning of one', async () => {
+    it('accepts a UUID or a UUID prefix', async () => {
       const gpus = await visibleGpus(await machine(list));
       assert.equal(chooseGpu(gpus, 'GPU-cccc2222-0000').index, 2);
       assert.equal(chooseGpu(gpus, 'gpu-CCCC'.replace('gpu', 'GPU')).index, 2);
@@ -231,7 +231,7 @@ describe(
       assert.throws(() => chooseGpu(gpus, 'H100'), unavailable(/no visible GPU/));
     });
 
-    it('refuses an ambiguous beginning', async () => {
+    it('rejects an ambiguous UUID prefix', async () => {
       const gpus = await visibleGpus(await machine(list));
       assert.throws(() => chooseGpu(gpus, 'GPU-aa'), unavailable(/beginning of several/));
     });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { rankGpus } from './rank-gpus.ts';
 
 const models = {
@@ -10,40 +10,42 @@ const models = {
   MIG: [undefined, undefined],
 } as const;
 
-for (const [names, order] of [
-  [
-    ['T400', 'RTX4090'],
-    [1, 0],
-  ],
-  [
-    ['T400', 'T400', 'RTX4090'],
-    [2, 0, 1],
-  ],
-  [
-    ['RTX3090', 'RTX4090'],
-    [1, 0],
-  ],
-  [
-    ['RTX3090', 'RTX4090', 'RTX3090'],
-    [0, 2, 1],
-  ],
-  [
-    ['K80', 'K80', 'T400'],
-    [2, 0, 1],
-  ],
-  [
-    ['T400', 'MIG', 'MIG'],
-    [1, 2, 0],
-  ],
-] as const)
-  test(`of ${names.join(', ')}, the ${names[order[0]]} trains`, () => {
-    const gpus = names.map((name, index) => {
-      const [mebibytes, computeCapability] = models[name];
-      const memoryBytes = mebibytes && mebibytes * 2 ** 20;
-      return { index, uuid: `GPU-${index}`, name, memoryBytes, computeCapability };
+describe('GPU ranking', () => {
+  for (const [names, order] of [
+    [
+      ['T400', 'RTX4090'],
+      [1, 0],
+    ],
+    [
+      ['T400', 'T400', 'RTX4090'],
+      [2, 0, 1],
+    ],
+    [
+      ['RTX3090', 'RTX4090'],
+      [1, 0],
+    ],
+    [
+      ['RTX3090', 'RTX4090', 'RTX3090'],
+      [0, 2, 1],
+    ],
+    [
+      ['K80', 'K80', 'T400'],
+      [2, 0, 1],
+    ],
+    [
+      ['T400', 'MIG', 'MIG'],
+      [1, 2, 0],
+    ],
+  ] as const)
+    test(`prefers the ${names[order[0]]} among ${names.join(', ')}`, () => {
+      const gpus = names.map((name, index) => {
+        const [mebibytes, computeCapability] = models[name];
+        const memoryBytes = mebibytes && mebibytes * 2 ** 20;
+        return { index, uuid: `GPU-${index}`, name, memoryBytes, computeCapability };
+      });
+      assert.deepEqual(
+        rankGpus(gpus, gpus).map(({ index }) => index),
+        order,
+      );
     });
-    assert.deepEqual(
-      rankGpus(gpus, gpus).map(({ index }) => index),
-      order,
-    );
-  });
+});

@@ -1,6 +1,6 @@
 /** What every optimizer must do. A new kind is added to `specs`, and nothing else. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { OptimizerKind, OptimizerSpec } from '../recipe/optimizers.ts';
 import { partLength } from '../numbers/chunked.ts';
 import { inputRows, streams } from '../numbers/rng.ts';
@@ -60,164 +60,166 @@ const isResumeInvalid =
     error.code === 'resume-invalid' &&
     pattern.test(error.message);
 
-for (const [name, spec] of Object.entries(specs)) {
-  test(`${name}: saved and restored, it equals one that was never interrupted, bit for bit`, () => {
-    for (const savedAfter of [0, 1, 13]) {
-      const straight = createTrained(spec, normals(0));
-      for (let step = 1; step <= savedAfter; step += 1) straight.apply(normals(step));
-      const resumed = createTrained(spec, straight.weights);
-      // Through JSON, as a checkpoint holds scalars.
-      const { slots, scalars } = straight.state();
-      resumed.restore({
-        slots,
-        scalars: JSON.parse(JSON.stringify(scalars)) as Record<string, number>,
-      });
-      for (let step = savedAfter + 1; step <= 30; step += 1) {
-        straight.apply(normals(step));
-        resumed.apply(normals(step));
+describe('optimizer conformance', () => {
+  for (const [name, spec] of Object.entries(specs)) {
+    test(`${name}: continues bit for bit after saving and restoring its state`, () => {
+      for (const savedAfter of [0, 1, 13]) {
+        const straight = createTrained(spec, normals(0));
+        for (let step = 1; step <= savedAfter; step += 1) straight.apply(normals(step));
+        const resumed = createTrained(spec, straight.weights);
+        // Through JSON, as a checkpoint holds scalars.
+        const { slots, scalars } = straight.state();
+        resumed.restore({
+          slots,
+          scalars: JSON.parse(JSON.stringify(scalars)) as Record<string, number>,
+        });
+        for (let step = savedAfter + 1; step <= 30; step += 1) {
+          straight.apply(normals(step));
+          resumed.apply(normals(step));
+        }
+        assert.deepEqual(bitsOf(resumed.weights), bitsOf(straight.weights));
+        assert.deepEqual(resumed.state(), straight.state());
       }
-      assert.deepEqual(bitsOf(resumed.weights), bitsOf(straight.weights));
-      assert.deepEqual(resumed.state(), straight.state());
-    }
-  });
+    });
 
-  test(`${name}: goes against the gradient, leaves the gradient alone, and a zero gradient at the start changes nothing but by decay`, () => {
-    const optimizer = createTrained(spec, normals(0));
-    const still = createTrained(spec, normals(0));
-    for (const each of [optimizer, still]) each.apply(new Float32Array(length));
-    const keep =
-      spec.kind === 'adamw' ? Math.fround(1 - spec.learningRate * (spec.weightDecay ?? 0.01)) : 1;
-    assert.deepEqual(
-      optimizer.weights,
-      normals(0).map((weight) => weight * keep),
-    );
-    const gradient = normals(1);
-    optimizer.apply(gradient);
-    still.apply(new Float32Array(length));
-    assert.deepEqual(gradient, normals(1));
-    optimizer.weights.forEach((weight, index) =>
-      assert.equal(Math.sign(weight - still.weights[index]!), -Math.sign(gradient[index]!)),
-    );
-  });
-
-  test(`${name}: clipValue clips each element, and a schedule multiplies the rate of its step`, () => {
-    const clipValue = 0.5;
-    const schedule = { kind: 'step', every: 2, factor: 0.25 } as const;
-    const trained = createTrained({ ...spec, clipValue, schedule }, normals(0));
-    const byHand = [1, 0.25].map((factor) =>
-      createTrained({ ...spec, learningRate: spec.learningRate * factor }, normals(0)),
-    );
-    for (const [step, optimizer] of [byHand[0]!, byHand[0]!, byHand[1]!].entries()) {
-      const clipped = normals(step + 1).map((value) =>
-        Math.max(-clipValue, Math.min(clipValue, value)),
+    test(`${name}: steps against the gradient without modifying it`, () => {
+      const optimizer = createTrained(spec, normals(0));
+      const still = createTrained(spec, normals(0));
+      for (const each of [optimizer, still]) each.apply(new Float32Array(length));
+      const keep =
+        spec.kind === 'adamw' ? Math.fround(1 - spec.learningRate * (spec.weightDecay ?? 0.01)) : 1;
+      assert.deepEqual(
+        optimizer.weights,
+        normals(0).map((weight) => weight * keep),
       );
-      if (step === 2) {
-        optimizer.weights.set(trained.weights);
-        optimizer.restore(trained.state());
+      const gradient = normals(1);
+      optimizer.apply(gradient);
+      still.apply(new Float32Array(length));
+      assert.deepEqual(gradient, normals(1));
+      optimizer.weights.forEach((weight, index) =>
+        assert.equal(Math.sign(weight - still.weights[index]!), -Math.sign(gradient[index]!)),
+      );
+    });
+
+    test(`${name}: clipValue clips each element, and a schedule multiplies the rate of its step`, () => {
+      const clipValue = 0.5;
+      const schedule = { kind: 'step', every: 2, factor: 0.25 } as const;
+      const trained = createTrained({ ...spec, clipValue, schedule }, normals(0));
+      const byHand = [1, 0.25].map((factor) =>
+        createTrained({ ...spec, learningRate: spec.learningRate * factor }, normals(0)),
+      );
+      for (const [step, optimizer] of [byHand[0]!, byHand[0]!, byHand[1]!].entries()) {
+        const clipped = normals(step + 1).map((value) =>
+          Math.max(-clipValue, Math.min(clipValue, value)),
+        );
+        if (step === 2) {
+          optimizer.weights.set(trained.weights);
+          optimizer.restore(trained.state());
+        }
+        trained.apply(normals(step + 1), { step });
+        optimizer.apply(clipped);
+        assert.deepEqual(bitsOf(trained.weights), bitsOf(optimizer.weights), `step ${step}`);
       }
-      trained.apply(normals(step + 1), { step });
-      optimizer.apply(clipped);
-      assert.deepEqual(bitsOf(trained.weights), bitsOf(optimizer.weights), `step ${step}`);
-    }
-  });
+    });
 
-  test(`${name}: an update in parts has the bits of one at once`, () => {
-    const [initial, ...gradients] = longRows;
-    const parted = createTrained(spec, initial!);
-    const whole = createTrained(spec, initial!);
-    for (const gradient of gradients) {
-      whole.apply(gradient, { scale: 0.5 });
-      for (const start of [0, partLength, partLength * 2])
-        parted.apply(gradient, { scale: 0.5, start, end: Math.min(long, start + partLength) });
-    }
-    assert.deepEqual(bitsOf(parted.weights), bitsOf(whole.weights));
-    assert.deepEqual(parted.state(), whole.state());
-  });
+    test(`${name}: a chunked update is bit-identical to a whole one`, () => {
+      const [initial, ...gradients] = longRows;
+      const parted = createTrained(spec, initial!);
+      const whole = createTrained(spec, initial!);
+      for (const gradient of gradients) {
+        whole.apply(gradient, { scale: 0.5 });
+        for (const start of [0, partLength, partLength * 2])
+          parted.apply(gradient, { scale: 0.5, start, end: Math.min(long, start + partLength) });
+      }
+      assert.deepEqual(bitsOf(parted.weights), bitsOf(whole.weights));
+      assert.deepEqual(parted.state(), whole.state());
+    });
 
-  test(`${name}: a scaled gradient is a gradient of products rounded to float32`, () => {
-    const scale = Math.fround(0.3);
-    const scaled = createTrained(spec, normals(0));
-    const multiplied = createTrained(spec, normals(0));
-    for (let step = 1; step <= 3; step += 1) {
-      scaled.apply(normals(step), { scale });
-      multiplied.apply(normals(step).map((value) => value * scale));
-    }
-    assert.deepEqual(bitsOf(scaled.weights), bitsOf(multiplied.weights));
-    assert.deepEqual(scaled.state(), multiplied.state());
-  });
+    test(`${name}: scaling a gradient equals multiplying it in float32 first`, () => {
+      const scale = Math.fround(0.3);
+      const scaled = createTrained(spec, normals(0));
+      const multiplied = createTrained(spec, normals(0));
+      for (let step = 1; step <= 3; step += 1) {
+        scaled.apply(normals(step), { scale });
+        multiplied.apply(normals(step).map((value) => value * scale));
+      }
+      assert.deepEqual(bitsOf(scaled.weights), bitsOf(multiplied.weights));
+      assert.deepEqual(scaled.state(), multiplied.state());
+    });
 
-  test(`${name}: weights are a copy of those it began with, and stay the same array`, () => {
-    const initial = normals(0);
-    const optimizer = createTrained(spec, initial);
-    const { weights } = optimizer;
-    for (let step = 1; step <= 100; step += 1) optimizer.apply(normals(step));
-    assert.deepEqual(initial, normals(0));
-    assert.equal(optimizer.weights, weights);
-    assert.equal(weights.length, length);
-    assert.notDeepEqual(weights, initial);
-  });
+    test(`${name}: copies the initial weights and updates them in place`, () => {
+      const initial = normals(0);
+      const optimizer = createTrained(spec, initial);
+      const { weights } = optimizer;
+      for (let step = 1; step <= 100; step += 1) optimizer.apply(normals(step));
+      assert.deepEqual(initial, normals(0));
+      assert.equal(optimizer.weights, weights);
+      assert.equal(weights.length, length);
+      assert.notDeepEqual(weights, initial);
+    });
 
-  test(`${name}: state is as long as the weights, and float32`, () => {
-    const optimizer = createTrained(spec, normals(0));
-    optimizer.apply(normals(1));
-    const saved = optimizer.state();
-    for (const slot of Object.values(saved.slots)) {
-      assert.equal(slot.length, length);
-      assert.ok(slot.some((value) => value !== 0));
-    }
-    for (const scalar of Object.values(saved.scalars)) assert.equal(Math.fround(scalar), scalar);
-  });
+    test(`${name}: state is as long as the weights, and float32`, () => {
+      const optimizer = createTrained(spec, normals(0));
+      optimizer.apply(normals(1));
+      const saved = optimizer.state();
+      for (const slot of Object.values(saved.slots)) {
+        assert.equal(slot.length, length);
+        assert.ok(slot.some((value) => value !== 0));
+      }
+      for (const scalar of Object.values(saved.scalars)) assert.equal(Math.fround(scalar), scalar);
+    });
 
-  test(`${name}: a state that is not its own is refused, and changes nothing`, () => {
-    const optimizer = createTrained(spec, normals(0));
-    optimizer.apply(normals(1));
-    const own = structuredClone(optimizer.state());
-    const strangers: [OptimizerState, RegExp][] = [
-      [
-        { ...own, slots: { ...own.slots, other: new Float32Array(length) } },
-        /it holds the slots .*other/,
-      ],
-      [{ ...own, scalars: { ...own.scalars, other: 1 } }, /it holds the scalars .*other/],
-    ];
-    for (const slot of Object.keys(own.slots)) {
-      strangers.push([
-        { ...own, slots: { ...own.slots, [slot]: new Float32Array(length + 1) } },
-        /has 38 elements, expected 37/,
-      ]);
-    }
-    for (const scalar of Object.keys(own.scalars)) {
-      strangers.push([{ ...own, scalars: { ...own.scalars, [scalar]: Number.NaN } }, /is NaN/]);
-      strangers.push([{ ...own, scalars: { ...own.scalars, [scalar]: 0.1 } }, /not a float32/]);
-    }
-    for (const [state, pattern] of strangers)
-      assert.throws(() => optimizer.restore(state), isResumeInvalid(pattern));
-    assert.deepEqual(optimizer.state(), own);
-  });
+    test(`${name}: rejects a foreign state without changing anything`, () => {
+      const optimizer = createTrained(spec, normals(0));
+      optimizer.apply(normals(1));
+      const own = structuredClone(optimizer.state());
+      const strangers: [OptimizerState, RegExp][] = [
+        [
+          { ...own, slots: { ...own.slots, other: new Float32Array(length) } },
+          /it holds the slots .*other/,
+        ],
+        [{ ...own, scalars: { ...own.scalars, other: 1 } }, /it holds the scalars .*other/],
+      ];
+      for (const slot of Object.keys(own.slots)) {
+        strangers.push([
+          { ...own, slots: { ...own.slots, [slot]: new Float32Array(length + 1) } },
+          /has 38 elements, expected 37/,
+        ]);
+      }
+      for (const scalar of Object.keys(own.scalars)) {
+        strangers.push([{ ...own, scalars: { ...own.scalars, [scalar]: Number.NaN } }, /is NaN/]);
+        strangers.push([{ ...own, scalars: { ...own.scalars, [scalar]: 0.1 } }, /not a float32/]);
+      }
+      for (const [state, pattern] of strangers)
+        assert.throws(() => optimizer.restore(state), isResumeInvalid(pattern));
+      assert.deepEqual(optimizer.state(), own);
+    });
 
-  test(`${name}: a gradient of another length is a mistake, and changes nothing`, () => {
-    const optimizer = createTrained(spec, normals(0));
-    const before = optimizer.state();
-    for (const wrong of [0, 1, length - 1, length + 1])
-      assert.throws(() => optimizer.apply(new Float32Array(wrong)), /cannot update 37 weights/);
-    assert.deepEqual(optimizer.weights, normals(0));
-    assert.deepEqual(optimizer.state(), before);
-  });
+    test(`${name}: rejects a gradient of the wrong length without changing anything`, () => {
+      const optimizer = createTrained(spec, normals(0));
+      const before = optimizer.state();
+      for (const wrong of [0, 1, length - 1, length + 1])
+        assert.throws(() => optimizer.apply(new Float32Array(wrong)), /cannot update 37 weights/);
+      assert.deepEqual(optimizer.weights, normals(0));
+      assert.deepEqual(optimizer.state(), before);
+    });
 
-  test(`${name}: --learning-rate replaces the recipe's`, () => {
-    const overridden = createTrained(spec, normals(0), 0.03);
-    const written = createTrained({ ...spec, learningRate: 0.03 }, normals(0));
-    for (const optimizer of [overridden, written]) optimizer.apply(normals(1));
-    assert.deepEqual(overridden.weights, written.weights);
-    assert.notDeepEqual(overridden.weights, normals(0));
-  });
-}
+    test(`${name}: --learning-rate replaces the recipe's`, () => {
+      const overridden = createTrained(spec, normals(0), 0.03);
+      const written = createTrained({ ...spec, learningRate: 0.03 }, normals(0));
+      for (const optimizer of [overridden, written]) optimizer.apply(normals(1));
+      assert.deepEqual(overridden.weights, written.weights);
+      assert.notDeepEqual(overridden.weights, normals(0));
+    });
+  }
 
-test('adamw without decay has the bits of adam', () => {
-  const settings = { learningRate: 1e-2, beta1: 0.5 };
-  const adam = createTrained({ kind: 'adam', ...settings }, normals(0));
-  const adamw = createTrained({ kind: 'adamw', ...settings, weightDecay: 0 }, normals(0));
-  for (let step = 1; step <= 30; step += 1)
-    for (const each of [adam, adamw]) each.apply(normals(step));
-  assert.deepEqual(bitsOf(adamw.weights), bitsOf(adam.weights));
-  assert.deepEqual(adamw.state(), adam.state());
+  test('adamw without weight decay is bit-identical to adam', () => {
+    const settings = { learningRate: 1e-2, beta1: 0.5 };
+    const adam = createTrained({ kind: 'adam', ...settings }, normals(0));
+    const adamw = createTrained({ kind: 'adamw', ...settings, weightDecay: 0 }, normals(0));
+    for (let step = 1; step <= 30; step += 1)
+      for (const each of [adam, adamw]) each.apply(normals(step));
+    assert.deepEqual(bitsOf(adamw.weights), bitsOf(adam.weights));
+    assert.deepEqual(adamw.state(), adam.state());
+  });
 });

@@ -2,7 +2,7 @@
  * The optimizers against TF.js's own on its reference backend `cpu`: the same gradients, 100 steps.
  */
 import assert from 'node:assert/strict';
-import { before, test } from 'node:test';
+import { before, describe, test } from 'node:test';
 import type { OptimizerSpec } from '../recipe/optimizers.ts';
 import { inputRows, streams } from '../numbers/rng.ts';
 import * as tf from '@tensorflow/tfjs';
@@ -86,28 +86,30 @@ before(async () => {
   await tf.setBackend('cpu');
 });
 
-for (const [name, spec, peer] of cases) {
-  test(`${name}: within 1e-6 of TF.js after ${steps} steps, and in fact the same bits`, () => {
-    const ours = train(spec);
-    const theirs = trainWithTensorFlow(peer());
-    const start = initial();
-    assert.ok(
-      theirs.some((value, index) => Math.abs(value - start[index]!) > 1e-3),
-      'training moved nothing',
-    );
-    ours.forEach((value, index) => {
-      const tolerance = 1e-6 * Math.max(1, Math.abs(theirs[index]!));
+describe('optimizers against TF.js', () => {
+  for (const [name, spec, peer] of cases) {
+    test(`${name} is bit-identical to TF.js after ${steps} steps`, () => {
+      const ours = train(spec);
+      const theirs = trainWithTensorFlow(peer());
+      const start = initial();
       assert.ok(
-        Math.abs(value - theirs[index]!) <= tolerance,
-        `element ${index}: ${value}, TF.js ${theirs[index]}`,
+        theirs.some((value, index) => Math.abs(value - start[index]!) > 1e-3),
+        'training moved nothing',
       );
+      ours.forEach((value, index) => {
+        const tolerance = 1e-6 * Math.max(1, Math.abs(theirs[index]!));
+        assert.ok(
+          Math.abs(value - theirs[index]!) <= tolerance,
+          `element ${index}: ${value}, TF.js ${theirs[index]}`,
+        );
+      });
+      assert.deepEqual(new Uint32Array(ours.buffer), new Uint32Array(theirs.buffer));
     });
-    assert.deepEqual(new Uint32Array(ours.buffer), new Uint32Array(theirs.buffer));
-  });
-}
+  }
 
-test('adagrad: that of TF.js but for rounding', () => {
-  const theirs = trainWithTensorFlow(tf.train.adagrad(0.01));
-  for (const [index, value] of train({ kind: 'adagrad', learningRate: 0.01 }).entries())
-    assert.ok(Math.abs(value - theirs[index]!) < 1e-5, `${value}, TF.js ${theirs[index]}`);
+  test('adagrad matches TF.js up to rounding', () => {
+    const theirs = trainWithTensorFlow(tf.train.adagrad(0.01));
+    for (const [index, value] of train({ kind: 'adagrad', learningRate: 0.01 }).entries())
+      assert.ok(Math.abs(value - theirs[index]!) < 1e-5, `${value}, TF.js ${theirs[index]}`);
+  });
 });

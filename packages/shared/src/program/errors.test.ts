@@ -1,7 +1,7 @@
 /** docs/reference/exit-codes.md is the error table, and the codes of the table do not collide. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { errorTable, isErrorCode, LockstepError } from './errors.ts';
 
 const document = readFileSync(
@@ -9,25 +9,27 @@ const document = readFileSync(
   'utf8',
 );
 
-test('docs/reference/exit-codes.md lists exactly the codes of the table, with their meanings, in order', () => {
-  const rows = document.split('\n').filter((line) => /^\| \d+ \| `/.test(line));
-  assert.deepEqual(
-    rows,
-    Object.entries(errorTable).map(
-      ([name, { exitCode, meaning }]) => `| ${exitCode} | \`${name}\` | ${meaning} |`,
-    ),
-  );
-});
+describe('exit codes', () => {
+  test('docs/reference/exit-codes.md matches the table of exit codes', () => {
+    const rows = document.split('\n').filter((line) => /^\| \d+ \| `/.test(line));
+    assert.deepEqual(
+      rows,
+      Object.entries(errorTable).map(
+        ([name, { exitCode, meaning }]) => `| ${exitCode} | \`${name}\` | ${meaning} |`,
+      ),
+    );
+  });
 
-test('exit codes are distinct, and are neither success, nor a bug in Lockstep, nor what shells mean by 126 and above', () => {
-  const codes = Object.values(errorTable).map(({ exitCode }) => exitCode);
-  assert.equal(new Set(codes).size, codes.length);
-  for (const code of codes) assert.ok(code > 1 && code < 126, String(code));
-});
+  test('are distinct and avoid success, the code for bugs and 126 and above', () => {
+    const codes = Object.values(errorTable).map(({ exitCode }) => exitCode);
+    assert.equal(new Set(codes).size, codes.length);
+    for (const code of codes) assert.ok(code > 1 && code < 126, String(code));
+  });
 
-test('an error carries its exit code, and only names of the table are codes', () => {
-  assert.equal(new LockstepError('diverged', 'The loss is NaN.').exitCode, 19);
-  assert.ok(isErrorCode('usage'));
-  for (const name of ['toString', '__proto__', 'Usage', ''])
-    assert.equal(isErrorCode(name), false, name);
+  test('an error carries its exit code, and unknown codes are rejected', () => {
+    assert.equal(new LockstepError('diverged', 'The loss is NaN.').exitCode, 19);
+    assert.ok(isErrorCode('usage'));
+    for (const name of ['toString', '__proto__', 'Usage', ''])
+      assert.equal(isErrorCode(name), false, name);
+  });
 });

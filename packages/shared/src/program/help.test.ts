@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { helpText, type ProgramUsage } from './help.ts';
 import { choice, truth, whole } from './option-table.ts';
 
@@ -20,8 +20,9 @@ const usage: ProgramUsage = {
   examples: [['program --batch-size 4 --backend tensorflow --trace', 'train']],
 };
 
-test('help has commands, flags with their placeholders and defaults in aligned groups, and whole examples', async () => {
-  const expected = `Usage: program [OPTIONS]
+describe('help text', () => {
+  test('shows commands, aligned flag groups with defaults, and examples', async () => {
+    const expected = `Usage: program [OPTIONS]
 
 Trains.
 
@@ -40,31 +41,32 @@ Help:
 Examples:
   # train
   program --batch-size 4 --backend tensorflow --trace`;
-  assert.equal(await helpText(table, usage, { showsAll: false, columns: undefined }), expected);
-});
+    assert.equal(await helpText(table, usage, { showsAll: false, columns: undefined }), expected);
+  });
 
-test('help is as wide as the terminal, from 80 to 120 columns', async () => {
-  for (const [columns, width] of [
-    [undefined, 80],
-    [40, 80],
-    [100, 100],
-    [300, 120],
-  ] as const) {
-    const lines = (await helpText(table, usage, { showsAll: true, columns })).split('\n');
-    const longest = Math.max(...lines.map((line) => line.length));
-    assert.ok(
-      longest <= width && longest > width - 10,
-      `${longest} characters in ${columns} columns`,
+  test('help is as wide as the terminal, from 80 to 120 columns', async () => {
+    for (const [columns, width] of [
+      [undefined, 80],
+      [40, 80],
+      [100, 100],
+      [300, 120],
+    ] as const) {
+      const lines = (await helpText(table, usage, { showsAll: true, columns })).split('\n');
+      const longest = Math.max(...lines.map((line) => line.length));
+      assert.ok(
+        longest <= width && longest > width - 10,
+        `${longest} characters in ${columns} columns`,
+      );
+    }
+  });
+
+  test('does not wrap a long path', async () => {
+    const path = '/folder'.repeat(20);
+    const text = await helpText(
+      table,
+      { ...usage, purpose: `Installs into ${path} once.` },
+      { showsAll: false, columns: 80 },
     );
-  }
-});
-
-test('a long path is not broken', async () => {
-  const path = '/folder'.repeat(20);
-  const text = await helpText(
-    table,
-    { ...usage, purpose: `Installs into ${path} once.` },
-    { showsAll: false, columns: 80 },
-  );
-  assert.ok(text.includes(path), text);
+    assert.ok(text.includes(path), text);
+  });
 });

@@ -15,14 +15,14 @@ function recorder(options: { level?: LogLevel; name?: string; isTTY?: boolean } 
 }
 
 describe('log lines', () => {
-  test('are time, level and sentence, written before the call returns', () => {
+  test('hold time, level and message, and are written synchronously', () => {
     const { log, lines } = recorder();
     log.info('Waiting for 2 workers.');
     assert.equal(lines.length, 1);
     assert.match(lines[0]!, /^\d\d:\d\d:\d\d INFO Waiting for 2 workers\.\n$/);
   });
 
-  test('carry the name and the fields', () => {
+  test("include the logger's name and fields", () => {
     const { log, lines } = recorder({ name: 'worker-3' });
     log.warn('Slow.', { round: 7, msg: 'kept', level: 1, time: 'noon' });
     assert.match(
@@ -31,7 +31,7 @@ describe('log lines', () => {
     );
   });
 
-  test('below the level are not written', () => {
+  test('are dropped below the log level', () => {
     const { log, lines } = recorder({ level: 'warn' });
     log.debug('a');
     log.info('b');
@@ -43,7 +43,7 @@ describe('log lines', () => {
     );
   });
 
-  test('are one bounded line whatever they are given', () => {
+  test('stay single lines of bounded length for any input', () => {
     const { log, lines } = recorder({ level: 'debug' });
     log.info('first\nsecond\u001b[2J\u2028third \u202e%s %d');
     log.info('x'.repeat(1_000_000), { y: 'y'.repeat(1_000_000) });

@@ -27,7 +27,7 @@ describe('standard output of a program', () => {
     process.stderr.write('ready ');
   `;
 
-  test('closed by its reader does not end the process', async () => {
+  test('a closed pipe does not end the process', async () => {
     const child = spawn(process.execPath, await bundledProgram(program), {
       stdio: ['pipe', 'pipe', 'pipe'],
     });
@@ -42,7 +42,7 @@ describe('standard output of a program', () => {
   });
 
   test(
-    'on a full disk does not end the process',
+    'a full disk does not end the process',
     { skip: existsSync('/dev/full') ? false : 'no /dev/full here' },
     async () => {
       const full = openSync('/dev/full', 'w');

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { stopSignals } from './signals.ts';
 
@@ -18,28 +18,30 @@ function listen(t: TestContext) {
   return { stop, exitCodes, deliver: (signal: NodeJS.Signals): void => handlers.get(signal)!() };
 }
 
-for (const [signal, exitCode] of [
-  ['SIGINT', 130],
-  ['SIGTERM', 143],
-] as const)
-  test(`${signal} that a launcher passes on counts once, and a later one ends the process`, async (t) => {
-    const { stop, exitCodes, deliver } = listen(t);
-    deliver(signal);
-    deliver(signal);
-    // The thread has computed for long, and only now hears the copy of a second launcher.
-    t.mock.timers.tick(60_000);
-    deliver(signal);
-    assert.deepEqual(exitCodes, []);
-    assert.equal((await stop).reason, `stopped by ${signal}`);
-    await setImmediate();
-    deliver(signal);
-    assert.deepEqual(exitCodes, [exitCode]);
-  });
+describe('stop signals', () => {
+  for (const [signal, exitCode] of [
+    ['SIGINT', 130],
+    ['SIGTERM', 143],
+  ] as const)
+    test(`${signal} forwarded by a launcher counts once; a later one ends the process`, async (t) => {
+      const { stop, exitCodes, deliver } = listen(t);
+      deliver(signal);
+      deliver(signal);
+      // The thread has computed for long, and only now hears the copy of a second launcher.
+      t.mock.timers.tick(60_000);
+      deliver(signal);
+      assert.deepEqual(exitCodes, []);
+      assert.equal((await stop).reason, `stopped by ${signal}`);
+      await setImmediate();
+      deliver(signal);
+      assert.deepEqual(exitCodes, [exitCode]);
+    });
 
-test('another signal is no copy, and SIGUSR2 never counts', (t) => {
-  const { exitCodes, deliver } = listen(t);
-  for (const signal of ['SIGUSR2', 'SIGTERM', 'SIGUSR2'] as const) deliver(signal);
-  assert.deepEqual(exitCodes, []);
-  deliver('SIGINT');
-  assert.deepEqual(exitCodes, [130]);
+  test('a different second signal ends the process, but SIGUSR2 never does', (t) => {
+    const { exitCodes, deliver } = listen(t);
+    for (const signal of ['SIGUSR2', 'SIGTERM', 'SIGUSR2'] as const) deliver(signal);
+    assert.deepEqual(exitCodes, []);
+    deliver('SIGINT');
+    assert.deepEqual(exitCodes, [130]);
+  });
 });

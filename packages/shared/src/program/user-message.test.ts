@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { LockstepError } from './errors.ts';
 import { msg, option, type OptionSyntax } from './user-message.ts';
 import { fromReason, toReason } from './reason.ts';
@@ -10,23 +10,25 @@ const asJson = {
 } satisfies OptionSyntax;
 const advice = msg`Lower ${option('minWorkers')}, or use ${option({ batchSize: 8, backend: 'wasm' })}.`;
 
-test('options are printed in the syntax of the reader, and text that looks like a flag stays', () => {
-  const message = msg`${'my--file --x'} has ${2} faults. ${advice}`;
-  assert.equal(
-    message.print(),
-    'my--file --x has 2 faults. Lower --min-workers, or use --batch-size 8 --backend wasm.',
-  );
-  assert.equal(
-    message.print(asJson),
-    'my--file --x has 2 faults. Lower "minWorkers", or use {"batchSize":8,"backend":"wasm"}.',
-  );
-});
+describe('user messages', () => {
+  test('print options as flags or API names, leaving flag-like text alone', () => {
+    const message = msg`${'my--file --x'} has ${2} faults. ${advice}`;
+    assert.equal(
+      message.print(),
+      'my--file --x has 2 faults. Lower --min-workers, or use --batch-size 8 --backend wasm.',
+    );
+    assert.equal(
+      message.print(asJson),
+      'my--file --x has 2 faults. Lower "minWorkers", or use {"batchSize":8,"backend":"wasm"}.',
+    );
+  });
 
-test('the options of an error reach another process, and an addition to its message is not lost', () => {
-  const error = new LockstepError('usage', advice);
-  const sent = JSON.parse(JSON.stringify(toReason(error.structured)));
-  assert.equal(sent.reason, error.message);
-  assert.equal(fromReason(sent).print(asJson), advice.print(asJson));
-  error.message += ' And more.';
-  assert.equal(error.structured.print(asJson), error.message);
+  test("keep an error's options and added text across processes", () => {
+    const error = new LockstepError('usage', advice);
+    const sent = JSON.parse(JSON.stringify(toReason(error.structured)));
+    assert.equal(sent.reason, error.message);
+    assert.equal(fromReason(sent).print(asJson), advice.print(asJson));
+    error.message += ' And more.';
+    assert.equal(error.structured.print(asJson), error.message);
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import {
   arithmeticHas,
   type ArithmeticSwitch,
@@ -19,15 +19,17 @@ const released: readonly (readonly [number, readonly ArithmeticSwitch[]])[] = [
   [9, ['ordersSums']],
 ];
 
-test('a switch is on from the version that released it, and off in a run without a version', () => {
-  for (const [version, names] of released)
-    for (const name of names) {
-      const versions = [undefined, version - 1, version, newestArithmetic];
-      assert.deepEqual(
-        versions.map((each) => arithmeticHas(each, name)),
-        [false, false, true, true],
-        name,
-      );
-      assert.equal(lastArithmeticWithout(name), version - 1, name);
-    }
+describe('arithmetic versions', () => {
+  test('enables a switch from the version that added it, but not for unversioned runs', () => {
+    for (const [version, names] of released)
+      for (const name of names) {
+        const versions = [undefined, version - 1, version, newestArithmetic];
+        assert.deepEqual(
+          versions.map((each) => arithmeticHas(each, name)),
+          [false, false, true, true],
+          name,
+        );
+        assert.equal(lastArithmeticWithout(name), version - 1, name);
+      }
+  });
 });

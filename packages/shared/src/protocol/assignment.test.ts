@@ -25,8 +25,8 @@ const cases = fc.integer({ min: 1, max: 70 }).chain((shardCount) =>
   }),
 );
 
-describe('assignment', () => {
-  test('each waiting shard goes to one worker, and nobody is left without while there are shards enough', () => {
+describe('shard assignment', () => {
+  test('assigns each shard once and leaves no worker idle if shards suffice', () => {
     fc.assert(
       fc.property(cases, ({ shardCount, waiting, slowness }) => {
         const assigned = assignShards(waiting, slowness, shardCount);
@@ -59,7 +59,7 @@ describe('assignment', () => {
     );
   });
 
-  test('no shard could be given to another worker such that all are done earlier', () => {
+  test('moving any shard to another worker would not finish sooner', () => {
     fc.assert(
       fc.property(cases, ({ shardCount, waiting, slowness }) => {
         const sizes = assignShards(waiting, slowness, shardCount).map(({ length }) => length);
@@ -73,7 +73,7 @@ describe('assignment', () => {
     );
   });
 
-  test('all shards of a power of two go in the fewest subtrees that such shares can have', () => {
+  test('splits a power-of-two shard count into the fewest subtrees', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 8 }),
@@ -88,7 +88,7 @@ describe('assignment', () => {
     );
   });
 
-  test('whatever waits, a worker sends few flats for it', () => {
+  test('keeps the number of partial sums per worker small', () => {
     fc.assert(
       fc.property(cases, ({ shardCount, waiting, slowness }) => {
         const assigned = assignShards(waiting, slowness, shardCount);
@@ -98,7 +98,7 @@ describe('assignment', () => {
     );
   });
 
-  test('256 shards over 7 workers are 18 flats, where contiguous blocks would be 34; those of 16 over 4 are contiguous', () => {
+  test('needs 18 partial sums for 256 shards on 7 workers, instead of 34', () => {
     assert.equal(flats(assignShards(range(256), even(7), 256), 256), 18);
     assert.equal(flats(assignShards(range(8), even(3), 8), 8), 5);
     assert.deepEqual(assignShards(range(16), even(4), 16), [
@@ -109,7 +109,7 @@ describe('assignment', () => {
     ]);
   });
 
-  test('a worker five times slower gets a fifth, and of too many workers the slowest gets nothing', () => {
+  test('gives a five times slower worker a fifth, and surplus workers nothing', () => {
     assert.deepEqual(
       assignShards(range(16), [1, 5, 1, 1], 16).map(({ length }) => length),
       [5, 1, 5, 5],

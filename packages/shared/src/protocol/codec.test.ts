@@ -164,7 +164,7 @@ describe('codec', () => {
       assert.deepEqual(decoded, { ok: true, message, frames: frames.map((frame) => [frame]) });
     });
 
-    test(`${type} with a field of another type is refused by field`, () => {
+    test(`rejects ${type} with a wrongly typed field, and names the field`, () => {
       for (const field of Object.keys(message).filter((key) => key !== 'type')) {
         const broken = decodeAny(
           type,
@@ -181,7 +181,7 @@ describe('codec', () => {
     });
   }
 
-  test('HELLO may say where metrics are served, as an address and nothing else', () => {
+  test('accepts only a valid address as the metrics endpoint of HELLO', () => {
     const hello = (metricsAddress: string) =>
       decode(toCoordinator, encode({ ...examples.hello, metricsAddress }));
     for (const address of ['127.0.0.1:9464', 'host-1.example:1', '[::1]:65535'])
@@ -199,7 +199,7 @@ describe('codec', () => {
       assert.match((hello(address) as { reason: string }).reason, /metricsAddress/, address);
   });
 
-  test('a worker of a mesh is reached over tcp, at an address and nothing else', () => {
+  test('accepts only a tcp address for a mesh worker', () => {
     const ready = (address: string) =>
       decode(toCoordinator, encode({ ...examples.ready, contact: { address } }));
     for (const address of ['tcp://10.0.0.1:5555', 'tcp://[::1]:1'])
@@ -214,7 +214,7 @@ describe('codec', () => {
       assert.match((ready(address) as { reason: string }).reason, /contact\.address/, address);
   });
 
-  test('another protocol version is distinguished from nonsense', () => {
+  test('distinguishes a protocol version mismatch from garbage', () => {
     const other = decode(toWorker, [packr.pack([protocolVersion + 1, { anything: true }])]);
     assert.deepEqual(
       { ok: other.ok, version: (other as { version?: number }).version },
@@ -251,7 +251,7 @@ describe('codec', () => {
     );
   });
 
-  test('takes networks of thousands of layers, and the losses of as many shards and metrics as there may be', () => {
+  test('accepts thousands of layers and the maximum number of shards and metrics', () => {
     const layers = Array.from({ length: 2000 }, (_, index) => ({
       class_name: 'Dense',
       config: { name: `layer-${index}`, units: 8 },
@@ -286,7 +286,7 @@ describe('codec', () => {
     assert.equal(reasonOf(new Uint8Array([0x92])), 'outcomes that are not msgpack');
   });
 
-  test('refuses a topology that is nested so deeply that nobody could write it down', () => {
+  test('rejects an excessively nested network topology', () => {
     const readyOf = (levels: number): Message => {
       let topology: Record<string, unknown> = {};
       for (let level = 0; level < levels; level += 1) topology = { topology };
@@ -299,7 +299,7 @@ describe('codec', () => {
     );
   });
 
-  test('refuses bytes where a list is wanted', () => {
+  test('rejects bytes where a list is expected', () => {
     const header = packr.pack([protocolVersion, { ...examples.need, networks: new Uint8Array(3) }]);
     assert.match(
       (decode(toCoordinator, [header]) as { reason: string }).reason,
@@ -307,7 +307,7 @@ describe('codec', () => {
     );
   });
 
-  test('a schema that was compiled takes and refuses what it did before, with the same words', () => {
+  test('a compiled schema gives the same results and errors as the uncompiled one', () => {
     for (const [type, message] of Object.entries(examples) as [Message['type'], Message][]) {
       const busy = schemaOf(type);
       for (let count = 0; count < messagesBeforeCompiling; count += 1)
@@ -360,7 +360,7 @@ describe('codec', () => {
   });
 });
 
-test("the spec of a run's data may be longer than a header, and takes a frame only if it is there", () => {
+test('the codec sends a long data spec in an optional frame of its own', () => {
   const welcome = { ...examples.welcome, dataSpec: 'x'.repeat(2 * maximumHeaderBytes) };
   assert.deepEqual(decode(toWorker, cut(encode(welcome))), {
     ok: true,

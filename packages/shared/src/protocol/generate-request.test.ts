@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import {
   fromGenerateFields,
   generateFields,
@@ -35,9 +35,11 @@ const cases: readonly (readonly [GenerateRequest, object])[] = [
 const defined = (fields: object): object =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 
-test('a request travels in the released fields of WORK, without its callback, and arrives unchanged', () => {
-  for (const [request, fields] of cases) {
-    assert.deepEqual(defined(toGenerateFields({ ...request, onToken: () => {} })), fields);
-    assert.deepEqual(defined(fromGenerateFields(generateFields.parse(fields), samples)), request);
-  }
+describe('generate request', () => {
+  test('round-trips through the released fields of WORK, without its callback', () => {
+    for (const [request, fields] of cases) {
+      assert.deepEqual(defined(toGenerateFields({ ...request, onToken: () => {} })), fields);
+      assert.deepEqual(defined(fromGenerateFields(generateFields.parse(fields), samples)), request);
+    }
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { newestArithmetic } from './arithmetic.ts';
 import { readRunSettings } from './run-settings.ts';
 
@@ -18,24 +18,26 @@ const run = {
   arithmetic: newestArithmetic,
 };
 
-test('known settings are read as they were sent', () => {
-  assert.deepEqual(readRunSettings(run), { settings: run });
-});
-
-test('an unknown setting or value is named, at any depth', () => {
-  const image = { ...given.data.image, gamma: 2 };
-  for (const [change, unknown] of [
-    [{ arithmetic: newestArithmetic + 1 }, `arithmetic = ${newestArithmetic + 1}`],
-    [{ wire: 'int2' }, 'wire = "int2"'],
-    [{ seed: undefined }, 'seed = nothing'],
-    [{ delay: { rounds: 1 } }, 'delay = {"rounds":1}'],
-    [{ recipe: { ...recipe, revision: 2 } }, 'recipe.revision = 2'],
-    [{ recipe: { ...recipe, given: { ...given, weights: [1] } } }, 'recipe.given.weights = [1]'],
-  ] as const)
-    assert.deepEqual(readRunSettings({ ...run, ...change }), { unknown });
-  const withGamma = readRunSettings({
-    ...run,
-    recipe: { ...recipe, given: { ...given, data: { image } } },
+describe('run settings', () => {
+  test('known settings round-trip unchanged', () => {
+    assert.deepEqual(readRunSettings(run), { settings: run });
   });
-  assert.match((withGamma as { unknown: string }).unknown, /^recipe\.given\.data\.image.*gamma/);
+
+  test('an unknown setting or value is named, at any depth', () => {
+    const image = { ...given.data.image, gamma: 2 };
+    for (const [change, unknown] of [
+      [{ arithmetic: newestArithmetic + 1 }, `arithmetic = ${newestArithmetic + 1}`],
+      [{ wire: 'int2' }, 'wire = "int2"'],
+      [{ seed: undefined }, 'seed = nothing'],
+      [{ delay: { rounds: 1 } }, 'delay = {"rounds":1}'],
+      [{ recipe: { ...recipe, revision: 2 } }, 'recipe.revision = 2'],
+      [{ recipe: { ...recipe, given: { ...given, weights: [1] } } }, 'recipe.given.weights = [1]'],
+    ] as const)
+      assert.deepEqual(readRunSettings({ ...run, ...change }), { unknown });
+    const withGamma = readRunSettings({
+      ...run,
+      recipe: { ...recipe, given: { ...given, data: { image } } },
+    });
+    assert.match((withGamma as { unknown: string }).unknown, /^recipe\.given\.data\.image.*gamma/);
+  });
 });

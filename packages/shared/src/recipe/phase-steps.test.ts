@@ -16,7 +16,7 @@ describe('phase steps', () => {
     );
   });
 
-  it('each round is found in its step and phase', () => {
+  it('maps each round to its step and phase', () => {
     const phase = fc.record({
       repeat: fc.integer({ min: 1, max: 3 }),
       every: fc.integer({ min: 1, max: 5 }),
@@ -36,7 +36,7 @@ describe('phase steps', () => {
     );
   });
 
-  it('the steps within a limit are the quotient, if all count alike', () => {
+  it('divides a round limit evenly if all steps have equal rounds', () => {
     fc.assert(
       fc.property(
         fc.double({ min: 0, max: 1e12, noNaN: true }),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { LockstepError } from '../program/errors.ts';
@@ -58,11 +58,6 @@ function refusal(value: unknown): string {
   }
   return assert.fail('it was accepted');
 }
-
-test('a recipe that keeps the rules is returned as it is', () => {
-  const recipe = good();
-  assert.equal(checkRecipe(recipe, 'x'), recipe);
-});
 
 const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][] = [
   [['name'], undefined, /name is missing\.$/],
@@ -285,76 +280,93 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   [['extra'], 1, /the default export has a field that recipes do not have: 'extra'/],
 ];
 
-for (const [path, value, says] of cases) {
-  test(`refuses ${path.join('.')} = ${inspect(value)}`, () => {
-    const sentence = refusal(changed(path, value));
-    assert.match(sentence, /^Recipe x\.mjs: /);
-    assert.match(sentence, says);
+describe('recipe validation', () => {
+  test('returns a valid recipe unchanged', () => {
+    const recipe = good();
+    assert.equal(checkRecipe(recipe, 'x'), recipe);
   });
-}
 
-test('a recipe that writes says which tokens it continues', () => {
-  const { real: _, describe: __, evaluations: ___, ...rest } = good();
-  const recipe = (generate: unknown, dtype = 'int32') => ({
-    ...rest,
-    phases: [{ name: 'only', updates: 'd', inputs: ['tokens'], loss }],
-    data: { tokens: { shape: [9], dtype, ...(dtype === 'int32' ? { classes: 256 } : {}) } },
-    generate,
+  for (const [path, value, says] of cases) {
+    test(`refuses ${path.join('.')} = ${inspect(value)}`, () => {
+      const sentence = refusal(changed(path, value));
+      assert.match(sentence, /^Recipe x\.mjs: /);
+      assert.match(sentence, says);
+    });
+  }
+
+  test('requires generate.continues to name a token field', () => {
+    const { real: _, describe: __, evaluations: ___, ...rest } = good();
+    const recipe = (generate: unknown, dtype = 'int32') => ({
+      ...rest,
+      phases: [{ name: 'only', updates: 'd', inputs: ['tokens'], loss }],
+      data: { tokens: { shape: [9], dtype, ...(dtype === 'int32' ? { classes: 256 } : {}) } },
+      generate,
+    });
+    const written = { continues: 'tokens', context: 8, logits: loss };
+    checkRecipe(recipe(written), 'x');
+    assert.match(refusal(recipe({ ...written, context: 0 })), /generate.context cannot be '0'/);
+    assert.match(
+      refusal(recipe({ ...written, logits: undefined })),
+      /generate.logits must be a function/,
+    );
+    assert.match(
+      refusal(recipe({ ...written, continues: 'text' })),
+      /generate.continues names no field of tokens: 'text'/,
+    );
+    assert.match(
+      refusal(recipe(written, 'float32')),
+      /generate.continues names no field of tokens: 'tokens'/,
+    );
   });
-  const written = { continues: 'tokens', context: 8, logits: loss };
-  checkRecipe(recipe(written), 'x');
-  assert.match(refusal(recipe({ ...written, context: 0 })), /generate.context cannot be '0'/);
-  assert.match(
-    refusal(recipe({ ...written, logits: undefined })),
-    /generate.logits must be a function/,
-  );
-  assert.match(
-    refusal(recipe({ ...written, continues: 'text' })),
-    /generate.continues names no field of tokens: 'text'/,
-  );
-  assert.match(
-    refusal(recipe(written, 'float32')),
-    /generate.continues names no field of tokens: 'tokens'/,
-  );
-});
 
-test('real, data and generate may be left out, and images need a field that says what they look like', () => {
-  const { real: _, data: __, generate: ___, evaluations: ____, describe: _____, ...rest } = good();
-  const label = { label: { shape: [], dtype: 'int32' } };
-  const phases = [{ name: 'only', updates: 'd', inputs: ['label'], loss }];
-  checkRecipe({ ...rest, phases, data: label }, 'x');
-  assert.match(
-    refusal({ ...rest, phases, data: label, generate: loss }),
-    /generate needs real, or a field of data with a range/,
-  );
-  checkRecipe(
-    { ...rest, phases, data: { ...label, image: { shape: [4], range: [0, 1] } }, generate: loss },
-    'x',
-  );
-});
+  test('allows omitting real, data and generate, but images need a format field', () => {
+    const {
+      real: _,
+      data: __,
+      generate: ___,
+      evaluations: ____,
+      describe: _____,
+      ...rest
+    } = good();
+    const label = { label: { shape: [], dtype: 'int32' } };
+    const phases = [{ name: 'only', updates: 'd', inputs: ['label'], loss }];
+    checkRecipe({ ...rest, phases, data: label }, 'x');
+    assert.match(
+      refusal({ ...rest, phases, data: label, generate: loss }),
+      /generate needs real, or a field of data with a range/,
+    );
+    checkRecipe(
+      { ...rest, phases, data: { ...label, image: { shape: [4], range: [0, 1] } }, generate: loss },
+      'x',
+    );
+  });
 
-test('a network named like a built-in property of objects still needs its optimizer', () => {
-  assert.match(refusal(changed(['networks', 'toString'], loss)), /optimizers\.toString is missing/);
-});
+  test('a network named like a built-in property of objects still needs its optimizer', () => {
+    assert.match(
+      refusal(changed(['networks', 'toString'], loss)),
+      /optimizers\.toString is missing/,
+    );
+  });
 
-test('any other value is refused with one bounded sentence, never with a crash', () => {
-  fc.assert(
-    fc.property(fc.anything(), (value) => {
-      assert.ok(refusal(value).length < 1000);
-    }),
-  );
-});
+  test('rejects any non-recipe value with one short message', () => {
+    fc.assert(
+      fc.property(fc.anything(), (value) => {
+        assert.ok(refusal(value).length < 1000);
+      }),
+    );
+  });
 
-test('any value in place of any field is accepted or refused with a sentence', () => {
-  const paths = cases.map(([path]) => path);
-  fc.assert(
-    fc.property(fc.constantFrom(...paths), fc.anything(), (path, value) => {
-      try {
-        checkRecipe(changed(path, value), 'x');
-      } catch (error) {
-        assert.ok(error instanceof LockstepError, String(error));
-        assert.ok(error.message.length < 1000, error.message);
-      }
-    }),
-  );
+  test('never crashes on an arbitrary value in any field', () => {
+    const paths = cases.map(([path]) => path);
+    fc.assert(
+      fc.property(fc.constantFrom(...paths), fc.anything(), (path, value) => {
+        try {
+          checkRecipe(changed(path, value), 'x');
+        } catch (error) {
+          assert.ok(error instanceof LockstepError, String(error));
+          assert.ok(error.message.length < 1000, error.message);
+        }
+      }),
+    );
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { gpuFailure } from './gpu-failure.ts';
 
 const cuda = { name: 'cuda' };
@@ -14,43 +14,45 @@ const ofBrokenGpu = {
     'Session fail to run with error: 2 root error(s) found.\n  (0) INTERNAL: \n\t [[{{node op6}}]]',
 };
 
-for (const [call, message] of Object.entries(ofBrokenGpu))
-  test(`a GPU that fails in ${call} gets one line that says what to check`, () => {
-    const error = gpuFailure(new Error(message), cuda);
-    assert.equal(error?.code, 'compute-failed');
-    assert.match(
-      error.message,
-      /^The GPU (has|may have) failed \(.+\)\. Check it with 'nvidia-smi -q'.*$/,
+describe('GPU failure messages', () => {
+  for (const [call, message] of Object.entries(ofBrokenGpu))
+    test(`a GPU failure in ${call} gives one line of advice`, () => {
+      const error = gpuFailure(new Error(message), cuda);
+      assert.equal(error?.code, 'compute-failed');
+      assert.match(
+        error.message,
+        /^The GPU (has|may have) failed \(.+\)\. Check it with 'nvidia-smi -q'.*$/,
+      );
+    });
+
+  test('neither a wrong argument nor an error on the CPU is blamed on a GPU', () => {
+    assert.equal(
+      gpuFailure(new Error('Invalid TF_Status: 3\nMessage: Incompatible shapes'), cuda),
+      undefined,
+    );
+    assert.equal(
+      gpuFailure(new Error(ofBrokenGpu['a product in a function']), { name: 'tensorflow' }),
+      undefined,
     );
   });
 
-test('neither a wrong argument nor an error on the CPU is blamed on a GPU', () => {
-  assert.equal(
-    gpuFailure(new Error('Invalid TF_Status: 3\nMessage: Incompatible shapes'), cuda),
-    undefined,
-  );
-  assert.equal(
-    gpuFailure(new Error(ofBrokenGpu['a product in a function']), { name: 'tensorflow' }),
-    undefined,
-  );
+  for (const [status, words, code, beginning] of [
+    [5, 'No algorithm worked!  Error messages:', 'compute-failed', 'cuDNN has failed'],
+    [9, 'DNN library initialization failed', 'compute-failed', 'cuDNN has failed'],
+    [3, 'No DNN in stream executor', 'compute-failed', 'cuDNN has failed'],
+    [13, 'Blas xGEMM launch failed', 'compute-failed', 'cuBLAS has failed'],
+    [2, 'something new', 'compute-failed', 'The GPU may have failed'],
+    [13, 'CUBLAS_STATUS_ALLOC_FAILED', 'gpu-unavailable', "The GPU's memory is full"],
+    [
+      8,
+      'Out of memory while trying to allocate 9 bytes',
+      'gpu-unavailable',
+      "The GPU's memory is full",
+    ],
+  ] as const)
+    test(`quotes '${words}' as a GPU failure`, () => {
+      const error = gpuFailure(new Error(`Invalid TF_Status: ${status}\nMessage: ${words}`), cuda)!;
+      assert.equal(error.code, code);
+      assert.ok(error.message.startsWith(beginning) && error.message.includes(words.slice(0, 20)));
+    });
 });
-
-for (const [status, words, code, beginning] of [
-  [5, 'No algorithm worked!  Error messages:', 'compute-failed', 'cuDNN has failed'],
-  [9, 'DNN library initialization failed', 'compute-failed', 'cuDNN has failed'],
-  [3, 'No DNN in stream executor', 'compute-failed', 'cuDNN has failed'],
-  [13, 'Blas xGEMM launch failed', 'compute-failed', 'cuBLAS has failed'],
-  [2, 'something new', 'compute-failed', 'The GPU may have failed'],
-  [13, 'CUBLAS_STATUS_ALLOC_FAILED', 'gpu-unavailable', "The GPU's memory is full"],
-  [
-    8,
-    'Out of memory while trying to allocate 9 bytes',
-    'gpu-unavailable',
-    "The GPU's memory is full",
-  ],
-] as const)
-  test(`'${words}' is the GPU's failure, and is quoted`, () => {
-    const error = gpuFailure(new Error(`Invalid TF_Status: ${status}\nMessage: ${words}`), cuda)!;
-    assert.equal(error.code, code);
-    assert.ok(error.message.startsWith(beginning) && error.message.includes(words.slice(0, 20)));
-  });

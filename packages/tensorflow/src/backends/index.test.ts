@@ -51,7 +51,7 @@ describe('loadBackend auto', () => {
     assert.deepEqual(tried, ['cuda 1']);
   });
 
-  it('without a GPU takes tensorflow, and says why it did not take cuda', async () => {
+  it('falls back to tensorflow without a GPU, and says why', async () => {
     const { tried, all } = loaders({}, []);
     const { backend, skipped } = await loadBackend('auto', undefined, all);
     assert.deepEqual([backend.name, tried], ['tensorflow', ['tensorflow']]);
@@ -59,7 +59,7 @@ describe('loadBackend auto', () => {
     assert.match(skipped[0]?.reason ?? '', /no visible GPU/);
   });
 
-  it('takes wasm when nothing else works, and says why in order', async () => {
+  it("falls back to wasm last, and lists each backend's failure in order", async () => {
     const noDriver = new LockstepError('gpu-unavailable', 'no nvidia-smi');
     const { tried, all } = loaders({ findGpus: noDriver, tensorflow: missing('tensorflow') });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
@@ -70,7 +70,7 @@ describe('loadBackend auto', () => {
     ]);
   });
 
-  it('warns of a driver that is slow or broken, and not of a machine without one', async () => {
+  it('warns of a slow or broken driver, but not of a missing one', async () => {
     for (const [fault, level] of [
       ['slow', 'warn'],
       ['missing', 'debug'],
@@ -85,7 +85,7 @@ describe('loadBackend auto', () => {
     }
   });
 
-  it('tries tensorflow next when the package for GPUs is missing, and warns that the GPU stays idle', async () => {
+  it('falls back to tensorflow with a warning if the GPU package is missing', async () => {
     const { tried, all } = loaders({ cuda: missing('cuda') });
     const { backend, skipped } = await loadBackend('auto', undefined, all);
     assert.deepEqual(
@@ -94,7 +94,7 @@ describe('loadBackend auto', () => {
     );
   });
 
-  it('takes wasm where the TensorFlow for GPUs was loaded and computes on the CPU', async () => {
+  it('falls back to wasm if the GPU build of TensorFlow computes on the CPU', async () => {
     const second = new LockstepError('backend-unavailable', 'can hold only one');
     const { tried, all } = loaders({
       cuda: new LockstepError('gpu-unavailable', 'computes on the CPU'),
@@ -118,14 +118,14 @@ describe('loadBackend auto', () => {
     assert.deepEqual(tried, ['cuda 0', 'tensorflow', 'wasm']);
   });
 
-  it('does not hide a bug in Lockstep', async () => {
+  it('rethrows internal errors instead of falling back', async () => {
     const { all } = loaders({ cuda: new TypeError('defect') });
     await assert.rejects(loadBackend('auto', undefined, all), TypeError);
   });
 });
 
 describe('loadBackend with --gpu', () => {
-  it('uses that GPU or fails: no other backend is tried', async () => {
+  it('uses the chosen GPU or fails, without falling back', async () => {
     for (const choice of ['auto', 'cuda'] as const) {
       const works = loaders({});
       assert.equal((await loadBackend(choice, '1', works.all)).backend.name, 'cuda');
@@ -135,7 +135,7 @@ describe('loadBackend with --gpu', () => {
     }
   });
 
-  it('is the number of an adapter for webgpu, and asks no NVIDIA driver', async () => {
+  it('selects a webgpu adapter by index without querying the NVIDIA driver', async () => {
     const { tried, all } = loaders({
       findGpus: new LockstepError('gpu-unavailable', 'no nvidia-smi'),
     });
@@ -143,7 +143,7 @@ describe('loadBackend with --gpu', () => {
     assert.deepEqual(tried, ['webgpu 1']);
   });
 
-  it('is refused with a backend for the CPU', async () => {
+  it('rejects --gpu with a CPU backend', async () => {
     await assert.rejects(
       loadBackend('wasm', '0', loaders({}).all),
       /a GPU was chosen for the CPU backend wasm/,
@@ -152,7 +152,7 @@ describe('loadBackend with --gpu', () => {
 });
 
 describe('loadBackend by name', () => {
-  it('loads that one and nothing else', async () => {
+  it('loads only the named backend', async () => {
     for (const choice of backendNames) {
       const { tried, all } = loaders({});
       assert.equal((await loadBackend(choice, undefined, all)).backend.name, choice);

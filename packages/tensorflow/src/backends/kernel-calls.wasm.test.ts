@@ -3,7 +3,7 @@
  * nothing is left behind.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import type { BackendWasm } from '@tensorflow/tfjs-backend-wasm';
 import type { PhaseFunction, PhaseInputs } from './backend.ts';
@@ -60,86 +60,90 @@ const losses: Readonly<Record<string, Loss>> = {
   },
 };
 
-for (const [name, loss] of Object.entries(losses))
-  test(`${name}: the bits of eager execution, for new numbers and new shapes`, () => {
-    const eager = phaseOf(loss);
+describe('replayed kernel calls', () => {
+  for (const [name, loss] of Object.entries(losses))
+    test(`${name}: replay is bit-identical to eager execution for new values and shapes`, () => {
+      const eager = phaseOf(loss);
+      let calls = 0;
+      const compiled = backend.compile((inputs) => ((calls += 1), eager(inputs)));
+      for (const [round, rows] of [6, 6, 3, 6, 3].entries())
+        assert.deepEqual(run(compiled, round, rows), run(eager, round, rows));
+      assert.equal(calls, 4, 'two recordings for each shape');
+      compiled.close!();
+    });
+
+  test('runs a loss eagerly if it reads tensors, uses randomness or branches', () => {
     let calls = 0;
-    const compiled = backend.compile((inputs) => ((calls += 1), eager(inputs)));
-    for (const [round, rows] of [6, 6, 3, 6, 3].entries())
-      assert.deepEqual(run(compiled, round, rows), run(eager, round, rows));
-    assert.equal(calls, 4, 'two recordings for each shape');
-    compiled.close!();
+    const cases: Readonly<Record<string, () => Loss>> = {
+      'reads a value': () => (weights, inputs) =>
+        tf.mean(
+          inputs['x']!.dataSync()[0]! > 0
+            ? tf.sin(logits(weights, inputs))
+            : tf.cos(logits(weights, inputs)),
+        ),
+      'reads what it has computed': () => (weights, inputs) => {
+        const found = logits(weights, inputs);
+        return tf.mean(tf.mul(found, tf.max(found).arraySync() as number));
+      },
+      'has a number of its own': () => {
+        calls = 0;
+        return (weights, inputs) => tf.mean(tf.mul(logits(weights, inputs), (calls += 1)));
+      },
+      'goes its own way': () => {
+        calls = 0;
+        return (weights, inputs) =>
+          tf.mean(
+            (calls += 1) % 2 === 0 ? tf.sin(logits(weights, inputs)) : logits(weights, inputs),
+          );
+      },
+    };
+    for (const [name, make] of Object.entries(cases)) {
+      const compiled = backend.compile(phaseOf(make()));
+      run(compiled, 0);
+      const callsBefore = calls;
+      const found = [1, 2, 3, 4].map((round) => run(compiled, round));
+      const eager = phaseOf(make());
+      calls = callsBefore;
+      assert.deepEqual(
+        found,
+        [1, 2, 3, 4].map((round) => run(eager, round)),
+        name,
+      );
+    }
   });
 
-test('a loss that reads values, draws numbers or has a course of its own runs eagerly', () => {
-  let calls = 0;
-  const cases: Readonly<Record<string, () => Loss>> = {
-    'reads a value': () => (weights, inputs) =>
-      tf.mean(
-        inputs['x']!.dataSync()[0]! > 0
-          ? tf.sin(logits(weights, inputs))
-          : tf.cos(logits(weights, inputs)),
-      ),
-    'reads what it has computed': () => (weights, inputs) => {
-      const found = logits(weights, inputs);
-      return tf.mean(tf.mul(found, tf.max(found).arraySync() as number));
-    },
-    'has a number of its own': () => {
-      calls = 0;
-      return (weights, inputs) => tf.mean(tf.mul(logits(weights, inputs), (calls += 1)));
-    },
-    'goes its own way': () => {
-      calls = 0;
-      return (weights, inputs) =>
-        tf.mean((calls += 1) % 2 === 0 ? tf.sin(logits(weights, inputs)) : logits(weights, inputs));
-    },
-  };
-  for (const [name, make] of Object.entries(cases)) {
-    const compiled = backend.compile(phaseOf(make()));
-    run(compiled, 0);
-    const callsBefore = calls;
-    const found = [1, 2, 3, 4].map((round) => run(compiled, round));
-    const eager = phaseOf(make());
-    calls = callsBefore;
-    assert.deepEqual(
-      found,
-      [1, 2, 3, 4].map((round) => run(eager, round)),
-      name,
+  test("propagates a phase's error without leaks, before and after recording", () => {
+    const phase = backend.compile(
+      phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))),
     );
-  }
-});
-
-test('an error of the phase is its own, before and after it was recorded, and leaves nothing behind', () => {
-  const phase = backend.compile(
-    phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))),
-  );
-  const given = (row: number): PhaseInputs => ({
-    weights: { network: [tf.ones([2, 4]), tf.ones([4])] },
-    inputs: { label: tf.tensor1d([0, row], 'int32') },
+    const given = (row: number): PhaseInputs => ({
+      weights: { network: [tf.ones([2, 4]), tf.ones([4])] },
+      inputs: { label: tf.tensor1d([0, row], 'int32') },
+    });
+    const tensors = tf.memory().numTensors;
+    assert.throws(() => tf.tidy(() => void phase(given(7))), /index value 7 is not in \[0, 1\]/);
+    const again = backend.compile(
+      phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))),
+    );
+    tf.tidy(() => void again(given(1)));
+    const ids = (tf.backend() as BackendWasm).numDataIds();
+    assert.throws(() => tf.tidy(() => void again(given(7))), /index value 7 is not in \[0, 1\]/);
+    assert.deepEqual(
+      [tf.memory().numTensors, (tf.backend() as BackendWasm).numDataIds()],
+      [tensors, ids],
+    );
   });
-  const tensors = tf.memory().numTensors;
-  assert.throws(() => tf.tidy(() => void phase(given(7))), /index value 7 is not in \[0, 1\]/);
-  const again = backend.compile(
-    phaseOf(([kernel, bias], { label }) => tf.mean(tf.add(tf.gather(kernel!, label!), bias!))),
-  );
-  tf.tidy(() => void again(given(1)));
-  const ids = (tf.backend() as BackendWasm).numDataIds();
-  assert.throws(() => tf.tidy(() => void again(given(7))), /index value 7 is not in \[0, 1\]/);
-  assert.deepEqual(
-    [tf.memory().numTensors, (tf.backend() as BackendWasm).numDataIds()],
-    [tensors, ids],
-  );
-});
 
-test('memory does not grow, whatever the shapes, and constants go with the phase', () => {
-  const ids = () => (tf.backend() as BackendWasm).numDataIds();
-  const before = [tf.memory().numTensors, ids()];
-  const phase = backend.compile(phaseOf(losses['a classifier']!));
-  for (let round = 0; round < 20; round += 1) run(phase, round, 1 + (round % 7));
-  const held = ids();
-  const bytes = heapBytes(tf);
-  for (let round = 0; round < 50; round += 1) run(phase, round, 1 + (round % 7));
-  assert.deepEqual([ids(), heapBytes(tf)], [held, bytes]);
-  phase.close!();
-  assert.deepEqual([tf.memory().numTensors, ids()], before);
+  test('leaks no memory across shapes, and frees constants with the phase', () => {
+    const ids = () => (tf.backend() as BackendWasm).numDataIds();
+    const before = [tf.memory().numTensors, ids()];
+    const phase = backend.compile(phaseOf(losses['a classifier']!));
+    for (let round = 0; round < 20; round += 1) run(phase, round, 1 + (round % 7));
+    const held = ids();
+    const bytes = heapBytes(tf);
+    for (let round = 0; round < 50; round += 1) run(phase, round, 1 + (round % 7));
+    assert.deepEqual([ids(), heapBytes(tf)], [held, bytes]);
+    phase.close!();
+    assert.deepEqual([tf.memory().numTensors, ids()], before);
+  });
 });

@@ -8,7 +8,7 @@ import { gpuProblem } from './cuda.ts';
 import { loadNativePackage, restoreUtilFunctions, whyNotLoaded } from './native-library.ts';
 
 describe('loadNativePackage', () => {
-  it('fails with a sentence that names the backend, the package, the cause and the cure', async () => {
+  it('fails with the backend, the package, the cause and the fix', async () => {
     await assert.rejects(loadNativePackage('tensorflow', '@lockstep/absent'), (error: unknown) => {
       assert.ok(error instanceof LockstepError);
       assert.equal(error.code, 'backend-unavailable');
@@ -45,7 +45,7 @@ describe('loadNativePackage', () => {
 });
 
 describe('a second TensorFlow', () => {
-  it('is not loaded into the process', async (t) => {
+  it('is not loaded beside the first in one process', async (t) => {
     const folder = mkdtempSync(join(tmpdir(), 'lockstep-'));
     t.after(() => rmSync(folder, { recursive: true }));
     const [first, second] = ['first', 'second'].map((name) => join(folder, `${name}.cjs`)) as [
@@ -75,7 +75,7 @@ describe('a second TensorFlow', () => {
 describe('whyNotLoaded', () => {
   const failure = (message: string, code?: string) => Object.assign(new Error(message), { code });
 
-  it('distinguishes the causes', () => {
+  it('distinguishes the causes of a failed load', () => {
     assert.equal(
       whyNotLoaded('p', failure("Cannot find module 'p'\nRequire stack:", 'MODULE_NOT_FOUND')),
       'is not installed',
@@ -133,7 +133,7 @@ describe('gpuProblem', () => {
       relu,
     }) as unknown as Tf;
 
-  it('is none for a library that computes on the GPU', () =>
+  it('reports no problem if the library computes on the GPU', () =>
     assert.equal(gpuProblem(library(true)), undefined));
 
   it('names a library that fell back to the CPU', () => {
@@ -141,7 +141,7 @@ describe('gpuProblem', () => {
       assert.match(gpuProblem(library(isOnGpu))!, /computes on the CPU/);
   });
 
-  it("passes on why TensorFlow's kernels do not run", () => {
+  it("reports why TensorFlow's kernels fail", () => {
     const relu = (): never => {
       throw new Error(
         "Invalid TF_Status: 13\nMessage: 'cuLaunchKernel(...)' failed with 'CUDA_ERROR_INVALID_HANDLE'",

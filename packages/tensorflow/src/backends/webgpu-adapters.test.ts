@@ -40,25 +40,25 @@ const rejected = (code: string, pattern: RegExp) => (error: unknown) =>
   error instanceof LockstepError && error.code === code && pattern.test(error.message);
 
 describe('openAdapter', () => {
-  it('takes the first that is a GPU, and says which', async () => {
+  it('opens the first GPU adapter and logs its name', async () => {
     const { device, remark } = await openAdapter(dawn(swift, intel!, amd!), undefined, false);
     assert.deepEqual([device, remark], ["Intel's Arc, driver of 1 (adapter 1)", undefined]);
   });
 
-  it('takes the one that is asked for', async () => {
+  it('opens the requested adapter', async () => {
     assert.match(
       (await openAdapter(dawn(intel!, amd!), 1, false)).device,
       /^Radeon 7900, driver of 1 /,
     );
   });
 
-  it('refuses a number that no adapter has, and lists what there is', () =>
+  it('rejects an unknown index and lists the adapters', () =>
     assert.rejects(
       openAdapter(dawn(intel!, amd!), 2, false),
       rejected('gpu-unavailable', /0 \(Intel's Arc\), 1 \(Radeon 7900\)/),
     ));
 
-  it('says that it uses the first of two cards of the same name, and refuses the second', async () => {
+  it('uses the first of two identically named cards and rejects the second', async () => {
     const twins = dawn(intel!, amd!, amd!);
     const { device, remark } = await openAdapter(twins, 1, false);
     assert.match(device, /adapter 1/);
@@ -72,7 +72,7 @@ describe('openAdapter', () => {
     );
   });
 
-  it('refuses a card whose name is the beginning of an earlier one, which Dawn would give instead', async () => {
+  it("rejects a card whose name is a prefix of an earlier card's", async () => {
     await assert.rejects(
       openAdapter(dawn(amdXt!, amd!), 1, false),
       rejected('gpu-unavailable', /adapters 0 and 1 cannot be told apart/),
@@ -83,7 +83,7 @@ describe('openAdapter', () => {
     );
   });
 
-  it('never takes the CPU for a GPU, unless that is allowed', async () => {
+  it('rejects a software adapter unless explicitly allowed', async () => {
     for (const wanted of [undefined, 0])
       await assert.rejects(
         openAdapter(dawn(swift), wanted, false),
@@ -100,7 +100,7 @@ describe('openAdapter', () => {
     ));
 });
 
-it('a list that cannot be read is an error with the answer from Dawn, not an empty list', () =>
+it("an unreadable adapter list fails with Dawn's answer", () =>
   assert.rejects(
     adapterNames(() => ({ requestAdapter: () => Promise.reject(new Error('something else')) })),
     rejected('backend-unavailable', /does not list its adapters \(something else\)/),

@@ -27,11 +27,11 @@ async function load(text: string, end: string, level = '2'): Promise<SpawnSyncRe
 }
 
 describe('while TensorFlow loads', { skip: !system.isLinux && 'needs Linux' }, () => {
-  test('its notices are hidden, and other lines appear in order, also if the load throws', async () => {
+  test("hides TensorFlow's notices and keeps other output, even if loading throws", async () => {
     assert.equal((await load(notices + warning, 'throw new Error();')).stderr, `${warning}later\n`);
   });
 
-  test('the last words of a process that dies appear', async () => {
+  test('prints the last output of a crashing process', async () => {
     assert.equal(
       (await load(`${notices}F0000 no AVX`, "process.kill(process.pid, 'SIGKILL');")).stderr,
       'F0000 no AVX\n',

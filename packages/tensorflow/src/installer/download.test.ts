@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { plainLogger } from '@lockstep/shared';
@@ -88,89 +88,91 @@ async function setUp(
   return { host, folder, path: join(directory, file), requests, lines, download };
 }
 
-test('a connection that keeps breaking is resumed for as long as it brings something', async (t) => {
-  const { download } = await setUp(t, sendPart);
-  await download();
-});
+describe('download', () => {
+  test('resumes over a flaky connection as long as it makes progress', async (t) => {
+    const { download } = await setUp(t, sendPart);
+    await download();
+  });
 
-test('what an earlier process left is resumed, also at a server without ranges, and is downloaded again if it is damaged', async (t) => {
-  const { download, path, requests, lines } = await setUp(t);
-  await writeFile(path, content.subarray(0, 20_000));
-  await download();
-  assert.equal(requests.at(-1)!.headers.range, 'bytes=20000-');
-  assert.match(
-    lines[0]!,
-    /^Downloading some-thing 1\.0 \(30 kB\) from http:\S+, resuming after 20 kB$/,
-  );
-  await download();
-  assert.equal(requests.length, 2, 'a whole file is not asked for');
-  await writeFile(path, Buffer.alloc(20_000));
-  await download();
+  test('resumes a partial file, and downloads a corrupt one again', async (t) => {
+    const { download, path, requests, lines } = await setUp(t);
+    await writeFile(path, content.subarray(0, 20_000));
+    await download();
+    assert.equal(requests.at(-1)!.headers.range, 'bytes=20000-');
+    assert.match(
+      lines[0]!,
+      /^Downloading some-thing 1\.0 \(30 kB\) from http:\S+, resuming after 20 kB$/,
+    );
+    await download();
+    assert.equal(requests.length, 2, 'a whole file is not asked for');
+    await writeFile(path, Buffer.alloc(20_000));
+    await download();
 
-  const plain = await setUp(t, (response) => response.end(content));
-  await writeFile(plain.path, content.subarray(0, 20_000));
-  await plain.download();
-});
+    const plain = await setUp(t, (response) => response.end(content));
+    await writeFile(plain.path, content.subarray(0, 20_000));
+    await plain.download();
+  });
 
-test('a stop keeps what has arrived', async (t) => {
-  const stop = new AbortController();
-  const { download, path } = await setUp(t, (response, start, partial) =>
-    start === 0 ? sendPart(response, start, partial) : stop.abort(new Error('stopped')),
-  );
-  await assert.rejects(download({}, stop.signal), /stopped/);
-  assert.deepEqual(await readFile(path), content.subarray(0, 5000));
-});
+  test('keeps the partial file when aborted', async (t) => {
+    const stop = new AbortController();
+    const { download, path } = await setUp(t, (response, start, partial) =>
+      start === 0 ? sendPart(response, start, partial) : stop.abort(new Error('stopped')),
+    );
+    await assert.rejects(download({}, stop.signal), /stopped/);
+    assert.deepEqual(await readFile(path), content.subarray(0, 5000));
+  });
 
-test('another file is refused and removed, be it shorter, as long or longer', async (t) => {
-  for (const bytes of [10, content.length, 10 * content.length]) {
-    const { download, path } = await setUp(t, (response) => response.end(Buffer.alloc(bytes)));
-    await assert.rejects(download(), /is not the file that was pinned/);
-    assert.equal(existsSync(path), false);
-  }
-});
+  test('rejects and deletes a mismatching file of any length', async (t) => {
+    for (const bytes of [10, content.length, 10 * content.length]) {
+      const { download, path } = await setUp(t, (response) => response.end(Buffer.alloc(bytes)));
+      await assert.rejects(download(), /is not the file that was pinned/);
+      assert.equal(existsSync(path), false);
+    }
+  });
 
-test('a server that is overloaded is asked again, a few times; one that refuses is not', async (t) => {
-  for (const [status, count] of [
-    [503, 3],
-    [403, 1],
-  ] as const) {
-    const { download, requests } = await setUp(t, (response) => response.writeHead(status).end());
-    await assert.rejects(download(), new RegExp(`\\.whl answers with the status ${status}; `));
-    assert.equal(requests.length, 2 * count);
-  }
-});
+  test('retries an overloaded server, but not one that refuses', async (t) => {
+    for (const [status, count] of [
+      [503, 3],
+      [403, 1],
+    ] as const) {
+      const { download, requests } = await setUp(t, (response) => response.writeHead(status).end());
+      await assert.rejects(download(), new RegExp(`\\.whl answers with the status ${status}; `));
+      assert.equal(requests.length, 2 * count);
+    }
+  });
 
-test("a mirror's password goes with every request to it, and into no message", async (t) => {
-  const { download, host, requests, lines } = await setUp(t);
-  const missing = { PIP_INDEX_URL: `http://ada:s%40cret@${host}/empty` };
-  await assert.rejects(download(missing), ({ message }: Error) =>
-    message.startsWith(`${file} is not at http://${host}/empty/some-thing/; `),
-  );
-  await download({ ...missing, PIP_EXTRA_INDEX_URL: `http://${host}/simple/` });
-  assert.deepEqual(
-    new Set(requests.map(({ headers }) => headers.authorization)),
-    new Set([`Basic ${btoa('ada:s@cret')}`]),
-  );
-  assert.doesNotMatch(lines.join(), /cret/);
-});
+  test("sends a mirror's password with every request, and never logs it", async (t) => {
+    const { download, host, requests, lines } = await setUp(t);
+    const missing = { PIP_INDEX_URL: `http://ada:s%40cret@${host}/empty` };
+    await assert.rejects(download(missing), ({ message }: Error) =>
+      message.startsWith(`${file} is not at http://${host}/empty/some-thing/; `),
+    );
+    await download({ ...missing, PIP_EXTRA_INDEX_URL: `http://${host}/simple/` });
+    assert.deepEqual(
+      new Set(requests.map(({ headers }) => headers.authorization)),
+      new Set([`Basic ${btoa('ada:s@cret')}`]),
+    );
+    assert.doesNotMatch(lines.join(), /cret/);
+  });
 
-test("the proxy is that of pip's settings, or of the environment", async (t) => {
-  for (const name of ['PIP_PROXY', 'HTTP_PROXY']) {
-    const mirror = await setUp(t);
-    const proxy = await setUp(t);
-    await mirror.download({ [name]: `http://${proxy.host}` });
-    assert.deepEqual([mirror.requests.length, proxy.requests.length], [0, 2]);
-  }
-});
+  test("takes the proxy from pip's settings or the environment", async (t) => {
+    for (const name of ['PIP_PROXY', 'HTTP_PROXY']) {
+      const mirror = await setUp(t);
+      const proxy = await setUp(t);
+      await mirror.download({ [name]: `http://${proxy.host}` });
+      assert.deepEqual([mirror.requests.length, proxy.requests.length], [0, 2]);
+    }
+  });
 
-test('without a network, the file comes from a folder, or from an index on disk', async (t) => {
-  const { download, folder, path, requests } = await setUp(t);
-  await mkdir(join(folder, 'simple/some-thing'), { recursive: true });
-  await mkdir(join(folder, 'files'));
-  await writeFile(join(folder, 'simple/some-thing/index.html'), page);
-  await writeFile(join(folder, 'files', file), content);
-  await download({ PIP_FIND_LINKS: pathToFileURL(join(folder, 'files')).href });
-  await rm(path);
-  await download({ PIP_INDEX_URL: pathToFileURL(join(folder, 'simple')).href });
-  assert.equal(requests.length, 0);
+  test('reads from a local folder or index when offline', async (t) => {
+    const { download, folder, path, requests } = await setUp(t);
+    await mkdir(join(folder, 'simple/some-thing'), { recursive: true });
+    await mkdir(join(folder, 'files'));
+    await writeFile(join(folder, 'simple/some-thing/index.html'), page);
+    await writeFile(join(folder, 'files', file), content);
+    await download({ PIP_FIND_LINKS: pathToFileURL(join(folder, 'files')).href });
+    await rm(path);
+    await download({ PIP_INDEX_URL: pathToFileURL(join(folder, 'simple')).href });
+    assert.equal(requests.length, 0);
+  });
 });

@@ -60,7 +60,7 @@ function check(shapeA: number[], shapeB: number[], transposeA: boolean, transpos
 }
 
 describe('BatchMatMul on wasm', () => {
-  it('computes products of any shape, transposed or not, and leaves nothing behind', () => {
+  it('multiplies any shapes, transposed or not, without leaks', () => {
     const length = fc.oneof(fc.integer({ min: 1, max: 5 }), fc.integer({ min: 1, max: 70 }));
     const flag = fc.boolean();
     fc.assert(
@@ -83,7 +83,7 @@ describe('BatchMatMul on wasm', () => {
     );
   });
 
-  it('gives a tall matrix times a vector the bits that it has beside another vector', () => {
+  it('a matrix-vector product is bit-identical to the batched product', () => {
     for (const [rows, depth] of [
       [1024, 4],
       [1500, 12],
@@ -131,7 +131,7 @@ describe('BatchMatMul on wasm', () => {
     }
   });
 
-  it('does not mistake a reshaped tensor for the one it packed before', () => {
+  it('does not reuse cached packing for a reshaped tensor', () => {
     // TF.js 4.22 writes past the end of the second result, and aborts.
     tf.tidy(() => {
       const weights = tf.tensor2d([1, 2, 3, 4], [1, 4]);
@@ -170,7 +170,7 @@ describe('BatchMatMul on wasm', () => {
     });
   });
 
-  it('keeps no packed weights once their tensors are gone', () => {
+  it('frees packed weights when their tensors are disposed', () => {
     const step = () =>
       tf.tidy(() => {
         const x = normal(tf, [32, 200], 0);

@@ -46,7 +46,7 @@ describe('batchPlan', () => {
     assert.equal(batchPlan([0, 4], [4, 5], false, false), undefined);
   });
 
-  it('uses every matrix of both, and as many pairs as the result has matrices', () => {
+  it('uses every input matrix, with one pair per output matrix', () => {
     const axes = fc.array(fc.integer({ min: 1, max: 4 }), { maxLength: 3 });
     const collapsed = fc.array(fc.boolean(), { minLength: 3, maxLength: 3 });
     fc.assert(

@@ -117,7 +117,7 @@ function gradients({
 }
 
 describe('gradients of conv2d on wasm', () => {
-  it('agree with the cpu backend for any geometry, and leave nothing behind', async () => {
+  it('match the cpu backend for any geometry, without leaks', async () => {
     await fc.assert(
       fc.asyncProperty(geometries, async (geometry) => {
         await tf.setBackend('cpu');
@@ -138,7 +138,7 @@ describe('gradients of conv2d on wasm', () => {
     );
   });
 
-  it('does not depend on how many images are taken at a time', async () => {
+  it('do not depend on the number of images per chunk', async () => {
     // Groups of pixels then begin in the middle of an image, and the last group is smaller.
     await tf.setBackend('wasm');
     const one: Geometry = {
@@ -177,7 +177,7 @@ describe('gradients of conv2d on wasm', () => {
     assert.throws(call, /channels last/);
   });
 
-  it('keep no packed filters once their tensors are gone', () => {
+  it('free packed filters when their tensors are disposed', () => {
     const geometry: Geometry = {
       batch: 8,
       size: [14, 14],

@@ -28,7 +28,7 @@ before(async () => {
 });
 
 describe('LeakyRelu on wasm', () => {
-  it("has the bits of TF.js's own kernel and gradient", async () => {
+  it("is bit-identical to TF.js's kernel and gradient", async () => {
     // Except for the sign of zero: adding 0 makes both zeros the same.
     const bits = ({ shape, value, gradients }: Outcome) => [
       shape,
@@ -57,7 +57,7 @@ describe('LeakyRelu on wasm', () => {
     assert.deepEqual([...second], [2, 2]);
   });
 
-  it('leaves nothing behind', () => {
+  it('leaks no tensors', () => {
     const backend = tf.backend() as unknown as BackendWasm;
     const counts = [tf.memory().numTensors, backend.numDataIds()];
     for (let count = 0; count < 20; count += 1)
@@ -67,7 +67,7 @@ describe('LeakyRelu on wasm', () => {
 });
 
 describe('Identity on wasm', () => {
-  it('shares the elements until the last clone is gone', () => {
+  it('shares its buffer until the last clone is disposed', () => {
     const backend = tf.backend() as unknown as BackendWasm;
     const counts = [tf.memory().numTensors, backend.numDataIds()];
     const original = tf.tensor1d([1, 2, 3]);
@@ -80,7 +80,7 @@ describe('Identity on wasm', () => {
   });
 });
 
-it('Add on wasm broadcasts a bias, and shapes that only resemble one', () => {
+it('Add on wasm broadcasts a bias and similar shapes correctly', () => {
   const others = [[8], [1, 1, 8], [1, 1, 1, 8], [8, 1], [8, 8], [1], []];
   for (const shape of [[3, 8, 8], [8], [8, 1]])
     for (const other of others)

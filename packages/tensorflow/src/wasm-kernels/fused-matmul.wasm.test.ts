@@ -25,7 +25,7 @@ const apart = {
 
 describe('_FusedMatMul on wasm', () => {
   for (const activation of activations) {
-    it(`gives what product, bias and ${activation} give one by one, and leaves nothing behind`, () => {
+    it(`matches separate matMul, bias and ${activation}, without leaks`, () => {
       const backend = tf.backend() as unknown as BackendWasm;
       const counts = [tf.memory().numTensors, backend.numDataIds()];
       for (const [transposeA, transposeB, batch] of [
@@ -67,7 +67,7 @@ describe('_FusedMatMul on wasm', () => {
     });
   }
 
-  it('works without a bias and with one number for all columns', () => {
+  it('works without a bias and with a scalar bias', () => {
     tf.tidy(() => {
       const a = tf.ones<Rank.R2>([2, shared]);
       const b = tf.ones<Rank.R2>([shared, 2]);
@@ -82,7 +82,7 @@ describe('_FusedMatMul on wasm', () => {
     });
   });
 
-  it('does not mistake a reshaped tensor for the one it packed before', () => {
+  it('does not reuse cached packing for a reshaped tensor', () => {
     tf.tidy(() => {
       const weights = tf.tensor2d([1, 2, 3, 4], [1, 4]);
       const bias = tf.zeros([4]);

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { before, it } from 'node:test';
+import { before, describe, it } from 'node:test';
 import type { Tensor, Tf } from '@lockstep/shared';
 import type { KernelFunc, TensorInfo } from '@tensorflow/tfjs';
 import fc from 'fast-check';
@@ -48,62 +48,64 @@ function inOrder(
   });
 }
 
-it('adds in the order of the shared axis, whatever the shape', () => {
-  // Beyond what is packed at a time: 256 of the shared axis, 128 rows, 64 columns.
-  const length = fc.oneof(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 140 }));
-  const depth = fc.oneof(length, fc.integer({ min: 250, max: 530 }));
-  fc.assert(
-    fc.property(
-      length,
-      depth,
-      length,
-      fc.boolean(),
-      fc.boolean(),
-      (rows, shared, columns, transposeA, transposeB) => {
-        tf.tidy(() => {
-          const a = normal(tf, transposeA ? [shared, rows] : [rows, shared], 0);
-          const b = normal(tf, transposeB ? [columns, shared] : [shared, columns], 1);
-          assert.deepEqual(
-            tf.matMul(a, b, transposeA, transposeB).dataSync(),
-            inOrder(a, b, transposeA, transposeB),
-          );
-        });
-      },
-    ),
-    { numRuns: 60 },
-  );
-});
+describe('matrix product on wasm', () => {
+  it('accumulates along the inner axis in order, for any shape', () => {
+    // Beyond what is packed at a time: 256 of the shared axis, 128 rows, 64 columns.
+    const length = fc.oneof(fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 140 }));
+    const depth = fc.oneof(length, fc.integer({ min: 250, max: 530 }));
+    fc.assert(
+      fc.property(
+        length,
+        depth,
+        length,
+        fc.boolean(),
+        fc.boolean(),
+        (rows, shared, columns, transposeA, transposeB) => {
+          tf.tidy(() => {
+            const a = normal(tf, transposeA ? [shared, rows] : [rows, shared], 0);
+            const b = normal(tf, transposeB ? [columns, shared] : [shared, columns], 1);
+            assert.deepEqual(
+              tf.matMul(a, b, transposeA, transposeB).dataSync(),
+              inOrder(a, b, transposeA, transposeB),
+            );
+          });
+        },
+      ),
+      { numRuns: 60 },
+    );
+  });
 
-it("begins with the bias in a dense layer, and has the bits of TF.js's own kernel", () => {
-  for (const [rows, shared, columns] of [
-    [1, 9, 40],
-    [7, 300, 1],
-    [13, 48, 10],
-    [130, 257, 66],
-  ] as const) {
-    for (const activation of ['linear', 'relu', 'relu6', 'sigmoid', 'elu'] as const) {
-      tf.tidy(() => {
-        const a = normal(tf, [1, rows, shared], 0);
-        const b = normal(tf, [1, shared, columns], 1);
-        const bias = normal(tf, [columns], 2);
-        const attrs = { transposeA: false, transposeB: false, activation, leakyreluAlpha: 0 };
-        const theirs = tf
-          .engine()
-          .makeTensorFromTensorInfo(
-            stock({ inputs: { a, b, bias }, backend: tf.backend(), attrs }) as TensorInfo,
-          );
-        const ours = tf.fused.matMul({ a, b, bias, activation });
-        assert.deepEqual(
-          ours.dataSync(),
-          theirs.dataSync(),
-          `${rows} x ${shared} x ${columns}, ${activation}`,
-        );
-        if (activation === 'linear')
+  it("starts from a dense layer's bias, bit-identical to TF.js's kernel", () => {
+    for (const [rows, shared, columns] of [
+      [1, 9, 40],
+      [7, 300, 1],
+      [13, 48, 10],
+      [130, 257, 66],
+    ] as const) {
+      for (const activation of ['linear', 'relu', 'relu6', 'sigmoid', 'elu'] as const) {
+        tf.tidy(() => {
+          const a = normal(tf, [1, rows, shared], 0);
+          const b = normal(tf, [1, shared, columns], 1);
+          const bias = normal(tf, [columns], 2);
+          const attrs = { transposeA: false, transposeB: false, activation, leakyreluAlpha: 0 };
+          const theirs = tf
+            .engine()
+            .makeTensorFromTensorInfo(
+              stock({ inputs: { a, b, bias }, backend: tf.backend(), attrs }) as TensorInfo,
+            );
+          const ours = tf.fused.matMul({ a, b, bias, activation });
           assert.deepEqual(
             ours.dataSync(),
-            inOrder(a.reshape([rows, shared]), b.reshape([shared, columns]), false, false, bias),
+            theirs.dataSync(),
+            `${rows} x ${shared} x ${columns}, ${activation}`,
           );
-      });
+          if (activation === 'linear')
+            assert.deepEqual(
+              ours.dataSync(),
+              inOrder(a.reshape([rows, shared]), b.reshape([shared, columns]), false, false, bias),
+            );
+        });
+      }
     }
-  }
+  });
 });

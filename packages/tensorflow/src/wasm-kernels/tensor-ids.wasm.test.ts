@@ -5,7 +5,7 @@ import { idLimit, type NumberingBackend } from './tensor-ids.ts';
 
 describe('recycleTensorIds', () => {
   for (const limit of [idLimit, 2 ** 32])
-    test(`old tensors and results survive a counter that passes ${limit}`, async () => {
+    test(`keeps existing tensors valid when the ID counter passes ${limit}`, async () => {
       const { tf } = await loadWasm();
       const backend = tf.findBackend('wasm') as unknown as NumberingBackend;
       const kept = Array.from({ length: 20 }, (_, index) => tf.tensor([index, 1, 2, 3], [2, 2]));

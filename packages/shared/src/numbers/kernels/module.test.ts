@@ -1,7 +1,7 @@
 /** Memories of the kernels: bounded, fixed, and refused in a sentence. */
 import assert from 'node:assert/strict';
 import { totalmem } from 'node:os';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import v8 from 'node:v8';
 import { LockstepError } from '../../program/errors.ts';
 import { sumInto } from '../tensor/sum.ts';
@@ -17,39 +17,6 @@ const fails =
 
 /** Only touched pages are used, but Linux does not promise a process more than there is. */
 const needsAddresses = { skip: totalmem() < 5 * 2 ** 30 && 'needs a machine with 5 GiB of memory' };
-
-test('a thousand rounds make no memory and enlarge none: views stay valid', () => {
-  const length = 3 * 8192 + 5;
-  const resident = createResidentFlats(length, ['velocity']);
-  const weights = new Float32Array(length);
-  const { velocity } = resident.flats;
-  const { buffer, byteLength } = {
-    buffer: velocity.buffer,
-    byteLength: velocity.buffer.byteLength,
-  };
-  const gradients = [new Float32Array(length).fill(1), new Float32Array(length).fill(2)] as const;
-  const rows = new Float32Array(3000);
-  sumInto(gradients[0], [gradients[0], gradients[1]]);
-  drawRows(rows, 'normal', 1500, { key: [0, 0], counter: [0, 0, 0] });
-  const { made, count } = countingMemories(() => {
-    for (let round = 0; round < 1000; round += 1) {
-      sumInto(gradients[0], [gradients[0], gradients[1]]);
-      assert.ok(squaredNorm(gradients[0]) > 0);
-      drawRows(rows, 'normal', 1500, { key: [0, 0], counter: [round, 0, 0] });
-      resident.update(weights, gradients[0], (kernels, own, gradient, _, elements) =>
-        kernels.descend(own, gradient, elements, 1, -1),
-      );
-    }
-    return createResidentFlats(1, ['velocity']);
-  });
-  assert.equal(count, 1, 'only the one made on purpose, which shows that memories are counted');
-  assert.equal(made.flats.velocity.length, 1);
-  assert.equal(velocity.buffer, buffer);
-  assert.equal(buffer.byteLength, byteLength);
-  assert.ok(byteLength >= length * 4 && byteLength < length * 4 + 2 * 65_536);
-  // 1 + 2, then 5, 7, ...: the sum of what was subtracted.
-  assert.equal(weights.at(-1), -(1000 * 3 + (2 * (1000 * 1001)) / 2));
-});
 
 /** How many WebAssembly memories `run` makes. */
 function countingMemories<T>(run: () => T): { made: T; count: number } {
@@ -71,24 +38,55 @@ function countingMemories<T>(run: () => T): { made: T; count: number } {
   }
 }
 
-test('a memory beyond 4 GiB is refused with what it was for', () => {
-  const pattern =
-    /^The optimizer of a network of 400000000 parameters \(a, m, v\) takes 4\.5 GiB, more than the limit of 4 GiB\. Make/;
-  assert.throws(
-    () => createResidentFlats(400_000_000, ['a', 'm', 'v']),
-    fails('recipe-invalid', pattern),
-  );
-});
+describe('wasm kernel memory', () => {
+  test('does not grow over a thousand rounds, so views stay valid', () => {
+    const length = 3 * 8192 + 5;
+    const resident = createResidentFlats(length, ['velocity']);
+    const weights = new Float32Array(length);
+    const { velocity } = resident.flats;
+    const { buffer, byteLength } = {
+      buffer: velocity.buffer,
+      byteLength: velocity.buffer.byteLength,
+    };
+    const gradients = [new Float32Array(length).fill(1), new Float32Array(length).fill(2)] as const;
+    const rows = new Float32Array(3000);
+    sumInto(gradients[0], [gradients[0], gradients[1]]);
+    drawRows(rows, 'normal', 1500, { key: [0, 0], counter: [0, 0, 0] });
+    const { made, count } = countingMemories(() => {
+      for (let round = 0; round < 1000; round += 1) {
+        sumInto(gradients[0], [gradients[0], gradients[1]]);
+        assert.ok(squaredNorm(gradients[0]) > 0);
+        drawRows(rows, 'normal', 1500, { key: [0, 0], counter: [round, 0, 0] });
+        resident.update(weights, gradients[0], (kernels, own, gradient, _, elements) =>
+          kernels.descend(own, gradient, elements, 1, -1),
+        );
+      }
+      return createResidentFlats(1, ['velocity']);
+    });
+    assert.equal(count, 1, 'only the one made on purpose, which shows that memories are counted');
+    assert.equal(made.flats.velocity.length, 1);
+    assert.equal(velocity.buffer, buffer);
+    assert.equal(buffer.byteLength, byteLength);
+    assert.ok(byteLength >= length * 4 && byteLength < length * 4 + 2 * 65_536);
+    // 1 + 2, then 5, 7, ...: the sum of what was subtracted.
+    assert.equal(weights.at(-1), -(1000 * 3 + (2 * (1000 * 1001)) / 2));
+  });
 
-test('the largest network that a manifest may have fits, with three slots', needsAddresses, () => {
-  const { flats } = createResidentFlats(2 ** 28, ['a', 'm', 'v']);
-  assert.equal(flats.v.length, 2 ** 28);
-});
+  test('rejects more than 4 GiB and names the purpose', () => {
+    const pattern =
+      /^The optimizer of a network of 400000000 parameters \(a, m, v\) takes 4\.5 GiB, more than the limit of 4 GiB\. Make/;
+    assert.throws(
+      () => createResidentFlats(400_000_000, ['a', 'm', 'v']),
+      fails('recipe-invalid', pattern),
+    );
+  });
 
-test(
-  'kernels reach the last bytes of 4 GiB, where addresses have their top bit set',
-  needsAddresses,
-  () => {
+  test('fits the largest allowed network with three optimizer slots', needsAddresses, () => {
+    const { flats } = createResidentFlats(2 ** 28, ['a', 'm', 'v']);
+    assert.equal(flats.v.length, 2 ** 28);
+  });
+
+  test('kernels can address the last bytes of 4 GiB', needsAddresses, () => {
     const { kernels, buffer } = createKernels(2 ** 32, 'A test');
     const target = 2 ** 32 - 64;
     const source = 2 ** 31 - 32;
@@ -99,27 +97,27 @@ test(
       [...new Float32Array(buffer, target, 16)],
       Array.from({ length: 16 }, () => 3),
     );
-  },
-);
+  });
 
-test('a machine without enough memory is named as the reason', () => {
-  v8.setFlagsFromString('--wasm-max-mem-pages=100');
-  try {
+  test('reports insufficient system memory as the cause', () => {
+    v8.setFlagsFromString('--wasm-max-mem-pages=100');
+    try {
+      assert.throws(
+        () => createKernels(101 * 65_536, 'A test'),
+        fails(
+          'compute-failed',
+          /^A test takes 0\.0 GiB, which this machine does not have \(.+\)\. Free/,
+        ),
+      );
+    } finally {
+      v8.setFlagsFromString('--wasm-max-mem-pages=65536');
+    }
+  });
+
+  test('reports an engine that rejects the kernels in one sentence', () => {
     assert.throws(
-      () => createKernels(101 * 65_536, 'A test'),
-      fails(
-        'compute-failed',
-        /^A test takes 0\.0 GiB, which this machine does not have \(.+\)\. Free/,
-      ),
+      () => compileKernels(Uint8Array.of(0, 1, 2)),
+      fails('backend-unavailable', /needs WebAssembly with SIMD/),
     );
-  } finally {
-    v8.setFlagsFromString('--wasm-max-mem-pages=65536');
-  }
-});
-
-test('an engine that rejects the kernels is reported in one sentence', () => {
-  assert.throws(
-    () => compileKernels(Uint8Array.of(0, 1, 2)),
-    fails('backend-unavailable', /needs WebAssembly with SIMD/),
-  );
+  });
 });

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createFlatPool } from './flat-pool.ts';
 
-describe('flat pool', () => {
-  test('reuses the memory of the flat that was given back last, for shorter ones too', () => {
+describe('buffer pool', () => {
+  test('reuses the most recently released buffer, also for shorter arrays', () => {
     const pool = createFlatPool(2);
     const flats = [pool.take(8), pool.take(8)];
     flats.forEach(pool.give);
@@ -15,7 +15,7 @@ describe('flat pool', () => {
     assert.equal(pool.take(8).buffer, flats[0]!.buffer);
   });
 
-  test('never gives a flat memory that is too small for it, and forgets such memory', () => {
+  test('discards buffers that are too small instead of reusing them', () => {
     const pool = createFlatPool(2);
     const small = pool.take(3);
     pool.give(small);
@@ -25,7 +25,7 @@ describe('flat pool', () => {
     assert.notEqual(pool.take(3).buffer, small.buffer);
   });
 
-  test('keeps the memory of a short first flat where longer ones were announced', () => {
+  test("keeps a short first array's buffer if longer arrays were announced", () => {
     const pool = createFlatPool(1, undefined, 9);
     const first = pool.take(3);
     pool.give(first);
@@ -34,7 +34,7 @@ describe('flat pool', () => {
     assert.equal(longest.buffer, first.buffer);
   });
 
-  test('ignores flats that are not its own, or that were given back already', () => {
+  test('ignores foreign buffers and double releases', () => {
     const pool = createFlatPool(4);
     const foreign = new Float32Array(3);
     const own = pool.take(3);

@@ -4,8 +4,8 @@ import { setImmediate } from 'node:timers/promises';
 import { Dealer, Router } from 'zeromq';
 import { free } from './free.ts';
 
-describe('freed memory', () => {
-  test('of flats is gone within a few turns of the event loop, without a garbage collection', async () => {
+describe('freeing memory', () => {
+  test('releases an array within a few event loop turns, without garbage collection', async () => {
     const bytes = 64 * 2 ** 20;
     const flat = new Float32Array(bytes / 4).fill(1);
     const before = process.memoryUsage().arrayBuffers;
@@ -16,7 +16,7 @@ describe('freed memory', () => {
     assert.ok(process.memoryUsage().arrayBuffers <= before - bytes);
   });
 
-  test("so is that of frames, which is ZeroMQ's", async (t) => {
+  test('releases the memory of ZeroMQ frames', async (t) => {
     const router = new Router();
     const dealer = new Dealer();
     t.after(() => [router, dealer].forEach((socket) => socket.close()));
@@ -33,7 +33,7 @@ describe('freed memory', () => {
     assert.ok(process.memoryUsage().external <= before - bytes);
   });
 
-  test('a part of something larger is left alone', () => {
+  test('does not free a view into a larger buffer', () => {
     const whole = Float32Array.of(1, 2, 3);
     free(whole.subarray(1));
     assert.deepEqual([...whole], [1, 2, 3]);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { answerLength, type Manifest, manifestFault, movedLength } from './manifest.ts';
 
 const initializer = { kind: 'constant', value: 0 } as const;
@@ -18,23 +18,25 @@ const withState = (parameters: NonNullable<Manifest['state']>['parameters']): Ma
   topology: {},
 });
 
-test('an answer holds the gradient and what moves the state, and nothing for frozen weights', () => {
-  const manifest = withState([
-    { ...moved, offset: 0 },
-    { ...frozen, offset: 3 },
-  ]);
-  assert.equal(manifestFault({ net: manifest }, ['net']), undefined);
-  assert.equal(movedLength(manifest.state!), 3);
-  assert.equal(answerLength([manifest, manifest]), 2 * (5 + 3));
-});
+describe('parameter manifest', () => {
+  test('a gradient message covers gradients and batch statistics, but no frozen weights', () => {
+    const manifest = withState([
+      { ...moved, offset: 0 },
+      { ...frozen, offset: 3 },
+    ]);
+    assert.equal(manifestFault({ net: manifest }, ['net']), undefined);
+    assert.equal(movedLength(manifest.state!), 3);
+    assert.equal(answerLength([manifest, manifest]), 2 * (5 + 3));
+  });
 
-test('frozen weights come last: other manifests are refused', () => {
-  const manifest = withState([
-    { ...frozen, offset: 0 },
-    { ...moved, offset: 4 },
-  ]);
-  assert.match(
-    manifestFault({ net: manifest }, ['net'])!,
-    /norm\/moving_mean of net is moved, behind a frozen parameter/,
-  );
+  test('rejects a manifest whose frozen weights do not come last', () => {
+    const manifest = withState([
+      { ...frozen, offset: 0 },
+      { ...moved, offset: 4 },
+    ]);
+    assert.match(
+      manifestFault({ net: manifest }, ['net'])!,
+      /norm\/moving_mean of net is moved, behind a frozen parameter/,
+    );
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { scaleRuns } from '../../../../../test/support/form.ts';
 import { sumInto } from './sum.ts';
@@ -39,30 +39,32 @@ const values = fc.oneof(
   huge.map((value) => -value),
 );
 
-test('an element is the IEEE 754 float32 sum, denormals and overflow included', () => {
-  const property = fc.property(values, values, (left, right) => {
-    const target = Float32Array.of(left);
-    sumInto(target, [target, Float32Array.of(right)]);
-    assert.equal(target[0]! + 0, fromUnits(toUnits(left) + toUnits(right)) + 0);
+describe('elementwise sum', () => {
+  test('follows IEEE 754 float32, including denormals and overflow', () => {
+    const property = fc.property(values, values, (left, right) => {
+      const target = Float32Array.of(left);
+      sumInto(target, [target, Float32Array.of(right)]);
+      assert.equal(target[0]! + 0, fromUnits(toUnits(left) + toUnits(right)) + 0);
+    });
+    fc.assert(property, { numRuns: scaleRuns(5000) });
   });
-  fc.assert(property, { numRuns: scaleRuns(5000) });
-});
 
-test('denormals are not flushed to zero', () => {
-  const target = Float32Array.of(2 ** -149, 2 ** -130);
-  sumInto(target, [target, Float32Array.of(2 ** -149, 2 ** -140)]);
-  assert.deepEqual([...target], [2 ** -148, 2 ** -130 + 2 ** -140]);
-});
+  test('denormals are not flushed to zero', () => {
+    const target = Float32Array.of(2 ** -149, 2 ** -130);
+    sumInto(target, [target, Float32Array.of(2 ** -149, 2 ** -140)]);
+    assert.deepEqual([...target], [2 ** -148, 2 ** -130 + 2 ** -140]);
+  });
 
-test('every element is added, the source stays as it is, lengths must agree', () => {
-  const target = Float32Array.of(1, 2, 3, 4, 5);
-  const source = Float32Array.of(10, 20, 30, 40, 50);
-  sumInto(target, [target, source]);
-  assert.deepEqual([...target], [11, 22, 33, 44, 55]);
-  assert.deepEqual([...source], [10, 20, 30, 40, 50]);
-  assert.throws(
-    () => sumInto(target, [target, new Float32Array(4)]),
-    /4 elements cannot be added to 5/,
-  );
-  assert.throws(() => sumInto(target, [source, target]), /would change/);
+  test('adds every element, keeps the source and requires equal lengths', () => {
+    const target = Float32Array.of(1, 2, 3, 4, 5);
+    const source = Float32Array.of(10, 20, 30, 40, 50);
+    sumInto(target, [target, source]);
+    assert.deepEqual([...target], [11, 22, 33, 44, 55]);
+    assert.deepEqual([...source], [10, 20, 30, 40, 50]);
+    assert.throws(
+      () => sumInto(target, [target, new Float32Array(4)]),
+      /4 elements cannot be added to 5/,
+    );
+    assert.throws(() => sumInto(target, [source, target]), /would change/);
+  });
 });

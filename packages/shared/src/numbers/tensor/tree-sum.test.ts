@@ -3,7 +3,7 @@
  * (invariants I2 and I4).
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { scaleRuns } from '../../../../../test/support/form.ts';
 import { roundedReference } from '../kernels/testing/reference.ts';
@@ -85,116 +85,118 @@ const rounds = fc.integer({ min: 1, max: 19 }).chain((shardCount) =>
   }),
 );
 
-test('the same bits for any assignment, grouping and order of arrival, even if the memory of flats is overwritten after detach', () => {
-  const property = fc.property(rounds, ({ owners, whole, ranks, keeps, rounded, ...round }) => {
-    const flats = round.flats.map((shard) => roundedReference(shard, rounded));
-    const shardCount = flats.length;
-    const nodes = [...new Set(owners)].flatMap((owner) => {
-      const shards = owners.flatMap((candidate, shard) => (candidate === owner ? [shard] : []));
-      return whole[owner]
-        ? cover(shards, shardCount)
-        : shards.map((index) => ({ level: 0, index }));
+describe('tree sum', () => {
+  test('is bit-identical for any assignment, grouping and arrival order of shards', () => {
+    const property = fc.property(rounds, ({ owners, whole, ranks, keeps, rounded, ...round }) => {
+      const flats = round.flats.map((shard) => roundedReference(shard, rounded));
+      const shardCount = flats.length;
+      const nodes = [...new Set(owners)].flatMap((owner) => {
+        const shards = owners.flatMap((candidate, shard) => (candidate === owner ? [shard] : []));
+        return whole[owner]
+          ? cover(shards, shardCount)
+          : shards.map((index) => ({ level: 0, index }));
+      });
+      const arrivals = nodes
+        .map((node, index) => ({ node, rank: ranks[index]! }))
+        .toSorted((a, b) => a.rank - b.rank);
+      const sum = treeSum(shardCount, rounded);
+      const arrived: Float32Array[] = [];
+      arrivals.forEach(({ node }, index) => {
+        assert.equal(sum.total(), undefined, `complete after ${index} of ${arrivals.length} nodes`);
+        arrived.push(presum(node, flats, rounded));
+        atOnce(sum.add(node, arrived.at(-1)!));
+        if (!keeps[index]) return;
+        atOnce(sum.detach());
+        arrived.forEach((memory) => memory.fill(77));
+      });
+      assert.deepEqual(bitsOf(sum.total()), bitsOf(pairwise(flats, rounded)));
     });
-    const arrivals = nodes
-      .map((node, index) => ({ node, rank: ranks[index]! }))
-      .toSorted((a, b) => a.rank - b.rank);
-    const sum = treeSum(shardCount, rounded);
-    const arrived: Float32Array[] = [];
-    arrivals.forEach(({ node }, index) => {
-      assert.equal(sum.total(), undefined, `complete after ${index} of ${arrivals.length} nodes`);
-      arrived.push(presum(node, flats, rounded));
-      atOnce(sum.add(node, arrived.at(-1)!));
-      if (!keeps[index]) return;
-      atOnce(sum.detach());
-      arrived.forEach((memory) => memory.fill(77));
-    });
-    assert.deepEqual(bitsOf(sum.total()), bitsOf(pairwise(flats, rounded)));
+    fc.assert(property, { numRuns: scaleRuns(1000) });
   });
-  fc.assert(property, { numRuns: scaleRuns(1000) });
-});
 
-test('the tree is not a running sum: these numbers show the difference', () => {
-  const flats = [1, 2 ** -24, 2 ** -24, 2 ** -24].map((value) => Float32Array.of(value));
-  const sum = treeSum(4);
-  flats.forEach((shard, index) => atOnce(sum.add({ level: 0, index }, shard.slice())));
-  assert.equal(sum.total()![0], 1 + 2 ** -23);
-  assert.equal(
-    flats.reduce((running, shard) => Math.fround(running + shard[0]!), 0),
-    1,
-  );
-});
-
-test('one shard is its own sum, in the memory it came in', () => {
-  const only = Float32Array.of(1, 2, 3);
-  const sum = treeSum(1);
-  atOnce(sum.add({ level: 0, index: 0 }, only));
-  assert.equal(sum.total(), only);
-});
-
-test('at most half as many flats as shards are held, and all but the total go back to the pool', () => {
-  for (const shardCount of [1, 2, 5, 8, 19]) {
-    const held = new Set<Float32Array>();
-    let most = 0;
-    const sum = createTreeSum(shardCount, {
-      take: (size) => {
-        const flat = new Float32Array(size);
-        held.add(flat);
-        most = Math.max(most, held.size);
-        return flat;
-      },
-      give: (flat) => void held.delete(flat),
-      lends: (flat) => held.has(flat),
-    });
-    const evenFirst = Array.from({ length: shardCount }, (_, index) => index).toSorted(
-      (a, b) => (a % 2) - (b % 2),
+  test('differs from a running sum on order-sensitive numbers', () => {
+    const flats = [1, 2 ** -24, 2 ** -24, 2 ** -24].map((value) => Float32Array.of(value));
+    const sum = treeSum(4);
+    flats.forEach((shard, index) => atOnce(sum.add({ level: 0, index }, shard.slice())));
+    assert.equal(sum.total()![0], 1 + 2 ** -23);
+    assert.equal(
+      flats.reduce((running, shard) => Math.fround(running + shard[0]!), 0),
+      1,
     );
-    for (const index of evenFirst) {
-      atOnce(sum.add({ level: 0, index }, Float32Array.of(1)));
-      atOnce(sum.detach());
+  });
+
+  test("returns a single shard's buffer without copying", () => {
+    const only = Float32Array.of(1, 2, 3);
+    const sum = treeSum(1);
+    atOnce(sum.add({ level: 0, index: 0 }, only));
+    assert.equal(sum.total(), only);
+  });
+
+  test('holds at most half as many buffers as there are shards', () => {
+    for (const shardCount of [1, 2, 5, 8, 19]) {
+      const held = new Set<Float32Array>();
+      let most = 0;
+      const sum = createTreeSum(shardCount, {
+        take: (size) => {
+          const flat = new Float32Array(size);
+          held.add(flat);
+          most = Math.max(most, held.size);
+          return flat;
+        },
+        give: (flat) => void held.delete(flat),
+        lends: (flat) => held.has(flat),
+      });
+      const evenFirst = Array.from({ length: shardCount }, (_, index) => index).toSorted(
+        (a, b) => (a % 2) - (b % 2),
+      );
+      for (const index of evenFirst) {
+        atOnce(sum.add({ level: 0, index }, Float32Array.of(1)));
+        atOnce(sum.detach());
+      }
+      assert.deepEqual(sum.total(), Float32Array.of(shardCount));
+      assert.equal(held.size, 1);
+      assert.equal(most, Math.ceil(shardCount / 2));
     }
-    assert.deepEqual(sum.total(), Float32Array.of(shardCount));
-    assert.equal(held.size, 1);
-    assert.equal(most, Math.ceil(shardCount / 2));
-  }
-});
+  });
 
-test('a shard counted twice, or outside the tree, is a mistake', () => {
-  const sum = treeSum(5);
-  const add = (level: number, index: number): void =>
-    atOnce(sum.add({ level, index }, new Float32Array(1)));
-  add(1, 0);
-  assert.throws(() => add(1, 0), /shard 0 is in the sum already/);
-  assert.throws(() => add(0, 1), /shard 1 is in the sum already/);
-  assert.throws(() => add(2, 0), /shard 0 is in the sum already/);
-  assert.throws(() => add(3, 0), /shard 0 is in the sum already/);
-  assert.throws(() => add(0, 5), /no node 0\/5/);
-  assert.throws(() => add(4, 0), /no node 4\/0/);
-  assert.equal(sum.total(), undefined);
-  add(2, 1);
-  assert.throws(() => add(0, 4), /shard 4 is in the sum already/);
-  add(1, 1);
-  assert.ok(sum.total() !== undefined);
-  assert.throws(() => add(1, 1), /shard 2 is in the sum already/);
-});
+  test('rejects a duplicate or out-of-range shard', () => {
+    const sum = treeSum(5);
+    const add = (level: number, index: number): void =>
+      atOnce(sum.add({ level, index }, new Float32Array(1)));
+    add(1, 0);
+    assert.throws(() => add(1, 0), /shard 0 is in the sum already/);
+    assert.throws(() => add(0, 1), /shard 1 is in the sum already/);
+    assert.throws(() => add(2, 0), /shard 0 is in the sum already/);
+    assert.throws(() => add(3, 0), /shard 0 is in the sum already/);
+    assert.throws(() => add(0, 5), /no node 0\/5/);
+    assert.throws(() => add(4, 0), /no node 4\/0/);
+    assert.equal(sum.total(), undefined);
+    add(2, 1);
+    assert.throws(() => add(0, 4), /shard 4 is in the sum already/);
+    add(1, 1);
+    assert.ok(sum.total() !== undefined);
+    assert.throws(() => add(1, 1), /shard 2 is in the sum already/);
+  });
 
-test('flats of different lengths are a mistake', () => {
-  const sum = treeSum(2);
-  atOnce(sum.add({ level: 0, index: 0 }, new Float32Array(2)));
-  assert.throws(
-    () => atOnce(sum.add({ level: 0, index: 1 }, new Float32Array(3))),
-    /3 elements cannot be added to 2/,
-  );
-});
+  test('rejects arrays of different lengths', () => {
+    const sum = treeSum(2);
+    atOnce(sum.add({ level: 0, index: 0 }, new Float32Array(2)));
+    assert.throws(
+      () => atOnce(sum.add({ level: 0, index: 1 }, new Float32Array(3))),
+      /3 elements cannot be added to 2/,
+    );
+  });
 
-test("takes over flats that are the pool's, and gives all but the total back", () => {
-  const pool = createFlatPool(4);
-  const flats = [1, 2, 4, 8].map((value) => pool.take(10).fill(value));
-  const sum = createTreeSum(4, pool);
-  for (const index of [2, 0, 3, 1]) atOnce(sum.add({ level: 0, index }, flats[index]!));
-  const total = sum.total()!;
-  assert.deepEqual(total, new Float32Array(10).fill(15));
-  assert.deepEqual(
-    flats.filter((flat) => pool.lends(flat)),
-    [total],
-  );
+  test('takes ownership of pooled buffers and releases all but the total', () => {
+    const pool = createFlatPool(4);
+    const flats = [1, 2, 4, 8].map((value) => pool.take(10).fill(value));
+    const sum = createTreeSum(4, pool);
+    for (const index of [2, 0, 3, 1]) atOnce(sum.add({ level: 0, index }, flats[index]!));
+    const total = sum.total()!;
+    assert.deepEqual(total, new Float32Array(10).fill(15));
+    assert.deepEqual(
+      flats.filter((flat) => pool.lends(flat)),
+      [total],
+    );
+  });
 });

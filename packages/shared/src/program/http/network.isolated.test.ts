@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
-import { after, beforeEach, test } from 'node:test';
+import { after, beforeEach, describe, test } from 'node:test';
 import { openNetwork } from './network.ts';
 
 const listen = async (server: Server): Promise<string> => {
@@ -41,58 +41,60 @@ async function answerOf(
   return response.text();
 }
 
-test('HTTP_PROXY is asked, in capitals or not, with or without http://, with a password', async () => {
-  assert.equal(await answerOf({}), 'from the site');
-  for (const environment of [
-    { HTTP_PROXY: `http://${proxy}` },
-    { http_proxy: proxy },
-    { Http_Proxy: proxy, http_proxy: '' },
-    { HTTP_PROXY: `http://${proxy}/`, NO_PROXY: 'example.org,10.0.0.0/8,::1' },
-  ])
-    assert.equal(
-      await answerOf(environment, 'http://hub.example'),
-      'from the proxy',
-      JSON.stringify(environment),
-    );
-  assert.deepEqual(asked, Array(4).fill('GET http://hub.example/file'));
-  await answerOf({ HTTP_PROXY: `http://ada:secret@${proxy}` }, 'http://hub.example');
-  assert.match(asked.at(-1)!, / Basic YWRhOnNlY3JldA==$/);
-});
-
-test('NO_PROXY names what is asked directly: hosts, their ports, networks, or all', async () => {
-  for (const exception of [
-    '127.0.0.1',
-    site,
-    'example.org, 127.0.0.1',
-    '127.0.0.0/8',
-    '*',
-    'localhost,*',
-  ])
-    for (const name of ['NO_PROXY', 'no_proxy'])
+describe('HTTP proxies', () => {
+  test('uses HTTP_PROXY in either case, with optional scheme and password', async () => {
+    assert.equal(await answerOf({}), 'from the site');
+    for (const environment of [
+      { HTTP_PROXY: `http://${proxy}` },
+      { http_proxy: proxy },
+      { Http_Proxy: proxy, http_proxy: '' },
+      { HTTP_PROXY: `http://${proxy}/`, NO_PROXY: 'example.org,10.0.0.0/8,::1' },
+    ])
       assert.equal(
-        await answerOf({ HTTP_PROXY: proxy, [name]: exception }),
-        'from the site',
-        exception,
+        await answerOf(environment, 'http://hub.example'),
+        'from the proxy',
+        JSON.stringify(environment),
       );
-  assert.deepEqual(asked, []);
-});
+    assert.deepEqual(asked, Array(4).fill('GET http://hub.example/file'));
+    await answerOf({ HTTP_PROXY: `http://ada:secret@${proxy}` }, 'http://hub.example');
+    assert.match(asked.at(-1)!, / Basic YWRhOnNlY3JldA==$/);
+  });
 
-test('https goes through a tunnel of HTTPS_PROXY', async () => {
-  // What the tunnel leads to speaks no TLS.
-  await assert.rejects(answerOf({ https_proxy: proxy }, 'https://hub.example'));
-  assert.deepEqual(asked, ['CONNECT hub.example:443']);
-});
+  test('bypasses the proxy for hosts, ports and networks in NO_PROXY', async () => {
+    for (const exception of [
+      '127.0.0.1',
+      site,
+      'example.org, 127.0.0.1',
+      '127.0.0.0/8',
+      '*',
+      'localhost,*',
+    ])
+      for (const name of ['NO_PROXY', 'no_proxy'])
+        assert.equal(
+          await answerOf({ HTTP_PROXY: proxy, [name]: exception }),
+          'from the site',
+          exception,
+        );
+    assert.deepEqual(asked, []);
+  });
 
-test('a proxy is named without its password, and refused if it is none', () => {
-  assert.equal(
-    openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: 'http://ada:secret@proxy:3128' })
-      .proxy,
-    'http://proxy:3128',
-  );
-  for (const value of ['ftp://ada:secret@proxy', 'http://ada:secret@'])
-    assert.throws(() => openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: value }), {
-      code: 'usage',
-      message:
-        /^HTTPS_PROXY is no address of a proxy that can be used, such as http:\/\/proxy\.example\.org:3128\. Correct it/,
-    });
+  test('https goes through a tunnel of HTTPS_PROXY', async () => {
+    // What the tunnel leads to speaks no TLS.
+    await assert.rejects(answerOf({ https_proxy: proxy }, 'https://hub.example'));
+    assert.deepEqual(asked, ['CONNECT hub.example:443']);
+  });
+
+  test("hides a proxy's password and rejects an invalid proxy URL", () => {
+    assert.equal(
+      openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: 'http://ada:secret@proxy:3128' })
+        .proxy,
+      'http://proxy:3128',
+    );
+    for (const value of ['ftp://ada:secret@proxy', 'http://ada:secret@'])
+      assert.throws(() => openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: value }), {
+        code: 'usage',
+        message:
+          /^HTTPS_PROXY is no address of a proxy that can be used, such as http:\/\/proxy\.example\.org:3128\. Correct it/,
+      });
+  });
 });

@@ -24,7 +24,7 @@ function openBoth(t: TestContext) {
   return { memory, coordinator: coordinator!, worker: worker!, next };
 }
 
-describe('a mailbox', { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
+describe('shared-memory mailbox', { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
   test('carries messages in both directions, frame by frame', async (t) => {
     const { coordinator, worker, next } = openBoth(t);
     assert.ok(coordinator.connect(offerOf(worker.doorbell)));
@@ -39,7 +39,7 @@ describe('a mailbox', { skip: process.platform !== 'linux' && 'needs Linux' }, (
     }
   });
 
-  test('refuses what has to go another way: without a receiver, or too long', (t) => {
+  test('refuses a message that is too long or has no receiver', (t) => {
     const { coordinator, worker } = openBoth(t);
     assert.equal(coordinator.post([Uint8Array.of(1)]), false);
     coordinator.connect(offerOf(worker.doorbell));
@@ -48,7 +48,7 @@ describe('a mailbox', { skip: process.platform !== 'linux' && 'needs Linux' }, (
     assert.equal(coordinator.post([new Uint8Array(96)]), true);
   });
 
-  test('reads no further than its half, whatever lengths the other side has written', async (t) => {
+  test('never reads past its half, whatever lengths the peer wrote', async (t) => {
     const { memory, coordinator, worker, next } = openBoth(t);
     worker.connect(offerOf(coordinator.doorbell));
     worker.post([Uint8Array.of(1)]);
@@ -56,7 +56,7 @@ describe('a mailbox', { skip: process.platform !== 'linux' && 'needs Linux' }, (
     assert.equal((await next('coordinator')).flat().length, 96);
   });
 
-  test('takes nothing but a pipe for a doorbell', async (t) => {
+  test('accepts only a pipe for wake-ups', async (t) => {
     const directory = await mkdtemp(join(tmpdir(), 'lockstep-mailbox-'));
     const file = openSync(join(directory, 'file'), 'w');
     t.after(() => (closeSync(file), rm(directory, { recursive: true })));

@@ -25,7 +25,7 @@ describe(
   'kernels on shared memory',
   { skip: process.platform !== 'linux' && 'needs Linux' },
   () => {
-    test('see short arrays through a window, until all windows are taken', (t) => {
+    test('map short arrays into wasm memory until all windows are taken', (t) => {
       const { view, buffer } = createWorkspace('test', 0, true);
       const long = shared(t, new Float32Array(partLength + 1));
       assert.equal(view(long), long);
@@ -38,7 +38,7 @@ describe(
         assert.ok(flat.every((value) => value === index + 1));
     });
 
-    test('close the window of memory that is no longer used', async () => {
+    test('unmap memory that is no longer used', async () => {
       setFlagsFromString('--expose-gc');
       const collectGarbage = runInNewContext('gc');
       const { view } = createWorkspace('test', 0, true);
@@ -59,7 +59,7 @@ describe(
     });
 
     for (const length of [1, 8191, 8192, 20_003])
-      test(`give the bits of ordinary memory, for ${length} elements`, (t) => {
+      test(`are bit-identical to kernels on ordinary memory, for ${length} elements`, (t) => {
         const train = (place: (values: Float32Array) => Float32Array) => {
           const [weights, gradient, ...others] = [0, 1, 2, 3].map((seed) =>
             place(numbers(length, seed)),

@@ -26,8 +26,8 @@ async function put(text: string, mode = 0o600): Promise<void> {
 const refused = (pattern: RegExp) => (error: unknown) =>
   error instanceof LockstepError && error.code === 'config-invalid' && pattern.test(error.message);
 
-describe('files of keys', () => {
-  test('what is written is read', async () => {
+describe('key files', () => {
+  test('round-trip through writing and reading', async () => {
     const pair = createKeyPair();
     await put(coordinatorKeyText(pair));
     assert.deepEqual(await readCoordinatorKey(path), pair);
@@ -46,7 +46,7 @@ describe('files of keys', () => {
     assert.equal((await readAuthorizedWorkers(path)).size, 0);
   });
 
-  test('anything else is refused with the file and what to do, and no secret in the sentence', async () => {
+  test('a malformed file is rejected with advice, without revealing the secret', async () => {
     await assert.rejects(
       readWorkerKey(join(directory, 'none.key')),
       refused(/none\.key cannot be read: ENOENT.*Copy a worker key/),
@@ -85,7 +85,7 @@ describe('files of keys', () => {
   });
 
   test(
-    'a secret that others can read, and a list that others can change, are refused',
+    'a world-readable secret or a world-writable allowlist is rejected',
     { skip: process.platform === 'win32' && 'needs file modes' },
     async () => {
       const text = workerKeyText({ ...createKeyPair(), serverKey: createKeyPair().publicKey });
@@ -108,7 +108,7 @@ describe('files of keys', () => {
     },
   );
 
-  test("a file of root's may be read by a group, as Kubernetes mounts a Secret, and one of another user is refused", () => {
+  test("a group-readable file of root is accepted, but not another user's file", () => {
     const root = 0;
     const user = 1000;
     const other = 1001;

@@ -94,8 +94,8 @@ async function offered(t: TestContext, endpoint: string) {
   };
 }
 
-describe('a channel for tensors', patience, () => {
-  test('who loses it begins anew, and has another', async (t) => {
+describe('tensor channel', patience, () => {
+  test('a client that loses its channel reconnects with a new one', async (t) => {
     const { transport, until } = await listening(t);
     const { note, until: hears, words } = diary(t);
     const client = connectWithKey(
@@ -124,7 +124,7 @@ describe('a channel for tensors', patience, () => {
     assert.equal(lives.at(-1), 'up');
   });
 
-  test('carries what is sealed, both ways; for anything else its worker is offered another one, and nothing is delivered', async (t) => {
+  test('delivers authenticated messages both ways, and replaces the channel after a forged one', async (t) => {
     const { transport, words, until } = await listening(t);
     const { address, password, session, key, passTurn, again } = await offered(
       t,
@@ -157,7 +157,7 @@ describe('a channel for tensors', patience, () => {
     assert.deepEqual(words, ['w: header tensors']);
   });
 
-  test('a worker that announces tensors, and is gone before they have a channel, is reported at once', async (t) => {
+  test('reports at once a worker that disconnects before opening its channel', async (t) => {
     const { transport, until } = await listening(t);
     const { passTurn, close } = await offered(t, transport.endpoint);
     passTurn();
@@ -165,7 +165,7 @@ describe('a channel for tensors', patience, () => {
     await until('w is down');
   });
 
-  test('a worker that goes on announcing tensors, and sends none, is offered another one: no more wait for them than can be', async (t) => {
+  test('replaces the channel of a worker that announces tensors but sends none', async (t) => {
     const { transport } = await listening(t);
     const { passTurn, again } = await offered(t, transport.endpoint);
     const over = new AbortController();
@@ -176,7 +176,7 @@ describe('a channel for tensors', patience, () => {
     }
   });
 
-  test('lets in nobody without its password', async (t) => {
+  test('rejects a connection without the password', async (t) => {
     const { transport, words } = await listening(t);
     const { address, session } = await offered(t, transport.endpoint);
     const { note, until } = diary(t);

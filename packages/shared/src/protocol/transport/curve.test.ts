@@ -100,20 +100,20 @@ const keysOf = (pair: KeyPair, serverKey = server.publicKey): ClientKeys => ({
   serverKey,
 });
 
-describe('keys', patience, () => {
-  test("a key is written as ZeroMQ's RFC 32 writes its example", () => {
+describe('CURVE authentication', patience, () => {
+  test("encodes a key like the example in ZeroMQ's RFC 32", () => {
     assert.equal(z85(Uint8Array.of(0x86, 0x4f, 0xd2, 0x6f, 0xb5, 0x59, 0xf7, 0x5b)), 'HelloWorld');
     assert.equal(z85(new Uint8Array(4).fill(255)), '%nSc0');
   });
 
-  test('one whose key is on the list gets in, and gets answers', async (t) => {
+  test('accepts and answers a client with an allowlisted key', async (t) => {
     const { transport, allowed } = await closed(t);
     const pair = createKeyPair();
     allowed.add(pair.publicKey);
     await client(t, transport.endpoint, 'friend', keysOf(pair)).until(/^message/);
   });
 
-  test('one whose key is not on the list, though it knows the public key of the server, is refused and told', async (t) => {
+  test('rejects and notifies a client whose key is not allowlisted', async (t) => {
     const { transport, refusals, heard, refused } = await closed(t);
     const stranger = client(t, transport.endpoint, 'stranger', keysOf(createKeyPair()));
     assert.match(await stranger.until(/^refused/), /not on the list of authorized workers/);
@@ -122,7 +122,7 @@ describe('keys', patience, () => {
     assert.ok(!stranger.words.includes('up'));
   });
 
-  test('one without a key is refused and told, and so is one with a key where none are used', async (t) => {
+  test('rejects and notifies a client if only one side uses keys', async (t) => {
     const { transport, heard, refused } = await closed(t);
     const stranger = client(t, transport.endpoint, 'stranger');
     assert.match(await stranger.until(/^refused/), /Give --key FILE/);
@@ -137,7 +137,7 @@ describe('keys', patience, () => {
     );
   });
 
-  test('one that was told of another server finds that this is not it, although its own key is on the list', async (t) => {
+  test('a client rejects a server with an unexpected public key', async (t) => {
     const { transport, allowed, refusals, heard, refused } = await closed(t);
     const pair = createKeyPair();
     allowed.add(pair.publicKey);
@@ -150,7 +150,7 @@ describe('keys', patience, () => {
     await misled.until(/^cut off/);
   });
 
-  test("another's public key without its secret key is not enough", async (t) => {
+  test('rejects a client with an allowed public key but the wrong secret key', async (t) => {
     const { transport, allowed, heard, refused } = await closed(t);
     const friend = createKeyPair();
     allowed.add(friend.publicKey);
@@ -164,7 +164,7 @@ describe('keys', patience, () => {
     assert.deepEqual([heard, thief.words.includes('up')], [[], false]);
   });
 
-  test('a program that speaks no ZeroMQ, or goes away, is counted and harms nobody', async (t) => {
+  test('counts and survives non-ZeroMQ and aborted connections', async (t) => {
     const { transport, allowed, refusals, refused } = await closed(t);
     const { port } = new URL(transport.endpoint);
     const socket = connectRaw(Number(port), '127.0.0.1').on('error', () => {});
@@ -184,7 +184,7 @@ describe('keys', patience, () => {
     await client(t, transport.endpoint, 'friend', keysOf(pair)).until(/^message/);
   });
 
-  test('a key that is taken off the list while its owner is connected ends that connection; others come back', async (t) => {
+  test('revoking a key disconnects its client, while other clients reconnect', async (t) => {
     const { transport, allowed, heard, down } = await closed(t);
     const kept = createKeyPair();
     const revoked = createKeyPair();
@@ -201,7 +201,7 @@ describe('keys', patience, () => {
     assert.deepEqual(heard.toSorted(), ['former', 'friend', 'friend']);
   });
 
-  test('everybody can be sent away again and again, whatever arrives meanwhile', async (t) => {
+  test('survives repeatedly dropping all clients while messages arrive', async (t) => {
     const { transport, allowed } = await closed(t);
     const pair = createKeyPair();
     allowed.add(pair.publicKey);
@@ -217,7 +217,7 @@ describe('keys', patience, () => {
     await Promise.all(friends.map(({ until }) => until(/^message/)));
   });
 
-  test('if nobody answers the question whether a key is allowed, nobody gets in', async (t) => {
+  test('rejects all clients if the authentication handler does not answer', async (t) => {
     const pair = createKeyPair();
     const security = await createServerSecurity({
       secretKey: server.secretKey,

@@ -8,8 +8,8 @@ const size = 4;
 const joinedAll = (pieces: readonly Uint8Array[]): Uint8Array[] => framesOf(pieces, size).map(join);
 const frames = fc.array(fc.uint8Array({ maxLength: 3 * size }), { maxLength: 5 });
 
-describe('pieces', () => {
-  test('are never longer than their size, and join to the frames they were cut from', () => {
+describe('message pieces', () => {
+  test('stay within the size limit and rejoin to the original frames', () => {
     fc.assert(
       fc.property(frames, (whole) => {
         const pieces = cut(whole, size);
@@ -19,7 +19,7 @@ describe('pieces', () => {
     );
   });
 
-  test('of a long frame are longer, so that there are never many, and join to it all the same', () => {
+  test('grow for a long frame to keep their count low', () => {
     fc.assert(
       fc.property(fc.nat({ max: 256 * size }), frames, (length, others) => {
         const long = Uint8Array.from({ length }, (_, index) => index);
@@ -31,7 +31,7 @@ describe('pieces', () => {
     );
   });
 
-  test('that lack one join to nothing, or to other frames, and never to the same', () => {
+  test('never rejoin to the original frames if one is missing', () => {
     fc.assert(
       fc.property(frames, fc.nat(), (whole, at) => {
         const pieces = [...cut(whole, size)];
@@ -42,13 +42,13 @@ describe('pieces', () => {
     );
   });
 
-  test('that do not end, or are longer than pieces may be, join to nothing', () => {
+  test('are discarded if unterminated or oversized', () => {
     assert.deepEqual(joinedAll([new Uint8Array(2), new Uint8Array(size)]), []);
     assert.deepEqual(joinedAll([new Uint8Array(2), new Uint8Array(size + 1)]), []);
     assert.deepEqual(joinedAll([new Uint8Array(size), new Uint8Array(size + 1)]), []);
   });
 
-  test('of a frame longer than any tensor may be are refused before anything is joined', () => {
+  test('are rejected early for a frame above the maximum tensor size', () => {
     // The same memory again and again.
     const piece = new Uint8Array(pieceBytes);
     const pieces = Array.from({ length: maximumFrameBytes / pieceBytes }, () => piece);
@@ -58,7 +58,7 @@ describe('pieces', () => {
     assert.deepEqual(framesOf([...pieces, new Uint8Array(restBytes + 1)]), []);
   });
 
-  test('are views: nothing is copied to send it, and what fits into one piece is not copied to receive it either', () => {
+  test('are views, so cutting and single-piece receiving copy nothing', () => {
     const whole = new Uint8Array(3 * size);
     assert.ok(cut([whole], size).every((piece) => piece.buffer === whole.buffer));
     const short = new Uint8Array(size - 1);

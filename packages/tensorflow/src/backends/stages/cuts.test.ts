@@ -55,7 +55,7 @@ const twoLayers = [
 ];
 
 describe('cutting a backward pass into buckets', () => {
-  test('the order follows from the graph, and not from the place in the gradient', () => {
+  test('orders buckets by graph dependencies, not by gradient offset', () => {
     assert.deepEqual(cut(twoLayers, { inner: 32, outer: 32 }), [
       { start: 32, computes: ['h x', 'loss h', 'd loss', 'outer d h'], takes: [], gives: ['d'] },
       { start: 0, computes: ['e d', 'inner e x'], takes: ['d'], gives: [] },
@@ -66,7 +66,7 @@ describe('cutting a backward pass into buckets', () => {
     );
   });
 
-  test('the first layer comes last, also if a later one has more operations of its own', () => {
+  test('puts the first layer last, even if later layers have more operations', () => {
     const branches = ['a', 'b', 'c', 'f'];
     const lines = [
       ...twoLayers,
@@ -81,13 +81,13 @@ describe('cutting a backward pass into buckets', () => {
     );
   });
 
-  test('a parameter that fills several buckets is computed once, and handed on', () => {
+  test('computes a gradient that spans several buckets only once', () => {
     const [, second, third] = cut(twoLayers, { inner: 64, outer: 32 });
     assert.deepEqual(second!.gives, ['inner']);
     assert.deepEqual([third!.computes, third!.takes], [[], ['inner']]);
   });
 
-  test('constants are in every piece, and a wait for an earlier piece is dropped', () => {
+  test('copies constants into every stage and drops dependencies on earlier stages', () => {
     const pieces = cut(
       [
         'c Const',
@@ -110,7 +110,7 @@ describe('cutting a backward pass into buckets', () => {
 });
 
 describe('cutting a graph before the late input w0', () => {
-  test('what does not need it is early, and is handed to the rest', () => {
+  test('computes nodes independent of the late input in an early stage', () => {
     assert.deepEqual(
       cutEarly(['a Tanh x', 'b Split a', 'loss MatMul b:1 w0', 'gradient Mul loss x ^a']),
       [
@@ -120,13 +120,13 @@ describe('cutting a graph before the late input w0', () => {
     );
   });
 
-  test('where all depends on it, there is one stage', () => {
+  test('makes one stage if every node depends on the late input', () => {
     assert.deepEqual(cutEarly(['loss MatMul x w0', 'gradient Tanh loss']), [
       { computes: ['loss x w0', 'gradient loss'], takes: [], gives: [] },
     ]);
   });
 
-  test('where nothing does, the last stage only returns the results', () => {
+  test('only returns results in the last stage if no node needs the late input', () => {
     const [early, late] = cutEarly(['loss Mean x', 'gradient Tanh loss']);
     assert.deepEqual([early!.gives.length, late!.takes, late!.computes], [2, early!.gives, []]);
   });

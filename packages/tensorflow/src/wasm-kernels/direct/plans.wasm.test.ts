@@ -1,6 +1,6 @@
 /** Direct convolutions against plain loops that add in the same order, bit for bit. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { elementCount, type Tensor } from '@lockstep/shared';
 import type { backend_util } from '@tensorflow/tfjs';
 import fc from 'fast-check';
@@ -71,51 +71,55 @@ const convolutions = fc.record({
   ),
 });
 
-test('a convolution and its gradients have the bits of plain loops, also with infinities and NaN', async () => {
-  const { tf } = await loadWasm();
-  const property = fc.property(
-    convolutions,
-    ({ batch, size, from, to, taps, planted, ...given }) => {
-      const inputShape = [batch, ...size, from];
-      const filterShape = [...taps, from, to];
-      const attributes = { ...given, dilations: given.dilations ?? 1, inputShape, filterShape };
-      const geometry = geometryOf(tf, inputShape, filterShape, attributes);
-      fc.pre(geometry.outHeight > 0 && geometry.outWidth > 0);
-      const before = tf.backend().numDataIds();
-      tf.tidy(() => {
-        const [x, filter, dy] = [inputShape, filterShape, geometry.outShape].map((shape, index) => {
-          const values = normal(tf, shape, index).dataSync();
-          for (const [which, at, value] of planted)
-            if (which === index) values[at % elementCount(shape)] = value;
-          return tf.tensor(values, shape);
-        }) as [Tensor, Tensor, Tensor];
-        const wanted = reference(
-          geometry,
-          x.dataSync<'float32'>(),
-          filter.dataSync<'float32'>(),
-          dy.dataSync<'float32'>(),
-        );
-        const check = (
-          name: string,
-          inputs: Record<string, Tensor>,
-          values: Float32Array,
-        ): void => {
-          const found = tf.engine().runKernel<Tensor>(name, inputs, attributes).dataSync();
-          assert.equal(found.length, values.length, name);
-          assert.equal(
-            values.findIndex((value, index) => !Object.is(value, found[index])),
-            -1,
-            name,
+describe('direct convolution', () => {
+  test('outputs and gradients are bit-identical to plain loops, including Infinity and NaN', async () => {
+    const { tf } = await loadWasm();
+    const property = fc.property(
+      convolutions,
+      ({ batch, size, from, to, taps, planted, ...given }) => {
+        const inputShape = [batch, ...size, from];
+        const filterShape = [...taps, from, to];
+        const attributes = { ...given, dilations: given.dilations ?? 1, inputShape, filterShape };
+        const geometry = geometryOf(tf, inputShape, filterShape, attributes);
+        fc.pre(geometry.outHeight > 0 && geometry.outWidth > 0);
+        const before = tf.backend().numDataIds();
+        tf.tidy(() => {
+          const [x, filter, dy] = [inputShape, filterShape, geometry.outShape].map(
+            (shape, index) => {
+              const values = normal(tf, shape, index).dataSync();
+              for (const [which, at, value] of planted)
+                if (which === index) values[at % elementCount(shape)] = value;
+              return tf.tensor(values, shape);
+            },
+          ) as [Tensor, Tensor, Tensor];
+          const wanted = reference(
+            geometry,
+            x.dataSync<'float32'>(),
+            filter.dataSync<'float32'>(),
+            dy.dataSync<'float32'>(),
           );
-        };
-        check('Conv2DBackpropInput', { dy, filter }, wanted.dx);
-        // XNNPACK computes those with fewer channels.
-        if (to < 8) return;
-        check('Conv2D', { x, filter }, wanted.y);
-        if (given.dilations === null) check('Conv2DBackpropFilter', { x, dy }, wanted.dFilter);
-      });
-      assert.equal(tf.backend().numDataIds(), before);
-    },
-  );
-  fc.assert(property, { numRuns: process.env['LOCKSTEP_LONG'] === '1' ? 2000 : 60 });
+          const check = (
+            name: string,
+            inputs: Record<string, Tensor>,
+            values: Float32Array,
+          ): void => {
+            const found = tf.engine().runKernel<Tensor>(name, inputs, attributes).dataSync();
+            assert.equal(found.length, values.length, name);
+            assert.equal(
+              values.findIndex((value, index) => !Object.is(value, found[index])),
+              -1,
+              name,
+            );
+          };
+          check('Conv2DBackpropInput', { dy, filter }, wanted.dx);
+          // XNNPACK computes those with fewer channels.
+          if (to < 8) return;
+          check('Conv2D', { x, filter }, wanted.y);
+          if (given.dilations === null) check('Conv2DBackpropFilter', { x, dy }, wanted.dFilter);
+        });
+        assert.equal(tf.backend().numDataIds(), before);
+      },
+    );
+    fc.assert(property, { numRuns: process.env['LOCKSTEP_LONG'] === '1' ? 2000 : 60 });
+  });
 });
