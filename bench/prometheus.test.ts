@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import { parsePage, total } from './prometheus.ts';
 
 const page = parsePage(
@@ -13,11 +13,13 @@ const page = parsePage(
   ].join('\n'),
 );
 
-test('sums the samples of a name and label', () => {
-  assert.equal(total(page, 'lockstep_steps_total'), 12);
-  assert.equal(total(page, 'lockstep_phase_time_seconds_total', 'part="wait"'), 0.75);
-});
+describe('Prometheus text parser', () => {
+  test('sums the samples of a name and label', () => {
+    assert.equal(total(page, 'lockstep_steps_total'), 12);
+    assert.equal(total(page, 'lockstep_phase_time_seconds_total', 'part="wait"'), 0.75);
+  });
 
-test('a missing name is an error, not a 0', () => {
-  assert.throws(() => total(page, 'lockstep_stepz_total'), /no lockstep_stepz_total/);
+  test('throws for a missing metric instead of returning 0', () => {
+    assert.throws(() => total(page, 'lockstep_stepz_total'), /no lockstep_stepz_total/);
+  });
 });

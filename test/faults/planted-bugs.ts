@@ -204,21 +204,30 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/data/src/tables/infer-decimal-marks.ts',
     find: "decimal: hasComma ? ',' : '.'",
     replace: "decimal: '.'",
-    shownBy: unit('data/src/tables/infer-schema', 'numbers that can be read both ways'),
+    shownBy: unit(
+      'data/src/tables/infer-schema',
+      'resolves an ambiguous decimal mark from the other columns',
+    ),
   },
   {
     name: 'images are cropped at their corner',
     file: 'packages/data/src/images/resize.ts',
     find: 'first: offset + first,',
     replace: 'first: Math.min(offset, 0) + first,',
-    shownBy: unit('data/src/images/image-size', 'images of several sizes are cropped'),
+    shownBy: unit(
+      'data/src/images/image-size',
+      'crops mixed sizes, and the chosen size can be requested explicitly',
+    ),
   },
   {
     name: 'a chat that is cut has one prediction too many',
     file: 'packages/data/src/chats/packing.ts',
     find: 'counted < predictions;',
     replace: 'counted <= predictions;',
-    shownBy: unit('data/src/chats/chats', 'every target of a packed row follows'),
+    shownBy: unit(
+      'data/src/chats/chats',
+      "packing keeps each target once, after its own sequence's tokens",
+    ),
   },
   {
     name: 'a download goes on from its shortest partial file',
@@ -227,7 +236,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: 'one.bytes - other.bytes',
     shownBy: unit(
       'models/src/hub/hugging-face',
-      'goes on from the longest of several abandoned files',
+      'resume from the longest abandoned partial file and remove the others',
     ),
   },
   {
@@ -235,14 +244,20 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/models/src/export/dtypes.ts',
     find: ' - 1 + ((bits >>> count) & 1))',
     replace: ' - 1)',
-    shownBy: unit('models/src/export/dtypes', 'and ties to the even one'),
+    shownBy: unit(
+      'models/src/export/dtypes',
+      '${dtype} keeps exact values and rounds to nearest, ties to even',
+    ),
   },
   {
     name: '--top-k leaves out its last token',
     file: 'packages/models/src/inference/choose-token.ts',
     find: 'logits[token]! >= least',
     replace: 'logits[token]! > least',
-    shownBy: unit('models/src/inference/choose-token', 'top-p chooses among the fewest tokens'),
+    shownBy: unit(
+      'models/src/inference/choose-token',
+      'top-p samples proportionally from the smallest set with that mass',
+    ),
   },
   {
     name: 'a better evaluation does not renew the patience',

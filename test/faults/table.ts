@@ -582,7 +582,7 @@ export const faults: readonly Fault[] = [
     tests: [
       beside(
         'data/src/arrays/idx',
-        'any bytes are either one whole array or refused with a sentence',
+        'arbitrary bytes either parse as one array or give a clear error',
       ),
       beside(
         'data/src/arrays/idx',

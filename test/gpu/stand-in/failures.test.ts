@@ -59,7 +59,7 @@ describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
     ['mesh', longOnly],
   ] as const)
     test(
-      `the default GAN and cuDNN's workspaces fit a 4 GB card (${topology})`,
+      `the default GAN and the real cuDNN's workspaces fit a 4 GB card (${topology})`,
       { skip },
       async (t) => {
         const convolutionsFile = join(await temporaryDirectory(t), 'convolutions.jsonl');

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { afterEach, beforeEach, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { zipSync } from 'fflate';
 import { parquetWriteBuffer } from 'hyparquet-writer';
@@ -54,99 +54,6 @@ const pets = {
   '__MACOSX/pets/._1.png': 'x',
 };
 
-for (const [name, archive] of Object.entries({
-  'a.zip': zip(pets),
-  'a.tar': tar(pets),
-  'a.tar.gz': gzipSync(tar(pets)),
-}))
-  test(`${name} is the same data as its folder, and is passed over beside it`, async () => {
-    await writeFiles(directory, { [name]: archive });
-    const packed = await open(name);
-    assert.deepEqual(samplesOf(packed), [
-      'pets/train/cats/1.png: cats',
-      'pets/train/dogs/1.png: dogs',
-    ]);
-    assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [
-      `${name}/pets/test/dogs/2.png: dogs`,
-    ]);
-    await writeFiles(directory, { ...pets, 'pets/test/cats/3.png': png });
-    assert.equal((await open()).computeSha256(), packed.computeSha256());
-  });
-
-test('WebDataset: shards of images with classes, captions and further images', async () => {
-  const shard = (cls: string, txt: string) =>
-    tar({ '0.png': png, '0.seg.png': png, '0.cls': cls, '0.txt': txt });
-  await writeFiles(directory, {
-    'train-00.tar': shard('7', 'a cat'),
-    'train-01.tar': shard('3', 'a dog'),
-    'val-00.tar': shard('3', 'cat'),
-    'train-00_stats.json': '{}',
-  });
-  assert.deepEqual(samplesOf(await open()), [
-    'train-00.tar/0.png: 7: a cat',
-    'train-01.tar/0.png: 3: a dog',
-  ]);
-  assert.deepEqual(samplesOf(await open('.', { split: 'test' })), ['val-00.tar/0.png: 3: cat']);
-});
-
-test("a contest's download: archives in an archive, with a table beside them", async () => {
-  const train = zip({ 'train/a.png': png, 'train/b.png': png });
-  await writeFiles(directory, {
-    'all.zip': zip({
-      'train.zip': train,
-      'test.zip': zip({ 'test/c.png': png }),
-      'labels.csv': 'id,breed\na,pug\nb,husky\n',
-    }),
-  });
-  assert.deepEqual(samplesOf(await open('all.zip')), [
-    'train.zip/train/a.png: pug',
-    'train.zip/train/b.png: husky',
-  ]);
-});
-
-test('tables and texts in archives', async () => {
-  await writeFiles(directory, {
-    'a/homes.zip': zip({ 'homes/train.csv': 'a,b\n1,2\n3,4\n', 'homes/test.csv': 'a,b\n5,6\n' }),
-    'a/README.md': 'Homes',
-  });
-  assert.deepEqual(
-    [(await open('a')).count, (await open('a/homes.zip', { split: 'test' })).count],
-    [2, 1],
-  );
-  await writeFiles(directory, { 'book.tgz': gzipSync(tar({ 'book.txt': 'Once upon a time\n' })) });
-  assert.equal(await readText(join(directory, 'book.tgz')), 'Once upon a time\n');
-});
-
-test('Parquet files of images, as Hugging Face serves them', async () => {
-  const features = { label: { _type: 'ClassLabel', names: ['dog', 'cat'] } };
-  const shard = (labels: number[]) =>
-    new Uint8Array(
-      parquetWriteBuffer({
-        columnData: [
-          { name: 'image', data: labels.map(() => png), type: 'BYTE_ARRAY' },
-          { name: 'label', data: labels, type: 'INT32' },
-          { name: 'text', data: labels.map((label) => `pet ${'ab'[label]}`), type: 'STRING' },
-        ],
-        kvMetadata: [{ key: 'huggingface', value: JSON.stringify({ info: { features } }) }],
-      }),
-    );
-  await writeFiles(directory, {
-    'README.md': 'Pets',
-    'data/train-00000-of-00001.parquet': shard([1, 0]),
-    'data/test-00000-of-00001.parquet': shard([-1]),
-    'data/validation-00000-of-00001.parquet': shard([0]),
-  });
-  const dataset = await open();
-  assert.deepEqual(
-    samplesOf(dataset).map((each) => each.replace(/.*\//, '')),
-    ['1.png: cat: pet b', '2.png: dog: pet a'],
-  );
-  assert.deepEqual(warnings(dataset), []);
-  assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [
-    'data/validation-00000-of-00001.parquet/1.png: dog: pet a',
-  ]);
-});
-
 const changed = (bytes: Uint8Array, change: (copy: Buffer) => unknown): Buffer => {
   const copy = Buffer.from(bytes);
   change(copy);
@@ -157,28 +64,125 @@ const huge = changed(zipSync({ 'a.txt': new Uint8Array(999) }), (bytes) =>
   bytes.writeUInt32LE(4e9, bytes.lastIndexOf('PK\x01\x02') + 24),
 );
 
-for (const [name, archive, says] of [
-  ['above.zip', zip({ '../a.png': png }), /names a path outside itself, "\.\.\/a\.png"/],
-  ['above.tar', tar({ 'a/../../a.png': png }), /names a path outside itself/],
-  ['absolute.tar', tar({ '/a.png': png }), /names a path outside itself/],
-  [
-    'link.tar',
-    tar({}, header({ path: 'a.png', type: 'SymbolicLink', linkpath: '../b.png' })),
-    /names a path outside itself/,
-  ],
-  ['huge.zip', huge, /holds more than 268 MB, and archives may hold 100 times their size/],
-  ['huge.tgz', gzipSync(tar({}, header({ path: 'a.txt', size: 4e9 }))), /holds more than 268 MB/],
-  ['cut.tar', tar(pets).subarray(0, 2048), /cannot be unpacked: it is truncated/],
-  ['cut.tgz', gzipSync(tar(pets)).subarray(0, 100), /cannot be unpacked: unexpected end/],
-  ['cut.zip', zip(pets).subarray(0, 100), /cannot be unpacked/],
-  [
-    'damaged.zip',
-    changed(zip({ 'a.txt': 'some text' }), (bytes) => bytes.write('S', bytes.indexOf('some'))),
-    /a\.txt in it is damaged/,
-  ],
-] as const)
-  test(`${name} is refused, and leaves nothing behind`, async () => {
-    await writeFiles(directory, { [name]: archive });
-    await assert.rejects(open(name), refused(says));
-    assert.deepEqual(await readdir(join(directory, '.cache/lockstep/unpacked')), []);
+describe('data in archives', () => {
+  for (const [name, archive] of Object.entries({
+    'a.zip': zip(pets),
+    'a.tar': tar(pets),
+    'a.tar.gz': gzipSync(tar(pets)),
+  }))
+    test(`${name} reads like its unpacked folder, and is ignored beside that folder`, async () => {
+      await writeFiles(directory, { [name]: archive });
+      const packed = await open(name);
+      assert.deepEqual(samplesOf(packed), [
+        'pets/train/cats/1.png: cats',
+        'pets/train/dogs/1.png: dogs',
+      ]);
+      assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [
+        `${name}/pets/test/dogs/2.png: dogs`,
+      ]);
+      await writeFiles(directory, { ...pets, 'pets/test/cats/3.png': png });
+      assert.equal((await open()).computeSha256(), packed.computeSha256());
+    });
+
+  test('reads WebDataset shards with classes, captions and extra images', async () => {
+    const shard = (cls: string, txt: string) =>
+      tar({ '0.png': png, '0.seg.png': png, '0.cls': cls, '0.txt': txt });
+    await writeFiles(directory, {
+      'train-00.tar': shard('7', 'a cat'),
+      'train-01.tar': shard('3', 'a dog'),
+      'val-00.tar': shard('3', 'cat'),
+      'train-00_stats.json': '{}',
+    });
+    assert.deepEqual(samplesOf(await open()), [
+      'train-00.tar/0.png: 7: a cat',
+      'train-01.tar/0.png: 3: a dog',
+    ]);
+    assert.deepEqual(samplesOf(await open('.', { split: 'test' })), ['val-00.tar/0.png: 3: cat']);
   });
+
+  test('reads nested archives with a table beside them, as in Kaggle downloads', async () => {
+    const train = zip({ 'train/a.png': png, 'train/b.png': png });
+    await writeFiles(directory, {
+      'all.zip': zip({
+        'train.zip': train,
+        'test.zip': zip({ 'test/c.png': png }),
+        'labels.csv': 'id,breed\na,pug\nb,husky\n',
+      }),
+    });
+    assert.deepEqual(samplesOf(await open('all.zip')), [
+      'train.zip/train/a.png: pug',
+      'train.zip/train/b.png: husky',
+    ]);
+  });
+
+  test('reads tables and texts inside archives', async () => {
+    await writeFiles(directory, {
+      'a/homes.zip': zip({ 'homes/train.csv': 'a,b\n1,2\n3,4\n', 'homes/test.csv': 'a,b\n5,6\n' }),
+      'a/README.md': 'Homes',
+    });
+    assert.deepEqual(
+      [(await open('a')).count, (await open('a/homes.zip', { split: 'test' })).count],
+      [2, 1],
+    );
+    await writeFiles(directory, {
+      'book.tgz': gzipSync(tar({ 'book.txt': 'Once upon a time\n' })),
+    });
+    assert.equal(await readText(join(directory, 'book.tgz')), 'Once upon a time\n');
+  });
+
+  test("reads Hugging Face's Parquet files of images", async () => {
+    const features = { label: { _type: 'ClassLabel', names: ['dog', 'cat'] } };
+    const shard = (labels: number[]) =>
+      new Uint8Array(
+        parquetWriteBuffer({
+          columnData: [
+            { name: 'image', data: labels.map(() => png), type: 'BYTE_ARRAY' },
+            { name: 'label', data: labels, type: 'INT32' },
+            { name: 'text', data: labels.map((label) => `pet ${'ab'[label]}`), type: 'STRING' },
+          ],
+          kvMetadata: [{ key: 'huggingface', value: JSON.stringify({ info: { features } }) }],
+        }),
+      );
+    await writeFiles(directory, {
+      'README.md': 'Pets',
+      'data/train-00000-of-00001.parquet': shard([1, 0]),
+      'data/test-00000-of-00001.parquet': shard([-1]),
+      'data/validation-00000-of-00001.parquet': shard([0]),
+    });
+    const dataset = await open();
+    assert.deepEqual(
+      samplesOf(dataset).map((each) => each.replace(/.*\//, '')),
+      ['1.png: cat: pet b', '2.png: dog: pet a'],
+    );
+    assert.deepEqual(warnings(dataset), []);
+    assert.deepEqual(samplesOf(await open('.', { split: 'test' })), [
+      'data/validation-00000-of-00001.parquet/1.png: dog: pet a',
+    ]);
+  });
+
+  for (const [name, archive, says] of [
+    ['above.zip', zip({ '../a.png': png }), /names a path outside itself, "\.\.\/a\.png"/],
+    ['above.tar', tar({ 'a/../../a.png': png }), /names a path outside itself/],
+    ['absolute.tar', tar({ '/a.png': png }), /names a path outside itself/],
+    [
+      'link.tar',
+      tar({}, header({ path: 'a.png', type: 'SymbolicLink', linkpath: '../b.png' })),
+      /names a path outside itself/,
+    ],
+    ['huge.zip', huge, /holds more than 268 MB, and archives may hold 100 times their size/],
+    ['huge.tgz', gzipSync(tar({}, header({ path: 'a.txt', size: 4e9 }))), /holds more than 268 MB/],
+    ['cut.tar', tar(pets).subarray(0, 2048), /cannot be unpacked: it is truncated/],
+    ['cut.tgz', gzipSync(tar(pets)).subarray(0, 100), /cannot be unpacked: unexpected end/],
+    ['cut.zip', zip(pets).subarray(0, 100), /cannot be unpacked/],
+    [
+      'damaged.zip',
+      changed(zip({ 'a.txt': 'some text' }), (bytes) => bytes.write('S', bytes.indexOf('some'))),
+      /a\.txt in it is damaged/,
+    ],
+  ] as const)
+    test(`rejects ${name} and leaves no files behind`, async () => {
+      await writeFiles(directory, { [name]: archive });
+      await assert.rejects(open(name), refused(says));
+      assert.deepEqual(await readdir(join(directory, '.cache/lockstep/unpacked')), []);
+    });
+});

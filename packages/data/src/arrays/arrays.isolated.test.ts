@@ -51,7 +51,7 @@ async function both(arrays: Arrays, request: Partial<DataRequest> = {}): Promise
 const reading = (data: Recipe['data'], real?: Recipe['real']): Recipe =>
   ({ name: 'r', data, real, phases: [] }) as unknown as Recipe;
 
-describe('names', () => {
+describe('array names', () => {
   for (const [form, arrays] of Object.entries({
     'x_train and x_test': {
       x_train: bytes(3),
@@ -73,7 +73,7 @@ describe('names', () => {
       y_val: bytes(2, 60),
     },
   })) {
-    test(`${form} are x of two splits`, async () => {
+    test(`finds x in both splits from ${form}`, async () => {
       for (const dataset of await both(arrays))
         assert.deepEqual(
           [valuesOf(dataset, 'x'), valuesOf(dataset, 'y')],
@@ -93,7 +93,7 @@ describe('names', () => {
     });
   }
 
-  test('a recipe may go on to ask for an array by its whole name, and its data keeps its hash', async () => {
+  test('an array can still be requested by its full name, with the same hash', async () => {
     const [folder] = await both({ x_train: bytes(3), y_train: bytes(3, 10) });
     const input = dataInputs(reading({ x_train: { shape: [], dtype: 'int32' } }));
     const samples = createSampleReader(input, folder!).read([Uint32Array.of(2)], new Uint8Array(4));
@@ -102,7 +102,7 @@ describe('names', () => {
     assert.equal(folder!.computeSha256(), plain!.computeSha256());
   });
 
-  test('--fields says which array is which', async () => {
+  test('--fields maps arrays to fields', async () => {
     for (const dataset of await both(
       { a: images(3), x: images(3), y: bytes(3) },
       { fields: 'image=x,label=y' },
@@ -134,7 +134,7 @@ describe('arrays that a recipe does not read', () => {
     size: npy('<i4', [], Int32Array.of(2)),
   };
 
-  test('may be anything', async () => {
+  test('may have any content', async () => {
     for (const dataset of await both(arrays)) {
       assert.equal(dataset.count, 9);
       checkFields(
@@ -149,7 +149,7 @@ describe('arrays that a recipe does not read', () => {
     ['mean', /image\.npy counts 9 samples, but .*mean\.npy counts 3/],
     ['size', /size\.npy cannot be used: it is a single number/],
   ] as const) {
-    test(`are refused where one does: ${name}`, async () => {
+    test(`are rejected once a recipe reads them: ${name}`, async () => {
       for (const dataset of await both(arrays))
         assert.throws(
           () => checkFields(reading({ [name]: { shape: [], dtype: 'float32' } }), dataset),
@@ -158,7 +158,7 @@ describe('arrays that a recipe does not read', () => {
     });
   }
 
-  test('are no images in place of damaged ones', async () => {
+  test('never substitute for a damaged image array', async () => {
     for (const dataset of await both({ image: images(9).subarray(0, -1), mask: images(9) }))
       assert.throws(
         () => checkFields(reading({}, { shape: [4], range: [0, 1] }), dataset),
@@ -167,7 +167,7 @@ describe('arrays that a recipe does not read', () => {
   });
 });
 
-describe('values', () => {
+describe('array values', () => {
   const image = { image: { shape: [2], range: [0, 1] } } as const;
   const label = { label: { shape: [], dtype: 'int32', classes: 3 } } as const;
   const read = async (
@@ -187,7 +187,7 @@ describe('values', () => {
     return [...(inputs[0]!.dtype === 'uint8' ? samples : new Int32Array(samples.buffer))];
   };
 
-  test('pixels are whole numbers of any type, and true is white', async () => {
+  test('accepts pixels of any integer type, and reads true as white', async () => {
     assert.deepEqual(
       await read('image', npy('<i8', [2, 2], BigInt64Array.of(0n, 9n, 255n, 1n)), image),
       [0, 9, 255, 1],
@@ -203,7 +203,7 @@ describe('values', () => {
     assert.deepEqual(await read('label', npy('|b1', [2], Uint8Array.of(0, 1)), label), [0, 1]);
   });
 
-  test('labels may be whole numbers of any type, or one-hot', async () => {
+  test('accepts labels of any integer type, or one-hot', async () => {
     assert.deepEqual(await read('label', npy('<f4', [2], Float32Array.of(2, 1)), label), [2, 1]);
     for (const [type, rows] of [
       ['<f4', Float32Array.of(0, 0, 1, 0, 1, 0)],
@@ -256,11 +256,11 @@ describe('values', () => {
       /sample 1 has the value 3, and the recipe 'r' has 3 classes/,
     ],
   ] as const) {
-    test(`${what} are refused, with how to save them`, () =>
+    test(`rejects ${what}, with advice on saving them`, () =>
       assert.rejects(read(name, content, data), refused(says)));
   }
 
-  test('numbers that are not finite are told of, by file and sample', async () => {
+  test('reports non-finite numbers by file and sample', async () => {
     const [dataset] = await both({
       x: npy('<f4', [3, 2], Float32Array.of(0, 1, 2, 3, 4, Infinity)),
     });
@@ -276,7 +276,7 @@ describe('values', () => {
     ]);
   });
 
-  test('images that would be nearly black are told of', async () => {
+  test('warns about images that would be nearly black', async () => {
     const inputs = dataInputs(reading(image));
     for (const [brightest, says] of [
       [1, /nearly black: of 2, the brightest pixel has 1 of 255/],
@@ -293,7 +293,7 @@ describe('values', () => {
   });
 });
 
-describe('shapes', () => {
+describe('array shapes', () => {
   const check = async (found: readonly number[], wanted: readonly number[]): Promise<void> => {
     const [dataset] = await both({
       image: npy(
@@ -337,36 +337,41 @@ describe('shapes', () => {
   }
 });
 
-test('a share that is held out is the test split: drawn once for all seeds, each sample in one of both', async () => {
-  for (const [index, train] of (await both({ x: bytes(50) }, { holdOut: 0.2 })).entries()) {
-    const heldOut = (await both({ x: bytes(50) }, { holdOut: 0.2, split: 'test' }))[index]!;
-    assert.deepEqual([train.count, heldOut.count], [40, 10]);
-    const all = [...valuesOf(train, 'x'), ...valuesOf(heldOut, 'x')];
-    assert.deepEqual(
-      all.toSorted((a, b) => a - b),
-      Array.from({ length: 50 }, (_, id) => id),
+describe('splits of arrays', () => {
+  test('--hold-out makes a disjoint test split that is independent of the seed', async () => {
+    for (const [index, train] of (await both({ x: bytes(50) }, { holdOut: 0.2 })).entries()) {
+      const heldOut = (await both({ x: bytes(50) }, { holdOut: 0.2, split: 'test' }))[index]!;
+      assert.deepEqual([train.count, heldOut.count], [40, 10]);
+      const all = [...valuesOf(train, 'x'), ...valuesOf(heldOut, 'x')];
+      assert.deepEqual(
+        all.toSorted((a, b) => a - b),
+        Array.from({ length: 50 }, (_, id) => id),
+      );
+      assert.notDeepEqual(valuesOf(heldOut, 'x'), all.slice(0, 10));
+      assert.notEqual(
+        train.computeSha256(),
+        (await both({ x: bytes(50) }))[index]!.computeSha256(),
+      );
+    }
+    await assert.rejects(
+      both({ x: bytes(3) }, { holdOut: 0.1 }),
+      refused(/--hold-out 0\.1 of 3 samples leaves a split without any/),
     );
-    assert.notDeepEqual(valuesOf(heldOut, 'x'), all.slice(0, 10));
-    assert.notEqual(train.computeSha256(), (await both({ x: bytes(50) }))[index]!.computeSha256());
-  }
-  await assert.rejects(
-    both({ x: bytes(3) }, { holdOut: 0.1 }),
-    refused(/--hold-out 0\.1 of 3 samples leaves a split without any/),
-  );
-});
-
-test('archives with the names of splits are one data set, also with an array each, as KMNIST has them', async () => {
-  const archive = (array: Buffer): Uint8Array => zipSync({ 'arr_0.npy': array });
-  await writeFiles(directory, {
-    'k49-train-imgs.npz': archive(images(3)),
-    'k49-train-labels.npz': archive(npy('|u1', [3], Uint8Array.of(2, 0, 1))),
-    'k49-test-imgs.npz': archive(images(1)),
-    'k49-test-labels.npz': archive(npy('|u1', [1], Uint8Array.of(1))),
   });
-  const training = await loadDataset({ path: directory, split: 'train' });
-  const heldOut = await loadDataset({ path: directory, split: 'test' });
-  assert.deepEqual(
-    [valuesOf(training, 'image').length, valuesOf(training, 'label'), valuesOf(heldOut, 'label')],
-    [12, [2, 0, 1], [1]],
-  );
+
+  test('combines archives named after splits into one data set, as for KMNIST', async () => {
+    const archive = (array: Buffer): Uint8Array => zipSync({ 'arr_0.npy': array });
+    await writeFiles(directory, {
+      'k49-train-imgs.npz': archive(images(3)),
+      'k49-train-labels.npz': archive(npy('|u1', [3], Uint8Array.of(2, 0, 1))),
+      'k49-test-imgs.npz': archive(images(1)),
+      'k49-test-labels.npz': archive(npy('|u1', [1], Uint8Array.of(1))),
+    });
+    const training = await loadDataset({ path: directory, split: 'train' });
+    const heldOut = await loadDataset({ path: directory, split: 'test' });
+    assert.deepEqual(
+      [valuesOf(training, 'image').length, valuesOf(training, 'label'), valuesOf(heldOut, 'label')],
+      [12, [2, 0, 1], [1]],
+    );
+  });
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { elementCount, LockstepError } from '@lockstep/shared';
 import fc from 'fast-check';
@@ -59,22 +59,6 @@ function refused(path: string, pattern: RegExp): (error: unknown) => boolean {
     return true;
   };
 }
-
-test('plain and gzip files give the same data, whatever their names are', async () => {
-  for (const [name, bytes] of [
-    ['plain.gz', images],
-    ['compressed', gzipSync(images)],
-  ] as const) {
-    const file = await openDataFile(await write(name, bytes));
-    const { shape, offset } = readIdxHeader(file, [3]);
-    assert.deepEqual(shape, [2, 2, 3]);
-    assert.deepEqual(
-      [...contentOf(file).subarray(offset)],
-      [0, 20, 40, 60, 80, 100, 120, 140, 160, 180, 200, 220],
-    );
-    assert.deepEqual(contentOf(file), images);
-  }
-});
 
 const malformed: [what: string, bytes: Buffer, pattern: RegExp][] = [
   [
@@ -141,103 +125,121 @@ const malformed: [what: string, bytes: Buffer, pattern: RegExp][] = [
   ],
 ];
 
-for (const [what, bytes, pattern] of malformed) {
-  test(`${what} is refused, plain and in gzip`, async () => {
-    for (const [name, stored] of [
-      ['bad', bytes],
-      ['bad.gz', gzipSync(bytes)],
+describe('IDX files', () => {
+  test('plain and gzip files give the same data, whatever their names are', async () => {
+    for (const [name, bytes] of [
+      ['plain.gz', images],
+      ['compressed', gzipSync(images)],
     ] as const) {
-      const path = await write(name, stored);
+      const file = await openDataFile(await write(name, bytes));
+      const { shape, offset } = readIdxHeader(file, [3]);
+      assert.deepEqual(shape, [2, 2, 3]);
+      assert.deepEqual(
+        [...contentOf(file).subarray(offset)],
+        [0, 20, 40, 60, 80, 100, 120, 140, 160, 180, 200, 220],
+      );
+      assert.deepEqual(contentOf(file), images);
+    }
+  });
+
+  for (const [what, bytes, pattern] of malformed) {
+    test(`rejects ${what}, plain and gzipped`, async () => {
+      for (const [name, stored] of [
+        ['bad', bytes],
+        ['bad.gz', gzipSync(bytes)],
+      ] as const) {
+        const path = await write(name, stored);
+        await assert.rejects(headerOf(path, 3), refused(path, pattern));
+      }
+    });
+  }
+
+  test('gzip that is truncated, damaged, or followed by other bytes is refused', async () => {
+    const whole = gzipSync(images);
+    const damaged = Buffer.from(whole);
+    damaged[whole.length - 6]! ^= 0xff;
+    const cases: [Buffer, RegExp][] = [
+      [whole.subarray(0, whole.length - 1), /the gzip data is truncated/],
+      [whole.subarray(0, 2), /the gzip data is truncated/],
+      [damaged, /the gzip data is damaged/],
+      [Buffer.concat([whole, Buffer.from('more')]), /the gzip data is damaged/],
+    ];
+    for (const [bytes, pattern] of cases) {
+      const path = await write('bad.gz', bytes);
       await assert.rejects(headerOf(path, 3), refused(path, pattern));
     }
   });
-}
 
-test('gzip that is truncated, damaged, or followed by other bytes is refused', async () => {
-  const whole = gzipSync(images);
-  const damaged = Buffer.from(whole);
-  damaged[whole.length - 6]! ^= 0xff;
-  const cases: [Buffer, RegExp][] = [
-    [whole.subarray(0, whole.length - 1), /the gzip data is truncated/],
-    [whole.subarray(0, 2), /the gzip data is truncated/],
-    [damaged, /the gzip data is damaged/],
-    [Buffer.concat([whole, Buffer.from('more')]), /the gzip data is damaged/],
-  ];
-  for (const [bytes, pattern] of cases) {
-    const path = await write('bad.gz', bytes);
-    await assert.rejects(headerOf(path, 3), refused(path, pattern));
-  }
-});
+  test('decompression stops at its size limit', async () => {
+    const bomb = gzipSync(Buffer.alloc(100_000));
+    assert.equal((await gunzipBounded('bomb', bomb, 100_000)).length, 100_000);
+    await assert.rejects(
+      gunzipBounded('bomb', bomb, 99_999),
+      refused('bomb', /decompresses to more than 99999 bytes/),
+    );
+    assert.ok(maximumResidentBytes <= 2 ** 30);
+  });
 
-test('decompression stops at its limit', async () => {
-  const bomb = gzipSync(Buffer.alloc(100_000));
-  assert.equal((await gunzipBounded('bomb', bomb, 100_000)).length, 100_000);
-  await assert.rejects(
-    gunzipBounded('bomb', bomb, 99_999),
-    refused('bomb', /decompresses to more than 99999 bytes/),
-  );
-  assert.ok(maximumResidentBytes <= 2 ** 30);
-});
+  test('suggests a command for oversized gzip files, and reads large plain files from disk', async () => {
+    const path = await write('large', Buffer.from([0x1f, 0x8b, 8]));
+    await truncate(path, maximumResidentBytes + 1);
+    await assert.rejects(
+      openDataFile(path),
+      refused(path, /cannot be read by position, .* Unpack it first(: gunzip .*large|\.$)/),
+    );
+    await write('large', images);
+    await truncate(path, maximumResidentBytes + 1);
+    const file = await openDataFile(path);
+    assert.deepEqual([file.isResident, file.size], [false, maximumResidentBytes + 1]);
+    const bytes = new Uint8Array(images.length);
+    file.read(0, bytes);
+    assert.deepEqual(Buffer.from(bytes), images);
+    assert.throws(
+      () => file.read(maximumResidentBytes, bytes),
+      refused(path, /the file ends after \d+ bytes, before the requested sample/),
+    );
+    file.close();
+    await rm(path);
+  });
 
-test('a gzip file that is too large to unpack is refused with the command that unpacks it, and other large files stay on the disk', async () => {
-  const path = await write('large', Buffer.from([0x1f, 0x8b, 8]));
-  await truncate(path, maximumResidentBytes + 1);
-  await assert.rejects(
-    openDataFile(path),
-    refused(path, /cannot be read by position, .* Unpack it first(: gunzip .*large|\.$)/),
-  );
-  await write('large', images);
-  await truncate(path, maximumResidentBytes + 1);
-  const file = await openDataFile(path);
-  assert.deepEqual([file.isResident, file.size], [false, maximumResidentBytes + 1]);
-  const bytes = new Uint8Array(images.length);
-  file.read(0, bytes);
-  assert.deepEqual(Buffer.from(bytes), images);
-  assert.throws(
-    () => file.read(maximumResidentBytes, bytes),
-    refused(path, /the file ends after \d+ bytes, before the requested sample/),
-  );
-  file.close();
-  await rm(path);
-});
+  test('a missing file, a directory, and a file in place of a directory are refused', async () => {
+    const missing = join(directory, 'nowhere');
+    await assert.rejects(
+      headerOf(missing, 3),
+      refused(missing, /cannot be read: there is no such file.*--data/),
+    );
+    const folder = join(directory, 'folder');
+    await mkdir(folder);
+    await assert.rejects(headerOf(folder, 3), refused(folder, /this is not a file/));
+    const below = join(await write('file', images), 'images');
+    await assert.rejects(
+      headerOf(below, 3),
+      refused(
+        below,
+        process.platform === 'win32'
+          ? /there is no such file/
+          : /a part of the path is not a directory/,
+      ),
+    );
+  });
 
-test('a missing file, a directory, and a file in place of a directory are refused', async () => {
-  const missing = join(directory, 'nowhere');
-  await assert.rejects(
-    headerOf(missing, 3),
-    refused(missing, /cannot be read: there is no such file.*--data/),
-  );
-  const folder = join(directory, 'folder');
-  await mkdir(folder);
-  await assert.rejects(headerOf(folder, 3), refused(folder, /this is not a file/));
-  const below = join(await write('file', images), 'images');
-  await assert.rejects(
-    headerOf(below, 3),
-    refused(
-      below,
-      process.platform === 'win32'
-        ? /there is no such file/
-        : /a part of the path is not a directory/,
-    ),
-  );
-});
-
-test('any bytes are either one whole array or refused with a sentence', () => {
-  const property = fc.property(
-    fc.uint8Array({ maxLength: 40 }),
-    fc.constantFrom(1, 3),
-    fc.boolean(),
-    (tail, dimensions, honest) => {
-      const bytes = honest
-        ? Buffer.concat([idx([], new Uint8Array(0), 0x0800 | dimensions), tail])
-        : Buffer.from(tail);
-      try {
-        const { shape, offset } = readIdxHeader(residentFile('any', bytes), [dimensions]);
-        assert.equal(offset + elementCount(shape), bytes.length);
-      } catch (error) {
-        assert.ok(refused('any', /offset \d+: /)(error));
-      }
-    },
-  );
-  fc.assert(property, { numRuns: scaleRuns(2000) });
+  test('arbitrary bytes either parse as one array or give a clear error', () => {
+    const property = fc.property(
+      fc.uint8Array({ maxLength: 40 }),
+      fc.constantFrom(1, 3),
+      fc.boolean(),
+      (tail, dimensions, honest) => {
+        const bytes = honest
+          ? Buffer.concat([idx([], new Uint8Array(0), 0x0800 | dimensions), tail])
+          : Buffer.from(tail);
+        try {
+          const { shape, offset } = readIdxHeader(residentFile('any', bytes), [dimensions]);
+          assert.equal(offset + elementCount(shape), bytes.length);
+        } catch (error) {
+          assert.ok(refused('any', /offset \d+: /)(error));
+        }
+      },
+    );
+    fc.assert(property, { numRuns: scaleRuns(2000) });
+  });
 });

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { LockstepError } from '@lockstep/shared';
 import { scaleRuns } from '../../../../test/support/form.ts';
@@ -28,17 +28,6 @@ const good: readonly [file: string, dtype: string, shape: number[], values: numb
   ['i4-big-endian.npy', 'int32', [2], [1, -2, 3, 2 ** 30]],
   ['bool.npy', 'uint8', [], [1, 0, 1]],
 ];
-for (const [file, dtype, shape, values] of good) {
-  test(`${file} is ${dtype} of shape [${shape.join(', ')}]`, async () => {
-    const dataset = await open(file);
-    const [field] = dataset.fields;
-    assert.deepEqual(
-      [field!.name, field!.shape, field!.dtype],
-      [file.replace('.npy', ''), shape, dtype],
-    );
-    assert.deepEqual(valuesOf(dataset), values);
-  });
-}
 
 const bad: readonly [file: string, says: RegExp][] = [
   [
@@ -49,83 +38,97 @@ const bad: readonly [file: string, says: RegExp][] = [
   ['structured.npy', /its header names no plain type of numbers \(structured arrays/],
   ['scalar.npy', /it is a single number, without a first dimension/],
 ];
-for (const [file, says] of bad) {
-  test(`${file} is refused`, async () => {
-    await assert.rejects(open(file), refused(says));
+
+describe('NumPy files', () => {
+  for (const [file, dtype, shape, values] of good) {
+    test(`reads ${file} as ${dtype} of shape [${shape.join(', ')}]`, async () => {
+      const dataset = await open(file);
+      const [field] = dataset.fields;
+      assert.deepEqual(
+        [field!.name, field!.shape, field!.dtype],
+        [file.replace('.npy', ''), shape, dtype],
+      );
+      assert.deepEqual(valuesOf(dataset), values);
+    });
+  }
+  for (const [file, says] of bad) {
+    test(`${file} is refused`, async () => {
+      await assert.rejects(open(file), refused(says));
+    });
+  }
+
+  test('reads Python 2 headers with an L suffix on integers', () => {
+    const text = "{'descr': '<i4', 'fortran_order': False, 'shape': (2L, 1L), }\n";
+    const start = Buffer.from([0x93, ...Buffer.from('NUMPY'), 1, 0, text.length, 0]);
+    const { shape } = readNpyHeader(
+      residentFile('a.npy', Buffer.concat([start, Buffer.from(text), Buffer.alloc(8)])),
+    );
+    assert.deepEqual(shape, [2, 1]);
   });
-}
 
-test('Python 2 wrote long numbers with an L', () => {
-  const text = "{'descr': '<i4', 'fortran_order': False, 'shape': (2L, 1L), }\n";
-  const start = Buffer.from([0x93, ...Buffer.from('NUMPY'), 1, 0, text.length, 0]);
-  const { shape } = readNpyHeader(
-    residentFile('a.npy', Buffer.concat([start, Buffer.from(text), Buffer.alloc(8)])),
-  );
-  assert.deepEqual(shape, [2, 1]);
-});
+  test('rejects an int64 beyond int32 on reading, naming the sample', async () => {
+    const dataset = await open('i8-too-large.npy');
+    assert.throws(
+      () => valuesOf(dataset),
+      (error) =>
+        error instanceof LockstepError &&
+        /i8-too-large\.npy, field 'i8-too-large': sample 1 holds 2147483648, which is not an int32/.test(
+          error.message,
+        ),
+    );
+  });
 
-test('an int64 that int32 cannot hold is refused where it is read, by its sample', async () => {
-  const dataset = await open('i8-too-large.npy');
-  assert.throws(
-    () => valuesOf(dataset),
-    (error) =>
-      error instanceof LockstepError &&
-      /i8-too-large\.npy, field 'i8-too-large': sample 1 holds 2147483648, which is not an int32/.test(
-        error.message,
-      ),
-  );
-});
+  test('maps npz arrays to fields, and name suffixes to splits', async () => {
+    const pixels = Array.from({ length: 24 }, (_, index) => index);
+    const compressed = await open('compressed.npz');
+    assert.deepEqual(valuesOf(compressed, 'image'), pixels);
+    assert.deepEqual(valuesOf(compressed, 'label'), [0, 1, 2, 1]);
+    const train = await open('splits.npz');
+    assert.deepEqual(
+      train.fields.map(({ name, shape, dtype }) => [name, shape, dtype]),
+      [
+        ['x', [3, 2], 'uint8'],
+        ['y', [], 'int32'],
+      ],
+    );
+    assert.deepEqual(valuesOf(train, 'x'), pixels);
+    const heldOut = await loadDataset({ path: join(fixtures, 'splits.npz'), split: 'test' });
+    assert.deepEqual([heldOut.count, valuesOf(heldOut, 'y')], [2, [0, 1]]);
+    await assert.rejects(
+      loadDataset({ path: join(fixtures, 'compressed.npz'), split: 'test' }),
+      /has no test split: its arrays are image, label\. Name arrays such as image_test/,
+    );
+  });
 
-test("arrays of an archive are fields, and those that end in a split's name belong to it", async () => {
-  const pixels = Array.from({ length: 24 }, (_, index) => index);
-  const compressed = await open('compressed.npz');
-  assert.deepEqual(valuesOf(compressed, 'image'), pixels);
-  assert.deepEqual(valuesOf(compressed, 'label'), [0, 1, 2, 1]);
-  const train = await open('splits.npz');
-  assert.deepEqual(
-    train.fields.map(({ name, shape, dtype }) => [name, shape, dtype]),
-    [
-      ['x', [3, 2], 'uint8'],
-      ['y', [], 'int32'],
-    ],
-  );
-  assert.deepEqual(valuesOf(train, 'x'), pixels);
-  const heldOut = await loadDataset({ path: join(fixtures, 'splits.npz'), split: 'test' });
-  assert.deepEqual([heldOut.count, valuesOf(heldOut, 'y')], [2, [0, 1]]);
-  await assert.rejects(
-    loadDataset({ path: join(fixtures, 'compressed.npz'), split: 'test' }),
-    /has no test split: its arrays are image, label\. Name arrays such as image_test/,
-  );
-});
-
-test('any bytes after the magic are a header or are refused with a sentence', () => {
-  const magic = Buffer.from('\x93NUMPY', 'latin1');
-  const text = fc.constantFrom(
-    "{'descr': '<f4', 'fortran_order': False, 'shape': (2, 3), }\n",
-    "{'descr': '|u1', 'fortran_order': False, 'shape': (), }\n",
-    "{'descr': '<i8', 'shape': (99999999999999999999,), 'fortran_order': False}",
-    "{'descr': '<f4', 'fortran_order': False, 'shape': (0, 3), }",
-    "{'descr': '__proto__', 'fortran_order': False, 'shape': (2,), }",
-  );
-  const property = fc.property(
-    fc.uint8Array({ maxLength: 60 }),
-    fc.nat({ max: 4 }),
-    text,
-    fc.boolean(),
-    (tail, version, header, honest) => {
-      const length = Buffer.from([header.length, 0]);
-      const start = honest
-        ? Buffer.concat([Buffer.from([version, 0]), length, Buffer.from(header)])
-        : Buffer.alloc(0);
-      try {
-        const file = residentFile('any.npy', Buffer.concat([magic, start, tail]));
-        const { shape, offset } = readNpyHeader(file);
-        assert.ok(offset < file.size && shape.every((size) => size > 0));
-      } catch (error) {
-        assert.ok(error instanceof LockstepError, String(error));
-        assert.match(error.message, /^any\.npy/);
-      }
-    },
-  );
-  fc.assert(property, { numRuns: scaleRuns(2000) });
+  test('arbitrary bytes after the magic either parse or give a clear error', () => {
+    const magic = Buffer.from('\x93NUMPY', 'latin1');
+    const text = fc.constantFrom(
+      "{'descr': '<f4', 'fortran_order': False, 'shape': (2, 3), }\n",
+      "{'descr': '|u1', 'fortran_order': False, 'shape': (), }\n",
+      "{'descr': '<i8', 'shape': (99999999999999999999,), 'fortran_order': False}",
+      "{'descr': '<f4', 'fortran_order': False, 'shape': (0, 3), }",
+      "{'descr': '__proto__', 'fortran_order': False, 'shape': (2,), }",
+    );
+    const property = fc.property(
+      fc.uint8Array({ maxLength: 60 }),
+      fc.nat({ max: 4 }),
+      text,
+      fc.boolean(),
+      (tail, version, header, honest) => {
+        const length = Buffer.from([header.length, 0]);
+        const start = honest
+          ? Buffer.concat([Buffer.from([version, 0]), length, Buffer.from(header)])
+          : Buffer.alloc(0);
+        try {
+          const file = residentFile('any.npy', Buffer.concat([magic, start, tail]));
+          const { shape, offset } = readNpyHeader(file);
+          assert.ok(offset < file.size && shape.every((size) => size > 0));
+        } catch (error) {
+          assert.ok(error instanceof LockstepError, String(error));
+          assert.match(error.message, /^any\.npy/);
+        }
+      },
+    );
+    fc.assert(property, { numRuns: scaleRuns(2000) });
+  });
 });

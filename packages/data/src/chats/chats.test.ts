@@ -142,7 +142,7 @@ for (const [form, record, wanted] of [
     one,
   ],
 ] as const)
-  test(`${form}: only the answers count, with the end of their turn`, async () =>
+  test(`${form}: only answers and their end-of-turn token count in the loss`, async () =>
     assert.deepEqual(await learned(record), [wanted]));
 
 for (const [record, message] of [
@@ -158,7 +158,7 @@ for (const [record, message] of [
   ],
   [{ prompt: 'Q', output: 'A', response: 'B' }, /several answers/],
 ] as const)
-  test(`${JSON.stringify(record)} is refused`, () =>
+  test(`rejects the record ${JSON.stringify(record)}`, () =>
     assert.throws(() => exampleOf(record, 'line 1'), { code: 'data-invalid', message }));
 
 const calling = {
@@ -175,7 +175,7 @@ const calling = {
   ],
 };
 
-test('tool calls go through the template, or are text if it would drop them', async () => {
+test('renders tool calls with the template, or as text if it drops them', async () => {
   const remarks: string[] = [];
   const asText =
     '<user/Q>/<assistant/⟦<tool_call>/{"name":"f","arguments":{"x":1}}/</tool_call>>⟧/<tool/2>/<assistant/⟦A>⟧';
@@ -191,7 +191,7 @@ test('tool calls go through the template, or are text if it would drop them', as
   assert.deepEqual(remarks, ['call lost']);
 });
 
-test('the first token is not doubled, and the date in a prompt is not that of today', async () => {
+test("adds the BOS token once, and keeps today's date out of prompts", async () => {
   const post_processor = {
     type: 'TemplateProcessing',
     single: [
@@ -209,7 +209,7 @@ test('the first token is not doubled, and the date in a prompt is not that of to
   );
 });
 
-test('if the template writes only the last answer with its reasoning, each answer gets a sequence', async () => {
+test('splits a chat per answer if the template keeps only the last reasoning', async () => {
   const template = chatMlTemplate.replace(
     'message.content',
     "('T' if loop.last and message.role == 'assistant' else '') + message.content",
@@ -220,7 +220,7 @@ test('if the template writes only the last answer with its reasoning, each answe
   ]);
 });
 
-test('a system prompt that the template moves to the last question is there for each answer', async () => {
+test('repeats the system prompt per answer if the template moves it', async () => {
   const template =
     "{% for message in messages %}{% if message.role == 'user' %}[{% if loop.last and messages[0].role == 'system' %}S {% endif %}" +
     "{{ message.content }}]{% elif message.role == 'assistant' %}{{ ' ' + message.content + eos_token }}{% endif %}{% endfor %}";
@@ -230,12 +230,12 @@ test('a system prompt that the template moves to the last question is there for 
   ]);
 });
 
-test('prompt and answer share no token, as when the model is used', async () =>
+test('no token spans prompt and answer, as in inference', async () =>
   assert.deepEqual(await learned({ messages: turns('Q', '\n\nA') }), [
     '<user/Q>/<assistant/⟦//A>⟧',
   ]));
 
-test('a template that ends no turn, or refuses a chat, is an error that names the line', async () => {
+test('reports the line if the template fails or never ends a turn', async () => {
   const chat = { messages: [system, ...turns('Q', 'A')] };
   await assert.rejects(
     learned(chat, chatMlTemplate.replace('<|im_end|>', '')),
@@ -245,7 +245,7 @@ test('a template that ends no turn, or refuses a chat, is an error that names th
   await assert.rejects(learned(chat, strict), /line 1: .* No system role/);
 });
 
-test('every target of a packed row follows the tokens of its own sequence, and each is there once', () => {
+test("packing keeps each target once, after its own sequence's tokens", () => {
   const tail = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.boolean()), {
     minLength: 1,
     maxLength: 14,
@@ -322,7 +322,7 @@ function counted(dataset: Dataset) {
   return mask.reduce((sum, each) => sum + each, 0);
 }
 
-test('whole chats are held out, and the log shows one with what counts', async () => {
+test('holds out whole chats, and logs one example with its loss mask', async () => {
   const train = await open('a.jsonl', tinyChats(40));
   const held = await open('a.jsonl', tinyChats(40), { split: 'test' });
   assert.match(
@@ -366,7 +366,7 @@ test('chats that are too long, have no answer or are rejected are counted in the
   );
 });
 
-test('all of a plain text counts, also across rows, and chats need a template', async () => {
+test('trains on every token of plain text, and requires a template for chats', async () => {
   const tokenizer = await modelWith(null);
   const text = await open('a.txt', 'x'.repeat(300), { tokenizer });
   assert.deepEqual(
@@ -386,7 +386,7 @@ test('--fields says which columns of a table are prompt and answer', async () =>
   assert.match(said(table), /user\\nGood<.*⟦5</);
 });
 
-test('as text for gpt, tool calls and chosen answers are read, and the log names a history that is not', async () => {
+test('flattens tool calls and chosen answers for gpt, and logs unused fields', async () => {
   const records = [
     calling,
     { prompt: 'Q', chosen: 'A', rejected: 'no' },
@@ -399,13 +399,13 @@ test('as text for gpt, tool calls and chosen answers are read, and the log names
     assert.match(log, sentence);
 });
 
-test('fields that are not learned are named', () => {
+test('logs the fields that are not trained on', () => {
   assert.deepEqual(unreadFields({ question: 'Q', choices: ['A', 'B'], answer: 1, input: '' }), [
     'choices',
   ]);
 });
 
-test('a chat with the label false is not learned, but by a run of 0.7.0', () => {
+test('skips chats labelled false, except in runs of 0.7.0', () => {
   const record = { messages: turns('Q', 'no'), label: false };
   assert.equal(exampleOf(record, 'line 1').remark, 'disliked');
   assert.equal(

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { tokenizerWith } from '../../../../test/fixtures/chats.ts';
 import { chatMlTemplate } from '../../../models/src/families/llama/testing.ts';
 import type { DataRequest } from '../common/data-request.ts';
@@ -63,29 +63,6 @@ const forms: readonly (readonly [form: string, record: object, wanted: string[]]
   ['lists as answers', { prompt: 'Q', chosen: ['a'], rejected: ['b'] }, ['Q ["a"]', 'Q ["b"]']],
 ];
 
-for (const [form, record, wanted] of forms)
-  test(`${form}: the pair is read, and fine-tuning learns its chosen answer`, () => {
-    assert.deepEqual(read(record), wanted);
-    assert.equal(textOf(exampleOf(record, 'line 1') as Conversation), wanted[0]);
-  });
-
-test('--fields keeps the system prompt and the history, if that is a list', () => {
-  const record = { system: 'S', history: [['P', 'B']], q: 'Q', j: 'A', k: 'no' };
-  const renames = 'prompt=q,chosen=j,rejected=k';
-  assert.deepEqual(read(record, { renames }), ['S P B Q A', 'S P B Q no']);
-  assert.deepEqual(read({ ...record, history: 'asthma' }, { renames }), ['S Q A', 'S Q no']);
-  assert.deepEqual(read(record, { renames, rules: { ...newRules, keepsContext: false } }), usual);
-});
-
-test('a field that repeats what is learned is not called unread', () => {
-  const record = { prompt: 'Q', chosen: good, rejected: bad, messages: good, source: 'web' };
-  assert.deepEqual(unreadFields(record, { hasPairs: true }), ['source']);
-  assert.deepEqual(unreadFields({ ...record, messages: turns('Q', 'old') }), [
-    'messages',
-    'source',
-  ]);
-});
-
 let files = 0;
 async function fileOf(records: readonly object[]): Promise<string> {
   const path = join(root, `${(files += 1)}.jsonl`);
@@ -101,28 +78,6 @@ const open = async (records: readonly object[], more: Partial<DataRequest> = {})
     ...more,
   });
 
-test('a record without a rejected answer is left out, wherever it stands', async () => {
-  const pair = { prompt: 'Q', chosen: 'A', rejected: 'no' };
-  const log = said(await open([{ prompt: 'Q', chosen: 'A' }, pair, { ...pair, rejected: null }]));
-  assert.match(
-    log,
-    /^1 pairs .*without a rejected answer are left out \(2 records, first .*line 1/s,
-  );
-  await assert.rejects(open([{ ...pair, rejected: 'A' }]), refused(/answers are equal/));
-});
-
-test('the advice for pairs under other names works', async () => {
-  for (const record of [
-    { qid: 7, question: 'Q', response_j: 'A', response_k: 'no' },
-    { instruction: 'Q', bad_output: 'no', output: 'A' },
-    { chosen_chat: good, rejected_chat: bad },
-  ]) {
-    const error = (await open([record]).catch((cause: unknown) => cause)) as Error;
-    const [, renames] = /--fields (\S+)\.$/.exec(error.message)!;
-    assert.deepEqual(read(record, { renames }), usual);
-  }
-});
-
 const ranked = Array.from({ length: 120 }, (_, row) => ({
   prompt: `Q${row % 30}`,
   chosen: `A${row}`,
@@ -137,36 +92,83 @@ const split = (
   { groupBy = 'prompt', isPrivate = false }: Partial<DataRequest> = {},
 ) => splitChats(chats, { groupBy }, { holdOut: 0.25, isIndependent: isPrivate });
 
-test('the pairs of a prompt, or of a field, are held out together', async () => {
-  const chats = await chatsOf(ranked, 'user');
-  const shared = (key: 'question' | 'group', more?: Partial<DataRequest>): number => {
-    const { training, heldOut } = split(chats, more);
-    assert.ok(heldOut.length > 10 && heldOut.length < 60);
-    return heldOut.filter((held) => training.some((each) => each[key] === held[key])).length;
-  };
-  assert.equal(shared('question'), 0);
-  assert.equal(shared('question', { isPrivate: true }), 0);
-  assert.equal(shared('group', { groupBy: 'user' }), 0);
-  assert.ok(shared('question', { groupBy: 'none' }) > 20);
-  assert.match(said(await open(ranked)), /same prompt are a group.* 30 groups/);
-  assert.match(
-    said(await open(ranked.filter((_, row) => row % 30 < 3))),
-    /too few different prompts/,
-  );
-  await assert.rejects(open(ranked, { groupBy: 'author' }), refused(/no record has a value/));
-});
+describe('preference pairs', () => {
+  for (const [form, record, wanted] of forms)
+    test(`${form}: reads the pair, and fine-tunes on the chosen answer`, () => {
+      assert.deepEqual(read(record), wanted);
+      assert.equal(textOf(exampleOf(record, 'line 1') as Conversation), wanted[0]);
+    });
 
-test('in a private run, one more pair moves no other', async () => {
-  const chats = await chatsOf(ranked);
-  const ofOnePrompt = chats.filter(({ question }) => question === 'Q0');
-  assert.throws(() => split(ofOnePrompt, { isPrivate: true }), /Give --group-by none/);
-  const all = split(chats, { isPrivate: true }).training;
-  for (const left of chats)
-    assert.deepEqual(
-      split(
-        chats.filter((chat) => chat !== left),
-        { isPrivate: true },
-      ).training.map(({ location }) => location),
-      all.filter((chat) => chat !== left).map(({ location }) => location),
+  test('--fields keeps the system prompt and the history, if that is a list', () => {
+    const record = { system: 'S', history: [['P', 'B']], q: 'Q', j: 'A', k: 'no' };
+    const renames = 'prompt=q,chosen=j,rejected=k';
+    assert.deepEqual(read(record, { renames }), ['S P B Q A', 'S P B Q no']);
+    assert.deepEqual(read({ ...record, history: 'asthma' }, { renames }), ['S Q A', 'S Q no']);
+    assert.deepEqual(read(record, { renames, rules: { ...newRules, keepsContext: false } }), usual);
+  });
+
+  test('does not report a field as unread if it repeats trained content', () => {
+    const record = { prompt: 'Q', chosen: good, rejected: bad, messages: good, source: 'web' };
+    assert.deepEqual(unreadFields(record, { hasPairs: true }), ['source']);
+    assert.deepEqual(unreadFields({ ...record, messages: turns('Q', 'old') }), [
+      'messages',
+      'source',
+    ]);
+  });
+
+  test('skips a record without a rejected answer, at any position', async () => {
+    const pair = { prompt: 'Q', chosen: 'A', rejected: 'no' };
+    const log = said(await open([{ prompt: 'Q', chosen: 'A' }, pair, { ...pair, rejected: null }]));
+    assert.match(
+      log,
+      /^1 pairs .*without a rejected answer are left out \(2 records, first .*line 1/s,
     );
+    await assert.rejects(open([{ ...pair, rejected: 'A' }]), refused(/answers are equal/));
+  });
+
+  test('the advice for pairs with unknown field names works', async () => {
+    for (const record of [
+      { qid: 7, question: 'Q', response_j: 'A', response_k: 'no' },
+      { instruction: 'Q', bad_output: 'no', output: 'A' },
+      { chosen_chat: good, rejected_chat: bad },
+    ]) {
+      const error = (await open([record]).catch((cause: unknown) => cause)) as Error;
+      const [, renames] = /--fields (\S+)\.$/.exec(error.message)!;
+      assert.deepEqual(read(record, { renames }), usual);
+    }
+  });
+
+  test('holds out all pairs of one prompt or group together', async () => {
+    const chats = await chatsOf(ranked, 'user');
+    const shared = (key: 'question' | 'group', more?: Partial<DataRequest>): number => {
+      const { training, heldOut } = split(chats, more);
+      assert.ok(heldOut.length > 10 && heldOut.length < 60);
+      return heldOut.filter((held) => training.some((each) => each[key] === held[key])).length;
+    };
+    assert.equal(shared('question'), 0);
+    assert.equal(shared('question', { isPrivate: true }), 0);
+    assert.equal(shared('group', { groupBy: 'user' }), 0);
+    assert.ok(shared('question', { groupBy: 'none' }) > 20);
+    assert.match(said(await open(ranked)), /same prompt are a group.* 30 groups/);
+    assert.match(
+      said(await open(ranked.filter((_, row) => row % 30 < 3))),
+      /too few different prompts/,
+    );
+    await assert.rejects(open(ranked, { groupBy: 'author' }), refused(/no record has a value/));
+  });
+
+  test("in a private run, adding a pair changes no other pair's split", async () => {
+    const chats = await chatsOf(ranked);
+    const ofOnePrompt = chats.filter(({ question }) => question === 'Q0');
+    assert.throws(() => split(ofOnePrompt, { isPrivate: true }), /Give --group-by none/);
+    const all = split(chats, { isPrivate: true }).training;
+    for (const left of chats)
+      assert.deepEqual(
+        split(
+          chats.filter((chat) => chat !== left),
+          { isPrivate: true },
+        ).training.map(({ location }) => location),
+        all.filter((chat) => chat !== left).map(({ location }) => location),
+      );
+  });
 });

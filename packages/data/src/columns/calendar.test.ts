@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { dateFeatures } from '../tables/table-dates.ts';
 import { Budget } from './noisy-counts.ts';
 import { noisyCalendar } from './calendar.ts';
@@ -23,13 +23,15 @@ function weekdaysOf(
   return noisyCalendar(dates, true, budget).weekdays;
 }
 
-test('noise takes no ordinary weekday away, however strong it is', () => {
-  for (const noise of [5, 10, 20, 40, 80])
-    for (let key = 0; key < 20; key += 1)
-      assert.ok(!weekdaysOf(1000, 7, noise, key).includes(0), `noise ${noise}, key ${key}`);
-});
+describe('private weekday counts', () => {
+  test('keeps every ordinary weekday at any noise level', () => {
+    for (const noise of [5, 10, 20, 40, 80])
+      for (let key = 0; key < 20; key += 1)
+        assert.ok(!weekdaysOf(1000, 7, noise, key).includes(0), `noise ${noise}, key ${key}`);
+  });
 
-test('with little noise, a weekend without rows stays so', () => {
-  const [, , , , friday, ...weekend] = weekdaysOf(5000, 5, 5, 1);
-  assert.ok(friday! > 900 && weekend.every((count) => count < 50));
+  test('keeps an empty weekend empty under little noise', () => {
+    const [, , , , friday, ...weekend] = weekdaysOf(5000, 5, 5, 1);
+    assert.ok(friday! > 900 && weekend.every((count) => count < 50));
+  });
 });

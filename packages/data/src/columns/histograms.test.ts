@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { secureRandom } from '@lockstep/shared';
 import type { Field } from '../common/dataset.ts';
 import { Budget } from './noisy-counts.ts';
@@ -62,78 +62,6 @@ function gapOf(column: Float32Array, { bins, decimals }: Histogram): number {
   return Math.max(...gaps);
 }
 
-for (const kind of Object.keys(kinds))
-  test(`a histogram follows a column of ${kind}: exactly, with many private rows, and with few`, () => {
-    const many = columnOf(kind, 4000);
-    const few = columnOf(kind, 600);
-    const exact = exactHistogram(many, 32)!;
-    // The noise of one of six columns at epsilon 3.
-    const noisy = (column: Float32Array): Histogram =>
-      noisyHistogram(column, column.length, 32, Budget.of(privacyOf(4.5), 12))!;
-    for (const [column, histogram, bound] of [
-      [many, exact, 0.015],
-      [many, noisy(many), 0.03],
-      [few, noisy(few), 0.1],
-    ] as const) {
-      // prettier-ignore
-      assert.ok(gapOf(column, histogram) < bound, `${gapOf(column, histogram)} with ${column.length} rows`);
-      assert.ok(
-        histogram.bins.every(
-          ({ low, high }, index) =>
-            low <= high && low > (histogram.bins[index - 1]?.high ?? -Infinity),
-        ),
-      );
-      assert.ok(Math.abs(histogram.missing - column.filter(Number.isNaN).length) < 25);
-    }
-    const finite = many.filter(Number.isFinite);
-    const mean = finite.reduce((sum, value) => sum + value, 0) / finite.length;
-    assert.ok(Math.abs(momentsOf(exact).mean - mean) < 0.02 * momentsOf(exact).deviation);
-  });
-
-test('few values stay themselves, and others keep their decimals and their gaps', () => {
-  const terms = columnOf('terms in days', 600);
-  for (const { bins } of [
-    exactHistogram(terms, 32)!,
-    noisyHistogram(terms, 600, 32, Budget.of(privacyOf(4.5), 12))!,
-  ])
-    assert.deepEqual(
-      bins.map(({ low, high }) => [low, high]),
-      [7, 30, 90, 365].map((value) => [value, value]),
-    );
-  const codes = Float32Array.from({ length: 1000 }, (_, row) => 1067 + 811 * (row % 100));
-  assert.equal(exactHistogram(codes, 32)!.bins.length, 100);
-  assert.equal(exactHistogram(columnOf('a long tail', 600), 32)!.decimals, 2);
-  assert.equal(
-    exactHistogram(
-      Float32Array.from({ length: 600 }, (_, row) => 500 * row),
-      32,
-    )!.decimals,
-    -2,
-  );
-  const rareCode = columnOf('ages', 4000).fill(-999, 0, 3);
-  assert.deepEqual(exactHistogram(rareCode, 32)!.bins[0], { low: -999, high: -999, count: 3 });
-});
-
-test('noise makes up no values, and the rare steps of a scale are found', () => {
-  const valuesIn = (cell: (row: number) => number, byte: number): number[] => {
-    const column = Float32Array.from({ length: 1000 }, (_, row) => cell(row));
-    return noisyHistogram(column, 1000, 32, Budget.of(privacyOf(3.75, byte), 20))!.bins.flatMap(
-      ({ low, high }) => [...new Set([low, high])],
-    );
-  };
-  const made = Array.from({ length: 100 }, (_, byte) =>
-    valuesIn((row) => [7, 30, 90][row % 3]!, byte),
-  );
-  assert.deepEqual(new Set(made.flat()), new Set([7, 30, 90]));
-  const rare: readonly [(row: number) => number, number[]][] = [
-    [(row) => Number(row < 27), [0, 1]],
-    [(row) => (row < 27 ? 1 : 2 + (row % 4)), [1, 2, 3, 4, 5]],
-    [(row) => (row < 27 ? 3 : [1, 2, 4][row % 3]!), [1, 2, 3, 4]],
-    [(row) => (row < 48 ? 5.5 : row % 3), [0, 1, 2, 5.5]],
-  ];
-  for (const [cell, values] of rare) assert.deepEqual(valuesIn(cell, 1), values);
-});
-
 function tableOf(rows: number, columns: Readonly<Record<string, (row: number) => number>>): Table {
   return {
     count: rows,
@@ -158,53 +86,129 @@ const patients = (rows: number): Table =>
     year: (row) => (row === 0 ? 99_999 : 1970 + (row % 13)),
   });
 
-test('private distributions tell nothing of the one, and have the noise that the accountant assumes', () => {
-  const errors = Array.from({ length: 40 }, (_, byte) => {
-    const [ofIllness, ofYear] = noisyDistributions(
-      patients(2000),
-      2000,
-      wanted,
-      privacyOf(4.5, byte),
-    ).distributions.values();
-    assert.ok('categories' in ofIllness! && 'elements' in ofYear!);
-    assert.deepEqual(
-      ofIllness.categories.map(({ name }) => name),
-      ['cold', 'flu'],
+describe('column histograms', () => {
+  for (const kind of Object.keys(kinds))
+    test(`fit a column of ${kind}, both exactly and with privacy noise`, () => {
+      const many = columnOf(kind, 4000);
+      const few = columnOf(kind, 600);
+      const exact = exactHistogram(many, 32)!;
+      // The noise of one of six columns at epsilon 3.
+      const noisy = (column: Float32Array): Histogram =>
+        noisyHistogram(column, column.length, 32, Budget.of(privacyOf(4.5), 12))!;
+      for (const [column, histogram, bound] of [
+        [many, exact, 0.015],
+        [many, noisy(many), 0.03],
+        [few, noisy(few), 0.1],
+      ] as const) {
+        // prettier-ignore
+        assert.ok(gapOf(column, histogram) < bound, `${gapOf(column, histogram)} with ${column.length} rows`);
+        assert.ok(
+          histogram.bins.every(
+            ({ low, high }, index) =>
+              low <= high && low > (histogram.bins[index - 1]?.high ?? -Infinity),
+          ),
+        );
+        assert.ok(Math.abs(histogram.missing - column.filter(Number.isNaN).length) < 25);
+      }
+      const finite = many.filter(Number.isFinite);
+      const mean = finite.reduce((sum, value) => sum + value, 0) / finite.length;
+      assert.ok(Math.abs(momentsOf(exact).mean - mean) < 0.02 * momentsOf(exact).deviation);
+    });
+
+  test('keep discrete values exact, and preserve decimals and gaps', () => {
+    const terms = columnOf('terms in days', 600);
+    for (const { bins } of [
+      exactHistogram(terms, 32)!,
+      noisyHistogram(terms, 600, 32, Budget.of(privacyOf(4.5), 12))!,
+    ])
+      assert.deepEqual(
+        bins.map(({ low, high }) => [low, high]),
+        [7, 30, 90, 365].map((value) => [value, value]),
+      );
+    const codes = Float32Array.from({ length: 1000 }, (_, row) => 1067 + 811 * (row % 100));
+    assert.equal(exactHistogram(codes, 32)!.bins.length, 100);
+    assert.equal(exactHistogram(columnOf('a long tail', 600), 32)!.decimals, 2);
+    assert.equal(
+      exactHistogram(
+        Float32Array.from({ length: 600 }, (_, row) => 500 * row),
+        32,
+      )!.decimals,
+      -2,
     );
+    const rareCode = columnOf('ages', 4000).fill(-999, 0, 3);
+    assert.deepEqual(exactHistogram(rareCode, 32)!.bins[0], { low: -999, high: -999, count: 3 });
+  });
+
+  test("invent no values under noise, and find a scale's rare levels", () => {
+    const valuesIn = (cell: (row: number) => number, byte: number): number[] => {
+      const column = Float32Array.from({ length: 1000 }, (_, row) => cell(row));
+      return noisyHistogram(column, 1000, 32, Budget.of(privacyOf(3.75, byte), 20))!.bins.flatMap(
+        ({ low, high }) => [...new Set([low, high])],
+      );
+    };
+    const made = Array.from({ length: 100 }, (_, byte) =>
+      valuesIn((row) => [7, 30, 90][row % 3]!, byte),
+    );
+    assert.deepEqual(new Set(made.flat()), new Set([7, 30, 90]));
+    const rare: readonly [(row: number) => number, number[]][] = [
+      [(row) => Number(row < 27), [0, 1]],
+      [(row) => (row < 27 ? 1 : 2 + (row % 4)), [1, 2, 3, 4, 5]],
+      [(row) => (row < 27 ? 3 : [1, 2, 4][row % 3]!), [1, 2, 3, 4]],
+      [(row) => (row < 48 ? 5.5 : row % 3), [0, 1, 2, 5.5]],
+    ];
+    for (const [cell, values] of rare) assert.deepEqual(valuesIn(cell, 1), values);
+  });
+
+  test('hide a single row, with the noise that the privacy accountant assumes', () => {
+    const errors = Array.from({ length: 40 }, (_, byte) => {
+      const [ofIllness, ofYear] = noisyDistributions(
+        patients(2000),
+        2000,
+        wanted,
+        privacyOf(4.5, byte),
+      ).distributions.values();
+      assert.ok('categories' in ofIllness! && 'elements' in ofYear!);
+      assert.deepEqual(
+        ofIllness.categories.map(({ name }) => name),
+        ['cold', 'flu'],
+      );
+      assert.ok(
+        ofYear.elements[0]!.bins.every(
+          ({ low, high }) => high < 99_999 - 1000 || low > 99_999 + 1000 || high - low > 1000,
+        ),
+      );
+      return [ofIllness.categories[0]!.count - 1800, ofIllness.categories[1]!.count - 199];
+    }).flat();
+    const deviation = Math.sqrt(
+      errors.reduce((sum, error) => sum + error * error, 0) / errors.length,
+    );
+    assert.ok(Math.abs(deviation / (4.5 / Math.sqrt(0.85 / 2)) - 1) < 0.2, `${deviation}`);
+  });
+
+  test('together spend the privacy budget exactly once', () => {
+    const budget = Budget.of(privacyOf(2), 1);
+    const first = budget.spend(0.3);
+    const [one, other] = budget.divide(1, [1, 3]) as [Budget, Budget];
+    const all = [first, one.spend(0.5), one.spend(1), other.spend(1)];
     assert.ok(
-      ofYear.elements[0]!.bins.every(
-        ({ low, high }) => high < 99_999 - 1000 || low > 99_999 + 1000 || high - low > 1000,
-      ),
+      Math.abs(all.reduce((sum, { deviation }) => sum + deviation ** -2, 0) - 1 / 4) < 1e-12,
     );
-    return [ofIllness.categories[0]!.count - 1800, ofIllness.categories[1]!.count - 199];
-  }).flat();
-  const deviation = Math.sqrt(
-    errors.reduce((sum, error) => sum + error * error, 0) / errors.length,
-  );
-  assert.ok(Math.abs(deviation / (4.5 / Math.sqrt(0.85 / 2)) - 1) < 0.2, `${deviation}`);
-});
+    for (const spent of [budget, one, other]) assert.throws(() => spent.spend(0.1));
+  });
 
-test('all histograms together spend the budget once', () => {
-  const budget = Budget.of(privacyOf(2), 1);
-  const first = budget.spend(0.3);
-  const [one, other] = budget.divide(1, [1, 3]) as [Budget, Budget];
-  const all = [first, one.spend(0.5), one.spend(1), other.spend(1)];
-  assert.ok(Math.abs(all.reduce((sum, { deviation }) => sum + deviation ** -2, 0) - 1 / 4) < 1e-12);
-  for (const spent of [budget, one, other]) assert.throws(() => spent.spend(0.1));
-});
-
-test('a column that noise has ruined is named, with a number of rows that does mend it', () => {
-  const sentenceAt = (rows: number): string | undefined => {
-    const damage = findNoiseDamage(
-      patients(rows),
-      illness,
-      noisyDistributions(patients(rows), rows, wanted, privacyOf(4.5)),
-    );
-    return damage && describeNoiseDamage(damage, rows, 3);
-  };
-  const [, rows] =
-    /'illness' has lost the categories of 10 % of its rows\. About (\d+) rows would do/.exec(
-      sentenceAt(200)!,
-    )!;
-  assert.equal(sentenceAt(Number(rows)), undefined);
+  test('name a column ruined by noise, and a row count that would suffice', () => {
+    const sentenceAt = (rows: number): string | undefined => {
+      const damage = findNoiseDamage(
+        patients(rows),
+        illness,
+        noisyDistributions(patients(rows), rows, wanted, privacyOf(4.5)),
+      );
+      return damage && describeNoiseDamage(damage, rows, 3);
+    };
+    const [, rows] =
+      /'illness' has lost the categories of 10 % of its rows\. About (\d+) rows would do/.exec(
+        sentenceAt(200)!,
+      )!;
+    assert.equal(sentenceAt(Number(rows)), undefined);
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { formerGroupBy } from '../legacy/stored-data.ts';
 import { newestReading } from '../legacy/former-rules.ts';
 import { heldOutGroups } from './groups.ts';
@@ -13,51 +13,53 @@ const heldOutOf = (...[keys, ...rest]: Parameters<typeof heldOutGroups>): string
   return keys.filter((_, item) => isHeldOut[item]);
 };
 
-test('whole groups are held out, close to the share, in whatever order the samples are', () => {
-  const keys = keysOf(100, (group) => 1 + (group % 7));
-  const heldOut = heldOutOf(keys, 0.2);
-  assert.ok(Math.abs(heldOut.length - 0.2 * keys.length) <= 1);
-  assert.deepEqual(
-    keys.filter((key) => heldOut.includes(key)),
-    heldOut,
-  );
-  assert.deepEqual(heldOutOf(keys.toReversed(), 0.2).toReversed(), heldOut);
-});
-
-test('each class gives its share, and small classes add up to it', () => {
-  const keys = keysOf(60, () => 1);
-  const classesHeldOut = (count: number): number[] => {
-    const classes = keys.map((_, item) => item % count);
-    const isHeldOut = heldOutGroups(keys, 0.1, { classes });
-    return classes.filter((_, item) => isHeldOut[item]).sort((a, b) => a - b);
-  };
-  assert.deepEqual(classesHeldOut(3), [0, 0, 1, 1, 2, 2]);
-  assert.equal(new Set(classesHeldOut(20)).size, 6);
-  assert.deepEqual(classesHeldOut(60), [], 'a class keeps its only group');
-});
-
-test('both splits get a group, and files count by their samples', () => {
-  assert.deepEqual(heldOutOf(['a', 'b', 'c'], 0.01, { sizes: [9, 4, 0] }), ['b']);
-  assert.equal(heldOutOf(['a', 'b', 'c'], 0.99).length, 2);
-  assert.deepEqual(heldOutOf(['a', 'a'], 0.5), []);
-  assert.deepEqual(heldOutOf(['a', 'b'], 0), []);
-});
-
-test('in a private run, one more sample moves no other', () => {
-  const keys = keysOf(200, () => 2);
-  const before = heldOutGroups(keys, 0.3, { isIndependent: true });
-  assert.ok(before.includes(true) && before.includes(false));
-  for (const added of keysOf(210, () => 1))
+describe('grouped hold-out', () => {
+  test('holds out whole groups close to the requested share, in any sample order', () => {
+    const keys = keysOf(100, (group) => 1 + (group % 7));
+    const heldOut = heldOutOf(keys, 0.2);
+    assert.ok(Math.abs(heldOut.length - 0.2 * keys.length) <= 1);
     assert.deepEqual(
-      heldOutGroups([added, ...keys], 0.3, { isIndependent: true }).slice(1),
-      before,
+      keys.filter((key) => heldOut.includes(key)),
+      heldOut,
     );
-});
+    assert.deepEqual(heldOutOf(keys.toReversed(), 0.2).toReversed(), heldOut);
+  });
 
-test('a run of a former release keeps its groups, and one of 0.8.0 has none', () => {
-  const decisions = [{ topic: 'groups', summary: '', value: 'fold' }];
-  const flags = { groupBy: 'user' };
-  assert.equal(formerGroupBy({ reading: newestReading, decisions: [] }, flags), 'user');
-  assert.equal(formerGroupBy({ reading: newestReading, decisions }, flags), 'fold');
-  assert.equal(formerGroupBy({ reading: 6, decisions: [] }, flags), 'none');
+  test('stratifies by class, pooling small classes', () => {
+    const keys = keysOf(60, () => 1);
+    const classesHeldOut = (count: number): number[] => {
+      const classes = keys.map((_, item) => item % count);
+      const isHeldOut = heldOutGroups(keys, 0.1, { classes });
+      return classes.filter((_, item) => isHeldOut[item]).sort((a, b) => a - b);
+    };
+    assert.deepEqual(classesHeldOut(3), [0, 0, 1, 1, 2, 2]);
+    assert.equal(new Set(classesHeldOut(20)).size, 6);
+    assert.deepEqual(classesHeldOut(60), [], 'a class keeps its only group');
+  });
+
+  test('leaves a group in each split, and weighs files by sample count', () => {
+    assert.deepEqual(heldOutOf(['a', 'b', 'c'], 0.01, { sizes: [9, 4, 0] }), ['b']);
+    assert.equal(heldOutOf(['a', 'b', 'c'], 0.99).length, 2);
+    assert.deepEqual(heldOutOf(['a', 'a'], 0.5), []);
+    assert.deepEqual(heldOutOf(['a', 'b'], 0), []);
+  });
+
+  test("in a private run, adding a sample changes no other sample's split", () => {
+    const keys = keysOf(200, () => 2);
+    const before = heldOutGroups(keys, 0.3, { isIndependent: true });
+    assert.ok(before.includes(true) && before.includes(false));
+    for (const added of keysOf(210, () => 1))
+      assert.deepEqual(
+        heldOutGroups([added, ...keys], 0.3, { isIndependent: true }).slice(1),
+        before,
+      );
+  });
+
+  test('keeps the grouping of older runs, and none for 0.8.0', () => {
+    const decisions = [{ topic: 'groups', summary: '', value: 'fold' }];
+    const flags = { groupBy: 'user' };
+    assert.equal(formerGroupBy({ reading: newestReading, decisions: [] }, flags), 'user');
+    assert.equal(formerGroupBy({ reading: newestReading, decisions }, flags), 'fold');
+    assert.equal(formerGroupBy({ reading: 6, decisions: [] }, flags), 'none');
+  });
 });

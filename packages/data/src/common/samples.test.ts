@@ -1,6 +1,6 @@
 /** What a recipe reads of a dataset: refused if it is not there, and copied as it travels. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import {
   type DataInput,
   dataInputs,
@@ -63,74 +63,10 @@ const everything = reading(
   ['real'],
 );
 
-test('samples of any shards hold what the dataset holds, field by field, each from a multiple of four bytes on', () => {
-  const inputs = inputsOf(everything)[0]!;
-  const reader = createSampleReader(inputs, dataset);
-  const ids = fc.nat({ max: count - 1 });
-  const runs = fc.array(fc.array(ids, { maxLength: 4 }), { maxLength: 3 });
-  fc.assert(
-    fc.property(runs, (shards) => {
-      const memory = new Uint8Array(batchBytes([inputs], 12)).fill(77);
-      const samples = reader.read(
-        shards.map((shard) => Uint32Array.from(shard)),
-        memory,
-      );
-      const all = shards.flat();
-      const blocks = sampleBlocks(inputs, all.length);
-      const bytesOf = (name: string): Uint8Array => {
-        const { start, end } = blocks.find(({ input }) => input.name === name)!;
-        assert.equal(start % 4, 0);
-        return samples.slice(start, end);
-      };
-      assert.deepEqual(
-        [...bytesOf('real')],
-        all.flatMap((id) => [...images.subarray(id * 3, id * 3 + 3)]),
-      );
-      assert.deepEqual(
-        [...new Int32Array(bytesOf('label').buffer)],
-        all.map((id) => labels[id]!),
-      );
-      assert.deepEqual(
-        [...new Int32Array(bytesOf('box').buffer)],
-        all.flatMap((id) => [...boxes.subarray(id * 2, id * 2 + 2)]),
-      );
-      assert.deepEqual(
-        [...new Float32Array(bytesOf('depth').buffer)],
-        all.map((id) => depths[id]!),
-      );
-    }),
-  );
-});
-
-test('real alone is the pixels and nothing else, and a phase that reads no data takes no room', () => {
-  const real = createSampleReader(inputsOf(everything)[2]!, dataset);
-  assert.deepEqual([...real.read([Uint32Array.of(1)], new Uint8Array(8))], [27, 36, 45]);
-  assert.equal(batchBytes(inputsOf(reading({}, ['z'])), 2), 0);
-  assert.equal(batchBytes(inputsOf(everything), 2), 40);
-});
-
-test('real is the first field of pixels; other inputs are fields of their own name', () => {
-  assert.equal(fieldOf({ name: 'real' }, dataset)!.name, 'image');
-  assert.equal(fieldOf({ name: 'label' }, dataset)!.name, 'label');
-  assert.equal(
-    fieldOf({ name: 'real' }, { fields: fields.filter(({ name }) => name !== 'image') }),
-    undefined,
-  );
-});
-
 const check = (recipe: Recipe): string[] => {
   checkFields(recipe, dataset);
   return checkValues(recipe.name, dataInputs(recipe), dataset);
 };
-
-test('a recipe that reads what the dataset has passes', () => {
-  check(everything);
-  check(reading({ label: { ...label, classes: 256 } }));
-  assert.match(
-    check(reading({ label: { ...label, classes: 300 } })).join(),
-    /'r' has 300 classes, and the field 'label' only 256, 0 to 255/,
-  );
-});
 
 const refused: readonly [what: string, data: Recipe['data'], says: RegExp][] = [
   [
@@ -169,30 +105,98 @@ const refused: readonly [what: string, data: Recipe['data'], says: RegExp][] = [
     /field 'box': sample 0 has the value -5/,
   ],
 ];
-for (const [what, data, says] of refused) {
-  test(`${what} is refused`, () => {
-    assert.throws(
-      () => check(reading(data)),
-      (error) =>
-        error instanceof LockstepError && error.code === 'data-invalid' && says.test(error.message),
+
+describe('sample reader', () => {
+  test('packs each field of any shards, aligned to four bytes', () => {
+    const inputs = inputsOf(everything)[0]!;
+    const reader = createSampleReader(inputs, dataset);
+    const ids = fc.nat({ max: count - 1 });
+    const runs = fc.array(fc.array(ids, { maxLength: 4 }), { maxLength: 3 });
+    fc.assert(
+      fc.property(runs, (shards) => {
+        const memory = new Uint8Array(batchBytes([inputs], 12)).fill(77);
+        const samples = reader.read(
+          shards.map((shard) => Uint32Array.from(shard)),
+          memory,
+        );
+        const all = shards.flat();
+        const blocks = sampleBlocks(inputs, all.length);
+        const bytesOf = (name: string): Uint8Array => {
+          const { start, end } = blocks.find(({ input }) => input.name === name)!;
+          assert.equal(start % 4, 0);
+          return samples.slice(start, end);
+        };
+        assert.deepEqual(
+          [...bytesOf('real')],
+          all.flatMap((id) => [...images.subarray(id * 3, id * 3 + 3)]),
+        );
+        assert.deepEqual(
+          [...new Int32Array(bytesOf('label').buffer)],
+          all.map((id) => labels[id]!),
+        );
+        assert.deepEqual(
+          [...new Int32Array(bytesOf('box').buffer)],
+          all.flatMap((id) => [...boxes.subarray(id * 2, id * 2 + 2)]),
+        );
+        assert.deepEqual(
+          [...new Float32Array(bytesOf('depth').buffer)],
+          all.map((id) => depths[id]!),
+        );
+      }),
     );
   });
-}
 
-test('an unnamed field is read by the one input of its shape, and arrays that are samples are told from fields', () => {
-  const fit = (data: NonNullable<Recipe['data']>, found: object) =>
-    checkFields(
-      { name: 'r', data, phases: [{ inputs: Object.keys(data) }] } as unknown as Recipe,
-      found as typeof dataset,
+  test('packs only the inputs that a phase reads', () => {
+    const real = createSampleReader(inputsOf(everything)[2]!, dataset);
+    assert.deepEqual([...real.read([Uint32Array.of(1)], new Uint8Array(8))], [27, 36, 45]);
+    assert.equal(batchBytes(inputsOf(reading({}, ['z'])), 2), 0);
+    assert.equal(batchBytes(inputsOf(everything), 2), 40);
+  });
+
+  test('maps the input `real` to the first pixel field, and others by name', () => {
+    assert.equal(fieldOf({ name: 'real' }, dataset)!.name, 'image');
+    assert.equal(fieldOf({ name: 'label' }, dataset)!.name, 'label');
+    assert.equal(
+      fieldOf({ name: 'real' }, { fields: fields.filter(({ name }) => name !== 'image') }),
+      undefined,
     );
-  const sound = { shape: [8, 4], dtype: 'float32' } as const;
-  const unnamed = { source: 'files', fields: [{ name: 'x', ...sound, isUnnamed: true }] };
-  fit({ sound }, unnamed);
-  assert.throws(() => fit({ sound, clean: sound }, unnamed), /reads sound and clean, but/);
-  assert.throws(() => fit({ sound: { ...sound, shape: [4, 8] } }, unnamed), /has only x/);
-  const few = {
-    source: 'files',
-    fields: ['a', 'b', 'c'].map((name) => ({ name, shape: [4], dtype: 'float32' })),
-  };
-  assert.throws(() => fit({ sound }, few), /each array seems to be one.*numpy\.stack/);
+  });
+
+  test('accepts a recipe whose inputs the data set has', () => {
+    check(everything);
+    check(reading({ label: { ...label, classes: 256 } }));
+    assert.match(
+      check(reading({ label: { ...label, classes: 300 } })).join(),
+      /'r' has 300 classes, and the field 'label' only 256, 0 to 255/,
+    );
+  });
+  for (const [what, data, says] of refused) {
+    test(`rejects ${what}`, () => {
+      assert.throws(
+        () => check(reading(data)),
+        (error) =>
+          error instanceof LockstepError &&
+          error.code === 'data-invalid' &&
+          says.test(error.message),
+      );
+    });
+  }
+
+  test('matches an unnamed field by shape, and detects one array per sample', () => {
+    const fit = (data: NonNullable<Recipe['data']>, found: object) =>
+      checkFields(
+        { name: 'r', data, phases: [{ inputs: Object.keys(data) }] } as unknown as Recipe,
+        found as typeof dataset,
+      );
+    const sound = { shape: [8, 4], dtype: 'float32' } as const;
+    const unnamed = { source: 'files', fields: [{ name: 'x', ...sound, isUnnamed: true }] };
+    fit({ sound }, unnamed);
+    assert.throws(() => fit({ sound, clean: sound }, unnamed), /reads sound and clean, but/);
+    assert.throws(() => fit({ sound: { ...sound, shape: [4, 8] } }, unnamed), /has only x/);
+    const few = {
+      source: 'files',
+      fields: ['a', 'b', 'c'].map((name) => ({ name, shape: [4], dtype: 'float32' })),
+    };
+    assert.throws(() => fit({ sound }, few), /each array seems to be one.*numpy\.stack/);
+  });
 });

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { afterEach, beforeEach, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { PNG } from 'pngjs';
 import { loadDataset } from '../plan-data.ts';
@@ -34,111 +34,10 @@ const pixels = {
   'progressive.jpg': '99b01760db8e56785d4be05d9ad7b389cab6c41e4f660fb898a4d46da82009ad',
   'grey.jpg': 'f34a901406aac36e935be191585b6d61121c1ba20588b63db1b4d6c860aa1459',
 };
-for (const [name, sha256] of Object.entries(pixels)) {
-  test(`${name} is decoded to its bits`, async () => {
-    const bytes = await readFile(join(fixtures, name));
-    const header = imageHeader(name, bytes)!;
-    assert.deepEqual(
-      [header.width, header.height, header.isGrey, header.orientation],
-      [6, 4, name === 'grey.jpg', 1],
-    );
-    const { width, height, rgba, isAdjusted } = decode(name, bytes);
-    assert.equal(isAdjusted, false);
-    assert.deepEqual(
-      [width, height, createHash('sha256').update(rgba).digest('hex')],
-      [6, 4, sha256],
-    );
-  });
-}
-
-test('a JPEG that is cut anywhere is refused, and the decoder works afterwards', async () => {
-  const bytes = await readFile(join(fixtures, 'colour.jpg'));
-  fc.assert(
-    fc.property(fc.nat({ max: bytes.length - 1 }), (length) => {
-      assert.throws(
-        () => decode('cut.jpg', bytes.subarray(0, length)),
-        refused(/^cut\.jpg cannot be used: /),
-      );
-      assert.equal(decode('whole.jpg', bytes).width, 6);
-    }),
-    { numRuns: 40 },
-  );
-});
-
-test('a PNG that is cut anywhere is refused, with a sentence that says so', () => {
-  const bytes = PNG.sync.write(new PNG({ width: 3, height: 2 }));
-  for (let length = 8; length < bytes.length; length += 1)
-    assert.throws(
-      () => decode('cut.png', bytes.subarray(0, length)),
-      refused(
-        /^cut\.png cannot be used: (the file ends before its image does|its header is truncated or damaged)\./,
-      ),
-    );
-});
 
 /** `bytes` with others put in at `at`. */
 const withBytes = (bytes: Buffer, at: number, more: Uint8Array): Buffer =>
   Buffer.concat([bytes.subarray(0, at), more, bytes.subarray(at)]);
-
-test('a JPEG of which decoders only warn is read, and refused if it is cut as well', async () => {
-  const bytes = await readFile(join(fixtures, 'colour.jpg'));
-  const { rgba } = decode('whole.jpg', bytes);
-  const end = bytes.length - 2;
-  const startOfScan = bytes.indexOf(Buffer.of(0xff, 0xda));
-  const version = bytes.indexOf('JFIF') + 5;
-  const warnedOf: Record<string, Buffer> = {
-    'bytes before the end': withBytes(bytes, end, Buffer.alloc(40)),
-    'bytes after the end': Buffer.concat([bytes, Buffer.alloc(40, 'x')]),
-    'bytes between segments': withBytes(bytes, 20, Buffer.alloc(3)),
-    'another version of JFIF': Buffer.from(bytes).fill(0, version, version + 2),
-    'parameters of a progressive scan': Buffer.from(bytes).fill(
-      0,
-      startOfScan + 12,
-      startOfScan + 13,
-    ),
-  };
-  for (const [what, changed] of Object.entries(warnedOf)) {
-    assert.notDeepEqual(changed, bytes);
-    assert.equal(imageHeader(what, changed)!.width, 6);
-    assert.deepEqual(decode(what, changed).rgba, rgba, what);
-  }
-  const cut = warnedOf['another version of JFIF']!.subarray(0, end - 20);
-  assert.throws(
-    () => decode('cut.jpg', cut),
-    refused(/^cut\.jpg cannot be used: Premature end of JPEG file/),
-  );
-});
-
-test('photos of 108 million pixels are read, and larger ones refused with a way to make them smaller', async () => {
-  const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
-  const size = bytes.indexOf(Buffer.of(0xff, 0xc0)) + 5;
-  bytes.writeUInt32BE(9000 * 2 ** 16 + 12_000, size);
-  assert.equal(imageHeader('phone.jpg', bytes)!.width, 12_000);
-  bytes.writeUInt32BE(12_240 * 2 ** 16 + 16_320, size);
-  assert.throws(
-    () => imageHeader('phone.jpg', bytes),
-    refused(/it has 200 million pixels, and up to 134 are read; .* -resize 4096x4096/),
-  );
-});
-
-test('a CMYK JPEG is refused as such', async () => {
-  const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
-  bytes[bytes.indexOf(Buffer.of(0xff, 0xc0)) + 9] = 4;
-  assert.throws(
-    () => decode('ink.jpg', bytes),
-    refused(/^ink\.jpg cannot be used: it is a CMYK JPEG, .*mogrify -colorspace sRGB FILE/),
-  );
-});
-
-test('bytes after the end of a PNG are passed over', () => {
-  const image = new PNG({ width: 1, height: 1 });
-  image.data.set([1, 2, 3, 255]);
-  const { rgba } = decode(
-    'a.png',
-    Buffer.concat([PNG.sync.write(image), Buffer.from('written by a camera')]),
-  );
-  assert.deepEqual([...rgba], [1, 2, 3, 255]);
-});
 
 /**
  * EXIF's way to say which corner the first pixel is: TIFF's directory with one entry, in either
@@ -160,38 +59,6 @@ function orientation(value: number, isLittle: boolean): Buffer {
   return Buffer.concat([Buffer.of(0xff, 0xe1, 0, body.length + 2), body]);
 }
 
-test('photos are read upright, as EXIF has it', async () => {
-  const bytes = await readFile(join(fixtures, 'colour.jpg'));
-  const pixels = (
-    { rgba, width }: { rgba: Uint8Array | Uint8ClampedArray; width: number },
-    x: number,
-    y: number,
-  ): string => rgba.subarray((y * width + x) * 4, (y * width + x) * 4 + 3).join();
-  const stored = decode('stored.jpg', bytes);
-  // Where the stored pixel (1, 0) is shown.
-  const places = [
-    [1, 0],
-    [4, 0],
-    [4, 3],
-    [1, 3],
-    [0, 1],
-    [3, 1],
-    [3, 4],
-    [0, 4],
-  ] as const;
-  for (const [index, [x, y]] of places.entries()) {
-    for (const isLittle of [false, true]) {
-      const turned = withBytes(bytes, 2, orientation(index + 1, isLittle));
-      const { width, height, orientation: logged } = imageHeader('turned.jpg', turned)!;
-      const shown = decode('turned.jpg', turned);
-      assert.deepEqual([width, height, logged], [shown.width, shown.height, index + 1]);
-      assert.deepEqual([width, height], index < 4 ? [6, 4] : [4, 6]);
-      assert.equal(pixels(shown, x, y), pixels(stored, 1, 0), `orientation ${index + 1}`);
-      assert.equal(shown.isAdjusted, index > 0);
-    }
-  }
-});
-
 async function png(
   name: string,
   width: number,
@@ -206,115 +73,251 @@ async function png(
 }
 const grey = (index: number): number[] => [index, index, index, 255];
 
-test('grey images have one channel, if all of them are grey', async () => {
-  await png('a.png', 3, 2, grey, 0);
-  await png('b.png', 3, 2, grey, 0);
-  const dataset = await open();
-  assert.deepEqual(dataset.fields, [{ name: 'image', shape: [2, 3, 1], dtype: 'uint8' }]);
-  const out = new Uint8Array(6);
-  dataset.read('image', Uint32Array.of(1), out);
-  assert.deepEqual([...out], [0, 1, 2, 3, 4, 5]);
-  await png('c.png', 3, 2, (index) => [index, 0, 9, 255]);
-  assert.deepEqual((await open()).fields[0]!.shape, [2, 3, 3]);
-});
-
-test('transparent images lie on white, and are other data than the same pixels without transparency', async () => {
-  const hashes: string[] = [];
-  for (const [alpha, level] of [
-    [255, 0],
-    [51, 204],
-    [0, 255],
-  ] as const) {
-    await png('a.png', 1, 1, () => [0, 0, 0, alpha]);
-    const dataset = await open();
-    const out = new Uint8Array(3);
-    dataset.read('image', Uint32Array.of(0), out);
-    assert.deepEqual([...out], [level, level, level]);
-    hashes.push(dataset.computeSha256());
-    const bytes = await readFile(join(directory, 'a.png'));
-    const asStored = createHash('sha256')
-      .update('1,1,3\n')
-      .update('a.png\n')
-      .update(bytes)
-      .digest('hex');
-    assert.equal(
-      hashes.at(-1) === asStored,
-      alpha === 255,
-      'what was read right before keeps its hash',
-    );
+describe('image decoding', () => {
+  for (const [name, sha256] of Object.entries(pixels)) {
+    test(`decodes ${name} to its expected pixels`, async () => {
+      const bytes = await readFile(join(fixtures, name));
+      const header = imageHeader(name, bytes)!;
+      assert.deepEqual(
+        [header.width, header.height, header.isGrey, header.orientation],
+        [6, 4, name === 'grey.jpg', 1],
+      );
+      const { width, height, rgba, isAdjusted } = decode(name, bytes);
+      assert.equal(isAdjusted, false);
+      assert.deepEqual(
+        [width, height, createHash('sha256').update(rgba).digest('hex')],
+        [6, 4, sha256],
+      );
+    });
   }
-});
 
-test('images of two sizes are refused, unless one size is given', async () => {
-  await png('a.png', 4, 4, grey);
-  await png('b.png', 2, 4, grey);
-  await assert.rejects(
-    open(),
-    refused(
-      /b\.png has 2 x 4 pixels, but .*a\.png has 4 x 4\. Give one size: --picture-size 64 crops/,
-    ),
-  );
-  const dataset = await open('2x2');
-  assert.deepEqual(dataset.fields[0]!.shape, [2, 2, 3]);
-  const out = new Uint8Array(12);
-  dataset.read('image', Uint32Array.of(0), out);
-  // Means of four: (0 + 1 + 4 + 5) / 4 = 2.5, rounded up.
-  assert.deepEqual([...out], [3, 3, 3, 5, 5, 5, 11, 11, 11, 13, 13, 13]);
-  const other = await open('1x2');
-  assert.notEqual(other.computeSha256(), dataset.computeSha256(), 'the size is part of the data');
-});
+  test('rejects a JPEG truncated anywhere, and decodes the next one', async () => {
+    const bytes = await readFile(join(fixtures, 'colour.jpg'));
+    fc.assert(
+      fc.property(fc.nat({ max: bytes.length - 1 }), (length) => {
+        assert.throws(
+          () => decode('cut.jpg', bytes.subarray(0, length)),
+          refused(/^cut\.jpg cannot be used: /),
+        );
+        assert.equal(decode('whole.jpg', bytes).width, 6);
+      }),
+      { numRuns: 40 },
+    );
+  });
 
-test('scaling keeps an image of its own size, a plain colour, and the mean of whole multiples', () => {
-  const sizes = fc.integer({ min: 1, max: 9 });
-  fc.assert(
-    fc.property(
-      sizes,
-      sizes,
-      sizes,
-      sizes,
-      fc.nat({ max: 255 }),
-      (width, height, toWidth, toHeight, level) => {
-        const rgba = Uint8Array.from(
-          { length: width * height * 4 },
-          (_, index) => (index * 31) & 255,
-        );
-        const same = new Uint8Array(width * height * 3);
-        resizeInto(
-          { width, height, rgba },
-          { top: 0, left: 0, width, height },
-          [height, width, 3],
-          same,
-        );
-        assert.deepEqual(
-          [...same],
-          [...rgba].filter((_, index) => index % 4 < 3),
-        );
-        const plain = new Uint8Array(toWidth * toHeight);
-        const image = { width, height, rgba: new Uint8Array(width * height * 4).fill(level) };
-        resizeInto(image, { top: 0, left: 0, width, height }, [toHeight, toWidth, 1], plain);
-        assert.ok(plain.every((value) => value === level));
-      },
-    ),
-  );
-});
+  test('reports a PNG truncated anywhere as truncated', () => {
+    const bytes = PNG.sync.write(new PNG({ width: 3, height: 2 }));
+    for (let length = 8; length < bytes.length; length += 1)
+      assert.throws(
+        () => decode('cut.png', bytes.subarray(0, length)),
+        refused(
+          /^cut\.png cannot be used: (the file ends before its image does|its header is truncated or damaged)\./,
+        ),
+      );
+  });
 
-test('images that cannot be used are named in one go, those with the same problem together', async () => {
-  const whole = await readFile(join(fixtures, 'colour.jpg'));
-  for (let index = 0; index < 12; index += 1)
-    await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));
-  await writeFile(join(directory, 'whole.jpg'), whole);
-  await assert.rejects(
-    open(),
-    refused(
-      /^12 images cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/,
-    ),
-  );
-  await writeFile(join(directory, '0.jpg'), 'x');
-  await writeFile(join(directory, '1.jpg'), 'II*\0');
-  await assert.rejects(
-    open(),
-    refused(
-      /^12 images cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --skip-unusable/,
-    ),
-  );
+  test('reads a JPEG with decoder warnings, unless it is also truncated', async () => {
+    const bytes = await readFile(join(fixtures, 'colour.jpg'));
+    const { rgba } = decode('whole.jpg', bytes);
+    const end = bytes.length - 2;
+    const startOfScan = bytes.indexOf(Buffer.of(0xff, 0xda));
+    const version = bytes.indexOf('JFIF') + 5;
+    const warnedOf: Record<string, Buffer> = {
+      'bytes before the end': withBytes(bytes, end, Buffer.alloc(40)),
+      'bytes after the end': Buffer.concat([bytes, Buffer.alloc(40, 'x')]),
+      'bytes between segments': withBytes(bytes, 20, Buffer.alloc(3)),
+      'another version of JFIF': Buffer.from(bytes).fill(0, version, version + 2),
+      'parameters of a progressive scan': Buffer.from(bytes).fill(
+        0,
+        startOfScan + 12,
+        startOfScan + 13,
+      ),
+    };
+    for (const [what, changed] of Object.entries(warnedOf)) {
+      assert.notDeepEqual(changed, bytes);
+      assert.equal(imageHeader(what, changed)!.width, 6);
+      assert.deepEqual(decode(what, changed).rgba, rgba, what);
+    }
+    const cut = warnedOf['another version of JFIF']!.subarray(0, end - 20);
+    assert.throws(
+      () => decode('cut.jpg', cut),
+      refused(/^cut\.jpg cannot be used: Premature end of JPEG file/),
+    );
+  });
+
+  test('reads 108-megapixel photos, and rejects larger ones with advice', async () => {
+    const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
+    const size = bytes.indexOf(Buffer.of(0xff, 0xc0)) + 5;
+    bytes.writeUInt32BE(9000 * 2 ** 16 + 12_000, size);
+    assert.equal(imageHeader('phone.jpg', bytes)!.width, 12_000);
+    bytes.writeUInt32BE(12_240 * 2 ** 16 + 16_320, size);
+    assert.throws(
+      () => imageHeader('phone.jpg', bytes),
+      refused(/it has 200 million pixels, and up to 134 are read; .* -resize 4096x4096/),
+    );
+  });
+
+  test('a CMYK JPEG is refused as such', async () => {
+    const bytes = Buffer.from(await readFile(join(fixtures, 'colour.jpg')));
+    bytes[bytes.indexOf(Buffer.of(0xff, 0xc0)) + 9] = 4;
+    assert.throws(
+      () => decode('ink.jpg', bytes),
+      refused(/^ink\.jpg cannot be used: it is a CMYK JPEG, .*mogrify -colorspace sRGB FILE/),
+    );
+  });
+
+  test('ignores bytes after the end of a PNG', () => {
+    const image = new PNG({ width: 1, height: 1 });
+    image.data.set([1, 2, 3, 255]);
+    const { rgba } = decode(
+      'a.png',
+      Buffer.concat([PNG.sync.write(image), Buffer.from('written by a camera')]),
+    );
+    assert.deepEqual([...rgba], [1, 2, 3, 255]);
+  });
+
+  test('applies the EXIF orientation', async () => {
+    const bytes = await readFile(join(fixtures, 'colour.jpg'));
+    const pixels = (
+      { rgba, width }: { rgba: Uint8Array | Uint8ClampedArray; width: number },
+      x: number,
+      y: number,
+    ): string => rgba.subarray((y * width + x) * 4, (y * width + x) * 4 + 3).join();
+    const stored = decode('stored.jpg', bytes);
+    // Where the stored pixel (1, 0) is shown.
+    const places = [
+      [1, 0],
+      [4, 0],
+      [4, 3],
+      [1, 3],
+      [0, 1],
+      [3, 1],
+      [3, 4],
+      [0, 4],
+    ] as const;
+    for (const [index, [x, y]] of places.entries()) {
+      for (const isLittle of [false, true]) {
+        const turned = withBytes(bytes, 2, orientation(index + 1, isLittle));
+        const { width, height, orientation: logged } = imageHeader('turned.jpg', turned)!;
+        const shown = decode('turned.jpg', turned);
+        assert.deepEqual([width, height, logged], [shown.width, shown.height, index + 1]);
+        assert.deepEqual([width, height], index < 4 ? [6, 4] : [4, 6]);
+        assert.equal(pixels(shown, x, y), pixels(stored, 1, 0), `orientation ${index + 1}`);
+        assert.equal(shown.isAdjusted, index > 0);
+      }
+    }
+  });
+
+  test('grey images have one channel, if all of them are grey', async () => {
+    await png('a.png', 3, 2, grey, 0);
+    await png('b.png', 3, 2, grey, 0);
+    const dataset = await open();
+    assert.deepEqual(dataset.fields, [{ name: 'image', shape: [2, 3, 1], dtype: 'uint8' }]);
+    const out = new Uint8Array(6);
+    dataset.read('image', Uint32Array.of(1), out);
+    assert.deepEqual([...out], [0, 1, 2, 3, 4, 5]);
+    await png('c.png', 3, 2, (index) => [index, 0, 9, 255]);
+    assert.deepEqual((await open()).fields[0]!.shape, [2, 3, 3]);
+  });
+
+  test('composites transparent images on white, with a distinct data hash', async () => {
+    const hashes: string[] = [];
+    for (const [alpha, level] of [
+      [255, 0],
+      [51, 204],
+      [0, 255],
+    ] as const) {
+      await png('a.png', 1, 1, () => [0, 0, 0, alpha]);
+      const dataset = await open();
+      const out = new Uint8Array(3);
+      dataset.read('image', Uint32Array.of(0), out);
+      assert.deepEqual([...out], [level, level, level]);
+      hashes.push(dataset.computeSha256());
+      const bytes = await readFile(join(directory, 'a.png'));
+      const asStored = createHash('sha256')
+        .update('1,1,3\n')
+        .update('a.png\n')
+        .update(bytes)
+        .digest('hex');
+      assert.equal(
+        hashes.at(-1) === asStored,
+        alpha === 255,
+        'what was read right before keeps its hash',
+      );
+    }
+  });
+
+  test('images of two sizes are refused, unless one size is given', async () => {
+    await png('a.png', 4, 4, grey);
+    await png('b.png', 2, 4, grey);
+    await assert.rejects(
+      open(),
+      refused(
+        /b\.png has 2 x 4 pixels, but .*a\.png has 4 x 4\. Give one size: --picture-size 64 crops/,
+      ),
+    );
+    const dataset = await open('2x2');
+    assert.deepEqual(dataset.fields[0]!.shape, [2, 2, 3]);
+    const out = new Uint8Array(12);
+    dataset.read('image', Uint32Array.of(0), out);
+    // Means of four: (0 + 1 + 4 + 5) / 4 = 2.5, rounded up.
+    assert.deepEqual([...out], [3, 3, 3, 5, 5, 5, 11, 11, 11, 13, 13, 13]);
+    const other = await open('1x2');
+    assert.notEqual(other.computeSha256(), dataset.computeSha256(), 'the size is part of the data');
+  });
+
+  test('resizing preserves same-size images and solid colours, and averages whole blocks', () => {
+    const sizes = fc.integer({ min: 1, max: 9 });
+    fc.assert(
+      fc.property(
+        sizes,
+        sizes,
+        sizes,
+        sizes,
+        fc.nat({ max: 255 }),
+        (width, height, toWidth, toHeight, level) => {
+          const rgba = Uint8Array.from(
+            { length: width * height * 4 },
+            (_, index) => (index * 31) & 255,
+          );
+          const same = new Uint8Array(width * height * 3);
+          resizeInto(
+            { width, height, rgba },
+            { top: 0, left: 0, width, height },
+            [height, width, 3],
+            same,
+          );
+          assert.deepEqual(
+            [...same],
+            [...rgba].filter((_, index) => index % 4 < 3),
+          );
+          const plain = new Uint8Array(toWidth * toHeight);
+          const image = { width, height, rgba: new Uint8Array(width * height * 4).fill(level) };
+          resizeInto(image, { top: 0, left: 0, width, height }, [toHeight, toWidth, 1], plain);
+          assert.ok(plain.every((value) => value === level));
+        },
+      ),
+    );
+  });
+
+  test('reports all unusable images at once, grouped by problem', async () => {
+    const whole = await readFile(join(fixtures, 'colour.jpg'));
+    for (let index = 0; index < 12; index += 1)
+      await writeFile(join(directory, `${index}.jpg`), whole.subarray(0, -20));
+    await writeFile(join(directory, 'whole.jpg'), whole);
+    await assert.rejects(
+      open(),
+      refused(
+        /^12 images cannot be used: \S+\/0\.jpg, .*\/5\.jpg and 4 more \(Premature end of JPEG file\)\. Replace them/,
+      ),
+    );
+    await writeFile(join(directory, '0.jpg'), 'x');
+    await writeFile(join(directory, '1.jpg'), 'II*\0');
+    await assert.rejects(
+      open(),
+      refused(
+        /^12 images cannot be used: .*0\.jpg \(it is not PNG, JPEG, .*\); .*1\.jpg \(it is TIFF, .* mogrify -format png FILE\).* --skip-unusable/,
+      ),
+    );
+  });
 });

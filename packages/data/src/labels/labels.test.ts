@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { listClasses } from '@lockstep/shared';
 import type { Dataset } from '../common/dataset.ts';
 import { givenData } from '../loading/field-specs.ts';
@@ -54,112 +54,114 @@ const table = [
   ...Array.from(digits, (digit) => [digit, ...pixels.subarray(64, 128)].join()),
 ].join('\n');
 
-for (const [name, files, labels, classes] of [
-  ["Keras' names", beside({ y_train: integers(...digits) }), '7 3 10 3', '3 7 10'],
-  ['a column', beside({ labels: npy('|u1', [4, 1], digits) }), '7 3 10 3', '3 7 10'],
-  [
-    'floats',
-    beside({ target: floats(2020, 1999, 2020, 1999) }),
-    '2020 1999 2020 1999',
-    '1999 2020',
-  ],
-  ['signs', beside({ Y: integers(1, -1, 1, 1) }), '1 -1 1 1', '-1 1'],
-  ['one-hot rows', beside({ label: npy('|u1', [4, 3], oneHot) }), '2 0 2 0', '0 2'],
-  ['strings', beside({ label: strings('🐕', 'Käfer', 'a', 'a') }), '🐕 Käfer a a', 'Käfer a 🐕'],
-  ['bytes', beside({ y: npy('|S2', [4], Buffer.from('109\x00109\x00')) }), '10 9 10 9', '9 10'],
-  [
-    'IDX files',
-    {
-      'train-images-idx3-ubyte': idx([4, 8, 8], pixels),
-      'train-labels-idx1-ubyte': idx([4], digits),
-    },
-    '7 3 10 3',
-    '3 7 10',
-  ],
-  ['a table of pixels', { 'train.csv': table }, '7 3 10 3', '3 7 10'],
-] as const)
-  test(`the classes are the values that occur: ${name}`, async (t) => {
-    const dataset = await open(t, files);
+describe('labels of arrays', () => {
+  for (const [name, files, labels, classes] of [
+    ["Keras' names", beside({ y_train: integers(...digits) }), '7 3 10 3', '3 7 10'],
+    ['a column', beside({ labels: npy('|u1', [4, 1], digits) }), '7 3 10 3', '3 7 10'],
+    [
+      'floats',
+      beside({ target: floats(2020, 1999, 2020, 1999) }),
+      '2020 1999 2020 1999',
+      '1999 2020',
+    ],
+    ['signs', beside({ Y: integers(1, -1, 1, 1) }), '1 -1 1 1', '-1 1'],
+    ['one-hot rows', beside({ label: npy('|u1', [4, 3], oneHot) }), '2 0 2 0', '0 2'],
+    ['strings', beside({ label: strings('🐕', 'Käfer', 'a', 'a') }), '🐕 Käfer a a', 'Käfer a 🐕'],
+    ['bytes', beside({ y: npy('|S2', [4], Buffer.from('109\x00109\x00')) }), '10 9 10 9', '9 10'],
+    [
+      'IDX files',
+      {
+        'train-images-idx3-ubyte': idx([4, 8, 8], pixels),
+        'train-labels-idx1-ubyte': idx([4], digits),
+      },
+      '7 3 10 3',
+      '3 7 10',
+    ],
+    ['a table of pixels', { 'train.csv': table }, '7 3 10 3', '3 7 10'],
+  ] as const)
+    test(`infers the classes from the values that occur: ${name}`, async (t) => {
+      const dataset = await open(t, files);
+      assert.deepEqual(
+        dataset.fields.map((field) => field.name),
+        ['image', 'label'],
+      );
+      assert.equal(labelsOf(dataset), labels);
+      assert.equal(
+        classesOf(dataset)
+          .map((each) => each.name)
+          .join(' '),
+        classes,
+      );
+    });
+
+  test('takes class names from a list, keeping the label values', async (t) => {
+    const dataset = await open(
+      t,
+      beside({ targets: integers(2, 0, 2, 2), classes: strings('coat', 'hat', 'bag') }),
+    );
+    assert.equal(labelsOf(dataset), 'bag coat bag bag');
     assert.deepEqual(
-      dataset.fields.map((field) => field.name),
-      ['image', 'label'],
-    );
-    assert.equal(labelsOf(dataset), labels);
-    assert.equal(
-      classesOf(dataset)
-        .map((each) => each.name)
-        .join(' '),
-      classes,
+      classesOf(dataset).map(({ value }) => value),
+      [0, 2],
     );
   });
 
-test('a list names the classes, which keep their values', async (t) => {
-  const dataset = await open(
-    t,
-    beside({ targets: integers(2, 0, 2, 2), classes: strings('coat', 'hat', 'bag') }),
-  );
-  assert.equal(labelsOf(dataset), 'bag coat bag bag');
-  assert.deepEqual(
-    classesOf(dataset).map(({ value }) => value),
-    [0, 2],
-  );
-});
-
-test('an array that is left out is named, with the flag that takes it', async (t) => {
-  for (const [labels, array, expected] of [
-    ['species', strings('b', 'a', 'b', 'a'), 'b a b a'],
-    ['y', integers(-1, 0, 1, 0), '-1 0 1 0'],
-  ] as const) {
-    const request = await requestFor(t, beside({ [labels]: array }));
-    assert.match(
-      warnings(await loadDataset(request)).join(),
-      new RegExp(`--labels ${labels} takes`),
-    );
-    for (const flag of [{ labels }, { fields: `label=${labels}` }])
-      assert.equal(labelsOf(await loadDataset({ ...request, ...flag })), expected);
-  }
-});
-
-test('labels that are no classes give a warning, and an error if a flag names them', async (t) => {
-  for (const [y, reason] of [
-    [floats(1, 0.5, 1, 1), /sample 1 holds the float 0\.5/],
-    [floats(20_240_101, 20_240_100, 1, 1), /sample 0 holds the float/],
-    [strings('a', 'a', '', 'b'), /sample 2 has a string of 0 characters/],
-    [npy('|O', [4], digits), /pickled.*dtype=str/],
-    [integers(0, 1), /counts 4 samples, but .* counts 2/],
-  ] as const) {
-    const request = await requestFor(t, beside({ y }));
-    assert.match(warnings(await loadDataset(request)).join(), reason);
-    await assert.rejects(loadDataset({ ...request, labels: 'y' }), refused(reason));
-  }
-});
-
-test('the test split has the classes of the training split', async (t) => {
-  const files = beside({
-    y_train: integers(...digits),
-    x_test: images,
-    y_test: integers(1, 10, 5, 7),
+  test('names an unused array and the flag that selects it', async (t) => {
+    for (const [labels, array, expected] of [
+      ['species', strings('b', 'a', 'b', 'a'), 'b a b a'],
+      ['y', integers(-1, 0, 1, 0), '-1 0 1 0'],
+    ] as const) {
+      const request = await requestFor(t, beside({ [labels]: array }));
+      assert.match(
+        warnings(await loadDataset(request)).join(),
+        new RegExp(`--labels ${labels} takes`),
+      );
+      for (const flag of [{ labels }, { fields: `label=${labels}` }])
+        assert.equal(labelsOf(await loadDataset({ ...request, ...flag })), expected);
+    }
   });
-  const dataset = await open(t, files, { split: 'test' });
-  assert.equal(labelsOf(dataset), '10 7');
-  assert.deepEqual([...new Set(valuesOf(dataset, 'image'))], [1, 3]);
-  assert.match(said(dataset), /2 samples are left out, whose classes are not trained: 1, 5\./);
-});
 
-test('other recipes, private runs and stored runs read the arrays as they are', async (t) => {
-  const request = await requestFor(t, beside({ y_train: integers(...digits) }));
-  const stored = storedOf(await planData({ ...request, findsClasses: false }));
-  const found = await loadDataset({ ...request, stored: storedOf(await planData(request)) });
-  assert.equal(labelsOf(found), '7 3 10 3');
-  for (const more of [{ findsClasses: false }, { isPrivate: true }, { stored }]) {
-    const dataset = await loadDataset({ ...request, ...more });
-    assert.deepEqual(valuesOf(dataset, 'y'), [...digits]);
-    assert.notEqual(dataset.computeSha256(), found.computeSha256());
-  }
-});
+  test('non-class labels cause a warning, or an error if explicitly selected', async (t) => {
+    for (const [y, reason] of [
+      [floats(1, 0.5, 1, 1), /sample 1 holds the float 0\.5/],
+      [floats(20_240_101, 20_240_100, 1, 1), /sample 0 holds the float/],
+      [strings('a', 'a', '', 'b'), /sample 2 has a string of 0 characters/],
+      [npy('|O', [4], digits), /pickled.*dtype=str/],
+      [integers(0, 1), /counts 4 samples, but .* counts 2/],
+    ] as const) {
+      const request = await requestFor(t, beside({ y }));
+      assert.match(warnings(await loadDataset(request)).join(), reason);
+      await assert.rejects(loadDataset({ ...request, labels: 'y' }), refused(reason));
+    }
+  });
 
-test('labels in bytes take the order of an earlier run', async (t) => {
-  const files = beside({ label: npy('|u1', [4], Uint8Array.of(0, 1, 2, 1)) });
-  const dataset = await open(t, files, { classOrder: { label: ['2', '9', '0', '1'] } });
-  assert.deepEqual(valuesOf(dataset, 'label'), [2, 3, 0, 3]);
+  test('the test split has the classes of the training split', async (t) => {
+    const files = beside({
+      y_train: integers(...digits),
+      x_test: images,
+      y_test: integers(1, 10, 5, 7),
+    });
+    const dataset = await open(t, files, { split: 'test' });
+    assert.equal(labelsOf(dataset), '10 7');
+    assert.deepEqual([...new Set(valuesOf(dataset, 'image'))], [1, 3]);
+    assert.match(said(dataset), /2 samples are left out, whose classes are not trained: 1, 5\./);
+  });
+
+  test('keeps raw label values for other recipes, private runs and older runs', async (t) => {
+    const request = await requestFor(t, beside({ y_train: integers(...digits) }));
+    const stored = storedOf(await planData({ ...request, findsClasses: false }));
+    const found = await loadDataset({ ...request, stored: storedOf(await planData(request)) });
+    assert.equal(labelsOf(found), '7 3 10 3');
+    for (const more of [{ findsClasses: false }, { isPrivate: true }, { stored }]) {
+      const dataset = await loadDataset({ ...request, ...more });
+      assert.deepEqual(valuesOf(dataset, 'y'), [...digits]);
+      assert.notEqual(dataset.computeSha256(), found.computeSha256());
+    }
+  });
+
+  test('maps byte labels to the class order of an earlier run', async (t) => {
+    const files = beside({ label: npy('|u1', [4], Uint8Array.of(0, 1, 2, 1)) });
+    const dataset = await open(t, files, { classOrder: { label: ['2', '9', '0', '1'] } });
+    assert.deepEqual(valuesOf(dataset, 'label'), [2, 3, 0, 3]);
+  });
 });

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { afterEach, beforeEach, describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { createIdStream } from '@lockstep/shared';
 import { newestReading } from '../legacy/former-rules.ts';
@@ -553,190 +553,195 @@ const samplesIn = ({ files, prefix, labels }: SampleSet): string[] =>
     [prefix + name, ...(labels ? [labels.classes[labels.numbers[id]!]] : [])].join(': '),
   );
 
-for (const [name, layout] of Object.entries(cases)) {
-  const { train, test: heldOut, others = [], files = {}, options, warns = /^$/, needs } = layout;
-  const names = [...[...train, ...(heldOut ?? [])].map((each) => each.split(':')[0]!), ...others];
-  const warned = (decisions: readonly Decision[] = []): string =>
-    warnings({ decisions })
-      .filter((sentence) => !sentence.startsWith('Files:'))
-      .join('\n');
+describe('data set layouts', () => {
+  for (const [name, layout] of Object.entries(cases)) {
+    const { train, test: heldOut, others = [], files = {}, options, warns = /^$/, needs } = layout;
+    const names = [...[...train, ...(heldOut ?? [])].map((each) => each.split(':')[0]!), ...others];
+    const warned = (decisions: readonly Decision[] = []): string =>
+      warnings({ decisions })
+        .filter((sentence) => !sentence.startsWith('Files:'))
+        .join('\n');
 
-  test(`${name}: images`, async () => {
-    await write(names, files);
-    const dataset = await open(options);
-    assert.deepEqual(samplesOf(dataset), train);
-    assert.match(warned(dataset.decisions), warns);
-    // A stored run needs none of the options that choose files or sources.
-    const stored = { stored: await storedBy({ ...options, path: directory, split: 'train' }) };
-    assert.equal((await open(stored)).computeSha256(), dataset.computeSha256());
-    if (heldOut === undefined)
-      await assert.rejects(open({ ...stored, split: 'test' }), refused(/has no test split/));
-    else assert.deepEqual(samplesOf(await open({ ...stored, split: 'test' })), heldOut);
-  });
-
-  for (const kind of testedKinds.filter((each) =>
-    mediaWith[needs ?? 'nothing'].includes(each.name),
-  ))
-    test(`${name}: ${kind.name}`, async () => {
-      const renamed = (text: string): string =>
-        text
-          .replaceAll(/\.(png|jpe?g)\b/gi, `.${kind.ending}`)
-          .replaceAll(/\bimages\//g, `${kind.container}/`);
-      const expected = (samples: readonly string[] | undefined): string[] | undefined =>
-        samples?.map((each) =>
-          renamed(kind.name === 'music' && !options?.labels ? each.split(':')[0]! : each),
-        );
-      await writeFiles(directory, {
-        ...Object.fromEntries(names.map((each, seed) => [renamed(each), kind.file(seed)])),
-        ...Object.fromEntries(Object.entries(files).map(([file, text]) => [file, renamed(text)])),
-      });
-      const request = { ...kind.request, ...options, split: 'train', path: directory } as const;
-      const listings = createListings();
-      const { files: spec } = await inferFilesAt(request, listings);
-      // The files are found by the spec alone, without the options.
-      const use = { split: 'train', path: directory } as const;
-      const found = await findFiles(
-        { files: JSON.parse(json(spec)), holdOut: options?.holdOut },
-        use,
-        createListings(),
-      );
-      assert.ok(found?.kind === 'samples');
-      assert.deepEqual(samplesIn(found.train), expected(train));
-      assert.deepEqual(found.test && samplesIn(found.test), expected(heldOut));
-      // Music has no use for tables of labels, and says so.
-      if (kind.name !== 'music') assert.match(warned(found.decisions), warns);
+    test(`${name}: reads the images of both splits`, async () => {
+      await write(names, files);
+      const dataset = await open(options);
+      assert.deepEqual(samplesOf(dataset), train);
+      assert.match(warned(dataset.decisions), warns);
+      // A stored run needs none of the options that choose files or sources.
+      const stored = { stored: await storedBy({ ...options, path: directory, split: 'train' }) };
+      assert.equal((await open(stored)).computeSha256(), dataset.computeSha256());
+      if (heldOut === undefined)
+        await assert.rejects(open({ ...stored, split: 'test' }), refused(/has no test split/));
+      else assert.deepEqual(samplesOf(await open({ ...stored, split: 'test' })), heldOut);
     });
-}
 
-test('splits within folders are never trained on together', async () => {
-  await write(['cats/train/1.png', 'cats/test/2.png', 'dogs/train/3.png', 'dogs/test/4.png']);
-  await assert.rejects(
-    open(),
-    refused(/splits within its folders, .*--include dogs\. .*--splits '?train=train,test=test/),
-  );
-  assert.deepEqual(samplesOf(await open({ include: 'cats' })), ['cats/train/1.png']);
-  assert.deepEqual(samplesOf(await open({ splits: 'train=train,test=test', split: 'test' })), [
-    'cats/test/2.png: cats',
-    'dogs/test/4.png: dogs',
-  ]);
-});
+    for (const kind of testedKinds.filter((each) =>
+      mediaWith[needs ?? 'nothing'].includes(each.name),
+    ))
+      test(`${name}: reads ${kind.name}`, async () => {
+        const renamed = (text: string): string =>
+          text
+            .replaceAll(/\.(png|jpe?g)\b/gi, `.${kind.ending}`)
+            .replaceAll(/\bimages\//g, `${kind.container}/`);
+        const expected = (samples: readonly string[] | undefined): string[] | undefined =>
+          samples?.map((each) =>
+            renamed(kind.name === 'music' && !options?.labels ? each.split(':')[0]! : each),
+          );
+        await writeFiles(directory, {
+          ...Object.fromEntries(names.map((each, seed) => [renamed(each), kind.file(seed)])),
+          ...Object.fromEntries(Object.entries(files).map(([file, text]) => [file, renamed(text)])),
+        });
+        const request = { ...kind.request, ...options, split: 'train', path: directory } as const;
+        const listings = createListings();
+        const { files: spec } = await inferFilesAt(request, listings);
+        // The files are found by the spec alone, without the options.
+        const use = { split: 'train', path: directory } as const;
+        const found = await findFiles(
+          { files: JSON.parse(json(spec)), holdOut: options?.holdOut },
+          use,
+          createListings(),
+        );
+        assert.ok(found?.kind === 'samples');
+        assert.deepEqual(samplesIn(found.train), expected(train));
+        assert.deepEqual(found.test && samplesIn(found.test), expected(heldOut));
+        // Music has no use for tables of labels, and says so.
+        if (kind.name !== 'music') assert.match(warned(found.decisions), warns);
+      });
+  }
 
-test('the seed chooses among the captions of an image, each about equally often', async () => {
-  await write(['1.png', '2.png'], {
-    'captions.txt': 'image,caption\n1.png,one\n1.png,two\n1.png,three\n2.png,four\n',
-  });
-  const dataset = await open();
-  assert.deepEqual(samplesOf(dataset, 5), ['1.png: three', '2.png: four']);
-  const chosen = (seed: number, position: number) =>
-    [...createIdStream(seed, 2).randomAt(position, 300)].map(
-      (random) => samplesOf(dataset, random)[0],
+  test('never merges nested split folders into the training data', async () => {
+    await write(['cats/train/1.png', 'cats/test/2.png', 'dogs/train/3.png', 'dogs/test/4.png']);
+    await assert.rejects(
+      open(),
+      refused(/splits within its folders, .*--include dogs\. .*--splits '?train=train,test=test/),
     );
-  for (const word of ['one', 'two', 'three'])
-    assert.ok(chosen(1, 0).filter((each) => each === `1.png: ${word}`).length > 70);
-  assert.deepEqual(chosen(1, 300), chosen(1, 300));
-  for (const other of [chosen(2, 0), chosen(1, 300)]) assert.notDeepEqual(other, chosen(1, 0));
-});
-
-test('an array for each sample, in folders by class', async () => {
-  const array = (...values: number[]) => npy('<f8', [values.length], Float64Array.from(values));
-  await writeFiles(directory, {
-    'no/1.npy': array(1, 2),
-    'no/2.npy': array(3, 4),
-    'yes/1.npy': array(5, 6),
+    assert.deepEqual(samplesOf(await open({ include: 'cats' })), ['cats/train/1.png']);
+    assert.deepEqual(samplesOf(await open({ splits: 'train=train,test=test', split: 'test' })), [
+      'cats/test/2.png: cats',
+      'dogs/test/4.png: dogs',
+    ]);
   });
-  const dataset = await open();
-  assert.deepEqual(
-    [valuesOf(dataset, 'x'), valuesOf(dataset, 'label')],
-    [
-      [1, 2, 3, 4, 5, 6],
-      [0, 0, 1],
-    ],
-  );
-  await writeFiles(directory, { 'yes/1.npy': npy('<f4', [4], new Float32Array(4)) });
-  await assert.rejects(
-    async () => (await open()).computeSha256(),
-    refused(/1\.npy holds 4 float32, but .* holds 2 float32/),
-  );
-});
 
-test('what outweighs the data is named, and a README is never the data beside other files', async () => {
-  await writeFiles(directory, {
-    'README.md': 'About the data',
-    'data/train.arrow': new Uint8Array(5000),
+  test("picks among an image's captions uniformly, by seed", async () => {
+    await write(['1.png', '2.png'], {
+      'captions.txt': 'image,caption\n1.png,one\n1.png,two\n1.png,three\n2.png,four\n',
+    });
+    const dataset = await open();
+    assert.deepEqual(samplesOf(dataset, 5), ['1.png: three', '2.png: four']);
+    const chosen = (seed: number, position: number) =>
+      [...createIdStream(seed, 2).randomAt(position, 300)].map(
+        (random) => samplesOf(dataset, random)[0],
+      );
+    for (const word of ['one', 'two', 'three'])
+      assert.ok(chosen(1, 0).filter((each) => each === `1.png: ${word}`).length > 70);
+    assert.deepEqual(chosen(1, 300), chosen(1, 300));
+    for (const other of [chosen(2, 0), chosen(1, 300)]) assert.notDeepEqual(other, chosen(1, 0));
   });
-  await assert.rejects(
-    open(),
-    refused(
-      /no data that can be read, but data\/train\.arrow \(5 kB\)\. Save the table as Parquet/,
-    ),
-  );
-  await writeFiles(directory, { 'notes.txt': 'Some notes', 'data/talk.wav': new Uint8Array(9000) });
-  assert.match(warnings(await open()).join(), /More than that is left out: data\/talk\.wav/);
-});
 
-test('a table is the data beside a few figures, and is found below folders', async () => {
-  await write(['download/plot.png'], {
-    'download/homes.csv': `rooms,price\n${'3,100\n4,200\n'.repeat(20)}`,
+  test('reads one array file per sample from class folders', async () => {
+    const array = (...values: number[]) => npy('<f8', [values.length], Float64Array.from(values));
+    await writeFiles(directory, {
+      'no/1.npy': array(1, 2),
+      'no/2.npy': array(3, 4),
+      'yes/1.npy': array(5, 6),
+    });
+    const dataset = await open();
+    assert.deepEqual(
+      [valuesOf(dataset, 'x'), valuesOf(dataset, 'label')],
+      [
+        [1, 2, 3, 4, 5, 6],
+        [0, 0, 1],
+      ],
+    );
+    await writeFiles(directory, { 'yes/1.npy': npy('<f4', [4], new Float32Array(4)) });
+    await assert.rejects(
+      async () => (await open()).computeSha256(),
+      refused(/1\.npy holds 4 float32, but .* holds 2 float32/),
+    );
   });
-  assert.equal((await open()).count, 40);
-});
 
-test('a table of texts below a README is text, and options for images are not passed over', async () => {
-  const rows = Array.from(
-    { length: 30 },
-    (_, row) =>
-      `The story ${row} goes on and on for a while so that it is clearly a text and no class\n`,
-  );
-  await writeFiles(directory, {
-    'README.md': 'A card',
-    'data/train.csv': `text\n${rows.join('')}`,
+  test('names large unread files, and never takes a README for the data', async () => {
+    await writeFiles(directory, {
+      'README.md': 'About the data',
+      'data/train.arrow': new Uint8Array(5000),
+    });
+    await assert.rejects(
+      open(),
+      refused(
+        /no data that can be read, but data\/train\.arrow \(5 kB\)\. Save the table as Parquet/,
+      ),
+    );
+    await writeFiles(directory, {
+      'notes.txt': 'Some notes',
+      'data/talk.wav': new Uint8Array(9000),
+    });
+    assert.match(warnings(await open()).join(), /More than that is left out: data\/talk\.wav/);
   });
-  assert.match(said(await open()), /The first text begins: "The story 0/);
-  await assert.rejects(
-    open({ labels: 'text' }),
-    refused(/--labels is for data with a file for each sample/),
-  );
-});
 
-test('an option that names nothing is refused with what there is', async () => {
-  await write(['1.png'], { 'labels.csv': 'file,kind,size\n1.png,cat,3\n' });
-  await assert.rejects(
-    open({ labels: 'breed' }),
-    refused(/--labels breed: there is no such column\. .*labels\.csv \(kind, size\)/),
-  );
-  await assert.rejects(
-    open({ splits: 'test=val' }),
-    refused(/no folder of samples, and no list of them, called val/),
-  );
-  await assert.rejects(open({ include: '*.jpg' }), refused(/names none of the files/));
-});
-
-test('a stored run does not guess again when files are put beside its data', async () => {
-  await write(['1.png', '2.png']);
-  const before = await open();
-  const stored = await storedBy({ path: directory, split: 'train' });
-  await write([], { 'metadata.csv': 'file_name,label,text\n1.png,a,a cat\n2.png,b,a dog\n' });
-  const after = await open({ stored });
-  assert.equal(after.computeSha256(), before.computeSha256());
-  assert.notEqual((await open()).computeSha256(), before.computeSha256());
-});
-
-test('runs of earlier versions read as they began', async () => {
-  const [of042, of062] = ['0.4.2', '0.6.2'].map((lockstepVersion) => ({
-    stored: fromStored({ lockstepVersion }),
-  }));
-  await write(['a/1.png', 'a/1_mask.png'], {
-    'a/captions.txt': 'image,caption\n1.png,first\n1.png,last\n',
+  test('prefers a table to a few images, and finds it in subfolders', async () => {
+    await write(['download/plot.png'], {
+      'download/homes.csv': `rooms,price\n${'3,100\n4,200\n'.repeat(20)}`,
+    });
+    assert.equal((await open()).count, 40);
   });
-  assert.deepEqual(samplesOf(await open({ ...of062, path: join(directory, 'a') })), [
-    '1.png: last',
-    '1_mask.png: ',
-  ]);
-  await write([], { 'b/README.md': 'One<|endoftext|>Two\n', 'b/data/train.parquet': 'PAR1' });
-  assert.equal(await readText(join(directory, 'b'), of062), 'One\0Two\n\0');
-  assert.equal(await readText(join(directory, 'b'), of042), 'One<|endoftext|>Two\n');
-  assert.throws(
-    () => fromStored({ data: { reading: newestReading + 1, decisions: [] } }),
-    /written by a later version/,
-  );
+
+  test('reads a table of texts as text, and rejects image options for it', async () => {
+    const rows = Array.from(
+      { length: 30 },
+      (_, row) =>
+        `The story ${row} goes on and on for a while so that it is clearly a text and no class\n`,
+    );
+    await writeFiles(directory, {
+      'README.md': 'A card',
+      'data/train.csv': `text\n${rows.join('')}`,
+    });
+    assert.match(said(await open()), /The first text begins: "The story 0/);
+    await assert.rejects(
+      open({ labels: 'text' }),
+      refused(/--labels is for data with a file for each sample/),
+    );
+  });
+
+  test('rejects an option that matches nothing, and lists the candidates', async () => {
+    await write(['1.png'], { 'labels.csv': 'file,kind,size\n1.png,cat,3\n' });
+    await assert.rejects(
+      open({ labels: 'breed' }),
+      refused(/--labels breed: there is no such column\. .*labels\.csv \(kind, size\)/),
+    );
+    await assert.rejects(
+      open({ splits: 'test=val' }),
+      refused(/no folder of samples, and no list of them, called val/),
+    );
+    await assert.rejects(open({ include: '*.jpg' }), refused(/names none of the files/));
+  });
+
+  test('a resumed run ignores files added beside its data', async () => {
+    await write(['1.png', '2.png']);
+    const before = await open();
+    const stored = await storedBy({ path: directory, split: 'train' });
+    await write([], { 'metadata.csv': 'file_name,label,text\n1.png,a,a cat\n2.png,b,a dog\n' });
+    const after = await open({ stored });
+    assert.equal(after.computeSha256(), before.computeSha256());
+    assert.notEqual((await open()).computeSha256(), before.computeSha256());
+  });
+
+  test('runs of earlier versions keep their original layout', async () => {
+    const [of042, of062] = ['0.4.2', '0.6.2'].map((lockstepVersion) => ({
+      stored: fromStored({ lockstepVersion }),
+    }));
+    await write(['a/1.png', 'a/1_mask.png'], {
+      'a/captions.txt': 'image,caption\n1.png,first\n1.png,last\n',
+    });
+    assert.deepEqual(samplesOf(await open({ ...of062, path: join(directory, 'a') })), [
+      '1.png: last',
+      '1_mask.png: ',
+    ]);
+    await write([], { 'b/README.md': 'One<|endoftext|>Two\n', 'b/data/train.parquet': 'PAR1' });
+    assert.equal(await readText(join(directory, 'b'), of062), 'One\0Two\n\0');
+    assert.equal(await readText(join(directory, 'b'), of042), 'One<|endoftext|>Two\n');
+    assert.throws(
+      () => fromStored({ data: { reading: newestReading + 1, decisions: [] } }),
+      /written by a later version/,
+    );
+  });
 });

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { sha256 } from '@lockstep/shared';
 import { sha256ToCompare } from '../common/dataset.ts';
@@ -117,51 +117,55 @@ const cases: Readonly<Record<string, Case>> = {
   },
 };
 
-for (const [name, { version, files, request, fields, hashes }] of Object.entries(cases))
-  test(`a run of ${version} goes on as it began: ${name}`, async (t) => {
-    const directory = await mkdtemp(join(tmpdir(), 'lockstep-former-'));
-    t.after(() => rm(directory, { recursive: true, force: true }));
-    await writeFiles(directory, files);
-    const path = join(directory, 'a.csv' in files ? 'a.csv' : '');
-    // 0.7.0 was the first to store its reading.
-    const about =
-      version === '0.7.0' ? { data: { reading: 5, decisions: [] } } : { lockstepVersion: version };
-    const dataset = await loadDataset({
-      path,
-      split: 'train',
-      ...request,
-      stored: fromStored(about),
+describe('data of older runs', () => {
+  for (const [name, { version, files, request, fields, hashes }] of Object.entries(cases))
+    test(`a run of ${version} reads its data as before: ${name}`, async (t) => {
+      const directory = await mkdtemp(join(tmpdir(), 'lockstep-former-'));
+      t.after(() => rm(directory, { recursive: true, force: true }));
+      await writeFiles(directory, files);
+      const path = join(directory, 'a.csv' in files ? 'a.csv' : '');
+      // 0.7.0 was the first to store its reading.
+      const about =
+        version === '0.7.0'
+          ? { data: { reading: 5, decisions: [] } }
+          : { lockstepVersion: version };
+      const dataset = await loadDataset({
+        path,
+        split: 'train',
+        ...request,
+        stored: fromStored(about),
+      });
+      const values = (fields ?? dataset.fields.map((field) => field.name)).map((field) =>
+        valuesOf(dataset, field),
+      );
+      assert.equal(
+        [dataset.computeSha256(), sha256(values.join(' '))]
+          .map((hash) => hash.slice(0, 12))
+          .join(' '),
+        hashes,
+      );
+      // So a worker that reads the data in today's way is refused.
+      assert.notEqual(
+        (await loadDataset({ path, split: 'train', ...request })).computeSha256(),
+        dataset.computeSha256(),
+      );
     });
-    const values = (fields ?? dataset.fields.map((field) => field.name)).map((field) =>
-      valuesOf(dataset, field),
-    );
-    assert.equal(
-      [dataset.computeSha256(), sha256(values.join(' '))]
-        .map((hash) => hash.slice(0, 12))
-        .join(' '),
-      hashes,
-    );
-    // So a worker that reads the data in today's way is refused.
+
+  test('a run of 0.1.0 reads true as the pixel 1', async (t) => {
+    const path = await mkdtemp(join(tmpdir(), 'lockstep-former-'));
+    t.after(() => rm(path, { recursive: true, force: true }));
+    await writeFiles(path, { 'image.npy': npy('|b1', [1, 2, 2], Uint8Array.of(0, 1, 1, 0)) });
+    const openAs = (lockstepVersion: string) =>
+      loadDataset({ path, split: 'train', stored: fromStored({ lockstepVersion }) });
+    const first = await openAs('0.1.0');
+    const later = await openAs('0.2.0');
+    assert.deepEqual([first.fields[0]!.isBoolean, later.fields[0]!.isBoolean], [undefined, true]);
+    // The run has stored the hash of the files. A worker that reads them in today's way is refused
+    // all the same.
+    assert.equal(first.computeSha256(), later.computeSha256());
     assert.notEqual(
-      (await loadDataset({ path, split: 'train', ...request })).computeSha256(),
-      dataset.computeSha256(),
+      sha256ToCompare(first, first.computeSha256()),
+      sha256ToCompare(later, later.computeSha256()),
     );
   });
-
-test('a run of 0.1.0 reads true as the pixel 1', async (t) => {
-  const path = await mkdtemp(join(tmpdir(), 'lockstep-former-'));
-  t.after(() => rm(path, { recursive: true, force: true }));
-  await writeFiles(path, { 'image.npy': npy('|b1', [1, 2, 2], Uint8Array.of(0, 1, 1, 0)) });
-  const openAs = (lockstepVersion: string) =>
-    loadDataset({ path, split: 'train', stored: fromStored({ lockstepVersion }) });
-  const first = await openAs('0.1.0');
-  const later = await openAs('0.2.0');
-  assert.deepEqual([first.fields[0]!.isBoolean, later.fields[0]!.isBoolean], [undefined, true]);
-  // The run has stored the hash of the files. A worker that reads them in today's way is refused
-  // all the same.
-  assert.equal(first.computeSha256(), later.computeSha256());
-  assert.notEqual(
-    sha256ToCompare(first, first.computeSha256()),
-    sha256ToCompare(later, later.computeSha256()),
-  );
 });

@@ -58,7 +58,7 @@ function captionsOf({ fields, count, read }: Dataset): string[] | undefined {
   );
 }
 
-describe('where captions are found', () => {
+describe('caption discovery', () => {
   const forms: Readonly<
     Record<string, readonly [files: Readonly<Record<string, string | Buffer>>, ...images: string[]]>
   > = {
@@ -123,108 +123,114 @@ describe('where captions are found', () => {
     'names within classes': [{}, 'cats/black-cat.png', 'dogs/white-dog.png'],
   };
   for (const [name, [files, ...images]] of Object.entries(others))
-    test(`no captions: ${name}`, async () => {
+    test(`finds no captions in ${name}`, async () => {
       await write(files, ...images);
       assert.equal(captionsOf(await open()), undefined);
     });
 });
 
-test('images without a caption are named, and so are tables that are damaged or about something else', async () => {
-  await write({ 'metadata.csv': 'file_name,text\na.png,a cat\n' }, 'a.png', 'b.png');
-  assert.match((await open()).notes!.join(' '), /1 image has no caption: b\.png\./);
-  await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });
-  await assert.rejects(
-    open(),
-    refused(
-      /has no caption for any of the images: its first row is about 'x\.png', .* is 'a\.png'/,
-    ),
-  );
-  await write({ 'metadata.csv': 'id,words\na.png,a cat\n' });
-  assert.match(said(await open()), /Not used, although it names samples: metadata\.csv \(words\)/);
-  await rm(join(directory, 'metadata.csv'));
-  await write({ 'metadata.jsonl': 'null\n[1]\n' });
-  assert.match(said(await open()), /Left out: metadata\.jsonl/);
-  await write({ 'metadata.jsonl': '{"file_name":"a.png","text":"a cat"}\n{"file_name":' });
-  await assert.rejects(open(), refused(/metadata\.jsonl: line 2 is not JSON/));
-});
-
-test('the test split is read with the words of the training split, and shown by grids', async () => {
-  await write(
-    {
-      'train/metadata.csv': 'file_name,text\na.png,a red cat\nb.png,a blue dog\n',
-      'test/metadata.csv': 'file_name,text\nc.png,a purple blue cat\n',
-    },
-    'train/a.png',
-    'train/b.png',
-    'test/c.png',
-  );
-  const train = await open();
-  const heldOut = await open({ split: 'test' });
-  assert.deepEqual(captionsOf(heldOut), ['a blue cat']);
-  await write({ 'test/metadata.csv': 'id\n1\n' });
-  assert.equal(
-    givenData(train, await open({ split: 'test' })).data.caption!.examples!.length,
-    2,
-    'without captions there, those of the training split',
-  );
-  const { names, examples } = givenData(train, heldOut).data.caption!;
-  assert.deepEqual(
-    examples!.map((tokens) => tokens.map((token) => names[token])),
-    [['a', 'blue', 'cat']],
-  );
-});
-
-test('one table above the splits has the captions of both', async () => {
-  const table = 'file_name,text\ntrain/a.png,a red cat\ntest/a.png,a cat\ntest\\b.png,a red dog\n';
-  await write(
-    { 'metadata.csv': table, 'labels.csv': 'id,breed\na,x\n' },
-    'train/a.png',
-    'train/b.png',
-    'test/a.png',
-    'test/b.png',
-  );
-  const train = await open();
-  assert.deepEqual(
-    [captionsOf(train), captionsOf(await open({ split: 'test' }))],
-    [
-      ['a red cat', ''],
-      ['a cat', 'a red'],
-    ],
-  );
-  assert.match(said(train), /Not used, although it names samples: labels\.csv \(breed\)/);
-});
-
-test('a recipe that reads no captions has the data that it had without them', async () => {
-  await write({}, 'a.png', 'b.png');
-  const recipe = { name: 'r', data: { image: { shape: [1, 1, 3], range: [0, 1] as const } } };
-  const before = (await open({ recipe })).computeSha256();
-  await write({ 'a.txt': 'a cat', 'b.txt': 'a dog' });
-  const after = await open({ recipe });
-  assert.deepEqual([after.computeSha256(), after.fields.length], [before, 1]);
-  const read = (await open()).computeSha256();
-  assert.notEqual(read, before);
-  await write({ 'b.txt': 'a frog' });
-  assert.notEqual((await open()).computeSha256(), read);
-});
-
-test('captions in scripts without spaces are read character by character', async () => {
-  await write({ 'a.txt': '红色的心', 'b.txt': "the dragon's 心" }, 'a.png', 'b.png');
-  assert.deepEqual(captionsOf(await open()), ['红 色 的 心', "the dragon's 心"]);
-});
-
-test('images without captions are understood once, whether or not the recipe reads captions', async () => {
-  await write({ 'with/1.txt': 'a cat' }, 'with/1.png', 'without/1.png');
-  const listings = createListings();
-  for (const folder of ['without', 'with']) {
-    const request = { path: join(directory, folder), split: 'train' } as const;
-    const beforeRecipe = await inferFilesAt(request, listings);
-    const forRecipe = await inferFilesAt(
-      {
-        ...request,
-        recipe: { name: 'images', data: { image: { shape: [1, 1, 3], range: [0, 1] } } },
-      },
-      listings,
+describe('captions', () => {
+  test('names images without a caption, and corrupt or unrelated tables', async () => {
+    await write({ 'metadata.csv': 'file_name,text\na.png,a cat\n' }, 'a.png', 'b.png');
+    assert.match((await open()).notes!.join(' '), /1 image has no caption: b\.png\./);
+    await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });
+    await assert.rejects(
+      open(),
+      refused(
+        /has no caption for any of the images: its first row is about 'x\.png', .* is 'a\.png'/,
+      ),
     );
-    assert.equal(forRecipe === beforeRecipe, folder === 'without');
-  }
+    await write({ 'metadata.csv': 'id,words\na.png,a cat\n' });
+    assert.match(
+      said(await open()),
+      /Not used, although it names samples: metadata\.csv \(words\)/,
+    );
+    await rm(join(directory, 'metadata.csv'));
+    await write({ 'metadata.jsonl': 'null\n[1]\n' });
+    assert.match(said(await open()), /Left out: metadata\.jsonl/);
+    await write({ 'metadata.jsonl': '{"file_name":"a.png","text":"a cat"}\n{"file_name":' });
+    await assert.rejects(open(), refused(/metadata\.jsonl: line 2 is not JSON/));
+  });
+
+  test('the test split uses the training vocabulary and appears in preview grids', async () => {
+    await write(
+      {
+        'train/metadata.csv': 'file_name,text\na.png,a red cat\nb.png,a blue dog\n',
+        'test/metadata.csv': 'file_name,text\nc.png,a purple blue cat\n',
+      },
+      'train/a.png',
+      'train/b.png',
+      'test/c.png',
+    );
+    const train = await open();
+    const heldOut = await open({ split: 'test' });
+    assert.deepEqual(captionsOf(heldOut), ['a blue cat']);
+    await write({ 'test/metadata.csv': 'id\n1\n' });
+    assert.equal(
+      givenData(train, await open({ split: 'test' })).data.caption!.examples!.length,
+      2,
+      'without captions there, those of the training split',
+    );
+    const { names, examples } = givenData(train, heldOut).data.caption!;
+    assert.deepEqual(
+      examples!.map((tokens) => tokens.map((token) => names[token])),
+      [['a', 'blue', 'cat']],
+    );
+  });
+
+  test('one table above the split folders provides captions for both', async () => {
+    const table =
+      'file_name,text\ntrain/a.png,a red cat\ntest/a.png,a cat\ntest\\b.png,a red dog\n';
+    await write(
+      { 'metadata.csv': table, 'labels.csv': 'id,breed\na,x\n' },
+      'train/a.png',
+      'train/b.png',
+      'test/a.png',
+      'test/b.png',
+    );
+    const train = await open();
+    assert.deepEqual(
+      [captionsOf(train), captionsOf(await open({ split: 'test' }))],
+      [
+        ['a red cat', ''],
+        ['a cat', 'a red'],
+      ],
+    );
+    assert.match(said(train), /Not used, although it names samples: labels\.csv \(breed\)/);
+  });
+
+  test('do not change the data of a recipe that ignores them', async () => {
+    await write({}, 'a.png', 'b.png');
+    const recipe = { name: 'r', data: { image: { shape: [1, 1, 3], range: [0, 1] as const } } };
+    const before = (await open({ recipe })).computeSha256();
+    await write({ 'a.txt': 'a cat', 'b.txt': 'a dog' });
+    const after = await open({ recipe });
+    assert.deepEqual([after.computeSha256(), after.fields.length], [before, 1]);
+    const read = (await open()).computeSha256();
+    assert.notEqual(read, before);
+    await write({ 'b.txt': 'a frog' });
+    assert.notEqual((await open()).computeSha256(), read);
+  });
+
+  test('are tokenized by character in scripts without spaces', async () => {
+    await write({ 'a.txt': '红色的心', 'b.txt': "the dragon's 心" }, 'a.png', 'b.png');
+    assert.deepEqual(captionsOf(await open()), ['红 色 的 心', "the dragon's 心"]);
+  });
+
+  test('a folder without captions is scanned once, whatever the recipe', async () => {
+    await write({ 'with/1.txt': 'a cat' }, 'with/1.png', 'without/1.png');
+    const listings = createListings();
+    for (const folder of ['without', 'with']) {
+      const request = { path: join(directory, folder), split: 'train' } as const;
+      const beforeRecipe = await inferFilesAt(request, listings);
+      const forRecipe = await inferFilesAt(
+        {
+          ...request,
+          recipe: { name: 'images', data: { image: { shape: [1, 1, 3], range: [0, 1] } } },
+        },
+        listings,
+      );
+      assert.equal(forRecipe === beforeRecipe, folder === 'without');
+    }
+  });
 });

@@ -6,68 +6,75 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { dataInputs, type Recipe, standardized } from '@lockstep/shared';
 import { checkFields, checkValues, createSampleReader } from '../common/samples.ts';
 import { loadDataset } from '../plan-data.ts';
 import { npy, refused } from '../testing.ts';
 import { givenData } from './field-specs.ts';
 
-test('numbers have a mean and a deviation, of the samples that are trained on and have a value', async (context) => {
-  const folder = await mkdtemp(join(tmpdir(), 'lockstep-given-'));
-  context.after(() => rm(folder, { recursive: true }));
-  const path = join(folder, 'a.csv');
-  await writeFile(path, 'a,kind,same\n1,x,3\n?,y,3\n3,x,3\n5,,3\n');
-  const dataset = await loadDataset({ path, split: 'train' });
-  const { data } = givenData(dataset);
-  assert.deepEqual(data['a'], {
-    shape: [],
-    dtype: 'float32',
-    mean: 3,
-    deviation: Math.sqrt(8 / 3),
+describe('field statistics', () => {
+  test('computes mean and deviation over non-missing training values', async (context) => {
+    const folder = await mkdtemp(join(tmpdir(), 'lockstep-given-'));
+    context.after(() => rm(folder, { recursive: true }));
+    const path = join(folder, 'a.csv');
+    await writeFile(path, 'a,kind,same\n1,x,3\n?,y,3\n3,x,3\n5,,3\n');
+    const dataset = await loadDataset({ path, split: 'train' });
+    const { data } = givenData(dataset);
+    assert.deepEqual(data['a'], {
+      shape: [],
+      dtype: 'float32',
+      mean: 3,
+      deviation: Math.sqrt(8 / 3),
+    });
+    assert.deepEqual(data['same'], { shape: [], dtype: 'float32', mean: 3, deviation: 1 });
+    assert.deepEqual(data['kind'], { shape: [], dtype: 'int32', classes: 2, names: ['x', 'y'] });
+    const recipe = (spec: object): Recipe =>
+      ({ name: 'r', data: { a: { ...data['a'], ...spec } } }) as unknown as Recipe;
+    assert.throws(
+      () => checkFields(recipe({}), dataset),
+      refused(
+        /reads data\.a, which is missing in line 3 of .*a\.csv\. Fill in the value.*data\.a\.missing/,
+      ),
+    );
+    const filled = recipe({ missing: 'mean', standardize: true });
+    checkFields(filled, dataset);
+    assert.deepEqual(checkValues('r', dataInputs(filled), dataset, assert.fail), []);
+    const bytes = createSampleReader(dataInputs(filled), dataset).read(
+      [Uint32Array.of(0, 1, 3)],
+      new Uint8Array(12),
+    );
+    const values = new Float32Array(bytes.buffer);
+    assert.deepEqual([...values], [1, 3, 5]);
+    const half = Math.fround(-2 / Math.sqrt(8 / 3));
+    assert.deepEqual(
+      [...standardized({ mean: 3, deviation: Math.sqrt(8 / 3) }, values)],
+      [half, 0, -half],
+    );
+    const words = {
+      name: 'r',
+      data: { kind: { shape: [], dtype: 'float32' } },
+    } as unknown as Recipe;
+    assert.throws(
+      () => checkFields(words, dataset),
+      refused(
+        /has words there, which are 2 classes: x, y\. Make it \{ shape: \[\], dtype: 'int32'/,
+      ),
+    );
+
+    await writeFile(join(folder, 'x.npy'), npy('<f4', [2, 2], Float32Array.of(1, 10, 3, 30)));
+    const rows = givenData(await loadDataset({ path: join(folder, 'x.npy'), split: 'train' })).data[
+      'x'
+    ];
+    assert.deepEqual(rows, { shape: [2], dtype: 'float32', mean: [2, 20], deviation: [1, 10] });
+    assert.deepEqual(
+      [...standardized({ mean: [2, 20], deviation: [1, 10] }, Float32Array.of(1, 10, 3, 30))],
+      [-1, -1, 1, 1],
+    );
+
+    const wide = Array.from({ length: 2000 }, (_, column) => `a${column}`);
+    await writeFile(path, `${wide.join()}\n${wide.map(() => '1.5').join()}\n`);
+    const many = await loadDataset({ path, split: 'train' });
+    assert.throws(() => givenData(many), refused(/a\.csv has 2000 fields, which are too many/));
   });
-  assert.deepEqual(data['same'], { shape: [], dtype: 'float32', mean: 3, deviation: 1 });
-  assert.deepEqual(data['kind'], { shape: [], dtype: 'int32', classes: 2, names: ['x', 'y'] });
-  const recipe = (spec: object): Recipe =>
-    ({ name: 'r', data: { a: { ...data['a'], ...spec } } }) as unknown as Recipe;
-  assert.throws(
-    () => checkFields(recipe({}), dataset),
-    refused(
-      /reads data\.a, which is missing in line 3 of .*a\.csv\. Fill in the value.*data\.a\.missing/,
-    ),
-  );
-  const filled = recipe({ missing: 'mean', standardize: true });
-  checkFields(filled, dataset);
-  assert.deepEqual(checkValues('r', dataInputs(filled), dataset, assert.fail), []);
-  const bytes = createSampleReader(dataInputs(filled), dataset).read(
-    [Uint32Array.of(0, 1, 3)],
-    new Uint8Array(12),
-  );
-  const values = new Float32Array(bytes.buffer);
-  assert.deepEqual([...values], [1, 3, 5]);
-  const half = Math.fround(-2 / Math.sqrt(8 / 3));
-  assert.deepEqual(
-    [...standardized({ mean: 3, deviation: Math.sqrt(8 / 3) }, values)],
-    [half, 0, -half],
-  );
-  const words = { name: 'r', data: { kind: { shape: [], dtype: 'float32' } } } as unknown as Recipe;
-  assert.throws(
-    () => checkFields(words, dataset),
-    refused(/has words there, which are 2 classes: x, y\. Make it \{ shape: \[\], dtype: 'int32'/),
-  );
-
-  await writeFile(join(folder, 'x.npy'), npy('<f4', [2, 2], Float32Array.of(1, 10, 3, 30)));
-  const rows = givenData(await loadDataset({ path: join(folder, 'x.npy'), split: 'train' })).data[
-    'x'
-  ];
-  assert.deepEqual(rows, { shape: [2], dtype: 'float32', mean: [2, 20], deviation: [1, 10] });
-  assert.deepEqual(
-    [...standardized({ mean: [2, 20], deviation: [1, 10] }, Float32Array.of(1, 10, 3, 30))],
-    [-1, -1, 1, 1],
-  );
-
-  const wide = Array.from({ length: 2000 }, (_, column) => `a${column}`);
-  await writeFile(path, `${wide.join()}\n${wide.map(() => '1.5').join()}\n`);
-  const many = await loadDataset({ path, split: 'train' });
-  assert.throws(() => givenData(many), refused(/a\.csv has 2000 fields, which are too many/));
 });

@@ -41,8 +41,8 @@ const labelsOf = (dataset: Dataset): number[] => {
   return [...new Int32Array(out.buffer)];
 };
 
-describe('files', () => {
-  test('what is no image is passed over, and counted in one sentence', async () => {
+describe('image folder files', () => {
+  test('skips non-image files and logs their count', async () => {
     await write(
       'cats/a.PNG',
       'cats/Thumbs.db',
@@ -59,7 +59,7 @@ describe('files', () => {
   });
 
   test(
-    'a link to a folder is a folder, and one to a file a file',
+    'follows symbolic links to folders and files',
     { skip: process.platform === 'win32' && 'needs symbolic links' },
     async () => {
       await write('elsewhere/cats/a.png', 'set/dogs/b.png');
@@ -70,7 +70,7 @@ describe('files', () => {
     },
   );
 
-  test('images of which nobody could say what they belong to are refused', async () => {
+  test('rejects images whose class is ambiguous', async () => {
     await write('cats/a.png', 'loose.png');
     await assert.rejects(
       open(),
@@ -93,7 +93,7 @@ describe('files', () => {
     );
   });
 
-  test('a folder of something else is no class', async () => {
+  test('a folder without images is not a class', async () => {
     await write('cats/a.png', 'dogs/b.png', 'videos/c.mov');
     const dataset = await open();
     assert.match(dataset.source, /\(2 classes: cats, dogs\)$/);
@@ -101,7 +101,7 @@ describe('files', () => {
   });
 
   test(
-    'albums are read together, however deep, if a person says that folders are no classes',
+    'reads nested folders together when told that they are not classes',
     { skip: process.platform === 'win32' && 'needs symbolic links' },
     async () => {
       await write(
@@ -122,14 +122,14 @@ describe('files', () => {
     },
   );
 
-  test('a data set that lies deeper is found', async () => {
+  test('finds a data set in a subfolder', async () => {
     await write('notes.txt', 'download/pets/cats/a.png', 'download/pets/dogs/b.png');
     assert.deepEqual(labelsOf(await open()), [0, 1]);
   });
 });
 
-describe('splits', () => {
-  test('a class has one number in all splits, whatever the case of its letters', async () => {
+describe('image folder splits', () => {
+  test('a class has the same index in all splits, regardless of case', async () => {
     await write(
       'train/birds/a.png',
       'train/cats/a.png',
@@ -162,7 +162,7 @@ describe('splits', () => {
     });
   }
 
-  test('train/ is a class beside other folders of images, unless a person says that it is a split', async () => {
+  test('train/ beside other image folders is a class, unless declared a split', async () => {
     await write('bus/a.png', 'car/a.png', 'train/a.png');
     const dataset = await open();
     assert.deepEqual(labelsOf(dataset), [0, 1, 2]);
@@ -175,7 +175,7 @@ describe('splits', () => {
     await assert.rejects(open({ split: 'test' }), refused(/has no test split\. .*--hold-out 0\.1/));
   });
 
-  test('folders beside two splits are left out with a word, and --folders classes reads all of them', async () => {
+  test('skips and logs folders beside two splits, unless --folders classes is given', async () => {
     await write('train/a.png', 'test/a.png', 'val/a.png', 'samples/a.png');
     const dataset = await open();
     assert.equal(dataset.count, 1);
@@ -197,7 +197,7 @@ describe('splits', () => {
     },
   );
 
-  test('an image outside of the classes is refused, or left out with a warning', async () => {
+  test('an image outside the class folders is rejected or skipped with a warning', async () => {
     await write('train/cats/a.png', 'train/loose.png', 'test/cats/b.png');
     await assert.rejects(
       open(),

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { PNG } from 'pngjs';
 import { loadDataset } from '../plan-data.ts';
 import { idx, npy, refused, writeFiles } from '../testing.ts';
@@ -55,17 +55,22 @@ const cases: Readonly<
   ],
 };
 
-for (const [name, [files, kind, why]] of Object.entries(cases)) {
-  test(`${name} are for a model of ${kind}`, async () => {
-    const path = join(directory, name);
-    await writeFiles(path, files);
-    assert.deepEqual(await describeData(join(path, 'data')), { kind, why });
-    const dataset = await loadDataset({ path: join(path, 'data'), split: 'train' });
-    assert.equal(dataset.fields[0]!.name === 'tokens', kind === 'text');
-    dataset.close();
-  });
-}
+describe('data kind inference', () => {
+  for (const [name, [files, kind, why]] of Object.entries(cases)) {
+    test(`detects ${name} as ${kind}`, async () => {
+      const path = join(directory, name);
+      await writeFiles(path, files);
+      assert.deepEqual(await describeData(join(path, 'data')), { kind, why });
+      const dataset = await loadDataset({ path: join(path, 'data'), split: 'train' });
+      assert.equal(dataset.fields[0]!.name === 'tokens', kind === 'text');
+      dataset.close();
+    });
+  }
 
-test('what is no data is refused as it is when it is opened', async () => {
-  await assert.rejects(describeData(join(directory, 'nowhere')), refused(/there is no such file/));
+  test("rejects a missing path with the loader's error", async () => {
+    await assert.rejects(
+      describeData(join(directory, 'nowhere')),
+      refused(/there is no such file/),
+    );
+  });
 });

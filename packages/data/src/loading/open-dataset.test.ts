@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { loadDataset, planData } from '../plan-data.ts';
@@ -38,33 +38,35 @@ const cases = [
   ['a folder of texts', true, 'data', { 'data/one.txt': text, 'data/two.txt': text }],
 ] as const;
 
-for (const [name, expected, given, files] of cases)
-  test(`${name}: ${expected ? 'a' : 'no'} test split, as opening it shows`, async (t) => {
+describe('hasTestSplit', () => {
+  for (const [name, expected, given, files] of cases)
+    test(`${name}: predicts ${expected ? 'a' : 'no'} test split, in agreement with loading`, async (t) => {
+      const place = await mkdtemp(join(tmpdir(), 'lockstep-split-'));
+      t.after(() => rm(place, { recursive: true }));
+      await writeFiles(place, files);
+      const isTable = name.includes('table');
+      const request = {
+        path: join(place, given),
+        split: 'test',
+        ...(isTable && { table: { hasTarget: true, target: 'kind' } }),
+      } as const;
+      const opened = await loadDataset(request).catch(() => undefined);
+      opened?.close();
+      assert.deepEqual(
+        [await hasTestSplit(await planData(request)), opened !== undefined],
+        [expected, expected],
+      );
+      assert.equal(await hasTestSplit(await planData({ ...request, holdOut: 0.1 })), true);
+    });
+
+  test('does not execute a data module', async (t) => {
     const place = await mkdtemp(join(tmpdir(), 'lockstep-split-'));
     t.after(() => rm(place, { recursive: true }));
-    await writeFiles(place, files);
-    const isTable = name.includes('table');
-    const request = {
-      path: join(place, given),
-      split: 'test',
-      ...(isTable && { table: { hasTarget: true, target: 'kind' } }),
-    } as const;
-    const opened = await loadDataset(request).catch(() => undefined);
-    opened?.close();
-    assert.deepEqual(
-      [await hasTestSplit(await planData(request)), opened !== undefined],
-      [expected, expected],
+    await writeFiles(place, { 'data.mjs': 'globalThis.wasAskedForSplit = true;' });
+    assert.equal(
+      await hasTestSplit(await planData({ path: join(place, 'data.mjs'), split: 'test' })),
+      false,
     );
-    assert.equal(await hasTestSplit(await planData({ ...request, holdOut: 0.1 })), true);
+    assert.equal('wasAskedForSplit' in globalThis, false);
   });
-
-test('a data module is not run to find out', async (t) => {
-  const place = await mkdtemp(join(tmpdir(), 'lockstep-split-'));
-  t.after(() => rm(place, { recursive: true }));
-  await writeFiles(place, { 'data.mjs': 'globalThis.wasAskedForSplit = true;' });
-  assert.equal(
-    await hasTestSplit(await planData({ path: join(place, 'data.mjs'), split: 'test' })),
-    false,
-  );
-  assert.equal('wasAskedForSplit' in globalThis, false);
 });

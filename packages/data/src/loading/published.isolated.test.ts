@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, test } from 'node:test';
+import { afterEach, beforeEach, describe, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import type { Dataset, Split } from '../common/dataset.ts';
 import { newestReading } from '../legacy/former-rules.ts';
@@ -24,44 +24,6 @@ afterEach(() => rm(directory, { recursive: true, force: true }));
 const open = (path = '.', split: Split = 'train'): Promise<Dataset> =>
   loadDataset({ path: join(directory, path), split });
 const images = idx([2, 2, 2], Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8));
-
-test('EMNIST: several sets in one directory, of which one file names one', async () => {
-  const files = (set: string, first: number): Record<string, Uint8Array> => ({
-    [`emnist-${set}-train-images-idx3-ubyte.gz`]: gzipSync(images),
-    [`emnist-${set}-train-labels-idx1-ubyte.gz`]: gzipSync(idx([2], Uint8Array.of(first, 26))),
-    [`emnist-${set}-test-images-idx3-ubyte.gz`]: gzipSync(images),
-  });
-  await writeFiles(directory, files('letters', 1));
-  const dataset = await open();
-  assert.deepEqual([valuesOf(dataset, 'label'), valuesOf(dataset, 'image').length], [[1, 26], 8]);
-  const upright = [1, 3, 2, 4, 5, 7, 6, 8];
-  for (const each of [dataset, await open('.', 'test')])
-    assert.deepEqual(valuesOf(each, 'image'), upright);
-  const resume = (stored: StoredData) => loadDataset({ path: directory, split: 'train', stored });
-  assert.deepEqual(
-    valuesOf(await resume(await storedBy({ path: directory, split: 'train' })), 'image'),
-    upright,
-  );
-  // A run of 0.9.0 has no decision on it.
-  const former = await resume({ reading: newestReading, decisions: [] });
-  assert.deepEqual(valuesOf(former, 'image'), [1, 2, 3, 4, 5, 6, 7, 8]);
-  assert.notEqual(
-    former.computeSha256(() => {}),
-    dataset.computeSha256(() => {}),
-  );
-  assert.equal((await open('.', 'test')).count, 2);
-  await writeFiles(directory, files('digits', 7));
-  await assert.rejects(
-    open(),
-    refused(
-      /holds several data sets: emnist-digits, emnist-letters\. .*--data \S+emnist-digits-test-images/,
-    ),
-  );
-  assert.deepEqual(
-    valuesOf(await open('emnist-digits-test-images-idx3-ubyte.gz'), 'label'),
-    [7, 26],
-  );
-});
 
 const pixelNames = Array.from({ length: 81 }, (_, index) => `pixel${index}`);
 const pixelsIn = (row: number) => pixelNames.map((_, index) => (row + index) % 256);
@@ -83,144 +45,187 @@ const tables: Record<string, [string[], (row: number) => unknown[], number[]?]> 
     [0, 1],
   ],
 };
-for (const [name, [names, cellsOf, labels]] of Object.entries(tables))
-  test(`a table of pixels with ${name}`, async () => {
-    const text = [names, cellsOf(0), cellsOf(1)].map((cells) => `${cells.join()}\n`).join('');
-    await writeFiles(directory, { 'train.csv': Buffer.from(text), 'test.csv': Buffer.from(text) });
-    const dataset = await open();
-    assert.match(dataset.decisions!.map(({ summary }) => summary).join(), /neither pixels nor/);
-    const stored = await storedBy({ path: directory, split: 'train' });
-    const resumed = await loadDataset({ path: directory, split: 'train', stored });
-    for (const each of [dataset, resumed, await open('.', 'test')]) {
-      assert.deepEqual(valuesOf(each, 'image'), [...pixelsIn(0), ...pixelsIn(1)]);
-      assert.deepEqual(each.fields.length > 1 ? valuesOf(each, 'label') : undefined, labels);
-    }
-  });
-
-test('QMNIST: labels are the first of several numbers', async () => {
-  const labels = Buffer.alloc(2 * 8 * 4, 1);
-  labels.writeInt32BE(5, 0);
-  labels.writeInt32BE(9, 32);
-  await writeFiles(directory, {
-    'qmnist-train-images-idx3-ubyte': images,
-    'qmnist-train-labels-idx2-int': idx([2, 8], labels, 0x0c),
-  });
-  assert.deepEqual(valuesOf(await open(), 'label'), [5, 9]);
-});
-
-test('IDX files that were unpacked into folders of their names', async () => {
-  await writeFiles(directory, { 'train-images-idx3-ubyte/train-images-idx3-ubyte': images });
-  assert.deepEqual(valuesOf(await open(), 'image'), [1, 2, 3, 4, 5, 6, 7, 8]);
-});
-
-test('CIFAR-100: the label is that of the fine class', async () => {
-  const record = (superclass: number, label: number): Buffer =>
-    Buffer.from([
-      superclass,
-      label,
-      ...[10, 20, 30].flatMap((level) => Array<number>(1024).fill(level)),
-    ]);
-  const names = {
-    'fine_label_names.txt': 'apple\nbear\n\n',
-    'coarse_label_names.txt': 'fruit\r\nbeasts\r\n',
-  };
-  await writeFiles(directory, {
-    'train.bin': Buffer.concat([record(11, 49), record(3, 88)]),
-    'test.bin': record(1, 2),
-    ...names,
-  });
-  const dataset = await open();
-  assert.deepEqual(
-    dataset.fields.map((field) => field.names),
-    [undefined, ['fruit', 'beasts'], ['apple', 'bear']],
-  );
-  assert.deepEqual(
-    [valuesOf(dataset, 'superclass'), valuesOf(dataset, 'label')],
-    [
-      [11, 3],
-      [49, 88],
-    ],
-  );
-  assert.deepEqual(valuesOf(dataset, 'image').slice(0, 6), [10, 20, 30, 10, 20, 30]);
-  assert.deepEqual(valuesOf(await open('.', 'test'), 'label'), [2]);
-});
-
-test("CIFAR-10's version for Python is named as such", async () => {
-  await writeFiles(directory, { data_batch_1: 'x', 'batches.meta': 'x' });
-  await assert.rejects(
-    open(),
-    refused(/this is CIFAR-10's version for Python\. Fetch the binary version/),
-  );
-});
 
 const kaggle = 'label,pixel0,pixel1,pixel2,pixel3\n7,0,128,255,1\n2,9,8,7,6\n';
 
-test("Kaggle's MNIST: a table, whose test split may have no labels", async () => {
-  await writeFiles(directory, {
-    'train.csv': kaggle,
-    'test.csv': 'pixel0,pixel1,pixel2,pixel3\n4,3,2,1\n',
-    'sample_submission.csv': 'a,b\n1,2\n',
-  });
-  for (const path of ['.', 'train.csv']) {
-    const dataset = await open(path);
+describe('published data sets', () => {
+  test('EMNIST: selects one of several sets in a directory by file', async () => {
+    const files = (set: string, first: number): Record<string, Uint8Array> => ({
+      [`emnist-${set}-train-images-idx3-ubyte.gz`]: gzipSync(images),
+      [`emnist-${set}-train-labels-idx1-ubyte.gz`]: gzipSync(idx([2], Uint8Array.of(first, 26))),
+      [`emnist-${set}-test-images-idx3-ubyte.gz`]: gzipSync(images),
+    });
+    await writeFiles(directory, files('letters', 1));
+    const dataset = await open();
+    assert.deepEqual([valuesOf(dataset, 'label'), valuesOf(dataset, 'image').length], [[1, 26], 8]);
+    const upright = [1, 3, 2, 4, 5, 7, 6, 8];
+    for (const each of [dataset, await open('.', 'test')])
+      assert.deepEqual(valuesOf(each, 'image'), upright);
+    const resume = (stored: StoredData) => loadDataset({ path: directory, split: 'train', stored });
     assert.deepEqual(
-      [valuesOf(dataset, 'label'), valuesOf(dataset, 'image')],
+      valuesOf(await resume(await storedBy({ path: directory, split: 'train' })), 'image'),
+      upright,
+    );
+    // A run of 0.9.0 has no decision on it.
+    const former = await resume({ reading: newestReading, decisions: [] });
+    assert.deepEqual(valuesOf(former, 'image'), [1, 2, 3, 4, 5, 6, 7, 8]);
+    assert.notEqual(
+      former.computeSha256(() => {}),
+      dataset.computeSha256(() => {}),
+    );
+    assert.equal((await open('.', 'test')).count, 2);
+    await writeFiles(directory, files('digits', 7));
+    await assert.rejects(
+      open(),
+      refused(
+        /holds several data sets: emnist-digits, emnist-letters\. .*--data \S+emnist-digits-test-images/,
+      ),
+    );
+    assert.deepEqual(
+      valuesOf(await open('emnist-digits-test-images-idx3-ubyte.gz'), 'label'),
+      [7, 26],
+    );
+  });
+  for (const [name, [names, cellsOf, labels]] of Object.entries(tables))
+    test(`reads a table of pixels with ${name}`, async () => {
+      const text = [names, cellsOf(0), cellsOf(1)].map((cells) => `${cells.join()}\n`).join('');
+      await writeFiles(directory, {
+        'train.csv': Buffer.from(text),
+        'test.csv': Buffer.from(text),
+      });
+      const dataset = await open();
+      assert.match(dataset.decisions!.map(({ summary }) => summary).join(), /neither pixels nor/);
+      const stored = await storedBy({ path: directory, split: 'train' });
+      const resumed = await loadDataset({ path: directory, split: 'train', stored });
+      for (const each of [dataset, resumed, await open('.', 'test')]) {
+        assert.deepEqual(valuesOf(each, 'image'), [...pixelsIn(0), ...pixelsIn(1)]);
+        assert.deepEqual(each.fields.length > 1 ? valuesOf(each, 'label') : undefined, labels);
+      }
+    });
+
+  test('QMNIST: takes the first of several label columns', async () => {
+    const labels = Buffer.alloc(2 * 8 * 4, 1);
+    labels.writeInt32BE(5, 0);
+    labels.writeInt32BE(9, 32);
+    await writeFiles(directory, {
+      'qmnist-train-images-idx3-ubyte': images,
+      'qmnist-train-labels-idx2-int': idx([2, 8], labels, 0x0c),
+    });
+    assert.deepEqual(valuesOf(await open(), 'label'), [5, 9]);
+  });
+
+  test('reads IDX files unpacked into folders of the same name', async () => {
+    await writeFiles(directory, { 'train-images-idx3-ubyte/train-images-idx3-ubyte': images });
+    assert.deepEqual(valuesOf(await open(), 'image'), [1, 2, 3, 4, 5, 6, 7, 8]);
+  });
+
+  test('CIFAR-100: uses the fine labels', async () => {
+    const record = (superclass: number, label: number): Buffer =>
+      Buffer.from([
+        superclass,
+        label,
+        ...[10, 20, 30].flatMap((level) => Array<number>(1024).fill(level)),
+      ]);
+    const names = {
+      'fine_label_names.txt': 'apple\nbear\n\n',
+      'coarse_label_names.txt': 'fruit\r\nbeasts\r\n',
+    };
+    await writeFiles(directory, {
+      'train.bin': Buffer.concat([record(11, 49), record(3, 88)]),
+      'test.bin': record(1, 2),
+      ...names,
+    });
+    const dataset = await open();
+    assert.deepEqual(
+      dataset.fields.map((field) => field.names),
+      [undefined, ['fruit', 'beasts'], ['apple', 'bear']],
+    );
+    assert.deepEqual(
+      [valuesOf(dataset, 'superclass'), valuesOf(dataset, 'label')],
       [
-        [7, 2],
-        [0, 128, 255, 1, 9, 8, 7, 6],
+        [11, 3],
+        [49, 88],
       ],
     );
-    assert.deepEqual(dataset.fields[0]!.shape, [2, 2]);
-    const heldOut = await open(path, 'test');
-    assert.deepEqual([heldOut.fields.length, valuesOf(heldOut, 'image')], [1, [4, 3, 2, 1]]);
-  }
-});
-
-test('a table is the same however a spreadsheet or a program saved it', async () => {
-  const forms: Record<string, string | Buffer> = {
-    'a byte-order mark and Windows lines': `\uFEFF${kaggle.replaceAll('\n', '\r\n')}`,
-    semicolons: kaggle.replaceAll(',', ';'),
-    'tabs, in UTF-16': Buffer.from(`\uFEFF${kaggle.replaceAll(',', '\t')}`, 'utf16le'),
-    quotes: kaggle.replaceAll(/[^,\n]+/g, '"$&"'),
-    'a title and empty rows': `Digits,,,,\n,,,,\n${kaggle}\n,,,,\n`,
-    'fractions of zero': kaggle.replaceAll(/\b(\d+)\b(?=[,\n])/g, '$1.0'),
-    'commas at the ends of rows': kaggle.replaceAll('\n', ',\n'),
-    'lines of old Macs': kaggle.replaceAll('\n', '\r'),
-    'no names': kaggle.slice(kaggle.indexOf('\n') + 1),
-    'the label last': 'pixel0,pixel1,pixel2,pixel3,class\n0,128,255,1,7\n9,8,7,6,2\n',
-    compressed: gzipSync(kaggle),
-  };
-  for (const [form, content] of Object.entries(forms)) {
-    const name = form === 'compressed' ? 'digits.csv.gz' : 'digits.csv';
-    await writeFiles(directory, { [name]: content });
-    const dataset = await open(name);
-    assert.deepEqual(
-      [valuesOf(dataset, 'label'), valuesOf(dataset, 'image')],
-      [
-        [7, 2],
-        [0, 128, 255, 1, 9, 8, 7, 6],
-      ],
-      form,
-    );
-  }
-});
-
-for (const [what, content, says] of [
-  [
-    'a number that is no pixel',
-    kaggle.replace('255', '256'),
-    /line 2, column 4 holds no whole number from 0 to 255/,
-  ],
-  [
-    'a first row that is damaged',
-    kaggle.replace('7,', 'n/a,'),
-    /line 2, column 1 holds no whole number/,
-  ],
-  ['a row that is cut', kaggle.slice(0, -3), /line 3 has 4 columns, and the first row 5/],
-  ['no numbers', 'a,b\n', /it has no rows below its names/],
-] as const) {
-  test(`a table with ${what} is refused`, async () => {
-    await writeFiles(directory, { 'digits.csv': content });
-    await assert.rejects(open('digits.csv'), refused(says));
+    assert.deepEqual(valuesOf(dataset, 'image').slice(0, 6), [10, 20, 30, 10, 20, 30]);
+    assert.deepEqual(valuesOf(await open('.', 'test'), 'label'), [2]);
   });
-}
+
+  test('CIFAR-10: rejects the Python version and points to the binary one', async () => {
+    await writeFiles(directory, { data_batch_1: 'x', 'batches.meta': 'x' });
+    await assert.rejects(
+      open(),
+      refused(/this is CIFAR-10's version for Python\. Fetch the binary version/),
+    );
+  });
+
+  test('Kaggle MNIST: reads a table whose test split has no labels', async () => {
+    await writeFiles(directory, {
+      'train.csv': kaggle,
+      'test.csv': 'pixel0,pixel1,pixel2,pixel3\n4,3,2,1\n',
+      'sample_submission.csv': 'a,b\n1,2\n',
+    });
+    for (const path of ['.', 'train.csv']) {
+      const dataset = await open(path);
+      assert.deepEqual(
+        [valuesOf(dataset, 'label'), valuesOf(dataset, 'image')],
+        [
+          [7, 2],
+          [0, 128, 255, 1, 9, 8, 7, 6],
+        ],
+      );
+      assert.deepEqual(dataset.fields[0]!.shape, [2, 2]);
+      const heldOut = await open(path, 'test');
+      assert.deepEqual([heldOut.fields.length, valuesOf(heldOut, 'image')], [1, [4, 3, 2, 1]]);
+    }
+  });
+
+  test('a table reads the same in any CSV dialect', async () => {
+    const forms: Record<string, string | Buffer> = {
+      'a byte-order mark and Windows lines': `\uFEFF${kaggle.replaceAll('\n', '\r\n')}`,
+      semicolons: kaggle.replaceAll(',', ';'),
+      'tabs, in UTF-16': Buffer.from(`\uFEFF${kaggle.replaceAll(',', '\t')}`, 'utf16le'),
+      quotes: kaggle.replaceAll(/[^,\n]+/g, '"$&"'),
+      'a title and empty rows': `Digits,,,,\n,,,,\n${kaggle}\n,,,,\n`,
+      'fractions of zero': kaggle.replaceAll(/\b(\d+)\b(?=[,\n])/g, '$1.0'),
+      'commas at the ends of rows': kaggle.replaceAll('\n', ',\n'),
+      'lines of old Macs': kaggle.replaceAll('\n', '\r'),
+      'no names': kaggle.slice(kaggle.indexOf('\n') + 1),
+      'the label last': 'pixel0,pixel1,pixel2,pixel3,class\n0,128,255,1,7\n9,8,7,6,2\n',
+      compressed: gzipSync(kaggle),
+    };
+    for (const [form, content] of Object.entries(forms)) {
+      const name = form === 'compressed' ? 'digits.csv.gz' : 'digits.csv';
+      await writeFiles(directory, { [name]: content });
+      const dataset = await open(name);
+      assert.deepEqual(
+        [valuesOf(dataset, 'label'), valuesOf(dataset, 'image')],
+        [
+          [7, 2],
+          [0, 128, 255, 1, 9, 8, 7, 6],
+        ],
+        form,
+      );
+    }
+  });
+
+  for (const [what, content, says] of [
+    [
+      'a number that is no pixel',
+      kaggle.replace('255', '256'),
+      /line 2, column 4 holds no whole number from 0 to 255/,
+    ],
+    [
+      'a first row that is damaged',
+      kaggle.replace('7,', 'n/a,'),
+      /line 2, column 1 holds no whole number/,
+    ],
+    ['a row that is cut', kaggle.slice(0, -3), /line 3 has 4 columns, and the first row 5/],
+    ['no numbers', 'a,b\n', /it has no rows below its names/],
+  ] as const) {
+    test(`a table with ${what} is refused`, async () => {
+      await writeFiles(directory, { 'digits.csv': content });
+      await assert.rejects(open('digits.csv'), refused(says));
+    });
+  }
+});

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { argumentsSchema } from '@lockstep/shared';
 import type { TableChoices } from '../common/data-request.ts';
 import type { Dataset } from '../common/dataset.ts';
@@ -110,229 +110,237 @@ const inputs: Readonly<Record<string, Columns>> = {
   },
 };
 
-for (const [wanted, columns] of Object.entries(inputs))
-  test(`columns of public tables that are: ${wanted}`, async () => {
-    const schema = schemaOf(await open({ ...columns, width: measured, kind }))!;
-    assert.deepEqual(
-      schema.columns
-        .slice(0, -2)
-        .map(({ name, role, type }) => [name, role === 'ignored' ? role : type]),
-      Object.keys(columns).map((name, index) => [name || `column${index + 1}`, wanted]),
-    );
-  });
-
-test('the target is found by the test split, by its name, or as the last, and the log says so', async () => {
-  const binary = oneOf(0, 1);
-  for (const [columns, target] of [
-    [{ Survived: binary, Fare: measured, Embarked: kind }, 'Survived'],
-    [{ X: binary, Y: binary, wind: measured, area: measured }, 'area'],
-    [{ y: measured, x1: measured }, 'y'],
-    [{ class: kind, target: measured, age: measured }, 'target'],
-    [{ id: (row) => row, diagnosis: kind, radius: measured, 'Unnamed: 32': () => '' }, 'diagnosis'],
-    [{ length: measured, kind, Id: (row) => row, day: oneOf('2020-01-01', '2020-01-02') }, 'kind'],
-    [{ x: (row) => row, square: (row) => row * row }, 'square'],
-    [{ n: (row) => row, square: (row) => row * row }, 'square'],
-  ] satisfies [Columns, string][]) {
-    const dataset = await open(columns);
-    assert.equal(targetOf(dataset).name, target);
-    assert.match(said(dataset), new RegExp(`^The target is the column '${target}', which `));
-  }
-  assert.equal(
-    targetOf(await open({ a: kind, b: measured }, {}, { fields: 'label=a' })).name,
-    'label',
-  );
-  assert.equal(
-    targetOf(await open({ 'size (cm)': measured, kind }, { target: 'SIZE cm' })).name,
-    'size_cm',
-  );
-  const contest = await folderWith({
-    'train.csv': csv({ won: binary, price: measured }),
-    'test.csv': csv({ price: measured }),
-  });
-  assert.equal(targetOf(await openAt(contest)).name, 'won');
-  await assert.rejects(
-    openAt(contest, {}, { split: 'test' }),
-    refused(/test\.csv has no column 'won'.*--hold-out 0\.1.* predict --data/),
-  );
-});
-
-test('a target of few whole numbers is classes, sorted by size, unless it is said to be a number', async () => {
-  for (const [cell, names] of [
-    [oneOf(-1, 1), ['-1', '1']],
-    [oneOf(10, 9, 3), ['3', '9', '10']],
-    [oneOf('0.0', '1', '1.0', 'NA'), ['0', '1']],
-    [oneOf(0.5, 1, 1.5), undefined],
-    [(row) => row % 28, undefined],
-  ] satisfies [Columns[string], string[] | undefined][])
-    assert.deepEqual(targetOf(await open({ width: measured, quality: cell })).names, names);
-  assert.equal(
-    targetOf(await open({ width: measured, quality: oneOf(3, 4) }, { columns: 'quality=number' }))
-      .dtype,
-    'float32',
-  );
-  const rare = await open({ amount: measured, fraud: (row) => Number(row < 3) });
-  assert.match(said(rare), /It holds 2 classes: '0' 95%, '1' 5%\./);
-  assert.deepEqual(givenData(rare).target, {
-    field: 'fraud',
-    column: 'fraud',
-    classCounts: [57, 3],
-  });
-});
-
-test('rows without a target are left out, and cells that are no numbers are missing: the log quotes both', async () => {
-  const dataset = await open({
-    width: (row) => (row === 7 ? '<5' : measured(row)),
-    price: (row) => (row === 2 ? 'ask' : row * 1.5),
-  });
-  assert.equal(dataset.count, 59);
-  assert.deepEqual(valuesOf(dataset, 'width').slice(5, 7), [measured(6), NaN]);
-  assert.match(said(dataset), /the target is missing in 1 row, first in line 4 \('ask'\)/);
-  assert.match(said(dataset), /'width' holds no number in 1 row, first '<5' in line 9/);
-});
-
-test('each decision has an option, and a stored run follows what it stored', async () => {
-  const path = await folderWith({
-    'a.csv': csv({
-      Id: (row) => row,
-      'zip, home': oneOf(10_115, 501),
-      day: oneOf('1/2/2020', '1/3/2020'),
-      a: measured,
-      kind,
-    }),
-  });
-  const chosen = await openAt(path, {
-    columns: 'Id=number,zip, home=category,day=date-dmy,a=ignore',
-  });
-  const fieldsOf = ({ fields }: Dataset): unknown[] =>
-    fields.map(({ name, names }) => names ?? name);
-  assert.deepEqual(fieldsOf(chosen), ['Id', ['501', '10115'], 'day', ['ash', 'elm', 'oak']]);
-  assert.deepEqual(valuesOf(chosen, 'day').slice(0, 5), [18_293, 2, 1, 5, 0]);
-  const { stored } = chosen;
-  const resumed = await openAt(path, {}, { stored });
-  assert.deepEqual(
-    [fieldsOf(resumed), resumed.computeSha256()],
-    [fieldsOf(chosen), chosen.computeSha256()],
-  );
-  assert.notEqual((await openAt(path)).computeSha256(), chosen.computeSha256());
-
-  const thousands = await folderWith({ 'a.csv': 'a;b\n1.234;x\n2.345;y\n' });
-  await assert.rejects(
-    openAt(thousands),
-    refused(/line 2 holds '1\.234'.* --decimal point, or --decimal comma/),
-  );
-  assert.deepEqual(valuesOf(await openAt(thousands, { decimal: 'comma' })), [1234, 2345]);
-  await assert.rejects(
-    openAt(path, { columns: 'zap=number' }),
-    refused(/has no column 'zap' for --columns\. Its columns are Id, zip, home/),
-  );
-  await assert.rejects(
-    openAt(path, { columns: 'Id=numeric,a=ignore' }),
-    refused(/has no column 'Id=numeric,a'/),
-  );
-  await assert.rejects(
-    openAt(path, { target: 'day' }),
-    refused(/'day' cannot be predicted: it holds dates \('1\/2\/2020'\)/),
-  );
-  await assert.rejects(
-    open({ Id: (row) => row, kind }),
-    refused(/from which 'kind' could be predicted: 'Id' is an identifier.* --columns Id=number/),
-  );
-});
-
-test('no name and no content of a column makes a description that workers would refuse', async () => {
-  const named = [
-    'tf',
-    'step',
-    'real',
-    'networks',
-    'constructor',
-    'toString',
-    'image',
-    'caption',
-    '长',
-    '宽',
-    'x'.repeat(300),
-  ];
-  const long = (column: number) => (row: number) =>
-    `${column} ${row % 900} ${'word '.repeat(column === 0 ? 80 : 8)}`;
-  const columns = Object.fromEntries(
-    named.map((name, column) => [name, column < 4 ? long(column) : measured]),
-  );
-  const dataset = await openAt(await folderWith({ 'a.csv': csv({ ...columns, kind }, 1800) }));
-  const { data } = argumentsSchema.parse({ ...givenData(dataset), settings: {} });
-  assert.equal(dataset.fields.length, named.length + 1);
-  for (const { name, names } of dataset.fields)
-    assert.deepEqual((data[name] as { names?: string[] }).names, names);
-  assert.match(said(dataset), /'tf' holds categories that the model does not learn in \d+ rows/);
-});
-
-test('the test split is read by the schema of the training split, whatever the order and the marks of its columns', async () => {
-  const path = await folderWith({
-    'train.csv': csv({ width: measured, doors: oneOf(2, '5more'), label: oneOf(3, 7) }),
-    'test.csv': 'Label;doors;width\n7;2;1,5\n8;4;2\n',
-  });
-  const heldOut = await openAt(path, {}, { split: 'test' });
-  assert.deepEqual(
-    heldOut.fields.map(({ name }) => valuesOf(heldOut, name)),
-    [
-      [1.5, 2],
-      [0, -1],
-      [1, -1],
-    ],
-  );
-  assert.match(
-    said(heldOut),
-    /'label' holds classes that the model does not learn in 1 row, first '8' in line 3\. Such cells count as wrong/,
-  );
-});
-
 const few = (row: number): number => (row * 7) % 5;
 const letter = oneOf('x', 'y', 'z');
-for (const [name, first, other, isRival] of [
-  ['Wine', (row: number) => 1 + Math.floor(row / 20), measured, true],
-  ['Letter', kind, few, true],
-  ['Mushroom', oneOf('p', 'e'), letter, true],
-  ['Car', kind, letter, false],
-  ['Wisconsin', few, few, false],
-] as const)
-  test(`a first column that looks more like the target than the last is named: ${name}`, async () => {
-    const columns = { a: first, b: other, c: other, d: other };
-    assert.match(
-      warnings(await open(columns)).join(),
-      isRival ? /'a' holds classes, .* --target a\./ : /^$/,
+
+describe('table schema inference', () => {
+  for (const [wanted, columns] of Object.entries(inputs))
+    test(`classifies typical columns of public tables as ${wanted}`, async () => {
+      const schema = schemaOf(await open({ ...columns, width: measured, kind }))!;
+      assert.deepEqual(
+        schema.columns
+          .slice(0, -2)
+          .map(({ name, role, type }) => [name, role === 'ignored' ? role : type]),
+        Object.keys(columns).map((name, index) => [name || `column${index + 1}`, wanted]),
+      );
+    });
+
+  test('finds the target by test split, name or last position, and logs how', async () => {
+    const binary = oneOf(0, 1);
+    for (const [columns, target] of [
+      [{ Survived: binary, Fare: measured, Embarked: kind }, 'Survived'],
+      [{ X: binary, Y: binary, wind: measured, area: measured }, 'area'],
+      [{ y: measured, x1: measured }, 'y'],
+      [{ class: kind, target: measured, age: measured }, 'target'],
+      [
+        { id: (row) => row, diagnosis: kind, radius: measured, 'Unnamed: 32': () => '' },
+        'diagnosis',
+      ],
+      [
+        { length: measured, kind, Id: (row) => row, day: oneOf('2020-01-01', '2020-01-02') },
+        'kind',
+      ],
+      [{ x: (row) => row, square: (row) => row * row }, 'square'],
+      [{ n: (row) => row, square: (row) => row * row }, 'square'],
+    ] satisfies [Columns, string][]) {
+      const dataset = await open(columns);
+      assert.equal(targetOf(dataset).name, target);
+      assert.match(said(dataset), new RegExp(`^The target is the column '${target}', which `));
+    }
+    assert.equal(
+      targetOf(await open({ a: kind, b: measured }, {}, { fields: 'label=a' })).name,
+      'label',
     );
-    assert.deepEqual(warnings(await open(columns, { target: 'd' })), []);
+    assert.equal(
+      targetOf(await open({ 'size (cm)': measured, kind }, { target: 'SIZE cm' })).name,
+      'size_cm',
+    );
+    const contest = await folderWith({
+      'train.csv': csv({ won: binary, price: measured }),
+      'test.csv': csv({ price: measured }),
+    });
+    assert.equal(targetOf(await openAt(contest)).name, 'won');
+    await assert.rejects(
+      openAt(contest, {}, { split: 'test' }),
+      refused(/test\.csv has no column 'won'.*--hold-out 0\.1.* predict --data/),
+    );
   });
 
-test('the class of a ticket is no target beside what happened to its holder', async () => {
-  for (const name of ['survived', 'satisfaction'])
-    assert.match(
-      said(await open({ [name]: oneOf(0, 1), age: measured, class: kind })),
-      new RegExp(`target is the column '${name}'`),
+  test('treats a target of few integers as classes, unless declared numeric', async () => {
+    for (const [cell, names] of [
+      [oneOf(-1, 1), ['-1', '1']],
+      [oneOf(10, 9, 3), ['3', '9', '10']],
+      [oneOf('0.0', '1', '1.0', 'NA'), ['0', '1']],
+      [oneOf(0.5, 1, 1.5), undefined],
+      [(row) => row % 28, undefined],
+    ] satisfies [Columns[string], string[] | undefined][])
+      assert.deepEqual(targetOf(await open({ width: measured, quality: cell })).names, names);
+    assert.equal(
+      targetOf(await open({ width: measured, quality: oneOf(3, 4) }, { columns: 'quality=number' }))
+        .dtype,
+      'float32',
     );
-});
-
-test('numbers in a column of dates are days as Excel counts them', async () => {
-  const written = (row: number): string =>
-    `${new Date(Date.UTC(2023, 2, 15 + row)).toISOString().slice(0, 10)} 12:00`;
-  const serial = await open({
-    'Order Date': (row) => 45_000.5 + row,
-    updated: (row) => 45_000 + few(row),
-    sales: measured,
+    const rare = await open({ amount: measured, fraud: (row) => Number(row < 3) });
+    assert.match(said(rare), /It holds 2 classes: '0' 95%, '1' 5%\./);
+    assert.deepEqual(givenData(rare).target, {
+      field: 'fraud',
+      column: 'fraud',
+      classCounts: [57, 3],
+    });
   });
-  assert.deepEqual(
-    valuesOf(serial),
-    valuesOf(await open({ 'Order Date': written, sales: measured })),
-  );
-  assert.match(said(serial), /updated \(a number\); Order Date as Excel counts days \(a date\)/);
-});
 
-test('numbers that can be read both ways have the decimal mark of the other columns', async () => {
-  for (const [other, expected] of [
-    ['0,5', [1234, 2345]],
-    ['0.5', [1.234, 2.345].map(Math.fround)],
-  ] as const) {
-    const folder = await folderWith({ 'a.csv': `a;b\n1.234;${other}\n2.345;7\n` });
-    assert.deepEqual(valuesOf(await openAt(folder)), expected, other);
-  }
+  test('drops rows without a target, treats non-numbers as missing, and logs both', async () => {
+    const dataset = await open({
+      width: (row) => (row === 7 ? '<5' : measured(row)),
+      price: (row) => (row === 2 ? 'ask' : row * 1.5),
+    });
+    assert.equal(dataset.count, 59);
+    assert.deepEqual(valuesOf(dataset, 'width').slice(5, 7), [measured(6), NaN]);
+    assert.match(said(dataset), /the target is missing in 1 row, first in line 4 \('ask'\)/);
+    assert.match(said(dataset), /'width' holds no number in 1 row, first '<5' in line 9/);
+  });
+
+  test('every inferred choice has an overriding option and is stored for resumes', async () => {
+    const path = await folderWith({
+      'a.csv': csv({
+        Id: (row) => row,
+        'zip, home': oneOf(10_115, 501),
+        day: oneOf('1/2/2020', '1/3/2020'),
+        a: measured,
+        kind,
+      }),
+    });
+    const chosen = await openAt(path, {
+      columns: 'Id=number,zip, home=category,day=date-dmy,a=ignore',
+    });
+    const fieldsOf = ({ fields }: Dataset): unknown[] =>
+      fields.map(({ name, names }) => names ?? name);
+    assert.deepEqual(fieldsOf(chosen), ['Id', ['501', '10115'], 'day', ['ash', 'elm', 'oak']]);
+    assert.deepEqual(valuesOf(chosen, 'day').slice(0, 5), [18_293, 2, 1, 5, 0]);
+    const { stored } = chosen;
+    const resumed = await openAt(path, {}, { stored });
+    assert.deepEqual(
+      [fieldsOf(resumed), resumed.computeSha256()],
+      [fieldsOf(chosen), chosen.computeSha256()],
+    );
+    assert.notEqual((await openAt(path)).computeSha256(), chosen.computeSha256());
+
+    const thousands = await folderWith({ 'a.csv': 'a;b\n1.234;x\n2.345;y\n' });
+    await assert.rejects(
+      openAt(thousands),
+      refused(/line 2 holds '1\.234'.* --decimal point, or --decimal comma/),
+    );
+    assert.deepEqual(valuesOf(await openAt(thousands, { decimal: 'comma' })), [1234, 2345]);
+    await assert.rejects(
+      openAt(path, { columns: 'zap=number' }),
+      refused(/has no column 'zap' for --columns\. Its columns are Id, zip, home/),
+    );
+    await assert.rejects(
+      openAt(path, { columns: 'Id=numeric,a=ignore' }),
+      refused(/has no column 'Id=numeric,a'/),
+    );
+    await assert.rejects(
+      openAt(path, { target: 'day' }),
+      refused(/'day' cannot be predicted: it holds dates \('1\/2\/2020'\)/),
+    );
+    await assert.rejects(
+      open({ Id: (row) => row, kind }),
+      refused(/from which 'kind' could be predicted: 'Id' is an identifier.* --columns Id=number/),
+    );
+  });
+
+  test('any column name or content yields a schema that workers accept', async () => {
+    const named = [
+      'tf',
+      'step',
+      'real',
+      'networks',
+      'constructor',
+      'toString',
+      'image',
+      'caption',
+      '长',
+      '宽',
+      'x'.repeat(300),
+    ];
+    const long = (column: number) => (row: number) =>
+      `${column} ${row % 900} ${'word '.repeat(column === 0 ? 80 : 8)}`;
+    const columns = Object.fromEntries(
+      named.map((name, column) => [name, column < 4 ? long(column) : measured]),
+    );
+    const dataset = await openAt(await folderWith({ 'a.csv': csv({ ...columns, kind }, 1800) }));
+    const { data } = argumentsSchema.parse({ ...givenData(dataset), settings: {} });
+    assert.equal(dataset.fields.length, named.length + 1);
+    for (const { name, names } of dataset.fields)
+      assert.deepEqual((data[name] as { names?: string[] }).names, names);
+    assert.match(said(dataset), /'tf' holds categories that the model does not learn in \d+ rows/);
+  });
+
+  test('reads the test split with the training schema, in any column order', async () => {
+    const path = await folderWith({
+      'train.csv': csv({ width: measured, doors: oneOf(2, '5more'), label: oneOf(3, 7) }),
+      'test.csv': 'Label;doors;width\n7;2;1,5\n8;4;2\n',
+    });
+    const heldOut = await openAt(path, {}, { split: 'test' });
+    assert.deepEqual(
+      heldOut.fields.map(({ name }) => valuesOf(heldOut, name)),
+      [
+        [1.5, 2],
+        [0, -1],
+        [1, -1],
+      ],
+    );
+    assert.match(
+      said(heldOut),
+      /'label' holds classes that the model does not learn in 1 row, first '8' in line 3\. Such cells count as wrong/,
+    );
+  });
+  for (const [name, first, other, isRival] of [
+    ['Wine', (row: number) => 1 + Math.floor(row / 20), measured, true],
+    ['Letter', kind, few, true],
+    ['Mushroom', oneOf('p', 'e'), letter, true],
+    ['Car', kind, letter, false],
+    ['Wisconsin', few, few, false],
+  ] as const)
+    test(`warns if the first column looks more like the target: ${name}`, async () => {
+      const columns = { a: first, b: other, c: other, d: other };
+      assert.match(
+        warnings(await open(columns)).join(),
+        isRival ? /'a' holds classes, .* --target a\./ : /^$/,
+      );
+      assert.deepEqual(warnings(await open(columns, { target: 'd' })), []);
+    });
+
+  test("prefers 'survived' or 'satisfaction' to 'class' as the target", async () => {
+    for (const name of ['survived', 'satisfaction'])
+      assert.match(
+        said(await open({ [name]: oneOf(0, 1), age: measured, class: kind })),
+        new RegExp(`target is the column '${name}'`),
+      );
+  });
+
+  test('reads numbers in a date column as Excel serial dates', async () => {
+    const written = (row: number): string =>
+      `${new Date(Date.UTC(2023, 2, 15 + row)).toISOString().slice(0, 10)} 12:00`;
+    const serial = await open({
+      'Order Date': (row) => 45_000.5 + row,
+      updated: (row) => 45_000 + few(row),
+      sales: measured,
+    });
+    assert.deepEqual(
+      valuesOf(serial),
+      valuesOf(await open({ 'Order Date': written, sales: measured })),
+    );
+    assert.match(said(serial), /updated \(a number\); Order Date as Excel counts days \(a date\)/);
+  });
+
+  test('resolves an ambiguous decimal mark from the other columns', async () => {
+    for (const [other, expected] of [
+      ['0,5', [1234, 2345]],
+      ['0.5', [1.234, 2.345].map(Math.fround)],
+    ] as const) {
+      const folder = await folderWith({ 'a.csv': `a;b\n1.234;${other}\n2.345;7\n` });
+      assert.deepEqual(valuesOf(await openAt(folder)), expected, other);
+    }
+  });
 });

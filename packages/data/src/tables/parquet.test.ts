@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { refused } from '../testing.ts';
 import { openParquet } from './parquet.ts';
@@ -21,46 +21,48 @@ async function all<T>(values: AsyncIterable<T>): Promise<T[]> {
   return found;
 }
 
-test('each type and each compression of pyarrow is read', async () => {
-  const file = await openParquet(types);
-  assert.equal(file.rowCount, 3);
-  assert.deepEqual(
-    file.columns.map(({ kind }) => kind),
-    ['number', 'number', 'number', 'boolean', 'date', 'text', 'image', 'list', 'number'],
-  );
-  assert.deepEqual(file.columns.at(-1)!.classes, ['cat', 'dog']);
-  const rows = await all(file.rows());
-  assert.deepEqual(rows[0], {
-    count: 1,
-    share: 0.5,
-    price: 1.1,
-    sold: true,
-    day: new Date('2021-04-01'),
-    shop: 'süd',
-    image: { bytes: Uint8Array.of(0x89, 0xff), path: '0.png' },
-    messages: [{ role: 'user', content: 'Hi' }],
-    label: 1,
-  });
-  assert.deepEqual((await all(file.rows(['messages', 'count']))).slice(1), [
-    { messages: [], count: null },
-    { messages: null, count: 2 ** 40 },
-  ]);
-  assert.equal((await all(recordsOf(types, {})))[2]!.location, `${types}: row 3`);
-});
-
-test('a file that is truncated, empty or damaged is refused', async () => {
-  const bytes = await readFile(types);
-  const path = join(directory, 'bad.parquet');
-  for (const content of [
-    bytes.subarray(0, -20),
-    '',
-    'version https://git-lfs.github.com/spec/v1',
-    Buffer.from(bytes).fill(255, 4, 200),
-  ]) {
-    await writeFile(path, content);
-    await assert.rejects(
-      all(recordsOf(path, {})),
-      refused(/bad\.parquet: this file cannot be read as Parquet .* Fetch it again/),
+describe('Parquet reader', () => {
+  test('each type and each compression of pyarrow is read', async () => {
+    const file = await openParquet(types);
+    assert.equal(file.rowCount, 3);
+    assert.deepEqual(
+      file.columns.map(({ kind }) => kind),
+      ['number', 'number', 'number', 'boolean', 'date', 'text', 'image', 'list', 'number'],
     );
-  }
+    assert.deepEqual(file.columns.at(-1)!.classes, ['cat', 'dog']);
+    const rows = await all(file.rows());
+    assert.deepEqual(rows[0], {
+      count: 1,
+      share: 0.5,
+      price: 1.1,
+      sold: true,
+      day: new Date('2021-04-01'),
+      shop: 'süd',
+      image: { bytes: Uint8Array.of(0x89, 0xff), path: '0.png' },
+      messages: [{ role: 'user', content: 'Hi' }],
+      label: 1,
+    });
+    assert.deepEqual((await all(file.rows(['messages', 'count']))).slice(1), [
+      { messages: [], count: null },
+      { messages: null, count: 2 ** 40 },
+    ]);
+    assert.equal((await all(recordsOf(types, {})))[2]!.location, `${types}: row 3`);
+  });
+
+  test('a file that is truncated, empty or damaged is refused', async () => {
+    const bytes = await readFile(types);
+    const path = join(directory, 'bad.parquet');
+    for (const content of [
+      bytes.subarray(0, -20),
+      '',
+      'version https://git-lfs.github.com/spec/v1',
+      Buffer.from(bytes).fill(255, 4, 200),
+    ]) {
+      await writeFile(path, content);
+      await assert.rejects(
+        all(recordsOf(path, {})),
+        refused(/bad\.parquet: this file cannot be read as Parquet .* Fetch it again/),
+      );
+    }
+  });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { type DataInput, LockstepError } from '@lockstep/shared';
 import { newestReading } from '../legacy/former-rules.ts';
 import type { StoredData } from '../legacy/stored-data.ts';
@@ -49,99 +49,104 @@ const forms = {
     )
     .join(''),
 };
-for (const [form, table] of Object.entries(forms))
-  test(`a table of pixels: ${form}`, async () => {
-    const dataset = await open(table);
-    assert.deepEqual(valuesOf(dataset, 'image'), [...image, ...image]);
-    assert.deepEqual(valuesOf(dataset, 'label'), [7, 2]);
-  });
 
-for (const [labels, names, numbers] of [
-  ['coat bag coat', 'bag coat', [1, 0, 1]],
-  ['1000 300.0 300', '300 1000', [1, 0, 0]],
-  ['1 -1', '-1 1', [1, 0]],
-  ['na ka 7', '7 ka na', [2, 1, 0]],
-] as const)
-  test(`the labels ${labels} are classes, with the same numbers in the test split`, async () => {
-    const path = await folderOf({
-      'train.csv': writeTable({ labels: labels.split(' ') }),
-      'test.csv': writeTable({ labels: labels.split(' ', 1), order: alphabetical }),
+describe('pixel tables', () => {
+  for (const [form, table] of Object.entries(forms))
+    test(`reads a table of pixels: ${form}`, async () => {
+      const dataset = await open(table);
+      assert.deepEqual(valuesOf(dataset, 'image'), [...image, ...image]);
+      assert.deepEqual(valuesOf(dataset, 'label'), [7, 2]);
     });
-    const train = await loadDataset({ path, split: 'train' });
-    assert.deepEqual(
-      [train.fields[1]!.names, valuesOf(train, 'label')],
-      [names.split(' '), numbers],
-    );
-    const held = await loadDataset({ path, split: 'test' });
-    assert.deepEqual([valuesOf(held, 'label'), valuesOf(held, 'image')], [[numbers[0]], image]);
-  });
 
-test('a label that is missing, a fraction, or new in the test split is refused', async () => {
-  for (const labels of [
-    ['bag', '?'],
-    ['1', '0.5'],
-  ])
+  for (const [labels, names, numbers] of [
+    ['coat bag coat', 'bag coat', [1, 0, 1]],
+    ['1000 300.0 300', '300 1000', [1, 0, 0]],
+    ['1 -1', '-1 1', [1, 0]],
+    ['na ka 7', '7 ka na', [2, 1, 0]],
+  ] as const)
+    test(`maps the labels ${labels} to the same classes in both splits`, async () => {
+      const path = await folderOf({
+        'train.csv': writeTable({ labels: labels.split(' ') }),
+        'test.csv': writeTable({ labels: labels.split(' ', 1), order: alphabetical }),
+      });
+      const train = await loadDataset({ path, split: 'train' });
+      assert.deepEqual(
+        [train.fields[1]!.names, valuesOf(train, 'label')],
+        [names.split(' '), numbers],
+      );
+      const held = await loadDataset({ path, split: 'test' });
+      assert.deepEqual([valuesOf(held, 'label'), valuesOf(held, 'image')], [[numbers[0]], image]);
+    });
+
+  test('a label that is missing, a fraction, or new in the test split is refused', async () => {
+    for (const labels of [
+      ['bag', '?'],
+      ['1', '0.5'],
+    ])
+      await assert.rejects(
+        open(writeTable({ labels })),
+        refused(/line 3, column 122 holds no whole number or name/),
+      );
+    const path = await folderOf({
+      'train.csv': writeTable({ labels: ['a', 'b'] }),
+      'test.csv': writeTable({ labels: ['c'] }),
+    });
     await assert.rejects(
-      open(writeTable({ labels })),
-      refused(/line 3, column 122 holds no whole number or name/),
+      loadDataset({ path, split: 'test' }),
+      refused(/no class of the training split, but 'c'/),
     );
-  const path = await folderOf({
-    'train.csv': writeTable({ labels: ['a', 'b'] }),
-    'test.csv': writeTable({ labels: ['c'] }),
   });
-  await assert.rejects(
-    loadDataset({ path, split: 'test' }),
-    refused(/no class of the training split, but 'c'/),
-  );
-});
 
-test('numbered features beside y stay columns, and so do pixels with --target', async () => {
-  assert.equal(
-    (await open(writeTable({ name: (at) => `feature${at}`, label: 'y' }))).fields.some(
-      ({ name }) => name === 'y',
-    ),
-    true,
-  );
-  const path = await folderOf({ 'train.csv': writeTable({ label: 'y' }).replace('\n0,', '\n9,') });
-  const { spec } = await storedBy({
-    path,
-    split: 'train',
-    table: { target: 'y', hasTarget: true },
+  test('keeps numbered features beside y, and pixels with --target, as columns', async () => {
+    assert.equal(
+      (await open(writeTable({ name: (at) => `feature${at}`, label: 'y' }))).fields.some(
+        ({ name }) => name === 'y',
+      ),
+      true,
+    );
+    const path = await folderOf({
+      'train.csv': writeTable({ label: 'y' }).replace('\n0,', '\n9,'),
+    });
+    const { spec } = await storedBy({
+      path,
+      split: 'train',
+      table: { target: 'y', hasTarget: true },
+    });
+    assert.equal(spec!.reader.kind, 'table');
   });
-  assert.equal(spec!.reader.kind, 'table');
-});
 
-test('a stored run reads both splits and new rows in the order that it began with', async () => {
-  const table = writeTable({ order: alphabetical });
-  const path = await folderOf({ 'train.csv': table, 'test.csv': table });
-  const byName = await storedBy({ path, split: 'train' });
-  const byPosition = JSON.parse(JSON.stringify(byName), (key, value: unknown) =>
-    key === 'pixelColumns' ? undefined : value,
-  ) as StoredData;
-  const withoutSpec: StoredData = { reading: newestReading, decisions: [] };
-  const inputs = [
-    { name: 'real', field: 'image', spec: { shape: [11, 11, 1], range: [0, 255] } },
-  ] as unknown as DataInput[];
-  const hashes: unknown[] = [];
-  for (const [stored, expected] of [
-    [byName, image],
-    [byPosition, alphabetical],
-    [withoutSpec, alphabetical],
-  ] as const) {
-    for (const split of ['train', 'test'] as const)
-      assert.deepEqual(valuesOf(await loadDataset({ path, split, stored }), 'image'), [
-        ...expected,
-        ...expected,
-      ]);
-    hashes.push((await loadDataset({ path, split: 'train', stored })).computeSha256(() => {}));
-    const source = sampleSourceFor(inputs, { known: knownTableOf(stored) });
-    for await (const { sample } of (await source.open(join(path, 'test.csv'))).samples) {
-      assert.ok(!(sample instanceof LockstepError));
-      assert.deepEqual(Array.from(sample.values[0]!, Math.round), expected);
+  test('a resumed run keeps its original order for both splits and new rows', async () => {
+    const table = writeTable({ order: alphabetical });
+    const path = await folderOf({ 'train.csv': table, 'test.csv': table });
+    const byName = await storedBy({ path, split: 'train' });
+    const byPosition = JSON.parse(JSON.stringify(byName), (key, value: unknown) =>
+      key === 'pixelColumns' ? undefined : value,
+    ) as StoredData;
+    const withoutSpec: StoredData = { reading: newestReading, decisions: [] };
+    const inputs = [
+      { name: 'real', field: 'image', spec: { shape: [11, 11, 1], range: [0, 255] } },
+    ] as unknown as DataInput[];
+    const hashes: unknown[] = [];
+    for (const [stored, expected] of [
+      [byName, image],
+      [byPosition, alphabetical],
+      [withoutSpec, alphabetical],
+    ] as const) {
+      for (const split of ['train', 'test'] as const)
+        assert.deepEqual(valuesOf(await loadDataset({ path, split, stored }), 'image'), [
+          ...expected,
+          ...expected,
+        ]);
+      hashes.push((await loadDataset({ path, split: 'train', stored })).computeSha256(() => {}));
+      const source = sampleSourceFor(inputs, { known: knownTableOf(stored) });
+      for await (const { sample } of (await source.open(join(path, 'test.csv'))).samples) {
+        assert.ok(!(sample instanceof LockstepError));
+        assert.deepEqual(Array.from(sample.values[0]!, Math.round), expected);
+      }
     }
-  }
-  assert.deepEqual(
-    hashes.map((hash) => hash === hashes[2]),
-    [false, true, true],
-  );
+    assert.deepEqual(
+      hashes.map((hash) => hash === hashes[2]),
+      [false, true, true],
+    );
+  });
 });

@@ -1,28 +1,30 @@
 /** Rows of tables that are read piece by piece. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { createRowReader } from './table-rows.ts';
 
-test('a row is whole wherever the text is cut into pieces', () => {
-  const text = 'id,text\n1,"One, ""two""\nthree" and four\n2,"five\n"\n3,six\n';
-  const rows = [
-    ['1', 'One, "two"\nthreeand four'],
-    ['2', 'five\n'],
-    ['3', 'six'],
-  ];
-  fc.assert(
-    fc.property(fc.array(fc.nat({ max: text.length }), { maxLength: 4 }), (cuts) => {
-      const places = [0, ...cuts.toSorted((left, right) => left - right), text.length];
-      const reader = createRowReader('a.csv', { separator: ',', firstLine: 2 });
-      const found = places
-        .slice(1)
-        .flatMap((end, index) => [...reader.read(text.slice(places[index], end))]);
-      reader.end();
-      assert.deepEqual(
-        found.map(({ cells }) => cells),
-        rows,
-      );
-    }),
-  );
+describe('table rows', () => {
+  test('parses whole rows regardless of chunk boundaries', () => {
+    const text = 'id,text\n1,"One, ""two""\nthree" and four\n2,"five\n"\n3,six\n';
+    const rows = [
+      ['1', 'One, "two"\nthreeand four'],
+      ['2', 'five\n'],
+      ['3', 'six'],
+    ];
+    fc.assert(
+      fc.property(fc.array(fc.nat({ max: text.length }), { maxLength: 4 }), (cuts) => {
+        const places = [0, ...cuts.toSorted((left, right) => left - right), text.length];
+        const reader = createRowReader('a.csv', { separator: ',', firstLine: 2 });
+        const found = places
+          .slice(1)
+          .flatMap((end, index) => [...reader.read(text.slice(places[index], end))]);
+        reader.end();
+        assert.deepEqual(
+          found.map(({ cells }) => cells),
+          rows,
+        );
+      }),
+    );
+  });
 });

@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { fromStored } from '../legacy/stored-data.ts';
 import { describeData } from '../loading/infer-kind.ts';
 import { loadDataset } from '../plan-data.ts';
@@ -100,156 +100,158 @@ const forms: Readonly<Record<string, [name: string, content: string, text: strin
   'an ending of its own': ['wiki.train.raw', ' = One = \n', ' = One = \n'],
 };
 
-for (const [what, [name, content, text]] of Object.entries(forms)) {
-  test(`a file with ${what} is read whole`, async () => {
-    const path = await place({ [name]: content });
-    // The last token only ends the last sample.
-    for (const each of [join(path, name), path]) assert.equal(await read(each), text, each);
-    assert.equal((await describeData(join(path, name))).kind, 'text');
-  });
-}
-
-test('columns called input and output may hold numbers, and no comma cuts a text short', async () => {
-  const path = await place({
-    'a.csv': 'input,output\n1,2.5\n2,3.5\n',
-    'b.csv': 'id,text\n1,Hello\n2,"Well, hello"\n3,Well, hello\n4,Hi\n',
-  });
-  assert.equal((await describeData(join(path, 'a.csv'))).kind, 'numbers');
-  await assert.rejects(
-    read(join(path, 'b.csv')),
-    refused(/line 4 has 3 columns, and the first row 2\. If a text in it contains ','/),
-  );
-});
-
-test('what lies beside the books does not decide what they are', async () => {
-  const beside = { 'cover.jpg': 'x', 'catalog.csv': 'id,author\n1,me\n', LICENSE: 'Free' };
-  const path = await place({ 'b/one.txt': 'One', 'b/Two.TXT': 'Two', ...beside });
-  assert.equal(await read(path), 'Two\n\0One\n\0');
-  assert.match(
-    said(await loadDataset({ path, split: 'train', recipe })),
-    /left out: (?=.*catalog\.csv)(?=.*cover\.jpg)/i,
-  );
-  const published = await place({
-    'README.md': 'About',
-    'wiki.train.raw': 'aaa',
-    'wiki.test.raw': 'bbb',
-  });
-  const heldOut = await loadDataset({ path: published, split: 'test', recipe });
-  assert.equal(Buffer.from(valuesOf(heldOut)).toString(), 'bbbbb\n');
-  const tokens = await place({
-    'README.md': 'About',
-    'tokens.npy': npy('<i4', [2, 2], Int32Array.of(1, 2, 3, 4)),
-  });
-  assert.deepEqual(
-    valuesOf(await loadDataset({ path: tokens, split: 'train', recipe })),
-    [1, 2, 3, 4],
-  );
-});
-
-test('without a recipe, long texts beside as many images are books with covers, and short ones say something of the images', async () => {
-  const book = 'word '.repeat(4000);
-  assert.deepEqual(await describeData(await place({ 'a.txt': book, 'a.jpg': 'x' })), {
-    kind: 'text',
-    why: '1 text file',
-  });
-  assert.deepEqual(await describeData(await place({ 'a.txt': 'A cat', 'a.jpg': 'x' })), {
-    kind: 'pictures',
-    why: '1 image',
-  });
-});
-
-test('notes with images beside them are texts, and numbers with tabs are a table whatever its name', async () => {
-  const notes = {
-    'a.md': '# One',
-    'b/c.md': 'Two',
-    'd.md': 'Three',
-    'files/a.png': 'x',
-    'b/e.jpg': 'x',
-  };
-  assert.deepEqual(await describeData(await place(notes)), { kind: 'text', why: '3 text files' });
-  const path = join(
-    await place({ 'a.txt': 'size\tkind\tprice\r\n1\tx\t2\r\n3\ty\t4\r\n' }),
-    'a.txt',
-  );
-  assert.deepEqual(await describeData(path), {
-    kind: 'numbers',
-    why: '2 samples of size, kind, price',
-  });
-  assert.match(await read(path), /^size\tkind/, 'a recipe of text may read it');
-});
-
-test('a list within an object is taken out with a command', async () => {
-  const messages = [
-    { from: 'Ann', text: ['See ', { type: 'link', text: 'here' }] },
-    { from: 'Bob', text: 'Thanks' },
-  ];
-  const path = await place({
-    'a.json': JSON.stringify({ name: 'Ann', messages }),
-    'b.jsonl': lines(...messages),
-  });
-  await assert.rejects(
-    read(join(path, 'a.json')),
-    refused(/jq -c '\.\["messages"\]\[\]' .*a\.json > lines\.jsonl$/),
-  );
-  assert.equal(await read(join(path, 'b.jsonl')), 'See here\0Thanks\0');
-});
-
-test('an object of which nobody could say what is to be learned is refused with a command that makes lines of all of it', async () => {
-  const path = join(
-    await place({ 'a.jsonl': lines({ 'a "word"': 'Hi', chosen: 'Hello', rejected: 'No' }) }),
-    'a.jsonl',
-  );
-  let advice = '';
-  await assert.rejects(read(path), (error: Error) => {
-    advice = /jq .*(?= > texts\.jsonl)/.exec(error.message)![0];
-    return refused(
-      /line 1 has no text 'text'\. Say which of its texts to read, as in --fields 'tokens=a "word"', or/,
-    )(error);
-  });
-  let made: string;
-  try {
-    made = execFileSync('sh', ['-c', advice], { encoding: 'utf8' });
-  } catch {
-    return; // jq is not installed here.
+describe('text file formats', () => {
+  for (const [what, [name, content, text]] of Object.entries(forms)) {
+    test(`reads all of a file with ${what}`, async () => {
+      const path = await place({ [name]: content });
+      // The last token only ends the last sample.
+      for (const each of [join(path, name), path]) assert.equal(await read(each), text, each);
+      assert.equal((await describeData(join(path, name))).kind, 'text');
+    });
   }
-  await writeFile(path, made);
-  assert.equal(await read(path), 'Hi\nHello');
-  await assert.rejects(
-    read(await place({ 'a.jsonl': lines({ messages: [{ role: 'user', content: null }] }) })),
-    refused(/has no text 'text'/),
-  );
-  await assert.rejects(
-    read(await place({ 'a.csv': 'id,name\n1,a\n' })),
-    refused(/has no column 'text', but id, name\. .*--fields tokens=name/),
-  );
-  await assert.rejects(
-    read(join(await place({ 'a.csv': '' }), 'a.csv')),
-    refused(/a\.csv: this is not a table, .* Save it as CSV\.$/),
-  );
-  await assert.rejects(
-    read(await place({ 'a.csv': 'id,text\n1,"a\n' })),
-    refused(/opens a cell in line 2, and none closes it/),
-  );
-});
 
-test('a table is read whose first row is longer than the start from which its layout is guessed', async () => {
-  const long = 'word '.repeat(60_000).trim();
-  for (const [table, fields] of [
-    [`text\n${long}\nshort\n`, undefined],
-    [`id,text\n1,"${long}"\n2,short\n`, undefined],
-    [`1,${long}\n2,short\n`, 'tokens=column2'],
-  ]) {
-    const path = join(await place({ 'a.csv': table! }), 'a.csv');
-    assert.equal(await read(path, { fields }), `${long}\0short\0`);
-    assert.equal((await describeData(path)).kind, 'text');
-  }
-});
-
-test('a run of 0.9.0 goes on without a table whose first row was too long for it', async () => {
-  const path = await place({
-    'a.csv': `text\n${'word '.repeat(60_000)}\n`,
-    'b.csv': 'text\nshort\n',
+  test('reads numeric input and output columns, and texts with commas in full', async () => {
+    const path = await place({
+      'a.csv': 'input,output\n1,2.5\n2,3.5\n',
+      'b.csv': 'id,text\n1,Hello\n2,"Well, hello"\n3,Well, hello\n4,Hi\n',
+    });
+    assert.equal((await describeData(join(path, 'a.csv'))).kind, 'numbers');
+    await assert.rejects(
+      read(join(path, 'b.csv')),
+      refused(/line 4 has 3 columns, and the first row 2\. If a text in it contains ','/),
+    );
   });
-  const stored = fromStored({ data: { reading: 7, decisions: [] } });
-  assert.equal(await read(path, { stored }), 'short');
+
+  test('ignores covers, catalogues and licences beside books', async () => {
+    const beside = { 'cover.jpg': 'x', 'catalog.csv': 'id,author\n1,me\n', LICENSE: 'Free' };
+    const path = await place({ 'b/one.txt': 'One', 'b/Two.TXT': 'Two', ...beside });
+    assert.equal(await read(path), 'Two\n\0One\n\0');
+    assert.match(
+      said(await loadDataset({ path, split: 'train', recipe })),
+      /left out: (?=.*catalog\.csv)(?=.*cover\.jpg)/i,
+    );
+    const published = await place({
+      'README.md': 'About',
+      'wiki.train.raw': 'aaa',
+      'wiki.test.raw': 'bbb',
+    });
+    const heldOut = await loadDataset({ path: published, split: 'test', recipe });
+    assert.equal(Buffer.from(valuesOf(heldOut)).toString(), 'bbbbb\n');
+    const tokens = await place({
+      'README.md': 'About',
+      'tokens.npy': npy('<i4', [2, 2], Int32Array.of(1, 2, 3, 4)),
+    });
+    assert.deepEqual(
+      valuesOf(await loadDataset({ path: tokens, split: 'train', recipe })),
+      [1, 2, 3, 4],
+    );
+  });
+
+  test('treats long texts beside images as the data, and short ones as captions', async () => {
+    const book = 'word '.repeat(4000);
+    assert.deepEqual(await describeData(await place({ 'a.txt': book, 'a.jpg': 'x' })), {
+      kind: 'text',
+      why: '1 text file',
+    });
+    assert.deepEqual(await describeData(await place({ 'a.txt': 'A cat', 'a.jpg': 'x' })), {
+      kind: 'pictures',
+      why: '1 image',
+    });
+  });
+
+  test('detects notes with images as text, and tab-separated numbers as a table', async () => {
+    const notes = {
+      'a.md': '# One',
+      'b/c.md': 'Two',
+      'd.md': 'Three',
+      'files/a.png': 'x',
+      'b/e.jpg': 'x',
+    };
+    assert.deepEqual(await describeData(await place(notes)), { kind: 'text', why: '3 text files' });
+    const path = join(
+      await place({ 'a.txt': 'size\tkind\tprice\r\n1\tx\t2\r\n3\ty\t4\r\n' }),
+      'a.txt',
+    );
+    assert.deepEqual(await describeData(path), {
+      kind: 'numbers',
+      why: '2 samples of size, kind, price',
+    });
+    assert.match(await read(path), /^size\tkind/, 'a recipe of text may read it');
+  });
+
+  test('suggests a jq command for a list nested in a JSON object', async () => {
+    const messages = [
+      { from: 'Ann', text: ['See ', { type: 'link', text: 'here' }] },
+      { from: 'Bob', text: 'Thanks' },
+    ];
+    const path = await place({
+      'a.json': JSON.stringify({ name: 'Ann', messages }),
+      'b.jsonl': lines(...messages),
+    });
+    await assert.rejects(
+      read(join(path, 'a.json')),
+      refused(/jq -c '\.\["messages"\]\[\]' .*a\.json > lines\.jsonl$/),
+    );
+    assert.equal(await read(join(path, 'b.jsonl')), 'See here\0Thanks\0');
+  });
+
+  test('suggests a jq command for JSON records without a recognizable text field', async () => {
+    const path = join(
+      await place({ 'a.jsonl': lines({ 'a "word"': 'Hi', chosen: 'Hello', rejected: 'No' }) }),
+      'a.jsonl',
+    );
+    let advice = '';
+    await assert.rejects(read(path), (error: Error) => {
+      advice = /jq .*(?= > texts\.jsonl)/.exec(error.message)![0];
+      return refused(
+        /line 1 has no text 'text'\. Say which of its texts to read, as in --fields 'tokens=a "word"', or/,
+      )(error);
+    });
+    let made: string;
+    try {
+      made = execFileSync('sh', ['-c', advice], { encoding: 'utf8' });
+    } catch {
+      return; // jq is not installed here.
+    }
+    await writeFile(path, made);
+    assert.equal(await read(path), 'Hi\nHello');
+    await assert.rejects(
+      read(await place({ 'a.jsonl': lines({ messages: [{ role: 'user', content: null }] }) })),
+      refused(/has no text 'text'/),
+    );
+    await assert.rejects(
+      read(await place({ 'a.csv': 'id,name\n1,a\n' })),
+      refused(/has no column 'text', but id, name\. .*--fields tokens=name/),
+    );
+    await assert.rejects(
+      read(join(await place({ 'a.csv': '' }), 'a.csv')),
+      refused(/a\.csv: this is not a table, .* Save it as CSV\.$/),
+    );
+    await assert.rejects(
+      read(await place({ 'a.csv': 'id,text\n1,"a\n' })),
+      refused(/opens a cell in line 2, and none closes it/),
+    );
+  });
+
+  test('reads a table whose first row exceeds the layout detection window', async () => {
+    const long = 'word '.repeat(60_000).trim();
+    for (const [table, fields] of [
+      [`text\n${long}\nshort\n`, undefined],
+      [`id,text\n1,"${long}"\n2,short\n`, undefined],
+      [`1,${long}\n2,short\n`, 'tokens=column2'],
+    ]) {
+      const path = join(await place({ 'a.csv': table! }), 'a.csv');
+      assert.equal(await read(path, { fields }), `${long}\0short\0`);
+      assert.equal((await describeData(path)).kind, 'text');
+    }
+  });
+
+  test('a run of 0.9.0 keeps ignoring a table with an overlong first row', async () => {
+    const path = await place({
+      'a.csv': `text\n${'word '.repeat(60_000)}\n`,
+      'b.csv': 'text\nshort\n',
+    });
+    const stored = fromStored({ data: { reading: 7, decisions: [] } });
+    assert.equal(await read(path, { stored }), 'short');
+  });
 });

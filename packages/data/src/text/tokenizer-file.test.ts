@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import { parseTokenizer, tokenizerOfParts } from './tokenizer-file.ts';
 
@@ -20,56 +20,62 @@ const file = (model: object = {}): string =>
     },
   });
 
-test('a file gives tokens, their text, and the one that ends a text', async () => {
-  const tokenizer = await parseTokenizer(file(), 'tokenizer.json');
-  assert.deepEqual([tokenizer.vocabulary, tokenizer.endOfText], [9, 8]);
-  const text = 'hi hi  hi\nü<|endoftext|>i';
-  const tokens = tokenizer.encode(text);
-  assert.deepEqual(tokens, [6, 7, 2, 7, 3, 4, 5, 8, 1]);
-  assert.equal(tokenizer.decode(tokens), text);
-  assert.equal(tokenizer.decode([6, 4]), 'hi\ufffd', 'half a character');
-  assert.equal(tokenizer.decode([]), '');
-  assert.equal(tokenizer.decode([6, 9, 7]), 'hi hi', 'a token that there is not');
-});
+describe('tokenizer files', () => {
+  test('encodes, decodes and finds the end-of-text token', async () => {
+    const tokenizer = await parseTokenizer(file(), 'tokenizer.json');
+    assert.deepEqual([tokenizer.vocabulary, tokenizer.endOfText], [9, 8]);
+    const text = 'hi hi  hi\nü<|endoftext|>i';
+    const tokens = tokenizer.encode(text);
+    assert.deepEqual(tokens, [6, 7, 2, 7, 3, 4, 5, 8, 1]);
+    assert.equal(tokenizer.decode(tokens), text);
+    assert.equal(tokenizer.decode([6, 4]), 'hi\ufffd', 'half a character');
+    assert.equal(tokenizer.decode([]), '');
+    assert.equal(tokenizer.decode([6, 9, 7]), 'hi hi', 'a token that there is not');
+  });
 
-test('two files from before there was one give the same tokens', async () => {
-  const vocab = JSON.stringify(Object.fromEntries(vocabulary.map((token, id) => [token, id])));
-  const parts = tokenizerOfParts(vocab, '#version: 0.2\r\nh i\r\nĠ hi\r\n')!;
-  const one = await parseTokenizer(file(), 'tokenizer.json');
-  const two = await parseTokenizer(parts, 'vocab.json');
-  const text = 'hi hi  hi\nü<|endoftext|>i';
-  assert.deepEqual(
-    [two.encode(text), two.endOfText, two.decode(two.encode(text))],
-    [one.encode(text), one.endOfText, text],
-  );
-  for (const other of ['{"</w>": 1}', 'null', ''])
-    assert.equal(tokenizerOfParts(other, ''), undefined);
-});
+  test('vocab.json with merges.txt gives the same tokens as tokenizer.json', async () => {
+    const vocab = JSON.stringify(Object.fromEntries(vocabulary.map((token, id) => [token, id])));
+    const parts = tokenizerOfParts(vocab, '#version: 0.2\r\nh i\r\nĠ hi\r\n')!;
+    const one = await parseTokenizer(file(), 'tokenizer.json');
+    const two = await parseTokenizer(parts, 'vocab.json');
+    const text = 'hi hi  hi\nü<|endoftext|>i';
+    assert.deepEqual(
+      [two.encode(text), two.endOfText, two.decode(two.encode(text))],
+      [one.encode(text), one.endOfText, text],
+    );
+    for (const other of ['{"</w>": 1}', 'null', ''])
+      assert.equal(tokenizerOfParts(other, ''), undefined);
+  });
 
-test('a token that is put behind every text ends it', async () => {
-  const sentences = { type: 'BertProcessing', sep: ['hi', 6], cls: ['h', 0] };
-  const stored = { ...(JSON.parse(file()) as object), added_tokens: [], post_processor: sentences };
-  const own = JSON.stringify(stored).replace('"<|endoftext|>":8', '"x":8');
-  assert.equal((await parseTokenizer(own, 'tokenizer.json')).endOfText, 6);
-});
+  test('uses a token appended to every text as end-of-text', async () => {
+    const sentences = { type: 'BertProcessing', sep: ['hi', 6], cls: ['h', 0] };
+    const stored = {
+      ...(JSON.parse(file()) as object),
+      added_tokens: [],
+      post_processor: sentences,
+    };
+    const own = JSON.stringify(stored).replace('"<|endoftext|>":8', '"x":8');
+    assert.equal((await parseTokenizer(own, 'tokenizer.json')).endOfText, 6);
+  });
 
-test('what is no tokenizer is refused with its path', async () => {
-  for (const text of [
-    '',
-    '{}',
-    'null',
-    '[1]',
-    '{"model": 3}',
-    file({ merges: 3 }),
-    file({ type: 'None', vocab: null }),
-  ]) {
-    await assert.rejects(parseTokenizer(text, '/models/tokenizer.json'), (error) => {
-      assert.ok(error instanceof LockstepError, text);
-      assert.match(
-        error.message,
-        /^\/models\/tokenizer\.json: this is not a readable tokenizer: .+\. Give a tokenizer\.json/,
-      );
-      return true;
-    });
-  }
+  test('rejects an invalid tokenizer file, naming its path', async () => {
+    for (const text of [
+      '',
+      '{}',
+      'null',
+      '[1]',
+      '{"model": 3}',
+      file({ merges: 3 }),
+      file({ type: 'None', vocab: null }),
+    ]) {
+      await assert.rejects(parseTokenizer(text, '/models/tokenizer.json'), (error) => {
+        assert.ok(error instanceof LockstepError, text);
+        assert.match(
+          error.message,
+          /^\/models\/tokenizer\.json: this is not a readable tokenizer: .+\. Give a tokenizer\.json/,
+        );
+        return true;
+      });
+    }
+  });
 });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, describe, test } from 'node:test';
 import { type TinyLlama, tinyConfig, writeTinyLlama } from '../families/llama/testing.ts';
 import { listTensors } from '../formats/safetensors.ts';
 import { untrainedTokens } from './untrained-tokens.ts';
@@ -49,22 +49,29 @@ async function foundIn({ model, rows, value = 0.2, spread = 0 }: Case): Promise<
 
 const multimodal = { config: { model_type: 'gemma3_text' }, multimodal: { model_type: 'gemma3' } };
 
-for (const [how, input, wanted] of [
-  ['have the output row of reserved tokens', { model: untied, rows: [1, 2, 200, 201] }, [1, 2]],
-  ['are nearly that, in tied embeddings', { rows: [1, 2, 201], spread: 0.02 }, [1, 2]],
-  ['are zeros', { model: untied, rows: [1, 2], value: 0 }, [1, 2]],
-  [
-    'were added with the mean of all rows, and no other token was',
-    { rows: [1, 2], value: 1e-3, spread: 1e-4 },
-    [1, 2],
-  ],
-  [
-    'are trained but for the end of a turn, which is like the rows without a token',
-    { rows: [2, lastRow] },
-    [2],
-  ],
-  ['belong to a model that reads images', { model: multimodal, rows: [1, 2, 200] }, [1, 2]],
-  ['are trained, and only reserved ones are alike', { rows: [200, 201, lastRow] }, []],
-  ['have been trained a little, as in a model for chats', { rows: [1, 2, 200], spread: 0.15 }, []],
-] as const)
-  test(`the template's tokens ${how}`, async () => assert.deepEqual(await foundIn(input), wanted));
+describe('untrained token detection', () => {
+  for (const [how, input, wanted] of [
+    ['have the output row of reserved tokens', { model: untied, rows: [1, 2, 200, 201] }, [1, 2]],
+    ['are nearly that, in tied embeddings', { rows: [1, 2, 201], spread: 0.02 }, [1, 2]],
+    ['are zeros', { model: untied, rows: [1, 2], value: 0 }, [1, 2]],
+    [
+      'were added with the mean of all rows, and no other token was',
+      { rows: [1, 2], value: 1e-3, spread: 1e-4 },
+      [1, 2],
+    ],
+    [
+      'are trained but for the end of a turn, which is like the rows without a token',
+      { rows: [2, lastRow] },
+      [2],
+    ],
+    ['belong to a model that reads images', { model: multimodal, rows: [1, 2, 200] }, [1, 2]],
+    ['are trained, and only reserved ones are alike', { rows: [200, 201, lastRow] }, []],
+    [
+      'have been trained a little, as in a model for chats',
+      { rows: [1, 2, 200], spread: 0.15 },
+      [],
+    ],
+  ] as const)
+    test(`the template's tokens ${how}`, async () =>
+      assert.deepEqual(await foundIn(input), wanted));
+});

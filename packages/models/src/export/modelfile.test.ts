@@ -3,7 +3,7 @@
  * test/language-models/served-chats.test.ts.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { plainLogger } from '@lockstep/shared';
 import { modelfileOf } from './modelfile.ts';
 import type { RenderPrompt } from './template-gaps.ts';
@@ -25,102 +25,107 @@ function written(
 const turns: RenderPrompt = (messages) =>
   `${messages.map(({ role, content }) => `<${role}>${content}<end>`).join('')}<assistant>`;
 
-test("the template's own system prompt is used unless another is given", () => {
-  const { text, warnings } = written(
-    (messages) => (messages[0]!.role === 'system' ? '' : '<system>Be kind.<end>') + turns(messages),
-  );
-  assert.ok(text.startsWith('FROM ./model.gguf\nTEMPLATE """'));
-  assert.ok(
-    text.includes(
-      '{{ if $.System }}<system>{{ $.System }}<end><user>{{ else }}<system>Be kind.<end><user>{{ end }}',
-    ),
-  );
-  assert.match(text, /\nPARAMETER stop "<end>"\n/);
-  assert.equal(warnings, '');
-});
+describe('Ollama Modelfile', () => {
+  test("the template's own system prompt is used unless another is given", () => {
+    const { text, warnings } = written(
+      (messages) =>
+        (messages[0]!.role === 'system' ? '' : '<system>Be kind.<end>') + turns(messages),
+    );
+    assert.ok(text.startsWith('FROM ./model.gguf\nTEMPLATE """'));
+    assert.ok(
+      text.includes(
+        '{{ if $.System }}<system>{{ $.System }}<end><user>{{ else }}<system>Be kind.<end><user>{{ end }}',
+      ),
+    );
+    assert.match(text, /\nPARAMETER stop "<end>"\n/);
+    assert.equal(warnings, '');
+  });
 
-test('a system prompt may stand before the last question, or nowhere', () => {
-  const beforeLast = written(([first, ...rest]) =>
-    turns(
-      first!.role === 'system'
-        ? rest.with(rest.length - 1, {
-            role: 'user',
-            content: `${first!.content}: ${rest.at(-1)!.content}`,
-          })
-        : [first!, ...rest],
-    ),
-  );
-  assert.ok(
-    beforeLast.text.includes(
-      '{{ if $isLast }}{{ if $.System }}<end><user>{{ $.System }}: {{ else }}<end><user>{{ end }}',
-    ),
-  );
-  const nowhere = written((messages) =>
-    messages[0]!.role === 'system' ? assert.fail() : turns(messages),
-  );
-  assert.deepEqual([beforeLast.warnings, nowhere.text.includes('System')], ['', false]);
-  assert.match(nowhere.warnings, /no fixed place for a system prompt/);
-});
-
-test('texts that would end the template, or begin code in it, are quoted', () => {
-  assert.ok(
-    written((messages) => `{{"""${turns(messages)}`).text.includes(
-      String.raw`{{ "{{\x22\x22\x22<user>" }}`,
-    ),
-  );
-});
-
-test('the system prompt of the training is the default, if it can be quoted', () => {
-  assert.ok(
-    written(turns, 'Say "yes".\nBe brief.').text.includes('\nSYSTEM """Say "yes".\nBe brief."""\n'),
-  );
-  const { text, warnings } = written(turns, 'Say """');
-  assert.deepEqual(
-    [text.includes('SYSTEM'), /send it with each chat/.test(warnings)],
-    [false, true],
-  );
-});
-
-test('a template that numbers its turns is left out with a warning, and a model without one continues the prompt', () => {
-  const { text, warnings } = written((messages) =>
-    messages.map(({ content }, index) => `${index}: ${content}`).join(''),
-  );
-  assert.doesNotMatch(text, /TEMPLATE/);
-  assert.match(warnings, /has no TEMPLATE/);
-  assert.match(written(undefined).text, /TEMPLATE """\{\{ \.Prompt \}\}"""/);
-});
-
-test('tools and thoughts stand where Ollama looks for their tags, and calls that are no JSON get a warning', () => {
-  const calling =
-    (write: (call: object) => string): RenderPrompt =>
-    (messages, tools) =>
-      (tools === undefined ? '' : JSON.stringify(tools)) +
+  test('supports templates with the system prompt before the last question, or without one', () => {
+    const beforeLast = written(([first, ...rest]) =>
       turns(
-        messages.map((each) => ({
-          ...each,
-          content:
-            each.content + (each.tool_calls ?? []).map((call) => write(call.function)).join(''),
-        })),
-      );
-  const { text, warnings } = written(
-    calling((call) => `<call>${JSON.stringify(call)}</call>`),
-    undefined,
-    { callsTools: true, thoughtTags: ['<think>', '</think>'] },
-  );
-  for (const part of [
-    '{{ if and $.Tools .ToolCalls }}<call>{{ end }}',
-    '<think>{{ .Thinking }}</think>',
-    'range $number, $tool := $.Tools',
-  ])
-    assert.ok(text.includes(part), part);
-  assert.equal(warnings, '');
-  const other = written(
-    calling(() => 'a call'),
-    undefined,
-    { callsTools: true },
-  );
-  assert.deepEqual(
-    [other.text.includes('.Tools'), /Ollama will refuse tools/.test(other.warnings)],
-    [false, true],
-  );
+        first!.role === 'system'
+          ? rest.with(rest.length - 1, {
+              role: 'user',
+              content: `${first!.content}: ${rest.at(-1)!.content}`,
+            })
+          : [first!, ...rest],
+      ),
+    );
+    assert.ok(
+      beforeLast.text.includes(
+        '{{ if $isLast }}{{ if $.System }}<end><user>{{ $.System }}: {{ else }}<end><user>{{ end }}',
+      ),
+    );
+    const nowhere = written((messages) =>
+      messages[0]!.role === 'system' ? assert.fail() : turns(messages),
+    );
+    assert.deepEqual([beforeLast.warnings, nowhere.text.includes('System')], ['', false]);
+    assert.match(nowhere.warnings, /no fixed place for a system prompt/);
+  });
+
+  test('escapes text that would end the template or start template code', () => {
+    assert.ok(
+      written((messages) => `{{"""${turns(messages)}`).text.includes(
+        String.raw`{{ "{{\x22\x22\x22<user>" }}`,
+      ),
+    );
+  });
+
+  test("defaults to the training data's system prompt if it can be quoted", () => {
+    assert.ok(
+      written(turns, 'Say "yes".\nBe brief.').text.includes(
+        '\nSYSTEM """Say "yes".\nBe brief."""\n',
+      ),
+    );
+    const { text, warnings } = written(turns, 'Say """');
+    assert.deepEqual(
+      [text.includes('SYSTEM'), /send it with each chat/.test(warnings)],
+      [false, true],
+    );
+  });
+
+  test('omits a template that numbers its turns, with a warning', () => {
+    const { text, warnings } = written((messages) =>
+      messages.map(({ content }, index) => `${index}: ${content}`).join(''),
+    );
+    assert.doesNotMatch(text, /TEMPLATE/);
+    assert.match(warnings, /has no TEMPLATE/);
+    assert.match(written(undefined).text, /TEMPLATE """\{\{ \.Prompt \}\}"""/);
+  });
+
+  test('places tool and reasoning tags where Ollama expects them', () => {
+    const calling =
+      (write: (call: object) => string): RenderPrompt =>
+      (messages, tools) =>
+        (tools === undefined ? '' : JSON.stringify(tools)) +
+        turns(
+          messages.map((each) => ({
+            ...each,
+            content:
+              each.content + (each.tool_calls ?? []).map((call) => write(call.function)).join(''),
+          })),
+        );
+    const { text, warnings } = written(
+      calling((call) => `<call>${JSON.stringify(call)}</call>`),
+      undefined,
+      { callsTools: true, thoughtTags: ['<think>', '</think>'] },
+    );
+    for (const part of [
+      '{{ if and $.Tools .ToolCalls }}<call>{{ end }}',
+      '<think>{{ .Thinking }}</think>',
+      'range $number, $tool := $.Tools',
+    ])
+      assert.ok(text.includes(part), part);
+    assert.equal(warnings, '');
+    const other = written(
+      calling(() => 'a call'),
+      undefined,
+      { callsTools: true },
+    );
+    assert.deepEqual(
+      [other.text.includes('.Tools'), /Ollama will refuse tools/.test(other.warnings)],
+      [false, true],
+    );
+  });
 });

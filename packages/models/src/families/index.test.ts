@@ -1,40 +1,42 @@
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import { checkRecipe, LockstepError } from '@lockstep/shared';
 import { builtInRecipe, families, recipeNames } from './index.ts';
 
-test('every built-in recipe keeps the rules and bears its name', () => {
-  const released =
-    'digits aae gan gan-seed dcgan wgan-gp conditional-gan vae classifier dense-gan diffusion flow pictures numbers points gpt distilgpt2 gpt2';
-  for (const name of released.split(' ')) assert.ok(recipeNames.includes(name), name);
-  assert.equal(
-    families.flatMap(({ recipes }) => Object.keys(recipes)).length,
-    recipeNames.length,
-    'no name is in two families',
-  );
-  for (const name of recipeNames) assert.equal(checkRecipe(builtInRecipe(name), name).name, name);
-});
+describe('built-in recipes', () => {
+  test('every recipe is valid and registered under its own name', () => {
+    const released =
+      'digits aae gan gan-seed dcgan wgan-gp conditional-gan vae classifier dense-gan diffusion flow pictures numbers points gpt distilgpt2 gpt2';
+    for (const name of released.split(' ')) assert.ok(recipeNames.includes(name), name);
+    assert.equal(
+      families.flatMap(({ recipes }) => Object.keys(recipes)).length,
+      recipeNames.length,
+      'no name is in two families',
+    );
+    for (const name of recipeNames) assert.equal(checkRecipe(builtInRecipe(name), name).name, name);
+  });
 
-test('gan-seed has the settings that the project started from', () => {
-  const { batchSize, optimizers } = builtInRecipe('gan-seed');
-  assert.equal(batchSize, 128);
-  assert.deepEqual(optimizers['generator'], { kind: 'adam', learningRate: 1e-4 });
-  assert.deepEqual(optimizers['discriminator'], optimizers['generator']);
-});
+  test('gan-seed keeps its original settings', () => {
+    const { batchSize, optimizers } = builtInRecipe('gan-seed');
+    assert.equal(batchSize, 128);
+    assert.deepEqual(optimizers['generator'], { kind: 'adam', learningRate: 1e-4 });
+    assert.deepEqual(optimizers['discriminator'], optimizers['generator']);
+  });
 
-test('an unknown name is answered with the known names, and with a guess only if one is close', () => {
-  const sentence = (name: string): string => {
-    try {
-      builtInRecipe(name);
-    } catch (error) {
-      assert.ok(error instanceof LockstepError && error.code === 'recipe-invalid');
-      return error.message;
-    }
-    return assert.fail(`${name} was found`);
-  };
-  assert.match(sentence('gna'), /Did you mean 'gan'\? Recipes are digits, aae, .*, gpt2[,;]/);
-  assert.equal(builtInRecipe('GAN').name, 'gan');
-  assert.match(sentence('gan_seed'), /Did you mean 'gan-seed'/);
-  assert.doesNotMatch(sentence('wavenet'), /Did you mean/);
-  assert.ok(sentence('x'.repeat(100_000)).length < 500);
+  test('an unknown name lists the known ones and suggests a close match', () => {
+    const sentence = (name: string): string => {
+      try {
+        builtInRecipe(name);
+      } catch (error) {
+        assert.ok(error instanceof LockstepError && error.code === 'recipe-invalid');
+        return error.message;
+      }
+      return assert.fail(`${name} was found`);
+    };
+    assert.match(sentence('gna'), /Did you mean 'gan'\? Recipes are digits, aae, .*, gpt2[,;]/);
+    assert.equal(builtInRecipe('GAN').name, 'gan');
+    assert.match(sentence('gan_seed'), /Did you mean 'gan-seed'/);
+    assert.doesNotMatch(sentence('wavenet'), /Did you mean/);
+    assert.ok(sentence('x'.repeat(100_000)).length < 500);
+  });
 });

@@ -36,7 +36,7 @@ const matched = (
 ): Record<string, string> =>
   Object.fromEntries([...matchNames(weights, wanted)].map(([name, found]) => [name, found.name]));
 
-describe('names of Keras', () => {
+describe('matching Keras weight names', () => {
   const wanted = manifest(
     [parameter('lstm/kernel', 1), parameter('norm/gamma', 1), parameter('norm/beta', 1)],
     [parameter('norm/moving_mean', 1)],
@@ -50,7 +50,7 @@ describe('names of Keras', () => {
   ] as const)
     test(what, () => assert.deepEqual(matched([weight(name, 1)], wanted), { [to]: name }));
 
-  test('an equal name counts more, and of two that could be meant neither is', () => {
+  test('prefers an exact match, and matches neither of two ambiguous names', () => {
     assert.deepEqual(matched([weight('other/norm/beta', 1), weight('norm/beta', 1)], wanted), {
       'norm/beta': 'norm/beta',
     });
@@ -58,14 +58,14 @@ describe('names of Keras', () => {
   });
 });
 
-describe('layers that TF.js has named go by their order', () => {
+describe('matching auto-named TF.js layers by order', () => {
   const wanted = manifest(
     [parameter('out/kernel', 4, 2), parameter('out/bias', 2)],
     [parameter('in/kernel', 4, 4), parameter('in/bias', 4)],
   );
   const first = [weight('dense_Dense8/kernel', 4, 4), weight('dense_Dense8/bias', 4)];
 
-  test('in the network, wherever frozen ones are listed', () => {
+  test('follows network order, wherever frozen weights are listed', () => {
     const stored = [...first, weight('dense_Dense2/kernel', 4, 2), weight('dense_Dense2/bias', 2)];
     assert.deepEqual(matched(stored, wanted), {
       'in/kernel': 'dense_Dense8/kernel',
@@ -75,12 +75,12 @@ describe('layers that TF.js has named go by their order', () => {
     });
   });
 
-  test('up to one of another shape', () => {
+  test('stops at the first layer of another shape', () => {
     const stored = [...first, weight('dense_Dense2/kernel', 4, 9), weight('dense_Dense2/bias', 9)];
     assert.deepEqual(Object.keys(matched(stored, wanted)), ['in/kernel', 'in/bias']);
   });
 
-  test('and not at all where there are more or fewer, or where people chose the names', () => {
+  test('does not apply to different layer counts or user-chosen names', () => {
     assert.deepEqual(matched(first, wanted), {});
     const chosen = [
       weight('one/kernel', 4, 4),

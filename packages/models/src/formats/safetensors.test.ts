@@ -23,58 +23,65 @@ function pathIn(t: TestContext): string {
   return join(scratchDirectory(t), 'model.safetensors');
 }
 
-test('float32, float16 and bfloat16 are read, whatever the order of the header, and others only if they are wanted', async (t) => {
-  const path = pathIn(t);
-  const tensors = {
-    plain: float32([2, 1], 1.5, -0),
-    nothing: float32([0, 3]),
-    mask: { dtype: 'BOOL', shape: [3], bytes: Uint8Array.of(1, 0, 1) },
-    // 1, -2, 65504, the smallest normal number, the largest and the smallest below it, -0.
-    half: halves('F16', 0x3c00, 0xc000, 0x7bff, 0x0400, 0x03ff, 0x8001, 0x8000),
-    brain: halves('BF16', 0x3f80, 0xc040, 0x0001),
-  };
-  writeSafetensors(path, tensors, (header) =>
-    Object.fromEntries(Object.entries(header).toReversed()),
-  );
-  const read = await readSafetensors(path, (name) => (name === 'mask' ? undefined : `the/${name}`));
-  assert.deepEqual(
-    Object.fromEntries(read.map(({ name, shape, values }) => [name, [shape, [...values]]])),
-    {
-      'the/plain': [
-        [2, 1],
-        [1.5, -0],
-      ],
-      'the/nothing': [[0, 3], []],
-      'the/half': [[7], [1, -2, 65504, 2 ** -14, 1023 * 2 ** -24, -(2 ** -24), -0]],
-      'the/brain': [[3], [1, -3, 2 ** -133]],
-    },
-  );
-  await assert.rejects(readSafetensors(path, all), {
-    code: 'init-invalid',
-    message: /'mask' has numbers of the type BOOL, and weights are read from F32/,
+describe('safetensors reader', () => {
+  test('reads float32, float16 and bfloat16, and other dtypes only on request', async (t) => {
+    const path = pathIn(t);
+    const tensors = {
+      plain: float32([2, 1], 1.5, -0),
+      nothing: float32([0, 3]),
+      mask: { dtype: 'BOOL', shape: [3], bytes: Uint8Array.of(1, 0, 1) },
+      // 1, -2, 65504, the smallest normal number, the largest and the smallest below it, -0.
+      half: halves('F16', 0x3c00, 0xc000, 0x7bff, 0x0400, 0x03ff, 0x8001, 0x8000),
+      brain: halves('BF16', 0x3f80, 0xc040, 0x0001),
+    };
+    writeSafetensors(path, tensors, (header) =>
+      Object.fromEntries(Object.entries(header).toReversed()),
+    );
+    const read = await readSafetensors(path, (name) =>
+      name === 'mask' ? undefined : `the/${name}`,
+    );
+    assert.deepEqual(
+      Object.fromEntries(read.map(({ name, shape, values }) => [name, [shape, [...values]]])),
+      {
+        'the/plain': [
+          [2, 1],
+          [1.5, -0],
+        ],
+        'the/nothing': [[0, 3], []],
+        'the/half': [[7], [1, -2, 65504, 2 ** -14, 1023 * 2 ** -24, -(2 ** -24), -0]],
+        'the/brain': [[3], [1, -3, 2 ** -133]],
+      },
+    );
+    await assert.rejects(readSafetensors(path, all), {
+      code: 'init-invalid',
+      message: /'mask' has numbers of the type BOOL, and weights are read from F32/,
+    });
+  });
+
+  test('preserves non-finite float16 values', async (t) => {
+    const path = pathIn(t);
+    writeSafetensors(path, { half: halves('F16', 0x7c00, 0xfc00, 0x7e00) });
+    assert.deepEqual(
+      [...(await readSafetensors(path, all))[0]!.values],
+      [Infinity, -Infinity, NaN],
+    );
+  });
+
+  test('reads every dtype without loading TensorFlow.js', async (t) => {
+    const path = pathIn(t);
+    writeSafetensors(path, {
+      plain: float32([1], 1),
+      half: halves('F16', 0x3c00),
+      brain: halves('BF16', 0x3f80),
+    });
+    // What `require` calls, also for modules that another test has loaded.
+    const { mock } = t.mock.method(Module as unknown as { _load: () => unknown }, '_load');
+    assert.equal((await readSafetensors(path, all)).length, 3);
+    assert.equal(mock.callCount(), 0);
   });
 });
 
-test('numbers of float16 that are not finite stay so', async (t) => {
-  const path = pathIn(t);
-  writeSafetensors(path, { half: halves('F16', 0x7c00, 0xfc00, 0x7e00) });
-  assert.deepEqual([...(await readSafetensors(path, all))[0]!.values], [Infinity, -Infinity, NaN]);
-});
-
-test('no type of number needs TensorFlow.js, which would take memory from the coordinator', async (t) => {
-  const path = pathIn(t);
-  writeSafetensors(path, {
-    plain: float32([1], 1),
-    half: halves('F16', 0x3c00),
-    brain: halves('BF16', 0x3f80),
-  });
-  // What `require` calls, also for modules that another test has loaded.
-  const { mock } = t.mock.method(Module as unknown as { _load: () => unknown }, '_load');
-  assert.equal((await readSafetensors(path, all)).length, 3);
-  assert.equal(mock.callCount(), 0);
-});
-
-describe('refused, with the file and what is wrong:', () => {
+describe('invalid safetensors files', () => {
   const two = { one: float32([2], 1, 2), other: float32([1], 3) };
   const location =
     (name: string, ...offsets: number[]) =>
@@ -109,7 +116,7 @@ describe('refused, with the file and what is wrong:', () => {
       await assert.rejects(readSafetensors(path, all), { code: 'init-invalid', message: says });
     });
 
-  test('a truncated file, at any byte', async (t) => {
+  test('rejects a file truncated at any byte', async (t) => {
     const path = pathIn(t);
     writeSafetensors(path, two);
     const { length } = readFileSync(path);
@@ -122,7 +129,7 @@ describe('refused, with the file and what is wrong:', () => {
     }
   });
 
-  test('other files', async (t) => {
+  test('rejects files of other formats, naming the file and the problem', async (t) => {
     const path = pathIn(t);
     writeFileSync(path, 'version https://git-lfs.github.com/spec/v1\noid sha256:\n');
     await assert.rejects(readSafetensors(path, all), {

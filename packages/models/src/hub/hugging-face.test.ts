@@ -87,7 +87,7 @@ const breakOff = (blob: string) => async (response: ServerResponse) => {
   return response.destroy();
 };
 
-describe('the cache', () => {
+describe('Hugging Face cache', () => {
   test('has the layout of huggingface_hub, and each file is downloaded once', async (t) => {
     const { hub, root, blob, commit, folder, logged, log, downloads } = await setUp(t);
     assert.equal(await fetchModel(source, log), folder);
@@ -133,7 +133,7 @@ describe('the cache', () => {
     );
   });
 
-  test('serves when the hub is down or overloaded, without waiting, and with HF_HUB_OFFLINE', async (t) => {
+  test('is used at once when the hub is down, overloaded or set offline', async (t) => {
     const { hub, commit, folder, logged, log, answer } = await setUp(t);
     await fetchModel(source, silentLogger);
     for (const respond of [
@@ -160,7 +160,7 @@ describe('the cache', () => {
     assert.deepEqual(hub.requests, []);
   });
 
-  test('of Lockstep 0.6.2 serves without a network, and saves the download of files that have not changed', async (t) => {
+  test('reuses a cache of Lockstep 0.6.2, offline and for unchanged files', async (t) => {
     const { hub, folder, plainFolder, downloads, answer } = await setUp(t);
     write(plainFolder, { ...tiny, 'config.json': '{"old":1}' });
     answer('', (response) => response.destroy());
@@ -175,8 +175,8 @@ describe('the cache', () => {
   });
 });
 
-describe('revisions', () => {
-  test('a branch that moves gives one commit to a process, the new one to the next, and the old one by its name', async (t) => {
+describe('Hugging Face revisions', () => {
+  test('pins a moving branch to one commit per process', async (t) => {
     const { hub, commit, folder, downloads } = await setUp(t);
     const pinned = await pinRevision(source, silentLogger);
     assert.equal(pinned, `${source}@${commit}`);
@@ -188,7 +188,7 @@ describe('revisions', () => {
     assert.equal(await fetchModel(pinned, silentLogger), folder);
   });
 
-  test('tags and pull requests are found, and a wrong one is named', async (t) => {
+  test('resolves tags and pull requests, and reports an unknown revision', async (t) => {
     const { hub } = await setUp(t);
     const commit = hub.publish('someone/tiny', { 'config.json': '{"pr":3}' }, 'refs/pr/3');
     assert.equal(await pinRevision(`${source}@refs/pr/3`, silentLogger), `${source}@${commit}`);
@@ -200,7 +200,7 @@ describe('revisions', () => {
   });
 });
 
-describe('parts of a model', () => {
+describe('partial Hugging Face downloads', () => {
   const index = JSON.stringify({
     weight_map: { a: 'one.safetensors', b: 'two.safetensors', c: 'one.safetensors' },
   });
@@ -237,14 +237,14 @@ describe('parts of a model', () => {
     assert.ok(!downloads().includes('GET one.safetensors'));
   });
 
-  test('a tokenizer alone is one file', async (t) => {
+  test('fetches a tokenizer alone as one file', async (t) => {
     const { hub } = await setUp(t, { 'tokenizer.json': '{}' });
     await fetchTokenizer(source, silentLogger);
     assert.deepEqual(hub.requests, ['HEAD tokenizer.json', 'GET tokenizer.json']);
     await refused(/it has no config\.json/);
   });
 
-  test('one file comes with the hash that is asked for, or not at all', async (t) => {
+  test('fetches a single file only if it has the requested hash', async (t) => {
     const { hub, commit, blob } = await setUp(t);
     const fetch = (options: object): Promise<string> =>
       fetchFile(`${source}@${commit}`, 'model.safetensors', silentLogger, options);
@@ -259,8 +259,8 @@ describe('parts of a model', () => {
   });
 });
 
-describe('a download', () => {
-  test('resumes after a broken connection', async (t) => {
+describe('Hugging Face downloads', () => {
+  test('resume after a broken connection', async (t) => {
     const { blob, folder, downloads, answer } = await setUp(t);
     answer('CDN', breakOff(blob), 1);
     await fetchModel(source, silentLogger);
@@ -270,7 +270,7 @@ describe('a download', () => {
     );
   });
 
-  test('that keeps breaking off gives up, and the next one resumes it', async (t) => {
+  test('give up after repeated disconnects, and resume on the next attempt', async (t) => {
     const { hub, blob, folder, downloads, answer } = await setUp(t);
     answer('CDN', breakOff(blob));
     await refused(
@@ -284,7 +284,7 @@ describe('a download', () => {
     );
   });
 
-  test('goes on from the longest of several abandoned files, and removes the others', async (t) => {
+  test('resume from the longest abandoned partial file and remove the others', async (t) => {
     const { blob } = await setUp(t);
     write(dirname(blob), {});
     for (const bytes of [100, 500, 300])
@@ -294,7 +294,7 @@ describe('a download', () => {
     assert.equal(readdirSync(dirname(blob)).length, 1);
   });
 
-  test('takes over from a process that is dead or silent, and starts again if what that left is damaged', async (t) => {
+  test('take over from a dead process, and restart if its partial file is corrupt', async (t) => {
     const { hub, blob, folder, downloads } = await setUp(t);
     const deadPid = spawnSync(process.execPath, ['--version']).pid;
     for (const [left, isDead, ranges] of [
@@ -316,7 +316,7 @@ describe('a download', () => {
     }
   });
 
-  test('that another has begun is waited for', async (t) => {
+  test('wait for another process that downloads the same file', async (t) => {
     const { folder, downloads, answer } = await setUp(t);
     let second: Promise<string> | undefined;
     answer('CDN', (response) => {
@@ -328,7 +328,7 @@ describe('a download', () => {
     assert.equal(downloads().filter((line) => line.startsWith('CDN')).length, 1);
   });
 
-  test('with other bytes than its hash says is not kept', async (t) => {
+  test('discard a file with a wrong hash', async (t) => {
     const { blob, answer } = await setUp(t);
     answer('GET config.json', (response) => response.end('[]'));
     await refused(/config\.json \(1 kB\) arrived with another hash/);
@@ -339,7 +339,7 @@ describe('a download', () => {
     assert.ok(!existsSync(blob));
   });
 
-  test('waits after 429 as long as the hub asks, within limits', async (t) => {
+  test('wait after HTTP 429 as long as the hub asks, within limits', async (t) => {
     const { hub, logged, log, answer } = await setUp(t);
     answer('HEAD', (response) => response.writeHead(429, { 'retry-after': '3600' }).end());
     await refused(
@@ -357,7 +357,7 @@ describe('a download', () => {
     }
   });
 
-  test('from a plain file server has no revision, and is kept in a plain folder', async (t) => {
+  test('from a plain file server are stored in a folder without revision', async (t) => {
     const { plainFolder } = await setUp(t);
     const files: Files = tiny;
     process.env['HF_ENDPOINT'] = await serve(t, ({ url, method }, response) => {
@@ -376,7 +376,7 @@ describe('a download', () => {
   });
 });
 
-describe('the token', () => {
+describe('Hugging Face token', () => {
   const closed = async (t: TestContext) => {
     const { hub, answer } = await setUp(t);
     const atCdn: unknown[] = [];
@@ -387,7 +387,7 @@ describe('the token', () => {
     return { hub, answer, atCdn };
   };
 
-  test('of the file of `hf auth login` opens a model that is not for everybody, and goes to no other host', async (t) => {
+  test('from `hf auth login` opens a gated model and goes to no other host', async (t) => {
     const { hub, atCdn } = await closed(t);
     write(hub.environment.HF_HOME, { token: 'hf_secret\n' });
     process.env['HF_HUB_DISABLE_IMPLICIT_TOKEN'] = '1';
@@ -400,7 +400,7 @@ describe('the token', () => {
     assert.deepEqual(atCdn, [undefined]);
   });
 
-  test('that has expired does not keep a public model away', async (t) => {
+  test('does not block a public model when expired', async (t) => {
     const { hub, folder } = await setUp(t);
     process.env['HF_TOKEN'] = 'hf_expired';
     hub.intercept = (_, response, { headers }) =>
@@ -408,7 +408,7 @@ describe('the token', () => {
     assert.equal(await fetchModel(source, silentLogger), folder);
   });
 
-  test('is asked for, or said not to do, in sentences that do not tell it', async (t) => {
+  test('errors for a missing or rejected token never reveal it', async (t) => {
     const { hub, answer } = await closed(t);
     const refusedSafely = (message: RegExp, code = 'init-invalid'): Promise<void> =>
       assert.rejects(fetchModel(source, silentLogger), (error: LockstepError) => {
@@ -435,15 +435,15 @@ describe('the token', () => {
   });
 });
 
-describe('a sentence for', () => {
-  test('no network', async (t) => {
+describe('Hugging Face error messages', () => {
+  test('explain a missing network', async (t) => {
     (await setUp(t)).answer('', (response) => response.destroy());
     await refused(
       /^hf:someone\/tiny cannot be fetched: \S+ does not answer \([\w ]+\)\. Check the network, name its proxy in HTTPS_PROXY/,
     );
   });
 
-  test('a proxy that does not let it through', async (t) => {
+  test('explain a blocking proxy', async (t) => {
     await setUp(t);
     const proxy = createServer().on('connect', (_, socket) =>
       socket.end('HTTP/1.1 403 Forbidden\r\n\r\n'),
@@ -460,7 +460,7 @@ describe('a sentence for', () => {
     );
   });
 
-  test('a 403 from the CDN, or from a mirror', async (t) => {
+  test('explain a 403 from the CDN or a mirror', async (t) => {
     const { hub, answer } = await setUp(t);
     answer('CDN', (response) => response.writeHead(403).end());
     await refused(
@@ -473,7 +473,7 @@ describe('a sentence for', () => {
     );
   });
 
-  test('no such model, and one without safetensors', async (t) => {
+  test('explain an unknown model, and one without safetensors', async (t) => {
     await setUp(t, { 'config.json': '{}', 'pytorch_model.bin': '' });
     await refused(
       /it has neither model\.safetensors nor model\.safetensors\.index\.json\. Save it with save_pretrained/,
@@ -483,14 +483,14 @@ describe('a sentence for', () => {
     });
   });
 
-  test('a server in trouble', async (t) => {
+  test('explain a server error', async (t) => {
     const { hub, answer } = await setUp(t);
     answer('', (response) => response.writeHead(503, { 'retry-after': '0' }).end());
     await refused(/answers with the status 503\. Try again later\.$/);
     assert.equal(hub.requests.length, 5);
   });
 
-  test('more than the disk has room for', async (t) => {
+  test('explain a model larger than the free disk space', async (t) => {
     const { answer } = await setUp(t);
     answer('HEAD model.safetensors', (response) =>
       response.writeHead(200, { 'content-length': 1e15 }).end(),
@@ -501,7 +501,7 @@ describe('a sentence for', () => {
     );
   });
 
-  test('a disk that fills up', async (t) => {
+  test('explain a disk that fills up during the download', async (t) => {
     const disk = smallDisk(t, 64);
     if (disk === undefined) return;
     const { hub } = await setUp(t);
@@ -516,7 +516,7 @@ describe('a sentence for', () => {
     assert.doesNotMatch(readdirSync(disk, { recursive: true }).join(), /incomplete/);
   });
 
-  test('names and mirrors that cannot be', async (t) => {
+  test('explain invalid model names and mirror URLs', async (t) => {
     const { hub } = await setUp(t);
     for (const name of [
       'hf:tiny',

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import {
   type Apply,
   initialFlat,
@@ -73,43 +73,45 @@ async function positionsOf(recipe: Recipe): Promise<number[]> {
   return counts;
 }
 
-test('a further token costs one position, until the context is full', async () => {
-  const [first, ...others] = await positionsOf(small);
-  // The trial, and the text so far.
-  assert.ok(first! > 3);
-  assert.deepEqual(others, [...Array<number>(context - 3).fill(1), context, context]);
-});
+describe('KV cache', () => {
+  test('computes one position per new token until the context is full', async () => {
+    const [first, ...others] = await positionsOf(small);
+    // The trial, and the text so far.
+    assert.ok(first! > 3);
+    assert.deepEqual(others, [...Array<number>(context - 3).fill(1), context, context]);
+  });
 
-test('a recipe that looks back elsewhere than in attention gets whole texts', async () => {
-  const withLogits = (name: string, change: (tf: Tf, logits: Tensor) => Tensor): Recipe => {
-    const logits: TextSpec['logits'] = (context) => change(context.tf, spec.logits(context));
-    return { ...small, name, generate: { ...spec, logits } };
-  };
-  const withLayer = (name: string, add: (tf: Tf, features: unknown) => unknown): Recipe => {
-    const transformer = async (library: Tf): Promise<LayersModel> => {
-      const model = await small.networks['transformer']!(library);
-      return library.model({
-        inputs: model.inputs,
-        outputs: add(library, model.outputs[0]) as never,
-      });
+  test('falls back to whole sequences if a recipe looks back outside attention', async () => {
+    const withLogits = (name: string, change: (tf: Tf, logits: Tensor) => Tensor): Recipe => {
+      const logits: TextSpec['logits'] = (context) => change(context.tf, spec.logits(context));
+      return { ...small, name, generate: { ...spec, logits } };
     };
-    return { ...small, name, networks: { transformer } };
-  };
-  const recipes = [
-    withLogits('sums', (library, logits) => library.cumsum(logits, 1)),
-    withLogits('places', (library, logits) =>
-      library.add(logits, library.reshape(library.range(0, logits.shape[1]!), [1, -1, 1])),
-    ),
-    withLayer('recurrence', (library, features) =>
-      library.layers
-        .simpleRNN({ name: 'last', units: 16, returnSequences: true })
-        .apply(features as never),
-    ),
-  ];
-  for (const recipe of recipes)
-    assert.deepEqual(
-      (await positionsOf(recipe)).slice(1),
-      Array<number>(context - 1).fill(context),
-      recipe.name,
-    );
+    const withLayer = (name: string, add: (tf: Tf, features: unknown) => unknown): Recipe => {
+      const transformer = async (library: Tf): Promise<LayersModel> => {
+        const model = await small.networks['transformer']!(library);
+        return library.model({
+          inputs: model.inputs,
+          outputs: add(library, model.outputs[0]) as never,
+        });
+      };
+      return { ...small, name, networks: { transformer } };
+    };
+    const recipes = [
+      withLogits('sums', (library, logits) => library.cumsum(logits, 1)),
+      withLogits('places', (library, logits) =>
+        library.add(logits, library.reshape(library.range(0, logits.shape[1]!), [1, -1, 1])),
+      ),
+      withLayer('recurrence', (library, features) =>
+        library.layers
+          .simpleRNN({ name: 'last', units: 16, returnSequences: true })
+          .apply(features as never),
+      ),
+    ];
+    for (const recipe of recipes)
+      assert.deepEqual(
+        (await positionsOf(recipe)).slice(1),
+        Array<number>(context - 1).fill(context),
+        recipe.name,
+      );
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { TextSpec, TextGenerationRequest } from '@lockstep/shared';
 import { writeTexts } from './write-texts.ts';
 
@@ -35,17 +35,19 @@ async function written(
   return { text: tokens.join(''), seen: seen.join(' ') };
 }
 
-test('a text that outgrows the context drops one token at a time, or a stride of them at once', async () => {
-  assert.deepEqual(await written({}, { context: 4 }), {
-    text: '2345670',
-    seen: '1 12 123 1234 2345 3456 4567',
+describe('text generation', () => {
+  test('slides the context by one token or by a stride', async () => {
+    assert.deepEqual(await written({}, { context: 4 }), {
+      text: '2345670',
+      seen: '1 12 123 1234 2345 3456 4567',
+    });
+    assert.deepEqual(await written({}, { context: 4, stride: 3 }), {
+      text: '2345670',
+      seen: '1 12 123 1234 45 456 4567',
+    });
   });
-  assert.deepEqual(await written({}, { context: 4, stride: 3 }), {
-    text: '2345670',
-    seen: '1 12 123 1234 45 456 4567',
-  });
-});
 
-test('a text does not end before its minLength', async () => {
-  assert.equal((await written({ minLength: 8 }, { context: 4 })).text, '234567890');
+  test('a text does not end before its minLength', async () => {
+    assert.equal((await written({ minLength: 8 }, { context: 4 })).text, '234567890');
+  });
 });

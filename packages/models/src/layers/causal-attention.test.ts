@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { inputRows, streams, type Tensor, type Tf } from '@lockstep/shared';
 import { causalAttention, registerLayers } from './causal-attention.ts';
@@ -52,57 +52,59 @@ function normalRows(length: number, width: number, stream: number): Rows {
   return Array.from({ length }, (_, row) => [...values.subarray(row * width, (row + 1) * width)]);
 }
 
-test('each position takes from itself and those before it, by the formula', () => {
-  const samples = [normalRows(5, 18, 0), normalRows(5, 18, 1)];
-  for (const heads of [1, 2, 3]) {
-    const wanted = samples.map((rows) => plain(heads, rows)).flat(2);
-    for (const [index, value] of run(heads, samples).flat(2).entries())
-      assert.ok(Math.abs(value - wanted[index]!) < 1e-5);
-  }
-});
-
-test('what comes later changes nothing', () => {
-  const length = 6;
-  fc.assert(
-    fc.property(
-      fc.integer({ min: 1, max: length - 1 }),
-      fc.integer({ min: 1, max: 1000 }),
-      (kept, stream) => {
-        const text = normalRows(length, 12, 0);
-        const other = [...text.slice(0, kept), ...normalRows(length - kept, 12, stream)];
-        const [found, changed] = run(2, [text, other]);
-        assert.deepEqual(changed!.slice(0, kept), found!.slice(0, kept));
-        assert.notDeepEqual(changed, found);
-      },
-    ),
-    { numRuns: 30 },
-  );
-});
-
-test('an exported network with it loads once it is registered', async () => {
-  registerLayers(tf);
-  const model = tf.sequential({
-    layers: [
-      tf.layers.dense({ units: 12, inputShape: [null, 4] as number[], activation: 'gelu_new' }),
-      causalAttention(tf, { name: 'heads', heads: 2 }),
-    ],
+describe('causal attention', () => {
+  test('matches the attention formula over current and earlier positions', () => {
+    const samples = [normalRows(5, 18, 0), normalRows(5, 18, 1)];
+    for (const heads of [1, 2, 3]) {
+      const wanted = samples.map((rows) => plain(heads, rows)).flat(2);
+      for (const [index, value] of run(heads, samples).flat(2).entries())
+        assert.ok(Math.abs(value - wanted[index]!) < 1e-5);
+    }
   });
-  const copy = await tf.models.modelFromJSON(
-    JSON.parse(model.toJSON() as unknown as string) as Parameters<
-      typeof tf.models.modelFromJSON
-    >[0],
-  );
-  copy.setWeights(model.getWeights());
-  const input = tf.ones([1, 3, 4]);
-  assert.deepEqual(
-    (copy.predict(input) as Tensor).arraySync(),
-    (model.predict(input) as Tensor).arraySync(),
-  );
-});
 
-test('a width that heads cannot share is refused', () => {
-  assert.throws(
-    () => causalAttention(tf, { name: 'heads', heads: 4 }).apply(tf.input({ shape: [null, 30] })),
-    /layer 'heads' takes queries, keys and values for 4 heads/,
-  );
+  test('is unaffected by later positions', () => {
+    const length = 6;
+    fc.assert(
+      fc.property(
+        fc.integer({ min: 1, max: length - 1 }),
+        fc.integer({ min: 1, max: 1000 }),
+        (kept, stream) => {
+          const text = normalRows(length, 12, 0);
+          const other = [...text.slice(0, kept), ...normalRows(length - kept, 12, stream)];
+          const [found, changed] = run(2, [text, other]);
+          assert.deepEqual(changed!.slice(0, kept), found!.slice(0, kept));
+          assert.notDeepEqual(changed, found);
+        },
+      ),
+      { numRuns: 30 },
+    );
+  });
+
+  test('loads in an exported network once registered', async () => {
+    registerLayers(tf);
+    const model = tf.sequential({
+      layers: [
+        tf.layers.dense({ units: 12, inputShape: [null, 4] as number[], activation: 'gelu_new' }),
+        causalAttention(tf, { name: 'heads', heads: 2 }),
+      ],
+    });
+    const copy = await tf.models.modelFromJSON(
+      JSON.parse(model.toJSON() as unknown as string) as Parameters<
+        typeof tf.models.modelFromJSON
+      >[0],
+    );
+    copy.setWeights(model.getWeights());
+    const input = tf.ones([1, 3, 4]);
+    assert.deepEqual(
+      (copy.predict(input) as Tensor).arraySync(),
+      (model.predict(input) as Tensor).arraySync(),
+    );
+  });
+
+  test('rejects a width that is not divisible by the head count', () => {
+    assert.throws(
+      () => causalAttention(tf, { name: 'heads', heads: 4 }).apply(tf.input({ shape: [null, 30] })),
+      /layer 'heads' takes queries, keys and values for 4 heads/,
+    );
+  });
 });

@@ -11,7 +11,7 @@ const shapeAfter = (layer: layers.Layer, ...shapes: Shape[]): Shape =>
   (layer.apply(shapes.map((shape) => tf.input({ shape }))) as SymbolicTensor).shape;
 
 describe('lambdaLayer', () => {
-  test('finds its output shape, and leaves unknown axes unknown', () => {
+  test('infers its output shape, keeping unknown axes unknown', () => {
     const shuffle = (): layers.Layer => lambdaLayer(tf, (x: Tensor4D) => tf.depthToSpace(x, 2));
     assert.deepEqual(shapeAfter(shuffle(), [3, 5, 8]), [null, 6, 10, 2]);
     assert.deepEqual(shapeAfter(shuffle(), [null, 5, 4]), [null, null, 10, 1]);

@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { mnistArguments } from '@lockstep/shared';
 import { loadBuiltInRecipe } from './recipe-file.ts';
 
-test('a run that has counted its classes has the recipe of a stored one that has not', () => {
-  const args = mnistArguments({ width: 16, depth: 1, decay: true, classes: true });
-  const label = { ...args.data.label, counts: Array<number>(10).fill(6000) };
-  const counted = { ...args, data: { ...args.data, label } };
-  assert.equal(
-    loadBuiltInRecipe('conv-gan', counted).hash,
-    loadBuiltInRecipe('conv-gan', args).hash,
-  );
+describe('built-in recipe hash', () => {
+  test('does not depend on class counts, so older runs still match', () => {
+    const args = mnistArguments({ width: 16, depth: 1, decay: true, classes: true });
+    const label = { ...args.data.label, counts: Array<number>(10).fill(6000) };
+    const counted = { ...args, data: { ...args.data, label } };
+    assert.equal(
+      loadBuiltInRecipe('conv-gan', counted).hash,
+      loadBuiltInRecipe('conv-gan', args).hash,
+    );
+  });
 });

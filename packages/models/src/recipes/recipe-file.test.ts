@@ -37,105 +37,6 @@ async function refusal(nameOrFile: string): Promise<string> {
   return error.message;
 }
 
-test('a built-in recipe is found by name and has a hash of its own', async () => {
-  const gan = await loadRecipe('gan');
-  const seed = await loadRecipe('gan-seed');
-  assert.equal(gan.recipe.name, 'gan');
-  assert.equal(gan.file, undefined);
-  assert.match(gan.hash, /^[0-9a-f]{64}$/);
-  assert.notEqual(gan.hash, seed.hash);
-  assert.equal((await loadRecipe('gan')).hash, gan.hash);
-  assert.match(await refusal('gann'), /Did you mean 'gan'/);
-});
-
-test("a file's hash is the SHA-256 of its bytes", async () => {
-  const file = await write('mine.mjs', text());
-  const loaded = await loadRecipe(file);
-  assert.equal(loaded.hash, createHash('sha256').update(text()).digest('hex'));
-  assert.equal(loaded.file, file);
-  assert.equal(loaded.recipe.name, 'mine');
-  assert.equal(
-    (await loadRecipe(path.relative(process.cwd(), file))).file,
-    file,
-    'a relative path starts at the current folder',
-  );
-});
-
-test('a file that changed is loaded anew', async () => {
-  assert.equal((await loadRecipe(await write('changing.mjs', text(4)))).recipe.batchSize, 4);
-  assert.equal((await loadRecipe(await write('changing.mjs', text(5)))).recipe.batchSize, 5);
-});
-
-test('what runs is the text as it was written, character by character', async () => {
-  const odd =
-    Array.from({ length: 0x2100 }, (_, code) => String.fromCharCode(code))
-      .join('')
-      .replaceAll(/[\r`\\$]/g, '') + '😀%41%zz';
-  const sumOf = (characters: string): number =>
-    characters
-      .split('')
-      .reduce((sum, each, index) => (sum * 3 + each.charCodeAt(0) + index) % 99991, 7);
-  const summed =
-    '`' +
-    odd +
-    "`.split('').reduce((sum, each, index) => (sum * 3 + each.charCodeAt(0) + index) % 99991, 7)";
-  const file = await write('odd.mjs', `export const sum = ${summed};`);
-  await write(
-    'odd-recipe.mjs',
-    `import { sum } from './odd.mjs';\n${text().replace('batchSize: 4', `batchSize: sum === ${sumOf(odd)} && sum === ${summed} ? 5 : 6`)}`,
-  );
-  assert.equal((await loadRecipe(path.join(file, '../odd-recipe.mjs'))).recipe.batchSize, 5);
-});
-
-test('CommonJS works too', async () => {
-  const loaded = await loadRecipe(
-    await write('mine.cjs', text().replace('export default', 'module.exports =')),
-  );
-  assert.equal(loaded.recipe.name, 'mine');
-});
-
-test('a .js file is a module if it imports or exports, and CommonJS otherwise', async () => {
-  assert.equal((await loadRecipe(await write('module.js', text()))).recipe.name, 'mine');
-  assert.equal(
-    (
-      await loadRecipe(
-        await write('common.js', text().replace('export default', 'module.exports =')),
-      )
-    ).recipe.name,
-    'mine',
-  );
-});
-
-for (const from of ['@lockstep/coordinator', '@lockstep/shared']) {
-  test(`TypeScript loses its types and may import defineRecipe from ${from}`, async () => {
-    const source = `import { defineRecipe, type Recipe } from '${from}';
-      import type { Layers } from './layers.ts';
-      const recipe = ${text().slice('export default '.length)}
-      export default defineRecipe(recipe satisfies Recipe as Recipe);`;
-    const file = await write('typed.ts', source);
-    const loaded = await loadRecipe(file);
-    assert.equal(loaded.recipe.name, 'mine');
-    assert.equal(
-      loaded.hash,
-      createHash('sha256').update(source).digest('hex'),
-      'the hash is that of the text with its types',
-    );
-  });
-}
-
-test('JavaScript may import defineRecipe as well, as a module and as CommonJS', async () => {
-  const wrapped = text()
-    .replace('export default', 'export default defineRecipe(')
-    .replace(/;$/, ');');
-  const module = await write(
-    'defined.mjs',
-    `import { defineRecipe } from '@lockstep/coordinator';\n${wrapped}`,
-  );
-  assert.equal((await loadRecipe(module)).recipe.name, 'mine');
-  const common = wrapped.replace('export default', "module.exports = require('@lockstep/shared').");
-  assert.equal((await loadRecipe(await write('defined.cjs', common))).recipe.name, 'mine');
-});
-
 /** Writes files into a folder of their own, and loads `recipe.ts` there. */
 async function loadWith(
   name: string,
@@ -154,56 +55,6 @@ const several = {
   'two.mjs': 'export const two = 2;',
 };
 
-test('line ends and the encoding do not change the hash, and that of the bytes with either line end is still known', async () => {
-  const lf = text();
-  const crlf = text().replaceAll('\n', '\r\n');
-  const [ofLf, ofCrlf] = [lf, crlf].map((content) =>
-    createHash('sha256').update(content).digest('hex'),
-  );
-  for (const content of [lf, crlf]) {
-    const { hash, formerHashes } = await loadRecipe(await write('line-ends.mjs', content));
-    assert.deepEqual([hash, new Set(formerHashes)], [ofLf, new Set([ofLf, ofCrlf])]);
-  }
-  // As `>` of Windows PowerShell writes it.
-  const file = path.join(folder, 'utf-16.mjs');
-  const utf16 = Buffer.from(`\ufeff${crlf}`, 'utf16le');
-  await writeFile(file, utf16);
-  const { hash, formerHashes } = await loadRecipe(file);
-  assert.deepEqual(
-    [hash, formerHashes![0]],
-    [ofLf, createHash('sha256').update(utf16).digest('hex')],
-  );
-
-  const converted = Object.fromEntries(
-    Object.entries(several).map(([name, content]) => [name, content.replaceAll('\n', '\r\n')]),
-  );
-  const unix = await loadWith('unix', several);
-  const windows = await loadWith('windows', converted);
-  assert.deepEqual(
-    [windows.hash, new Set(windows.formerHashes)],
-    [unix.hash, new Set(unix.formerHashes)],
-  );
-});
-
-test('a recipe may have several files, and its hash covers all of them, wherever they are', async () => {
-  const { recipe, hash, ownHash } = await loadWith('several', several);
-  assert.equal(recipe.batchSize, 12);
-  assert.equal(ownHash, createHash('sha256').update(several['recipe.ts']).digest('hex'));
-  assert.equal((await loadWith('elsewhere', several)).hash, hash);
-  const changed = await loadWith('changed', { ...several, 'two.mjs': 'export const two = 1;' });
-  assert.deepEqual([changed.recipe.batchSize, changed.ownHash], [3, ownHash]);
-  assert.notEqual(changed.hash, hash);
-});
-
-test('the name of a folder finds its index', async () => {
-  const files = {
-    'recipe.ts': several['recipe.ts'].replace('./two', './parts/'),
-    'parts/index.ts': 'export const two = 2;',
-    'parts/size.ts': 'export const size = 5;',
-  };
-  assert.equal((await loadWith('folder', files)).recipe.batchSize, 10);
-});
-
 const withPackages = {
   'recipe.ts': `import { four } from 'dual';\nimport { two } from '@scope/two/sub';\n${text().replace('batchSize: 4', 'batchSize: four * two')}`,
   'node_modules/dual/package.json':
@@ -214,226 +65,382 @@ const withPackages = {
   'node_modules/@scope/two/two.mjs': 'export const two = 2;',
 };
 
-test('a recipe may import packages, and its hash covers their code, wherever it is', async () => {
-  const { recipe, hash } = await loadWith('with-packages', withPackages);
-  assert.equal(recipe.batchSize, 8);
-  const {
-    'node_modules/@scope/two/package.json': manifest,
-    'node_modules/@scope/two/two.mjs': two,
-    ...others
-  } = withPackages;
-  const above = {
-    '../node_modules/@scope/two/package.json': manifest,
-    '../node_modules/@scope/two/two.mjs': two,
-  };
-  assert.equal((await loadWith('below/with-packages', { ...others, ...above })).hash, hash);
-  const changed = await loadWith('other-code', {
-    ...withPackages,
-    'node_modules/@scope/two/two.mjs': 'export const two = 1;',
+describe('recipe files', () => {
+  test('a built-in recipe is found by name and has a hash of its own', async () => {
+    const gan = await loadRecipe('gan');
+    const seed = await loadRecipe('gan-seed');
+    assert.equal(gan.recipe.name, 'gan');
+    assert.equal(gan.file, undefined);
+    assert.match(gan.hash, /^[0-9a-f]{64}$/);
+    assert.notEqual(gan.hash, seed.hash);
+    assert.equal((await loadRecipe('gan')).hash, gan.hash);
+    assert.match(await refusal('gann'), /Did you mean 'gan'/);
   });
-  assert.equal(changed.recipe.batchSize, 2);
-  assert.notEqual(changed.hash, hash);
-});
 
-test('the hash tells which of two versions of a package each file gets', async () => {
-  const nested = (outer: number, inner: number): Record<string, string> => ({
-    ...withPackages,
-    'node_modules/@scope/two/two.mjs': `export const two = ${outer};`,
-    'node_modules/dual/node_modules/@scope/two/package.json':
-      withPackages['node_modules/@scope/two/package.json'],
-    'node_modules/dual/node_modules/@scope/two/two.mjs': `export const two = ${inner};`,
+  test("a file's hash is the SHA-256 of its bytes", async () => {
+    const file = await write('mine.mjs', text());
+    const loaded = await loadRecipe(file);
+    assert.equal(loaded.hash, createHash('sha256').update(text()).digest('hex'));
+    assert.equal(loaded.file, file);
+    assert.equal(loaded.recipe.name, 'mine');
+    assert.equal(
+      (await loadRecipe(path.relative(process.cwd(), file))).file,
+      file,
+      'a relative path starts at the current folder',
+    );
   });
-  const one = await loadWith('versions', nested(2, 3));
-  const other = await loadWith('versions-swapped', nested(3, 2));
-  assert.deepEqual([one.recipe.batchSize, other.recipe.batchSize], [12, 12]);
-  assert.notEqual(one.hash, other.hash);
-});
 
-test('a package that cannot be covered is refused, with what to do', async () => {
-  const refused = async (name: string, code: string): Promise<string> => {
-    const files = { ...withPackages, 'node_modules/@scope/two/two.mjs': code };
-    await loadWith(name, files).catch(() => {});
-    return portablePath(await refusal(path.join(folder, name, 'recipe.ts')));
-  };
-  assert.match(
-    await refused('p', "import 'fs';"),
-    /^Package file \S*two\.mjs imports 'fs' in line 1\. .* or bundle both\.$/,
-  );
-  assert.match(
-    await refused('q', 'export const two = process.env.TWO;'),
-    /two\.mjs reads 'process', which differs .*: bundle what/,
-  );
-  assert.match(
-    await refused('r', "import './two.mjs';"),
-    /two\.mjs imports itself through other files: bundle what/,
-  );
-  assert.match(
-    await refused('s', "import 'nowhere';"),
-    /imports 'nowhere', which Node does not find: .*Is it installed/,
-  );
-  const common = {
-    ...withPackages,
-    'node_modules/dual/package.json': '{ "main": "four.cjs" }',
-    'node_modules/dual/four.cjs': 'exports.four = 4;',
-  };
-  await loadWith('t', common).catch(() => {});
-  assert.match(
-    await refusal(path.join(folder, 't/recipe.ts')),
-    /four\.cjs is CommonJS, .*: bundle what/,
-  );
-});
-
-test('for a browser, the files of a recipe are modules that import each other and Lockstep', async () => {
-  await loadWith('page', {
-    ...several,
-    'two.mjs':
-      "import { defineRecipe } from 'lockstep';\nimport { one } from 'one';\nexport const two = defineRecipe(2 * one);",
-    'node_modules/one/package.json': '{ "main": "one.mjs" }',
-    'node_modules/one/one.mjs': 'export const one = 1;',
+  test('a file that changed is loaded anew', async () => {
+    assert.equal((await loadRecipe(await write('changing.mjs', text(4)))).recipe.batchSize, 4);
+    assert.equal((await loadRecipe(await write('changing.mjs', text(5)))).recipe.batchSize, 5);
   });
-  const { texts, hash } = await recipeModules(
-    path.join(folder, 'page/recipe.ts'),
-    'recipe.js',
-    './authoring.js',
-  );
-  assert.deepEqual([...texts.keys()], ['1-recipe.js', '2-recipe.js', '3-recipe.js', 'recipe.js']);
-  await mkdir(path.join(folder, 'made'));
-  for (const [name, content] of texts) await write(path.join('made', name), content);
-  await write('made/authoring.js', 'export const defineRecipe = (recipe) => recipe;');
-  await write('made/package.json', '{ "type": "module" }');
-  const module = (await import(pathToFileURL(path.join(folder, 'made/recipe.js')).href)) as {
-    default: { batchSize: number };
-  };
-  assert.equal(module.default.batchSize, 12);
-  assert.equal(hash, (await loadRecipe(path.join(folder, 'page/recipe.ts'))).hash);
-});
 
-test('what is wrong in a file that a recipe imports is told of that file', async () => {
-  const refused = async (name: string, files: Record<string, string>): Promise<string> => {
-    await loadWith(name, { ...several, ...files }).catch(() => {});
-    return portablePath(await refusal(path.join(folder, name, 'recipe.ts')));
-  };
-  assert.match(
-    await refused('a', { 'two.mjs': "\nthrow new Error('no luck');" }),
-    /a\/two\.mjs failed while loading in line 2: no luck\.$/,
-  );
-  assert.match(
-    await refused('b', { 'two.mjs': 'export const two = 1 2;' }),
-    /b\/two\.mjs cannot be parsed: .*node --check \S*b\/two\.mjs/,
-  );
-  assert.match(
-    await refused('c', { 'two.mjs': 'export const one = 1;' }),
-    /c\/parts\/size\.ts imports 'two' from a file that does not export it/,
-  );
-  assert.match(
-    await refused('d', { 'two.mjs': "import './recipe.ts';" }),
-    /d\/recipe\.ts imports itself through other files/,
-  );
-  assert.match(
-    await refused('e', { 'two.mjs': "import 'node:fs';" }),
-    /e\/two\.mjs imports 'node:fs' in line 1\. A recipe may import/,
-  );
-  assert.match(
-    await refused('f', { 'two.mjs': "import '../layers.mjs';" }),
-    /f\/two\.mjs imports '\.\.\/layers\.mjs', which is not in or below/,
-  );
-  assert.match(
-    await refused('g', { 'two.mjs': "import './nowhere.js';" }),
-    /imports '\.\/nowhere\.js', but there is no such file\.$/,
-  );
-  assert.match(
-    await refused('h', { 'two.mjs': "import './sizes.json';", 'sizes.json': '{}' }),
-    /imports '\.\/sizes\.json', which is no file of JavaScript/,
-  );
-});
+  test('executes the source text exactly as written', async () => {
+    const odd =
+      Array.from({ length: 0x2100 }, (_, code) => String.fromCharCode(code))
+        .join('')
+        .replaceAll(/[\r`\\$]/g, '') + '😀%41%zz';
+    const sumOf = (characters: string): number =>
+      characters
+        .split('')
+        .reduce((sum, each, index) => (sum * 3 + each.charCodeAt(0) + index) % 99991, 7);
+    const summed =
+      '`' +
+      odd +
+      "`.split('').reduce((sum, each, index) => (sum * 3 + each.charCodeAt(0) + index) % 99991, 7)";
+    const file = await write('odd.mjs', `export const sum = ${summed};`);
+    await write(
+      'odd-recipe.mjs',
+      `import { sum } from './odd.mjs';\n${text().replace('batchSize: 4', `batchSize: sum === ${sumOf(odd)} && sum === ${summed} ? 5 : 6`)}`,
+    );
+    assert.equal((await loadRecipe(path.join(file, '../odd-recipe.mjs'))).recipe.batchSize, 5);
+  });
 
-test('a file that imports anything else is refused, and nothing of it runs', async () => {
-  await write('layers.mjs', "throw new Error('it ran');");
-  const imports: Record<string, RegExp> = {
-    "import { readFileSync } from 'node:fs';": /imports 'node:fs'/,
-    "import * as tf from '@tensorflow/tfjs';": /imports '@tensorflow\/tfjs'/,
-    "import 'data:text/javascript,1';": /imports 'data:/,
-    "await import('./layers.mjs');": /imports '\.\/layers\.mjs'/,
-    "await import('@lockstep/' + 'shared');": /imports something in line 1/,
-    'import.meta.url;': /uses import\.meta in line 1/,
-  };
-  for (const [code, says] of Object.entries(imports)) {
-    assert.match(await refusal(await write('imports.mjs', `${code}\n${text()}`)), says);
-    assert.match(await refusal(await write('imports.ts', `${code}\n${text()}`)), says);
+  test('loads a CommonJS recipe', async () => {
+    const loaded = await loadRecipe(
+      await write('mine.cjs', text().replace('export default', 'module.exports =')),
+    );
+    assert.equal(loaded.recipe.name, 'mine');
+  });
+
+  test('a .js file is a module if it imports or exports, and CommonJS otherwise', async () => {
+    assert.equal((await loadRecipe(await write('module.js', text()))).recipe.name, 'mine');
+    assert.equal(
+      (
+        await loadRecipe(
+          await write('common.js', text().replace('export default', 'module.exports =')),
+        )
+      ).recipe.name,
+      'mine',
+    );
+  });
+
+  for (const from of ['@lockstep/coordinator', '@lockstep/shared']) {
+    test(`strips TypeScript types and resolves defineRecipe from ${from}`, async () => {
+      const source = `import { defineRecipe, type Recipe } from '${from}';
+      import type { Layers } from './layers.ts';
+      const recipe = ${text().slice('export default '.length)}
+      export default defineRecipe(recipe satisfies Recipe as Recipe);`;
+      const file = await write('typed.ts', source);
+      const loaded = await loadRecipe(file);
+      assert.equal(loaded.recipe.name, 'mine');
+      assert.equal(
+        loaded.hash,
+        createHash('sha256').update(source).digest('hex'),
+        'the hash is that of the text with its types',
+      );
+    });
   }
-  assert.match(
-    await refusal(await write('requires.cjs', "module.exports = require('./layers.cjs');")),
-    /requires '\.\/layers\.cjs'\. Only recipes that are written with 'import' have several files/,
-  );
-  assert.match(
-    await refusal(await write('type.ts', `import { Recipe } from '@lockstep/shared';\n${text()}`)),
-    /imports 'Recipe', which recipes cannot: .*'import type'/,
-  );
-});
 
-test('TypeScript that cannot be erased, or parsed, is refused with its line', async () => {
-  assert.match(
-    await refusal(await write('enum.ts', `\nenum Kind { A }\n${text()}`)),
-    /has TypeScript that is more than types in line 2: TypeScript enum is not supported\. Write/,
-  );
-  assert.match(
-    await refusal(await write('namespace.ts', `namespace A { export const b = 1; }`)),
-    /namespace declaration is not supported\./,
-  );
-  assert.match(
-    await refusal(await write('broken.ts', `\n\nconst a: = 3;`)),
-    /broken\.ts cannot be parsed in line 3: Unexpected token/,
-  );
-  assert.match(
-    await refusal(await write('throws.ts', "type A = 1;\n\nthrow new Error('no luck');")),
-    /failed while loading in line 3: no luck\.$/,
-  );
-});
+  test('JavaScript recipes can import defineRecipe, as ES modules and as CommonJS', async () => {
+    const wrapped = text()
+      .replace('export default', 'export default defineRecipe(')
+      .replace(/;$/, ');');
+    const module = await write(
+      'defined.mjs',
+      `import { defineRecipe } from '@lockstep/coordinator';\n${wrapped}`,
+    );
+    assert.equal((await loadRecipe(module)).recipe.name, 'mine');
+    const common = wrapped.replace(
+      'export default',
+      "module.exports = require('@lockstep/shared').",
+    );
+    assert.equal((await loadRecipe(await write('defined.cjs', common))).recipe.name, 'mine');
+  });
 
-test('a file that cannot be used is refused by name, with the reason', async () => {
-  assert.match(
-    await refusal('./nowhere.mjs'),
-    /^Recipe \.\/nowhere\.mjs cannot be read: there is no such file\.$/,
-  );
-  assert.match(
-    await refusal('recipe.py'),
-    /recipe\.py is not JavaScript or TypeScript: its name must end in \.ts, \.mts, \.mjs/,
-  );
-  assert.match(await refusal(folder), /is not JavaScript or TypeScript/);
-  assert.match(
-    await refusal(await write('unclosed.mjs', '\nexport default {')),
-    /unclosed\.mjs cannot be parsed \('node --check .*unclosed\.mjs' shows where\)\.$/,
-  );
-  assert.match(
-    await refusal(await write('broken.mjs', 'export default { a: 1 2 };')),
-    /broken\.mjs cannot be parsed: .*node --check .*broken\.mjs/,
-  );
-  assert.match(
-    await refusal(await write('named.mjs', 'export const recipe = 1;')),
-    /has no default export: end it with 'export default/,
-  );
-  assert.match(
-    await refusal(await write('throws.mjs', "\n\nthrow new Error('no luck\\nat all');")),
-    /failed while loading in line 3: no luck\.$/,
-  );
-  assert.match(await refusal(await write('odd.mjs', 'throw 3;')), /failed while loading: 3\.$/);
-  assert.match(
-    await refusal(await write('a b.cjs', "\nthrow new Error('no luck');")),
-    /failed while loading in line 2: no luck\.$/,
-  );
-  assert.match(
-    await refusal(await write('empty.mjs', 'export default {};')),
-    /empty\.mjs: name is missing/,
-  );
-  assert.match(
-    await refusal(await write('huge.mjs', ' '.repeat(2 ** 20 + 1))),
-    /has 1048577 bytes; a recipe has at most 1048576/,
-  );
-});
+  test('the hash ignores line endings and encoding, and still accepts former hashes', async () => {
+    const lf = text();
+    const crlf = text().replaceAll('\n', '\r\n');
+    const [ofLf, ofCrlf] = [lf, crlf].map((content) =>
+      createHash('sha256').update(content).digest('hex'),
+    );
+    for (const content of [lf, crlf]) {
+      const { hash, formerHashes } = await loadRecipe(await write('line-ends.mjs', content));
+      assert.deepEqual([hash, new Set(formerHashes)], [ofLf, new Set([ofLf, ofCrlf])]);
+    }
+    // As `>` of Windows PowerShell writes it.
+    const file = path.join(folder, 'utf-16.mjs');
+    const utf16 = Buffer.from(`\ufeff${crlf}`, 'utf16le');
+    await writeFile(file, utf16);
+    const { hash, formerHashes } = await loadRecipe(file);
+    assert.deepEqual(
+      [hash, formerHashes![0]],
+      [ofLf, createHash('sha256').update(utf16).digest('hex')],
+    );
 
-test('the example recipe keeps the rules and imports nothing', async () => {
-  const file = fileURLToPath(new URL('../../../../examples/lsgan.mjs', import.meta.url));
-  const { recipe } = await loadRecipe(file);
-  assert.equal(recipe.name, 'lsgan');
-  assert.doesNotMatch(await readFile(file, 'utf8'), /^\s*import\b|\brequire\(/m);
+    const converted = Object.fromEntries(
+      Object.entries(several).map(([name, content]) => [name, content.replaceAll('\n', '\r\n')]),
+    );
+    const unix = await loadWith('unix', several);
+    const windows = await loadWith('windows', converted);
+    assert.deepEqual(
+      [windows.hash, new Set(windows.formerHashes)],
+      [unix.hash, new Set(unix.formerHashes)],
+    );
+  });
+
+  test('the hash covers all files of a recipe, regardless of location', async () => {
+    const { recipe, hash, ownHash } = await loadWith('several', several);
+    assert.equal(recipe.batchSize, 12);
+    assert.equal(ownHash, createHash('sha256').update(several['recipe.ts']).digest('hex'));
+    assert.equal((await loadWith('elsewhere', several)).hash, hash);
+    const changed = await loadWith('changed', { ...several, 'two.mjs': 'export const two = 1;' });
+    assert.deepEqual([changed.recipe.batchSize, changed.ownHash], [3, ownHash]);
+    assert.notEqual(changed.hash, hash);
+  });
+
+  test('importing a folder resolves to its index file', async () => {
+    const files = {
+      'recipe.ts': several['recipe.ts'].replace('./two', './parts/'),
+      'parts/index.ts': 'export const two = 2;',
+      'parts/size.ts': 'export const size = 5;',
+    };
+    assert.equal((await loadWith('folder', files)).recipe.batchSize, 10);
+  });
+
+  test('the hash covers imported packages, regardless of location', async () => {
+    const { recipe, hash } = await loadWith('with-packages', withPackages);
+    assert.equal(recipe.batchSize, 8);
+    const {
+      'node_modules/@scope/two/package.json': manifest,
+      'node_modules/@scope/two/two.mjs': two,
+      ...others
+    } = withPackages;
+    const above = {
+      '../node_modules/@scope/two/package.json': manifest,
+      '../node_modules/@scope/two/two.mjs': two,
+    };
+    assert.equal((await loadWith('below/with-packages', { ...others, ...above })).hash, hash);
+    const changed = await loadWith('other-code', {
+      ...withPackages,
+      'node_modules/@scope/two/two.mjs': 'export const two = 1;',
+    });
+    assert.equal(changed.recipe.batchSize, 2);
+    assert.notEqual(changed.hash, hash);
+  });
+
+  test('the hash distinguishes which version of a package each file imports', async () => {
+    const nested = (outer: number, inner: number): Record<string, string> => ({
+      ...withPackages,
+      'node_modules/@scope/two/two.mjs': `export const two = ${outer};`,
+      'node_modules/dual/node_modules/@scope/two/package.json':
+        withPackages['node_modules/@scope/two/package.json'],
+      'node_modules/dual/node_modules/@scope/two/two.mjs': `export const two = ${inner};`,
+    });
+    const one = await loadWith('versions', nested(2, 3));
+    const other = await loadWith('versions-swapped', nested(3, 2));
+    assert.deepEqual([one.recipe.batchSize, other.recipe.batchSize], [12, 12]);
+    assert.notEqual(one.hash, other.hash);
+  });
+
+  test('rejects a package that cannot be hashed, with advice', async () => {
+    const refused = async (name: string, code: string): Promise<string> => {
+      const files = { ...withPackages, 'node_modules/@scope/two/two.mjs': code };
+      await loadWith(name, files).catch(() => {});
+      return portablePath(await refusal(path.join(folder, name, 'recipe.ts')));
+    };
+    assert.match(
+      await refused('p', "import 'fs';"),
+      /^Package file \S*two\.mjs imports 'fs' in line 1\. .* or bundle both\.$/,
+    );
+    assert.match(
+      await refused('q', 'export const two = process.env.TWO;'),
+      /two\.mjs reads 'process', which differs .*: bundle what/,
+    );
+    assert.match(
+      await refused('r', "import './two.mjs';"),
+      /two\.mjs imports itself through other files: bundle what/,
+    );
+    assert.match(
+      await refused('s', "import 'nowhere';"),
+      /imports 'nowhere', which Node does not find: .*Is it installed/,
+    );
+    const common = {
+      ...withPackages,
+      'node_modules/dual/package.json': '{ "main": "four.cjs" }',
+      'node_modules/dual/four.cjs': 'exports.four = 4;',
+    };
+    await loadWith('t', common).catch(() => {});
+    assert.match(
+      await refusal(path.join(folder, 't/recipe.ts')),
+      /four\.cjs is CommonJS, .*: bundle what/,
+    );
+  });
+
+  test("converts a recipe's files to ES modules for a browser", async () => {
+    await loadWith('page', {
+      ...several,
+      'two.mjs':
+        "import { defineRecipe } from 'lockstep';\nimport { one } from 'one';\nexport const two = defineRecipe(2 * one);",
+      'node_modules/one/package.json': '{ "main": "one.mjs" }',
+      'node_modules/one/one.mjs': 'export const one = 1;',
+    });
+    const { texts, hash } = await recipeModules(
+      path.join(folder, 'page/recipe.ts'),
+      'recipe.js',
+      './authoring.js',
+    );
+    assert.deepEqual([...texts.keys()], ['1-recipe.js', '2-recipe.js', '3-recipe.js', 'recipe.js']);
+    await mkdir(path.join(folder, 'made'));
+    for (const [name, content] of texts) await write(path.join('made', name), content);
+    await write('made/authoring.js', 'export const defineRecipe = (recipe) => recipe;');
+    await write('made/package.json', '{ "type": "module" }');
+    const module = (await import(pathToFileURL(path.join(folder, 'made/recipe.js')).href)) as {
+      default: { batchSize: number };
+    };
+    assert.equal(module.default.batchSize, 12);
+    assert.equal(hash, (await loadRecipe(path.join(folder, 'page/recipe.ts'))).hash);
+  });
+
+  test("reports an error in an imported file with that file's name", async () => {
+    const refused = async (name: string, files: Record<string, string>): Promise<string> => {
+      await loadWith(name, { ...several, ...files }).catch(() => {});
+      return portablePath(await refusal(path.join(folder, name, 'recipe.ts')));
+    };
+    assert.match(
+      await refused('a', { 'two.mjs': "\nthrow new Error('no luck');" }),
+      /a\/two\.mjs failed while loading in line 2: no luck\.$/,
+    );
+    assert.match(
+      await refused('b', { 'two.mjs': 'export const two = 1 2;' }),
+      /b\/two\.mjs cannot be parsed: .*node --check \S*b\/two\.mjs/,
+    );
+    assert.match(
+      await refused('c', { 'two.mjs': 'export const one = 1;' }),
+      /c\/parts\/size\.ts imports 'two' from a file that does not export it/,
+    );
+    assert.match(
+      await refused('d', { 'two.mjs': "import './recipe.ts';" }),
+      /d\/recipe\.ts imports itself through other files/,
+    );
+    assert.match(
+      await refused('e', { 'two.mjs': "import 'node:fs';" }),
+      /e\/two\.mjs imports 'node:fs' in line 1\. A recipe may import/,
+    );
+    assert.match(
+      await refused('f', { 'two.mjs': "import '../layers.mjs';" }),
+      /f\/two\.mjs imports '\.\.\/layers\.mjs', which is not in or below/,
+    );
+    assert.match(
+      await refused('g', { 'two.mjs': "import './nowhere.js';" }),
+      /imports '\.\/nowhere\.js', but there is no such file\.$/,
+    );
+    assert.match(
+      await refused('h', { 'two.mjs': "import './sizes.json';", 'sizes.json': '{}' }),
+      /imports '\.\/sizes\.json', which is no file of JavaScript/,
+    );
+  });
+
+  test('rejects unsupported imports before running any code', async () => {
+    await write('layers.mjs', "throw new Error('it ran');");
+    const imports: Record<string, RegExp> = {
+      "import { readFileSync } from 'node:fs';": /imports 'node:fs'/,
+      "import * as tf from '@tensorflow/tfjs';": /imports '@tensorflow\/tfjs'/,
+      "import 'data:text/javascript,1';": /imports 'data:/,
+      "await import('./layers.mjs');": /imports '\.\/layers\.mjs'/,
+      "await import('@lockstep/' + 'shared');": /imports something in line 1/,
+      'import.meta.url;': /uses import\.meta in line 1/,
+    };
+    for (const [code, says] of Object.entries(imports)) {
+      assert.match(await refusal(await write('imports.mjs', `${code}\n${text()}`)), says);
+      assert.match(await refusal(await write('imports.ts', `${code}\n${text()}`)), says);
+    }
+    assert.match(
+      await refusal(await write('requires.cjs', "module.exports = require('./layers.cjs');")),
+      /requires '\.\/layers\.cjs'\. Only recipes that are written with 'import' have several files/,
+    );
+    assert.match(
+      await refusal(
+        await write('type.ts', `import { Recipe } from '@lockstep/shared';\n${text()}`),
+      ),
+      /imports 'Recipe', which recipes cannot: .*'import type'/,
+    );
+  });
+
+  test('TypeScript that cannot be erased, or parsed, is refused with its line', async () => {
+    assert.match(
+      await refusal(await write('enum.ts', `\nenum Kind { A }\n${text()}`)),
+      /has TypeScript that is more than types in line 2: TypeScript enum is not supported\. Write/,
+    );
+    assert.match(
+      await refusal(await write('namespace.ts', `namespace A { export const b = 1; }`)),
+      /namespace declaration is not supported\./,
+    );
+    assert.match(
+      await refusal(await write('broken.ts', `\n\nconst a: = 3;`)),
+      /broken\.ts cannot be parsed in line 3: Unexpected token/,
+    );
+    assert.match(
+      await refusal(await write('throws.ts', "type A = 1;\n\nthrow new Error('no luck');")),
+      /failed while loading in line 3: no luck\.$/,
+    );
+  });
+
+  test('a file that cannot be used is refused by name, with the reason', async () => {
+    assert.match(
+      await refusal('./nowhere.mjs'),
+      /^Recipe \.\/nowhere\.mjs cannot be read: there is no such file\.$/,
+    );
+    assert.match(
+      await refusal('recipe.py'),
+      /recipe\.py is not JavaScript or TypeScript: its name must end in \.ts, \.mts, \.mjs/,
+    );
+    assert.match(await refusal(folder), /is not JavaScript or TypeScript/);
+    assert.match(
+      await refusal(await write('unclosed.mjs', '\nexport default {')),
+      /unclosed\.mjs cannot be parsed \('node --check .*unclosed\.mjs' shows where\)\.$/,
+    );
+    assert.match(
+      await refusal(await write('broken.mjs', 'export default { a: 1 2 };')),
+      /broken\.mjs cannot be parsed: .*node --check .*broken\.mjs/,
+    );
+    assert.match(
+      await refusal(await write('named.mjs', 'export const recipe = 1;')),
+      /has no default export: end it with 'export default/,
+    );
+    assert.match(
+      await refusal(await write('throws.mjs', "\n\nthrow new Error('no luck\\nat all');")),
+      /failed while loading in line 3: no luck\.$/,
+    );
+    assert.match(await refusal(await write('odd.mjs', 'throw 3;')), /failed while loading: 3\.$/);
+    assert.match(
+      await refusal(await write('a b.cjs', "\nthrow new Error('no luck');")),
+      /failed while loading in line 2: no luck\.$/,
+    );
+    assert.match(
+      await refusal(await write('empty.mjs', 'export default {};')),
+      /empty\.mjs: name is missing/,
+    );
+    assert.match(
+      await refusal(await write('huge.mjs', ' '.repeat(2 ** 20 + 1))),
+      /has 1048577 bytes; a recipe has at most 1048576/,
+    );
+  });
+
+  test('the example recipe is valid and has no imports', async () => {
+    const file = fileURLToPath(new URL('../../../../examples/lsgan.mjs', import.meta.url));
+    const { recipe } = await loadRecipe(file);
+    assert.equal(recipe.name, 'lsgan');
+    assert.doesNotMatch(await readFile(file, 'utf8'), /^\s*import\b|\brequire\(/m);
+  });
 });
