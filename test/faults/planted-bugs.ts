@@ -123,7 +123,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
   {
     name: 'a full disk ends the run at its next checkpoint',
     file: 'packages/coordinator/src/session/recording.ts',
-    find: 'metrics.instruments.checkpointFailures.inc({});',
+    find: "emit({ do: 'fail-checkpoint', error, isLast });",
     replace: 'if (process.pid > 0) process.exit(10);',
     shownBy: inSuite('lifecycle/faults', 'on a full disk training goes on'),
   },

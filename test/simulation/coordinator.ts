@@ -13,7 +13,7 @@ import {
 import { createResidentBatches } from '../../packages/coordinator/src/training/data/batches.ts';
 import { createResidentHeldOut } from '../../packages/coordinator/src/training/data/held-out.ts';
 import type { Plan } from '../../packages/coordinator/src/training/core/plan.ts';
-import type { Fact } from '../../packages/coordinator/src/reporting/fact.ts';
+import type { RunEvent } from '../../packages/coordinator/src/reporting/run-events.ts';
 import { planPhases } from '../../packages/coordinator/src/planning/stages/plan-schedule.ts';
 import { createMetrics } from '../../packages/coordinator/src/reporting/metrics/metrics.ts';
 import type { Progress } from '../../packages/coordinator/src/reporting/progress.ts';
@@ -22,7 +22,7 @@ import { WorkerPool } from '../../packages/coordinator/src/training/worker-pool.
 import type { EvaluationLine } from '../../packages/coordinator/src/training/arithmetic/evaluation.ts';
 import { optionTable } from '../../packages/coordinator/src/options/option-table.ts';
 import type { Addresses } from '../../packages/coordinator/src/reporting/announce.ts';
-import type { Callback } from '../../packages/coordinator/src/session/callbacks/callback.ts';
+import type { Callback } from '../../packages/coordinator/src/reporting/callback.ts';
 import { keepBest } from '../../packages/coordinator/src/session/callbacks/keep-best.ts';
 import { findStart } from '../../packages/coordinator/src/session/find-start.ts';
 import type { Host } from '../../packages/coordinator/src/session/host.ts';
@@ -208,21 +208,17 @@ async function runJob(
   options: CoordinatorOptions,
   signal?: AbortSignal,
 ): Promise<End> {
-  const emit = (fact: Fact): void => {
-    if (fact.do === 'time-round') options.committed(runtime);
-    if (fact.do === 'write-off') options.wentBack(fact.cursor.round);
+  const onEvent = (event: RunEvent): void => {
+    if (event.do === 'time-round') options.committed(runtime);
+    if (event.do === 'write-off') options.wentBack(event.cursor.round);
   };
-  const session = await openSession(job, createHost(options), [
-    ...callbacks,
-    { onStart: () => ({ emit }) },
-  ]);
+  const session = await openSession(job, createHost(options), [...callbacks, { onEvent }]);
   const runtime: Runtime = session.runtime;
-  const { recorder, checkpoints, directory } = session.recording!;
+  const { checkpoints, directory } = session.recording!;
   try {
     signal?.addEventListener('abort', () => runtime.stop({ reason: 'the script has ended' }));
     options.started(runtime, runtime.state.cursor.round);
     const { outcome, code } = await session.ended;
-    await recorder.settled();
     const failure = await checkpoints?.settled();
     await directory.flush();
     if (failure !== undefined) throw failure;
@@ -244,7 +240,7 @@ function createHost({ process, network, carriers }: CoordinatorOptions): Host {
     report: async () => ({
       metrics,
       progress: noProgress,
-      livePage: { emit: nothing },
+      livePage: {},
       addresses: { endpoint } as Addresses,
     }),
     createCarriers: () => carriers,

@@ -66,7 +66,7 @@ export {
 } from '@lockstep/models';
 export { loadModel, type Prediction, type Predictor } from '@lockstep/outputs/predict';
 export { loadTensorFlow, type TensorFlowOptions } from '@lockstep/tensorflow';
-export type { StepLine } from './reporting/fact.ts';
+export type { StepLine } from './reporting/run-events.ts';
 export type { TrainingStep } from './reporting/training-steps.ts';
 export type { EvaluationLine } from './training/arithmetic/evaluation.ts';
 export type { Training, TrainingResult, TrainOptions } from './train.ts';

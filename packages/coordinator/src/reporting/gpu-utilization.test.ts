@@ -2,19 +2,22 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { advise, withoutPlanner } from '../planning/advice/advise.ts';
 import { findWaitingGpus } from '../planning/advice/workers.ts';
-import type { Fact } from './fact.ts';
+import type { RunEvent } from './run-events.ts';
 import { measureGpuUtilization } from './gpu-utilization.ts';
 
 function adviceFor(backend: string, workerCount: number, compute: number) {
   const lines: string[] = [];
-  const sink = measureGpuUtilization(4, (workers, share) => {
+  const { onEvent } = measureGpuUtilization((workers, share) => {
     const finding = findWaitingGpus({ batchSize: 1024, workers }, share);
     if (finding !== undefined) lines.push(advise(finding, withoutPlanner).print());
   });
   const workers = new Map(
     Array.from({ length: workerCount }, (_, index) => [String(index), { isReady: true, backend }]),
   );
-  sink.emit({ do: 'change-state', state: { workers } } as unknown as Fact);
+  onEvent!({
+    do: 'change-state',
+    state: { workers, plan: { run: { shardCount: 4 } } },
+  } as unknown as RunEvent);
   const seconds = {
     compute,
     wait: 1,
@@ -26,7 +29,7 @@ function adviceFor(backend: string, workerCount: number, compute: number) {
     data: 0,
     checkpoint: 100,
   };
-  for (let round = 0; round < 500; round += 1) sink.emit({ do: 'time-round', seconds } as Fact);
+  for (let round = 0; round < 500; round += 1) onEvent!({ do: 'time-round', seconds } as RunEvent);
   return lines;
 }
 

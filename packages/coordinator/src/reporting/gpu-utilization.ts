@@ -3,7 +3,8 @@
  * whose work does not shrink with their number.
  */
 import { deviceKindOf } from '@lockstep/shared';
-import { type RunSink, sinkOf } from './fact.ts';
+import type { Callback } from './callback.ts';
+import { handleEvents } from './run-events.ts';
 
 /**
  * Rounds that are left out, while graphs are built and memory is taken, and rounds that are
@@ -12,21 +13,18 @@ import { type RunSink, sinkOf } from './fact.ts';
 const warmUpRounds = 20;
 const measuredRounds = 100;
 
-export function measureGpuUtilization(
-  shardCount: number,
-  onMeasured: (gpus: number, share: number) => void,
-): RunSink {
+export function measureGpuUtilization(onMeasured: (gpus: number, share: number) => void): Callback {
   let gpus = 0;
   let rounds = 0;
   let computeSeconds = 0;
   let otherSeconds = 0;
-  return sinkOf({
+  const onEvent = handleEvents({
     'change-state'({ state }) {
       if (rounds > warmUpRounds + measuredRounds) return;
       const onGpus = [...state.workers.values()].filter(
         ({ isReady, backend }) => isReady && deviceKindOf(backend) === 'gpu',
       );
-      gpus = Math.min(shardCount, onGpus.length);
+      gpus = Math.min(state.plan.run.shardCount, onGpus.length);
     },
     'time-round'({ seconds: { compute, wait, serialise, send, reduce, apply } }) {
       rounds += 1;
@@ -37,4 +35,5 @@ export function measureGpuUtilization(
         onMeasured(gpus, computeSeconds / (computeSeconds + otherSeconds));
     },
   });
+  return { onEvent };
 }

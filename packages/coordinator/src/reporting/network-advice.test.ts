@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Logger } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
-import type { Fact } from './fact.ts';
+import type { StartedRun } from './callback.ts';
+import type { RunEvent } from './run-events.ts';
 import { adviceFor, createNetworkAdvice } from './network-advice.ts';
 
 const star = { run: {} as Plan['run'], auditRate: 0, isMesh: false };
@@ -60,15 +61,22 @@ test('a mesh is not advised where its messages take as long as the bytes that it
 test('the log says it once, and not of workers on the same host', () => {
   const linesWith = (host: string): string[] => {
     const lines: string[] = [];
-    const sink = createNetworkAdvice(star, 'own', {
+    const callback = createNetworkAdvice('own', {
       info: (line: string) => void lines.push(line),
     } as Logger);
-    sink.emit({ do: 'record', entry: { event: 'worker-joined', worker: 'w', host } } as Fact);
+    callback.onStart!({ plan: star } as unknown as StartedRun);
+    callback.onEvent!({
+      do: 'record',
+      entry: { event: 'worker-joined', worker: 'w', host },
+    } as RunEvent);
     for (let step = 0; step < 100; step += 1) {
       for (const direction of ['sent', 'received'] as const)
-        sink.emit({ do: 'move-bytes', carrier: 'inline', direction, bytes: 1e6 });
-      sink.emit({ do: 'time-round', seconds: { idle: 5, compute: 0.5, wait: 0.5 } } as Fact);
-      sink.emit({ do: 'report-step' } as Fact);
+        callback.onEvent!({ do: 'move-bytes', carrier: 'inline', direction, bytes: 1e6 });
+      callback.onEvent!({
+        do: 'time-round',
+        seconds: { idle: 5, compute: 0.5, wait: 0.5 },
+      } as RunEvent);
+      callback.onEvent!({ do: 'report-step' } as RunEvent);
     }
     return lines;
   };

@@ -4,7 +4,8 @@
  */
 import { type Logger, meshRoundSeconds, wireBytes, type WireFormat } from '@lockstep/shared';
 import type { Plan } from '../training/core/plan.ts';
-import { type RunSink, sinkOf } from './fact.ts';
+import type { Callback } from './callback.ts';
+import { handleEvents } from './run-events.ts';
 
 /** The traffic of a stretch of training. */
 export interface Traffic {
@@ -44,11 +45,7 @@ const leastRoundBytes = 256 * 1024;
 const meshOverhead = 1.25;
 
 /** Creates the reporter. `ownHost`: the coordinator's host name; workers there use no network. */
-export function createNetworkAdvice(
-  { run, auditRate }: Pick<Plan, 'run' | 'auditRate'>,
-  ownHost: string,
-  log: Logger,
-): RunSink {
+export function createNetworkAdvice(ownHost: string, log: Logger): Callback {
   const none = (): Traffic => ({
     rounds: 0,
     seconds: 0,
@@ -58,9 +55,10 @@ export function createNetworkAdvice(
   });
   const hosts = new Map<string, string>();
   let traffic: Traffic | undefined;
+  let plan: Plan;
   let hasAdvised = false;
   let isMesh = false;
-  return sinkOf({
+  const onEvent = handleEvents({
     record({ entry }) {
       if (entry.event === 'worker-joined' && entry.host !== ownHost)
         hosts.set(entry.worker, entry.host);
@@ -89,12 +87,13 @@ export function createNetworkAdvice(
       if (hasAdvised || hosts.size === 0) return;
       traffic ??= none();
       if (traffic.seconds < stretch.seconds || traffic.rounds < stretch.rounds) return;
-      const advice = adviceFor({ run, auditRate, isMesh }, [...hosts.values()], traffic);
+      const advice = adviceFor({ ...plan, isMesh }, [...hosts.values()], traffic);
       if (advice !== undefined) log.info(advice);
       hasAdvised = advice !== undefined;
       traffic = undefined;
     },
   });
+  return { onStart: (started) => void ({ plan } = started), onEvent };
 }
 
 /**

@@ -5,7 +5,7 @@
 import type { Previewer } from '@lockstep/outputs';
 import type { Logger } from '@lockstep/shared';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
-import type { Fact } from './fact.ts';
+import type { RunEvent } from './run-events.ts';
 
 export interface PreviewWriterOptions {
   /** Undefined for a recipe that generates nothing. */
@@ -22,7 +22,7 @@ export interface PreviewWriter {
 
 export function createPreviewWriter(
   { previewer, directory, log }: PreviewWriterOptions,
-  emit: (fact: Fact) => void,
+  emit: (event: RunEvent) => void,
 ): PreviewWriter {
   async function write(
     { title, format, render }: Previewer,

@@ -1,6 +1,6 @@
 /** The text of the progress line, and when the log gets one. */
 import type { ThroughputUnit } from '@lockstep/outputs';
-import type { Rate } from './fact.ts';
+import type { Rate } from './run-events.ts';
 import type { Point } from './throughput.ts';
 
 export interface ProgressView extends Rate {

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Registry } from 'prom-client';
 import type { Clock, Logger } from '@lockstep/shared';
 import type { State, Worker } from '../training/core/state.ts';
 import { createProgress, type Progress } from './progress.ts';
-import { createRecorder, type RecorderOptions } from './recorder.ts';
+import { type ProgressOptions, reportProgress } from './report-progress.ts';
+import { createThroughput } from './throughput.ts';
 import { createStallWatch, describeStall } from './stall.ts';
 
 /** Time that a test moves. */
@@ -56,27 +56,24 @@ const stateOf = (stage: State['stage'], stages: Readonly<Record<string, string>>
     givenUp: [],
     plan: { run: { shardCount: 2 }, workersWanted: 2 },
   }) as unknown as State;
-const recorderOf = (parts: Partial<RecorderOptions>) =>
-  createRecorder({
-    plan: {
-      phases: [],
-      run: { batchSize: 4 },
-      totalSteps: 100,
-      workersWanted: 2,
-      minWorkers: 1,
-      workerCommand: 'worker',
-    },
-    recipe: { real: { shape: [1], range: [0, 1] } },
-    dataset: { count: 100, fields: [] },
-    metrics: {
-      registry: new Registry(),
-      workerAnswered: () => {},
-      emit: () => {},
-    },
-    sinks: [],
-    log: { info: () => {} },
-    ...parts,
-  } as unknown as RecorderOptions);
+const listenWith = (parts: Partial<ProgressOptions>) =>
+  reportProgress(
+    {
+      plan: {
+        phases: [],
+        run: { batchSize: 4 },
+        totalSteps: 100,
+        workersWanted: 2,
+        minWorkers: 1,
+        workerCommand: 'worker',
+      },
+      recipe: { real: { shape: [1], range: [0, 1] } },
+      dataset: { count: 100, fields: [] },
+      log: { info: () => {} },
+      ...parts,
+    } as unknown as ProgressOptions,
+    createThroughput((steps) => 4 * steps, parts.clock!.nowMs),
+  ).onEvent!;
 
 test('the line of a run that stands still says for whom it waits, and counts the seconds', () => {
   const time = createClock();
@@ -90,10 +87,10 @@ test('the line of a run that stands still says for whom it waits, and counts the
   };
   const progress = createProgress({ terminal, log: () => {}, start: { step: 0, nowMs: 0 } });
   const state = stateOf('training', { 'local-0': 'idle', 'local-1': 'working' });
-  const recorder = recorderOf({ progress, clock: time.clock });
+  const emit = listenWith({ progress, clock: time.clock });
   const last = (): string => written.at(-1)!;
-  recorder.emit({ do: 'begin', task: 'gradient', cursor: state.cursor });
-  recorder.emit({ do: 'change-state', state });
+  emit({ do: 'begin', task: 'gradient', cursor: state.cursor });
+  emit({ do: 'change-state', state });
   time.advance(1999);
   assert.equal(written.length, 1);
   time.advance(1);
@@ -101,7 +98,7 @@ test('the line of a run that stands still says for whom it waits, and counts the
   time.advance(10_000);
   assert.match(last(), /waiting for local-1 \(12 s\)/);
   assert.equal(written.length, 12);
-  recorder.emit({
+  emit({
     do: 'measure',
     worker: 'local-1',
     task: 'gradient',
@@ -112,15 +109,15 @@ test('the line of a run that stands still says for whom it waits, and counts the
     counts: true,
   });
   time.advance(100);
-  recorder.emit({ do: 'change-state', state });
+  emit({ do: 'change-state', state });
   assert.doesNotMatch(last(), /waiting/);
-  recorder.emit({ do: 'change-state', state: Object.assign(state, { stage: 'ended' }) });
+  emit({ do: 'change-state', state: Object.assign(state, { stage: 'ended' }) });
   assert.equal(time.pending(), 0);
 });
 
 test('answers that come after the end start no timer', () => {
   const time = createClock();
-  const recorder = recorderOf({
+  const emit = listenWith({
     progress: { update: () => {} } as unknown as Progress,
     clock: time.clock,
   });
@@ -136,9 +133,9 @@ test('answers that come after the end start no timer', () => {
     computeSeconds: 1,
   } as const;
   for (const stage of ['gathering', 'training', 'ended', 'ended'] as const) {
-    recorder.emit({ ...answer, counts: false });
+    emit({ ...answer, counts: false });
     state.stage = stage;
-    recorder.emit({ do: 'change-state', state });
+    emit({ do: 'change-state', state });
   }
   assert.equal(time.pending(), 0);
 });
@@ -147,13 +144,13 @@ test('who prepares for long is named, once', () => {
   const time = createClock();
   const lines: string[] = [];
   const log = { info: (line: string) => void lines.push(line) } as unknown as Logger;
-  const recorder = recorderOf({
+  const emit = listenWith({
     clock: time.clock,
     log,
     progress: { update: () => {} } as unknown as Progress,
   });
   const gathering = stateOf('gathering', {});
-  recorder.emit({ do: 'change-state', state: gathering });
+  emit({ do: 'change-state', state: gathering });
   time.advance(60_000);
   assert.equal(lines.length, 1);
   for (const name of ['a', 'b'])
@@ -161,7 +158,7 @@ test('who prepares for long is named, once', () => {
   time.advance(60_000);
   assert.match(lines[1]!, /^Preparing: a, b\. /);
   assert.equal(lines.length, 2);
-  recorder.emit({ do: 'change-state', state: Object.assign(gathering, { stage: 'ended' }) });
+  emit({ do: 'change-state', state: Object.assign(gathering, { stage: 'ended' }) });
   assert.equal(time.pending(), 0);
 });
 

@@ -4,7 +4,7 @@
  */
 import type { PhasePart } from './metrics/table.ts';
 import type { CommittedRound, NotFinite } from '../training/arithmetic/round.ts';
-import type { TimedPart } from '../training/observers.ts';
+import type { TimedPart } from '../training/training-events.ts';
 
 /**
  * A step's line of losses.jsonl. If a phase is repeated, it has the values of the last repetition.

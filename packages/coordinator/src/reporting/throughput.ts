@@ -1,5 +1,5 @@
 /** The speed of a run, and how much time remains. */
-import type { Rate } from './fact.ts';
+import type { Rate } from './run-events.ts';
 
 /** The number of completed steps at a point in time. */
 export interface Point {

@@ -1,16 +1,17 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Fact } from './fact.ts';
-import { createTrainingSteps, type TrainingStep } from './training-steps.ts';
+import type { StartedRun } from './callback.ts';
+import type { RunEvent } from './run-events.ts';
+import { feedSteps, type TrainingStep } from './training-steps.ts';
 
-const stepped = (step: number): Fact => ({
+const stepped = (step: number): RunEvent => ({
   do: 'report-step',
   line: { step, images: step * 40, loss: { p: 1 }, gradientNorm: {}, metrics: {} },
   images: 40,
   seconds: 1,
   rate: {},
 });
-const evaluated = (step: number, evaluation: string): Fact => ({
+const evaluated = (step: number, evaluation: string): RunEvent => ({
   do: 'complete-evaluation',
   line: { step, evaluation, split: 'test', samples: 9, metrics: { accuracy: 0.5 } },
 });
@@ -21,27 +22,26 @@ test('each step comes once, with its evaluations, the epoch that it ended, and a
     everySteps: 2,
     evaluations: ['test', 'train'].map((name) => ({ name, samples: 9 })),
   };
-  const sink = createTrainingSteps({
+  const callback = feedSteps(100, (step) => logged.push(step));
+  callback.onStart!({
     plan: {
       totalSteps: 5,
       evaluate,
       phases: [{ name: 'fit', updates: ['model'], repeat: 1, readsData: true }],
     },
-    samples: 100,
-    emit: (step) => logged.push(step),
-  });
+  } as unknown as StartedRun);
   // Of the step that a resumed run goes on from.
-  sink.emit(evaluated(0, 'train'));
-  sink.emit(stepped(1));
-  sink.emit(stepped(2));
+  callback.onEvent!(evaluated(0, 'train'));
+  callback.onEvent!(stepped(1));
+  callback.onEvent!(stepped(2));
   assert.equal(logged.length, 1, 'it is being evaluated');
-  sink.emit(evaluated(2, 'test'));
-  sink.emit(evaluated(2, 'train'));
-  sink.emit({ do: 'written-checkpoint', path: 'step-000002', bytes: 1, seconds: 1 });
-  sink.emit(stepped(3));
-  sink.emit(stepped(4));
-  sink.emit(evaluated(4, 'test'));
-  await sink.close!();
+  callback.onEvent!(evaluated(2, 'test'));
+  callback.onEvent!(evaluated(2, 'train'));
+  callback.onEvent!({ do: 'written-checkpoint', path: 'step-000002', bytes: 1, seconds: 1 });
+  callback.onEvent!(stepped(3));
+  callback.onEvent!(stepped(4));
+  callback.onEvent!(evaluated(4, 'test'));
+  await callback.onClose!();
   assert.deepEqual(
     logged.map(({ step, steps, loss, epoch, endedEpoch, evaluations = [], checkpoint }) => [
       [step, steps, loss['p'], epoch, endedEpoch, checkpoint],

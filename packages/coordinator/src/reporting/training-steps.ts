@@ -1,7 +1,8 @@
 import { isDue, startOfRun } from '../training/core/cursor.ts';
 import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
 import type { Plan } from '../training/core/plan.ts';
-import { type RunSink, sinkOf, type StepLine } from './fact.ts';
+import type { Callback } from './callback.ts';
+import { handleEvents, type StepLine } from './run-events.ts';
 
 /**
  * A completed step, as a program that calls `train` gets it: its line of losses.jsonl, with its
@@ -22,22 +23,17 @@ export interface TrainingStep extends StepLine {
   readonly checkpoint?: string;
 }
 
-export interface TrainingStepsOptions {
-  readonly plan: Pick<Plan, 'totalSteps' | 'evaluate' | 'phases'>;
-  /** Number of samples in the training data, which make one epoch. */
-  readonly samples: number;
-  readonly emit: (step: TrainingStep) => void;
-}
-
 /**
  * Reports each completed step to a program that calls `train`. A step with evaluations waits until
  * they are complete, or the run ends.
+ *
+ * @param samples The number of samples in the training data, which make one epoch.
  */
-export function createTrainingSteps({ plan, samples, emit }: TrainingStepsOptions): RunSink {
+export function feedSteps(samples: number, emit: (step: TrainingStep) => void): Callback {
+  let plan: Plan;
   let held: TrainingStep | undefined;
   let evaluations: EvaluationLine[] = [];
   let checkpoint: string | undefined;
-  const last = plan.evaluate?.evaluations.at(-1)?.name;
 
   function release(): void {
     if (held === undefined) return;
@@ -47,7 +43,8 @@ export function createTrainingSteps({ plan, samples, emit }: TrainingStepsOption
   }
 
   return {
-    ...sinkOf({
+    onStart: (started) => void ({ plan } = started),
+    onEvent: handleEvents({
       'written-checkpoint'({ path }) {
         checkpoint = path;
       },
@@ -71,9 +68,9 @@ export function createTrainingSteps({ plan, samples, emit }: TrainingStepsOption
       },
       'complete-evaluation'({ line }) {
         evaluations.push(line);
-        if (line.evaluation === last) release();
+        if (line.evaluation === plan.evaluate?.evaluations.at(-1)?.name) release();
       },
     }),
-    close: async () => release(),
+    onClose: release,
   };
 }

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Registry } from 'prom-client';
 import { printed, type UserMessage } from '@lockstep/shared';
 import type { Metrics } from './metrics/metrics.ts';
-import type { Fact } from './fact.ts';
+import type { RunEvent } from './run-events.ts';
 import { createWorkerTimes } from './worker-times.ts';
 
 test('what is measured is counted once a second, and at once where somebody asks', async () => {
@@ -17,7 +17,7 @@ test('what is measured is counted once a second, and at once where somebody asks
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   let ms = 0;
   const times = createWorkerTimes(metrics, log, () => ms);
-  const emit = (fact: object): void => times.emit(fact as Fact);
+  const emit = (event: object): void => times.onEvent(event as RunEvent);
   const round = (): void => {
     emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const [worker, answerSeconds] of [
@@ -67,7 +67,7 @@ test('the log tells of a worker that stays late, not of one that is so for secon
     { debug: write, info: write, warn: write, error: write },
     () => ms,
   );
-  const emit = (fact: object): void => times.emit(fact as Fact);
+  const emit = (event: object): void => times.onEvent(event as RunEvent);
   const rounds = (count: number, lateMs: number): void => {
     for (let round = 0; round < count; round += 1) {
       emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
@@ -110,7 +110,7 @@ test('whoever works on while rounds are committed is compared with them, and nob
   } as unknown as Metrics;
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   const times = createWorkerTimes(metrics, log, () => 0);
-  const emit = (fact: object): void => times.emit(fact as Fact);
+  const emit = (event: object): void => times.onEvent(event as RunEvent);
   const measured = (worker: string, seconds: number, counts: boolean): void =>
     emit({
       do: 'measure',
@@ -145,7 +145,7 @@ test('the live page has means of the last rounds: the time that each worker comp
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
   let ms = 0;
   const times = createWorkerTimes(metrics, log, () => ms);
-  const emit = (fact: object): void => times.emit(fact as Fact);
+  const emit = (event: object): void => times.onEvent(event as RunEvent);
   for (let rounds = 0; rounds < 2; rounds += 1) {
     emit({ do: 'begin', task: 'gradient', cursor: { phase: 0 } });
     for (const [worker, seconds] of Object.entries({ early: 0.1, last: 0.3 }))

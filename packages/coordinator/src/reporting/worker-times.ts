@@ -13,7 +13,7 @@ import {
   type StragglerCause,
 } from '../training/core/stragglers.ts';
 import type { Metrics } from './metrics/metrics.ts';
-import { sinkOf } from './fact.ts';
+import { handleEvents } from './run-events.ts';
 import type { WorkerRow } from './live/messages.ts';
 
 type WorkerMeans = Pick<WorkerRow, 'computeSeconds' | 'lastShare'>;
@@ -55,7 +55,7 @@ export function createWorkerTimes(metrics: Metrics, log: Logger, nowMs: () => nu
     counts.show();
   });
   return {
-    ...sinkOf({
+    onEvent: handleEvents({
       begin({ task, cursor }) {
         if (task === 'gradient') round = { phase: cursor.phase, startMs: nowMs(), answers: [] };
       },

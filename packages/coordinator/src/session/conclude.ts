@@ -28,7 +28,7 @@ import { readSummary } from '../storage/run/run-directory.ts';
 import type { Summary } from '../storage/run/summary.ts';
 import { countSamples } from '../training/core/cursor.ts';
 import type { Ending } from '../training/runtime.ts';
-import type { Callback } from './callbacks/callback.ts';
+import type { Callback } from '../reporting/callback.ts';
 import { type Placement, resumeCommand } from '../planning/place-workers.ts';
 import type { Session } from './session.ts';
 
@@ -53,10 +53,9 @@ export async function conclude(
   const { prepared, callbacks, log } = ended;
   const { directory } = ended.run;
   const { runtime } = session;
-  const { recorder, checkpoints } = session.recording!;
+  const { roster, checkpoints } = session.recording!;
   const { step } = runtime.state.cursor;
-  const { shardsCommitted } = recorder.totals(runtime.state);
-  await recorder.settled();
+  const shardsCommitted = roster.shardsCommitted(runtime.state);
   const checkpointError: unknown = await persistently(checkpoints!.retry, log.warn).catch(
     (error: unknown) => error,
   );
@@ -122,21 +121,22 @@ async function complete(ended: EndedRun, { runtime, recording }: Session): Promi
   const { callbacks, log } = ended;
   const { recipe } = ended.prepared;
   const { directory } = ended.run;
-  const { recorder } = recording!;
+  const { throughput, roster } = recording!;
   // --patience may have ended the run earlier than was planned.
   const { totalSteps } = runtime.state.plan;
   const networks = [...runtime.model()!.values()].map((network) => ({
     ...network,
     average: network.optimizer.average,
   }));
-  const { seconds, imagesPerSecond, backend, shardsCommitted } = recorder.totals(runtime.state);
+  const { seconds, imagesPerSecond } = throughput.totals();
+  const shardsCommitted = roster.shardsCommitted(runtime.state);
   const { unit, perSample } = throughputUnit(recipe);
   const rate = imagesPerSecond * perSample;
   const measured = {
     seconds: rounded(seconds),
     imagesPerSecond: rounded(imagesPerSecond),
     ...(unit === 'images' ? {} : { [`${unit}PerSecond`]: rounded(rate) }),
-    backend,
+    backend: roster.backend(),
     workers: Object.values(shardsCommitted).filter((count) => count > 0).length,
   };
   const { exports, summary } = await collectResults(ended, totalSteps, networks, measured);

@@ -18,12 +18,9 @@ import {
   threadsBeside,
 } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
-import type { Recorder } from '../reporting/recorder.ts';
-import { createTrace } from '../reporting/trace/trace.ts';
+import type { WorkerTimes } from '../reporting/worker-times.ts';
 import { acquireLock } from '../storage/disk/lock.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
-import type { Plan } from '../training/core/plan.ts';
-import type { Trace } from '../training/observers.ts';
 import type { Runtime } from '../training/runtime.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { Placement } from '../planning/place-workers.ts';
@@ -39,6 +36,8 @@ import { type ReportedRun, type Reporting, startReporting } from './start-report
 export interface Host {
   readonly clock: Clock;
   readonly log: Logger;
+  /** Whether the runtime emits the times for the timeline of `--trace`. */
+  readonly isTraced?: boolean;
   /** Opens the address at which workers connect. */
   listen(
     cleanups: Cleanups,
@@ -48,12 +47,11 @@ export interface Host {
   report(
     run: ReportedRun,
     directory: RunDirectory,
-    recorder: () => Recorder | undefined,
+    workerTimes: () => WorkerTimes | undefined,
     cleanups: Cleanups,
   ): Promise<Reporting>;
   createCarriers(): Carriers;
   createThreads?(): OwnThreads;
-  createTrace?(plan: Plan, runDirectory: string): Trace | undefined;
   /** Starts the workers of `--spawn`. Without a run directory, their logs are temporary. */
   spawn?(
     endpoint: string,
@@ -88,6 +86,7 @@ export function createHost(
   return {
     clock,
     log,
+    isTraced: options.trace,
     async listen(cleanups, refused) {
       const open = async (bind: string) => {
         const lock = await acquireLock('endpoint', bind);
@@ -111,14 +110,18 @@ export function createHost(
       );
       return { transport, endpoint: transport.endpoint };
     },
-    report: (run, directory, recorder, cleanups) =>
-      startReporting({ options, metricsToken, program, ports }, run, directory, recorder, cleanups),
+    report: (run, directory, workerTimes, cleanups) =>
+      startReporting(
+        { options, metricsToken, program, ports },
+        run,
+        directory,
+        workerTimes,
+        cleanups,
+      ),
     createCarriers: () => createCarriers(options.carrier),
     // All cores: local workers wait while the weights are updated.
     createThreads: () =>
       createThreads({ count: () => options.threads ?? threadsBeside(0), warn: log.warn }),
-    createTrace: (plan, directory) =>
-      options.trace ? createTrace({ plan, directory, clock, log }) : undefined,
     async spawn(endpoint, runtime, runDirectory, cleanups) {
       const logDirectory =
         runDirectory === undefined

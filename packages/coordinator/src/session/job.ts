@@ -1,9 +1,10 @@
 /** What a session is to do: a training (`train-job.ts`) or a pool (`pool/pool-job.ts`). */
+import type { DatasetInfo } from '@lockstep/data';
 import type { Carriers, Recipe } from '@lockstep/shared';
 import type { Addresses } from '../reporting/announce.ts';
 import type { RecorderOptions } from '../reporting/recorder.ts';
+import type { RosterOptions } from '../reporting/roster.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
-import type { TrainingFact } from '../training/observers.ts';
 import type { RuntimeOptions } from '../training/runtime.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 
@@ -23,15 +24,14 @@ export interface OpenJob extends Pick<
 > {
   /** Undefined for a job that records nothing, and so has no metrics and no live page. */
   readonly files: JobFiles | undefined;
-  /** Sees each fact first, and returns it as it is to be recorded. */
-  readonly intercept?: ((fact: TrainingFact) => TrainingFact) | undefined;
 }
 
 /** The run directory of a job, and what is recorded there. */
-export interface JobFiles extends Pick<
-  RecorderOptions,
-  'directory' | 'dataset' | 'previewer' | 'resumed' | 'identity' | 'computesWith'
-> {
+export interface JobFiles
+  extends
+    Pick<RecorderOptions, 'directory' | 'previewer' | 'resumed' | 'identity'>,
+    Pick<RosterOptions, 'computesWith'> {
+  readonly dataset: Pick<DatasetInfo, 'count'>;
   /** Absent for a job without checkpoints. */
   readonly store?: CheckpointStore;
 }

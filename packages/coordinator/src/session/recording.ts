@@ -1,36 +1,65 @@
-/** Connects a session to what records it: files, checkpoints, metrics and callbacks. */
+/** Starts the callbacks that every run has, for its files, metrics, log and live page. */
 import { LockstepError, type Logger } from '@lockstep/shared';
-import type { RunSink } from '../reporting/fact.ts';
-import { createRecorder, type Recorder } from '../reporting/recorder.ts';
+import type { EventStream } from '../reporting/event-stream.ts';
+import { logEvents } from '../reporting/log-events.ts';
+import { createRecorder } from '../reporting/recorder.ts';
+import { reportProgress } from '../reporting/report-progress.ts';
+import { createRoster, type Roster } from '../reporting/roster.ts';
+import type { Throughput } from '../reporting/throughput.ts';
+import { createWorkerTimes, type WorkerTimes } from '../reporting/worker-times.ts';
 import type { CheckpointStore } from '../storage/checkpoint/store.ts';
 import { type CheckpointWriter, createCheckpointWriter } from '../storage/checkpoint/writer.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import { savedModel } from '../training/arithmetic/model.ts';
-import type { Callback, StartedRun } from './callbacks/callback.ts';
+import type { Callback } from '../reporting/callback.ts';
 import type { Cleanups } from '../machine/cleanups.ts';
 import type { Host } from './host.ts';
 import type { JobFiles } from './job.ts';
 import type { ReportedRun, Reporting } from './start-reporting.ts';
 
 export interface Recording extends Omit<Reporting, 'livePage'>, Pick<JobFiles, 'directory'> {
-  readonly recorder: Recorder;
+  readonly throughput: Throughput;
+  readonly roster: Roster;
   readonly checkpoints: CheckpointWriter | undefined;
 }
 
+/** Subscribes the built-in callbacks to `events`, and then starts the job's own `callbacks`. */
 export async function startRecording(
   run: ReportedRun,
-  { directory, store, dataset, previewer, resumed, identity, computesWith }: JobFiles,
+  files: JobFiles,
   host: Host,
-  callbacks: readonly Callback[],
+  { events, callbacks }: { readonly events: EventStream; readonly callbacks: readonly Callback[] },
   cleanups: Cleanups,
 ): Promise<Recording> {
   const { recipe, plan, step, runtime } = run;
+  const { directory, store, dataset } = files;
+  const { clock, log } = host;
+  // The servers start first, and refer to the workers' times before those exist.
+  let times: WorkerTimes | undefined = undefined;
   const { metrics, progress, livePage, addresses } = await host.report(
     run,
     directory,
-    () => runtime() && recorder,
+    () => times,
     cleanups,
   );
+  times = createWorkerTimes(metrics, log, clock.nowMs);
+  const roster = createRoster(files, metrics);
+  const checkpoints = store && openCheckpoints(store, directory, events, callbacks, host, runtime);
+  const recorder = createRecorder(
+    { ...files, plan, checkpoints, backend: roster.backend, clock, log },
+    events.emit,
+  );
+  const { throughput } = recorder;
+  events.subscribe([
+    recorder,
+    // The times of a worker that leaves are counted before the metrics end its series.
+    times,
+    metrics,
+    logEvents(log, plan.isDriven),
+    reportProgress({ plan, recipe, dataset, progress, log, clock }, throughput),
+    roster,
+    livePage,
+  ]);
   const modelBytes = (): number =>
     savedModel(runtime()?.model() ?? new Map())
       .flatMap(({ weights, optimizer, state = [] }) => [
@@ -39,26 +68,9 @@ export async function startRecording(
         ...Object.values(optimizer.slots),
       ])
       .reduce((sum, { length }) => sum + length * Float32Array.BYTES_PER_ELEMENT, 0);
-  const started = { plan, step, directory, metrics, modelBytes };
-  const sinks = [livePage, ...callbacks.flatMap((each) => each.onStart?.(started) ?? [])];
-  const checkpoints = store && openCheckpoints(store, started, sinks, callbacks, host, runtime);
-  const recorder: Recorder = createRecorder({
-    plan,
-    recipe,
-    directory,
-    dataset,
-    previewer,
-    resumed,
-    identity,
-    computesWith,
-    checkpoints,
-    metrics,
-    progress,
-    sinks,
-    clock: host.clock,
-    log: host.log,
-  });
-  return { metrics, progress, addresses, directory, recorder, checkpoints };
+  for (const each of callbacks)
+    each.onStart?.({ plan, step, directory, metrics, clock, modelBytes });
+  return { metrics, progress, addresses, directory, throughput, roster, checkpoints };
 }
 
 /** The text of a checkpoint's history.json. A checkpoint without it is better than none. */
@@ -81,8 +93,8 @@ async function summarizeHistory(
 
 function openCheckpoints(
   store: CheckpointStore,
-  { directory, metrics }: StartedRun,
-  sinks: readonly RunSink[],
+  directory: RunDirectory,
+  { emit }: EventStream,
   callbacks: readonly Callback[],
   { clock, log }: Host,
   runtime: ReportedRun['runtime'],
@@ -97,18 +109,9 @@ function openCheckpoints(
           history: () => summarizeHistory(directory, value.cursor.step, log),
         }),
       ),
-    written: ({ path, bytes }, seconds) => {
-      directory.appendEvent({ event: 'checkpoint', path });
-      for (const sink of [metrics, ...sinks])
-        sink.emit({ do: 'written-checkpoint', path, bytes, seconds });
-      log.debug(`Checkpoint: ${path}`);
-    },
-    failed: (error, isLast) => {
-      metrics.instruments.checkpointFailures.inc({});
-      if (isLast) return;
-      log.error(
-        `A checkpoint could not be written; training continues: ${error instanceof Error ? error.message : String(error)}`,
-      );
+    written: ({ path, bytes }, seconds) => emit({ do: 'written-checkpoint', path, bytes, seconds }),
+    failed(error, isLast) {
+      emit({ do: 'fail-checkpoint', error, isLast });
     },
     taken: () => runtime()!.emit({ type: 'checkpoint-taken' }),
     settled: () => runtime()!.emit({ type: 'checkpoint-settled' }),

@@ -2,12 +2,12 @@
  * One life of a coordinator's runtime. The job says what to compute, the host gives it sockets, a
  * clock and workers, and callbacks watch it. Trainings, pools and the simulator all start here.
  */
-import type { TrainingObserver } from '../training/observers.ts';
+import { EventStream } from '../reporting/event-stream.ts';
 import { type Ending, Runtime } from '../training/runtime.ts';
-import { type Callback, judgeEvaluation } from './callbacks/callback.ts';
+import { type Callback, judgeEvaluation } from '../reporting/callback.ts';
 import { Cleanups } from '../machine/cleanups.ts';
 import type { Host } from './host.ts';
-import type { Job, OpenJob } from './job.ts';
+import type { Job } from './job.ts';
 import type { LocalWorkers } from '../machine/local-workers/processes.ts';
 import { workerGraceMs } from '../machine/local-workers/spawn-workers.ts';
 import { type Recording, startRecording } from './recording.ts';
@@ -16,7 +16,7 @@ export interface Session {
   readonly runtime: Runtime;
   /** Undefined for a job without files. */
   readonly recording: Recording | undefined;
-  /** Resolves when the runtime and the local workers have ended. */
+  /** Resolves when the runtime and the local workers have ended, and the callbacks are closed. */
   readonly ended: Promise<Ending>;
   /**
    * Shows the outcome in the metrics until their last scrape, and frees everything. After
@@ -33,6 +33,7 @@ export async function openSession(
 ): Promise<Session> {
   const { recipe } = job;
   const cleanups = new Cleanups();
+  const events = new EventStream();
   // Servers start first, and refer to these parts before they exist.
   let recording: Recording | undefined;
   let runtime: Runtime | undefined;
@@ -41,15 +42,15 @@ export async function openSession(
     const { transport, endpoint } = await host.listen(cleanups, (reason) =>
       recording?.metrics.instruments.handshakeRefusals.inc({ reason }),
     );
-    const { plan, start, batches, heldOut, driver, files, intercept } = await job.open(
-      endpoint,
-      cleanups,
-    );
+    const { plan, start, batches, heldOut, driver, files } = await job.open(endpoint, cleanups);
     if (files !== undefined) {
       const run = { recipe, plan, step: start.cursor.step, endpoint, runtime: () => runtime };
-      recording = await startRecording(run, files, host, callbacks, cleanups);
+      recording = await startRecording(run, files, host, { events, callbacks }, cleanups);
+    }
+    events.subscribe(callbacks);
+    if (recording !== undefined) {
       await job.begin(recording.addresses);
-      for (const each of callbacks) each.onBegin?.();
+      events.emit({ do: 'announce' });
     }
     const carriers = host.createCarriers();
     const { restored, createModel } = job.prepareModels(carriers);
@@ -66,8 +67,8 @@ export async function openSession(
       carriers,
       clock: host.clock,
       threads: host.createThreads?.(),
-      trace: files && host.createTrace?.(plan, files.directory.path),
-      recorder: createObserver(intercept, recording),
+      isTraced: files && host.isTraced,
+      emit: events.emit,
       judge: (line) => judgeEvaluation(callbacks, line),
       giveUpCheckpoint: recording?.checkpoints?.giveUp,
       isLocal: (process) => workers?.includes(process) === true,
@@ -79,11 +80,13 @@ export async function openSession(
     workers = await host.spawn?.(endpoint, runtime, files?.directory.path, cleanups);
   } catch (error) {
     recording?.metrics.endsAs('failed');
+    cleanups.defer(() => events.close());
     return cleanups.fail(error);
   }
   const ended = runtime.ended.then(async (ending) => {
     recording?.progress.stop();
     await workers?.stop(workerGraceMs);
+    await events.close();
     return ending;
   });
   let closing: Promise<void> | undefined;
@@ -92,18 +95,6 @@ export async function openSession(
     return (closing ??= cleanups.close());
   };
   return { runtime, recording, ended, close };
-}
-
-function createObserver(
-  intercept: OpenJob['intercept'],
-  recording: Recording | undefined,
-): TrainingObserver {
-  return {
-    emit(fact) {
-      const recorded = intercept?.(fact) ?? fact;
-      recording?.recorder.emit(recorded);
-    },
-  };
 }
 
 function stopRuntime(runtime: Runtime): Promise<Ending> {

@@ -2,7 +2,7 @@
 import { isLoopback, type Recipe, systemClock, version } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import type { Addresses } from '../reporting/announce.ts';
-import type { RunSink } from '../reporting/fact.ts';
+import type { Callback } from '../reporting/callback.ts';
 import { createLastScrape } from '../reporting/http/last-scrape.ts';
 import { createRoutes } from '../reporting/http/routes.ts';
 import { type HttpServer, startHttpServer } from '../reporting/http/server.ts';
@@ -11,7 +11,7 @@ import { createMetrics, type Metrics } from '../reporting/metrics/metrics.ts';
 import type { Progress } from '../reporting/progress.ts';
 import { statusOf } from '../reporting/status.ts';
 import { targetsOf } from '../reporting/targets.ts';
-import type { Recorder } from '../reporting/recorder.ts';
+import type { WorkerTimes } from '../reporting/worker-times.ts';
 import type { RunDirectory } from '../storage/run/run-directory.ts';
 import type { Plan } from '../training/core/plan.ts';
 import type { State } from '../training/core/state.ts';
@@ -33,7 +33,7 @@ export interface ReportedRun {
 export interface Reporting {
   readonly metrics: Metrics;
   readonly progress: Progress;
-  readonly livePage: RunSink;
+  readonly livePage: Callback;
   readonly addresses: Addresses;
 }
 
@@ -49,7 +49,7 @@ export async function startReporting(
   { options, metricsToken, program, ports }: ServerSettings,
   { recipe, plan, step, endpoint, runtime }: ReportedRun,
   directory: RunDirectory,
-  recorder: () => Recorder | undefined,
+  workerTimes: () => WorkerTimes | undefined,
   cleanups: Cleanups,
 ): Promise<Reporting> {
   const { log } = program;
@@ -77,7 +77,7 @@ export async function startReporting(
   const { registry, workerLabel } = metrics;
   const state = (): State | undefined => runtime()?.state;
   const workerSources = {
-    standing: (worker: string) => recorder()?.standing(worker),
+    standing: (worker: string) => workerTimes()?.standing(worker),
     workerLabel,
     nowMs,
   };
@@ -87,7 +87,7 @@ export async function startReporting(
     directory,
     recipe,
     status,
-    workerTimes: recorder,
+    workerTimes,
     log,
   });
   const lastScrape = createLastScrape();

@@ -22,6 +22,8 @@ export interface Variant {
 export interface Driver {
   /** The variant that was selected last. */
   variant(): Variant;
+  /** What reports append to the names of the selected model, such as `_2`. Empty for the first. */
+  suffix(): string;
   /** The batches that the current request trains on, by the cursor's step. */
   readonly batches: Batches;
   /** The samples that the current request evaluates. */
@@ -43,4 +45,22 @@ export interface Driver {
   /** Called with each token of a text that is streamed, and with a worker's progress. */
   onToken(token: number, index: number): void;
   onProgress(percent: number): void;
+}
+
+/** Appends a model's suffix to the names of a round's phase, networks and metrics. */
+export function labelRound(round: CommittedRound, suffix = ''): CommittedRound {
+  if (suffix === '') return round;
+  const { phase, networks, metrics } = round;
+  return {
+    ...round,
+    phase: `${phase}${suffix}`,
+    networks: networks.map((network) => ({ ...network, name: `${network.name}${suffix}` })),
+    metrics: Object.fromEntries(
+      Object.entries(metrics).map(([name, value]) => [`${name}${suffix}`, value]),
+    ),
+  };
+}
+
+export function labelEvaluation(line: EvaluationLine, suffix = ''): EvaluationLine {
+  return { ...line, evaluation: `${line.evaluation}${suffix}` };
 }

@@ -1,6 +1,6 @@
 /**
  * The order of a runtime's effects, as `core/events.ts` promises it: one worker, played by frames,
- * and a recorder that takes notes.
+ * and a onEvent that takes notes.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -25,7 +25,7 @@ import {
 import type { Plan } from './core/plan.ts';
 import { startOfRun } from './core/cursor.ts';
 import type { Batches } from './data/batches.ts';
-import type { Fact } from '../reporting/fact.ts';
+import type { RunEvent } from '../reporting/run-events.ts';
 import { type Ending, Runtime } from './runtime.ts';
 import { createModel, type SavedNetwork } from './arithmetic/model.ts';
 
@@ -66,11 +66,11 @@ const plan: Plan = {
 };
 
 /**
- * A run with one worker, played by frames, up to its end. `recorder` hears every fact, `answered`
+ * A run with one worker, played by frames, up to its end. `onEvent` hears every event, `answered`
  * when an answer has been handed over. `size`: of the network.
  */
 async function played(
-  recorder: (fact: Fact) => void,
+  onEvent: (event: RunEvent) => void,
   sent: (type: string) => void,
   until: Batches['until'] = () => undefined,
   {
@@ -102,10 +102,10 @@ async function played(
     ]);
     answered((reason) => runtime.stop({ reason }));
   };
-  const emit = (fact: Fact): void => {
-    recorder(fact);
+  const emit = (event: RunEvent): void => {
+    onEvent(event);
     // Written before anything else happens.
-    if (fact.do !== 'write-checkpoint') return;
+    if (event.do !== 'write-checkpoint') return;
     queueMicrotask(() => {
       runtime.emit({ type: 'checkpoint-taken' });
       runtime.emit({ type: 'checkpoint-settled' });
@@ -130,7 +130,7 @@ async function played(
     carriers: createCarriers('inline'),
     restored: undefined,
     createModel: (found) => createModel(recipe, found, 1, undefined),
-    recorder: { emit },
+    emit,
     clock: systemClock,
   });
   send({ type: 'hello', name: 'w', host: 'h', pid: 1, backend: 'b', device: 'd' });
@@ -143,12 +143,16 @@ async function played(
 test('a step is recorded before its checkpoint, which is begun before the next WORK; without one, that WORK leaves first; the end comes last', async () => {
   const notes: string[] = [];
   const copies: { step: number; networks: readonly SavedNetwork[] }[] = [];
-  const recorder = (fact: Fact): void => {
-    if (fact.do === 'write-checkpoint')
-      copies.push({ step: fact.checkpoint.cursor.step, networks: structuredClone(fact.networks) });
-    if (['apply-round', 'complete-step', 'write-checkpoint'].includes(fact.do)) notes.push(fact.do);
+  const onEvent = (event: RunEvent): void => {
+    if (event.do === 'write-checkpoint')
+      copies.push({
+        step: event.checkpoint.cursor.step,
+        networks: structuredClone(event.networks),
+      });
+    if (['apply-round', 'complete-step', 'write-checkpoint'].includes(event.do))
+      notes.push(event.do);
   };
-  assert.equal((await played(recorder, (type) => notes.push(type))).outcome, 'completed');
+  assert.equal((await played(onEvent, (type) => notes.push(type))).outcome, 'completed');
 
   const round = ['work', 'apply-round', 'complete-step'];
   const saved = 'write-checkpoint';
@@ -183,7 +187,7 @@ test('a large network gives others their turn within its effects, and what comes
     [partLength * 2 + 1, true],
   ] as const) {
     const notes: string[] = [];
-    const recorder = ({ do: kind }: Fact): void =>
+    const onEvent = ({ do: kind }: RunEvent): void =>
       void (kind === 'apply-round' && notes.push(kind));
     const answered = (stop: (reason: string) => void): void => {
       if (notes.includes('answered')) return;
@@ -192,7 +196,7 @@ test('a large network gives others their turn within its effects, and what comes
       stop('asked to');
       setImmediate(() => notes.push('turn'));
     };
-    const { outcome } = await played(recorder, () => {}, undefined, { size, answered });
+    const { outcome } = await played(onEvent, () => {}, undefined, { size, answered });
     assert.equal(outcome, 'stopped');
     assert.deepEqual(
       notes,
@@ -204,12 +208,12 @@ test('a large network gives others their turn within its effects, and what comes
 /** The second commit finds that something is wrong. */
 async function playedWith(error: Error) {
   const notes: string[] = [];
-  const recorder = ({ do: kind }: Fact): void => {
+  const onEvent = ({ do: kind }: RunEvent): void => {
     if (kind !== 'apply-round') return;
     notes.push(kind);
     if (notes.filter((note) => note === kind).length === 2) throw error;
   };
-  const ending = await played(recorder, (type) => notes.push(type));
+  const ending = await played(onEvent, (type) => notes.push(type));
   return { ending, notes };
 }
 
@@ -245,8 +249,8 @@ test('an effect that fails while the run ends does not keep it from ending', asy
   const notes: string[] = [];
   let checkpoints = 0;
   const ending = await played(
-    (fact) => {
-      if (fact.do === 'write-checkpoint' && (checkpoints += 1) === 3) throw error;
+    (event) => {
+      if (event.do === 'write-checkpoint' && (checkpoints += 1) === 3) throw error;
     },
     (type) => notes.push(type),
   );
@@ -268,11 +272,11 @@ test('a committed round waits for the samples of the next, and so does all that 
     });
     return new Promise((resolve) => (arrive = resolve));
   };
-  const recorder = (fact: Fact): void => {
-    const isWait = fact.do === 'spend-time' && fact.part === 'data' && notes.at(-1) === 'there';
-    if (fact.do === 'apply-round' || fact.do === 'complete-step' || isWait) notes.push(fact.do);
+  const onEvent = (event: RunEvent): void => {
+    const isWait = event.do === 'spend-time' && event.part === 'data' && notes.at(-1) === 'there';
+    if (event.do === 'apply-round' || event.do === 'complete-step' || isWait) notes.push(event.do);
   };
-  assert.equal((await played(recorder, (type) => notes.push(type), until)).outcome, 'completed');
+  assert.equal((await played(onEvent, (type) => notes.push(type), until)).outcome, 'completed');
   assert.deepEqual(notes.slice(0, 8), [
     'welcome',
     'work',
@@ -292,7 +296,7 @@ test('samples that cannot be read end the run, with their sentence, and the roun
     'images.bin: the disk reports an input/output error.',
   );
   const ending = await played(
-    (fact) => void (fact.do === 'complete-step' && notes.push(fact.do)),
+    (event) => void (event.do === 'complete-step' && notes.push(event.do)),
     (type) => notes.push(type),
     () => Promise.reject(error),
   );

@@ -25,24 +25,24 @@ import {
   type Timer,
   type Welcome,
 } from '@lockstep/shared';
+import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import { committedOf } from './arithmetic/lent-model.ts';
 import { changeRates, lowerRates } from './arithmetic/lower-rates.ts';
 import { type Model, savedModel } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
 import { createTrainer, type Trainer, type TrainerOptions } from './arithmetic/trainer.ts';
 import { advance } from './core/cursor.ts';
-import type { Do, Effect, Event } from './core/events.ts';
+import type { Do, Effect, Event, Verdict } from './core/events.ts';
 import { type Start, State } from './core/state.ts';
 import { nextDeadlineMs, step } from './core/step.ts';
-import type { Driver } from './driver.ts';
+import { type Driver, labelEvaluation, labelRound } from './driver.ts';
+import { isSampled } from './trace-sampling.ts';
 import {
-  type EvaluationJudge,
-  type HeldObserver,
+  createEventBuffer,
+  type EventBuffer,
   type TimedPart,
-  type Trace,
-  type TrainingObserver,
-  withHolding,
-} from './observers.ts';
+  type TrainingEvent,
+} from './training-events.ts';
 import { type BasePieces, createBasePieces } from './wire/base-pieces.ts';
 import { createFetches, type Fetches } from './wire/fetches.ts';
 import { eventOf, type InboundContext } from './wire/inbound.ts';
@@ -57,12 +57,15 @@ export interface RuntimeOptions extends TrainerOptions {
   readonly transport: ServerTransport;
   readonly carriers: Carriers;
   readonly threads?: OwnThreads | undefined;
-  readonly recorder: TrainingObserver;
+  /** Receives all that happens in training. Must not throw, or make the run wait. */
+  readonly emit: (event: TrainingEvent) => void;
   readonly giveUpCheckpoint?: (() => void) | undefined;
   readonly isLocal?: InboundContext['isLocal'];
   readonly participants?: ((workers: State['workers']) => void) | undefined;
-  readonly trace?: Trace | undefined;
-  readonly judge?: EvaluationJudge | undefined;
+  /** Whether to emit the events for the timeline of `--trace`. */
+  readonly isTraced?: boolean | undefined;
+  /** Says whether an evaluated step is the best so far, and whether the run ends with it. */
+  readonly judge?: ((line: EvaluationLine) => Verdict) | undefined;
 }
 
 export interface Ending extends Omit<Do<'finish'>, 'do'> {
@@ -96,7 +99,9 @@ export class Runtime {
   readonly ended: Promise<Ending>;
   readonly state: State;
   private readonly options: RuntimeOptions;
-  private readonly recorder: HeldObserver;
+  private readonly events: EventBuffer;
+  /** Whether the timeline shows the current step, so that workers are asked for timestamps. */
+  private isSampled: boolean;
   private trainer: Trainer;
   /** The trainer of each variant of a pool, by its index. Other runs have one. */
   private readonly trainers: Trainer[];
@@ -122,7 +127,8 @@ export class Runtime {
   constructor(options: RuntimeOptions) {
     const { plan, start, transport, carriers, clock } = options;
     this.options = options;
-    this.recorder = withHolding(options.recorder);
+    this.events = createEventBuffer(options.emit);
+    this.isSampled = options.isTraced === true;
     this.state = new State(plan, start, clock.nowMs());
     this.trainer = createTrainer(options);
     this.trainers = [this.trainer];
@@ -160,12 +166,11 @@ export class Runtime {
   }
 
   private async close(ending: Ending): Promise<Ending> {
-    const { transport, carriers, threads, trace } = this.options;
+    const { transport, carriers, threads } = this.options;
     this.basePieces.close();
     await transport.close(lingerMs);
     carriers.close();
     await threads?.close();
-    await trace?.close();
     return this.failure ?? ending;
   }
 
@@ -217,14 +222,14 @@ export class Runtime {
     this.queue.push(arrived);
     if (this.isBusy) return;
     this.isBusy = true;
-    proceed(this.handleQueue(), this.options.clock, this.recorder.release);
+    proceed(this.handleQueue(), this.options.clock, this.events.release);
   }
 
   private *handleQueue(): Turns {
     for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) {
       let event = yield* this.orFailure(next);
       while (event !== undefined) event = yield* this.handle(event);
-      this.recorder.release();
+      this.events.release();
     }
     this.isBusy = false;
     this.settle();
@@ -235,16 +240,18 @@ export class Runtime {
    * effect, if there is one.
    */
   private *handle(event: Event): Turns<Event | undefined> {
-    const { clock, trace } = this.options;
+    const { clock, isTraced = false, start } = this.options;
     const nowMs = clock.nowMs();
-    trace?.event(event, nowMs);
+    if (isTraced) this.events.emit({ do: 'trace-input', input: event, atMs: nowMs });
     let next: Event | undefined;
     for (const effect of step(this.state, event, nowMs)) {
-      const isTraced = trace?.wants(effect);
       const startMs = clock.nowMs();
       next = (yield* this.orFailure(this.perform(effect))) ?? next;
       if (next?.type === 'effect-failed') return next;
-      if (isTraced) trace!.effect(effect, startMs, clock.nowMs());
+      if (!isTraced) continue;
+      if (effect.do === 'begin') this.isSampled = isSampled(effect, start.cursor.step);
+      const times = { startMs, endMs: clock.nowMs(), isSampled: this.isSampled };
+      this.events.emit({ do: 'trace-effect', effect, ...times });
     }
     return next && (yield* this.orFailure(this.withSamples(next)));
   }
@@ -264,11 +271,11 @@ export class Runtime {
   }
 
   /**
-   * Sets the timer for the core's next deadline, and tells observers the core's state: between
+   * Sets the timer for the core's next deadline, and emits the core's state: between
    * events.
    */
   private settle(): void {
-    const { state, fetches, recorder } = this;
+    const { state, fetches, events } = this;
     const { carriers, participants, clock } = this.options;
     this.timer?.cancel();
     const deadlineMs = nextDeadlineMs(state);
@@ -280,7 +287,7 @@ export class Runtime {
     if (fetches.underWay.size > 0) fetches.retain(state.workers);
     this.returns.retain(state.workers);
     participants?.(state.workers);
-    recorder.emit({ do: 'change-state', state });
+    events.emit({ do: 'change-state', state });
   }
 
   /** Waits until the samples that the core needs after this event have been loaded. */
@@ -307,9 +314,9 @@ export class Runtime {
   }
 
   private *perform(effect: Effect): Turns<Event | undefined> {
-    const { trainer, recorder } = this;
+    const { trainer, events } = this;
     const { carriers, giveUpCheckpoint } = this.options;
-    if (!beforeReporting.has(effect.do)) recorder.release();
+    if (!beforeReporting.has(effect.do)) events.release();
     switch (effect.do) {
       case 'commit':
         return yield* this.commit(effect);
@@ -323,7 +330,7 @@ export class Runtime {
         break;
       case 'send':
         if (effect.message.type === 'refuse')
-          recorder.emit({ do: 'refuse', code: effect.message.code });
+          events.emit({ do: 'refuse', code: effect.message.code });
         this.send(encode(effect.message), effect.message.peer);
         break;
       case 'lend':
@@ -344,13 +351,13 @@ export class Runtime {
         break;
       case 'begin':
         trainer.begin(effect);
-        recorder.emit(effect);
+        events.emit(effect);
         break;
       case 'accept':
         yield* trainer.accept(effect);
         break;
       case 'checkpoint':
-        recorder.emit({
+        events.emit({
           do: 'write-checkpoint',
           checkpoint: effect,
           networks: savedModel(trainer.model()!),
@@ -374,7 +381,7 @@ export class Runtime {
         this.end(effect);
         break;
       default:
-        recorder.emit(effect);
+        events.emit(effect);
     }
     return undefined;
   }
@@ -399,42 +406,47 @@ export class Runtime {
     this.spent('checkpoint', effect.heldMs);
     const round = yield* this.trainer.commit(effect);
     if ('reason' in round) return { type: 'diverged', reason: round.reason, stats: round };
-    this.recorder.hold();
+    this.events.hold();
     this.applied(effect.cursor.step, round);
     return { type: 'committed' };
   }
 
   private applied(step: number, round: CommittedRound): void {
     const busy = [...this.state.workers.values()].filter(({ work }) => work !== undefined);
-    this.recorder.emit({ do: 'apply-round', round, busy: busy.map(({ name }) => name) });
-    this.options.driver?.trained(step, round);
+    const { driver } = this.options;
+    this.events.emit({
+      do: 'apply-round',
+      round: labelRound(round, driver?.suffix()),
+      busy: busy.map(({ name }) => name),
+    });
+    driver?.trained(step, round);
   }
 
   private tally(effect: Do<'tally'>): Event {
-    const { recorder } = this;
+    const { events } = this;
     const { recipe, plan, judge, driver } = this.options;
     const line = this.trainer.tally(effect);
     if (line === undefined || driver?.evaluated(line) === false) return { type: 'tallied' };
-    recorder.emit({ do: 'complete-evaluation', line });
+    events.emit({ do: 'complete-evaluation', line: labelEvaluation(line, driver?.suffix()) });
     const { sentences, refusal } = lowerRates(this.trainer.model()!, recipe, plan.run, line);
     for (const reason of sentences)
-      recorder.emit({ do: 'record', entry: { event: 'rate-lowered', reason, step: line.step } });
+      events.emit({ do: 'record', entry: { event: 'rate-lowered', reason, step: line.step } });
     return { type: 'tallied', ...judge?.(line), ...(refusal === undefined ? {} : { refusal }) };
   }
 
   private *assign(effect: Do<'assign'>): Chunked<void> {
-    const { plan, carriers, trace, threads, clock } = this.options;
+    const { plan, carriers, threads, clock } = this.options;
     const startMs = clock.nowMs();
     const { flats, ...described } = yield* load(effect, this.trainer, plan.run, threads);
     const loadedMs = clock.nowMs();
     const { payload, frames } = yield* carriers.of(effect.to).pack(flats);
     this.moved('shm', 'sent', sharedBytes(payload));
     const message = encode(
-      workMessage(effect, plan, { ...described, payload }, trace?.isShowing ?? false),
+      workMessage(effect, plan, { ...described, payload }, this.isSampled),
       frames,
     );
     const framedMs = clock.nowMs();
-    trace?.sending(framedMs);
+    this.sending(framedMs);
     if (effect.isHandedOut && carriers.post(effect.to, message))
       this.moved('shm', 'sent', byteLength(message));
     else this.send(message, effect.to);
@@ -448,16 +460,16 @@ export class Runtime {
    * a round's time.
    */
   private *feed(effect: Do<'feed'>): Turns {
-    const { plan, batches, carriers, trace, clock } = this.options;
+    const { plan, batches, carriers, clock } = this.options;
     const reading = batches.until(effect.cursor);
     if (reading !== undefined) yield reading;
-    trace?.sending(clock.nowMs());
+    this.sending(clock.nowMs());
     for (const share of effect.shares) {
       const parts = {
         plan,
         trainer: this.trainer,
         carrier: carriers.of(share.to),
-        timed: trace?.isShowing ?? false,
+        timed: this.isSampled,
       };
       this.sendFramed(yield* roundMessage(effect, share, parts), share.to);
     }
@@ -466,7 +478,7 @@ export class Runtime {
   private *performInLoan(
     effect: Do<'lend' | 'send-model' | 'feed' | 'commit-lent' | 'take-back' | 'write-off'>,
   ): Turns<Event | undefined> {
-    const { trainer, recorder } = this;
+    const { trainer, events } = this;
     const { plan, carriers } = this.options;
     switch (effect.do) {
       case 'lend':
@@ -496,7 +508,7 @@ export class Runtime {
         yield* trainer.takeBack(effect);
         return { type: 'loan-ended' };
       case 'write-off':
-        recorder.emit(effect);
+        events.emit(effect);
         return { type: 'loan-ended' };
     }
     return undefined;
@@ -505,7 +517,7 @@ export class Runtime {
   private commitLent({ cursor, reports }: Do<'commit-lent'>): void {
     // The time in which even the busiest member was idle counts as waiting for data.
     this.spent('data', 1000 * Math.min(...reports.map(({ seconds }) => seconds.idle)));
-    this.recorder.emit({
+    this.events.emit({
       do: 'exchange-bytes',
       bytes: Math.max(...reports.map(({ sentBytes }) => sentBytes)),
     });
@@ -522,12 +534,16 @@ export class Runtime {
     this.options.transport.send(to, frames);
   }
 
+  private sending(atMs: number): void {
+    if (this.isSampled) this.events.emit({ do: 'trace-send', atMs });
+  }
+
   private spent(part: TimedPart, ms: number): void {
-    this.recorder.emit({ do: 'spend-time', part, seconds: ms / 1000 });
+    this.events.emit({ do: 'spend-time', part, seconds: ms / 1000 });
   }
 
   private moved(carrier: CarrierName, direction: 'sent' | 'received', bytes: number): void {
-    this.recorder.emit({ do: 'move-bytes', carrier, direction, bytes });
+    this.events.emit({ do: 'move-bytes', carrier, direction, bytes });
   }
 }
 

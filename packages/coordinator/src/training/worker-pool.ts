@@ -58,6 +58,7 @@ export class WorkerPool {
   /** The selected variant, and its model once the workers are ready for it. */
   private variant: Variant;
   private ready: Promise<Model>;
+  private suffix = '';
   private readonly stop = new AbortController();
   private failure: { readonly error: unknown } | undefined;
   private waiting!: { resolve(model: Model): void; reject(error: unknown): void };
@@ -86,8 +87,11 @@ export class WorkerPool {
    * Selects a variant for the following calls, and resolves with its model, which the caller may
    * change between them. Workers build a variant when it is first selected. Selecting it again
    * sends no message.
+   *
+   * @param suffix Tells the model from the pool's others in reports.
    */
-  select(variant: Variant): Promise<Model> {
+  select(variant: Variant, suffix = ''): Promise<Model> {
+    this.suffix = suffix;
     if (variant === this.variant) return this.ready;
     this.variant = variant;
     this.ready = this.execute({ task: 'select', run: variant.run }, {});
@@ -166,6 +170,7 @@ export class WorkerPool {
     const source = (): EvaluationRequest['source'] => this.underway.source!;
     return {
       variant: () => this.variant,
+      suffix: () => this.suffix,
       batches: {
         bytes: 0,
         until: () => undefined,

@@ -14,7 +14,7 @@ import { findBestCheckpoints } from '../../storage/run/best-checkpoints.ts';
 import { findLastingCollapse } from '../../storage/run/collapse.ts';
 import { type DiskForecast, forecastDisk } from '../../storage/run/disk-forecast.ts';
 import type { HistoryOptions } from '../../storage/run/history.ts';
-import { lossesName, readLastLoss, type RunEvent } from '../../storage/run/line-files.ts';
+import { lossesName, readLastLoss, type EventLine } from '../../storage/run/line-files.ts';
 import { describeChoice, reviewRun } from '../../storage/run/review-run.ts';
 
 /** What `coordinator status --json` prints. People's scripts rely on the fields. */
@@ -134,7 +134,7 @@ export async function readStatus(path: string, info: HistoryOptions['info']): Pr
   };
 }
 
-function findWorkers(life: readonly RunEvent[]): string[] {
+function findWorkers(life: readonly EventLine[]): string[] {
   const joined = new Set<string>();
   for (const { event, worker } of life)
     if (event === 'worker-joined') joined.add(String(worker));
@@ -148,7 +148,7 @@ function findWorkers(life: readonly RunEvent[]): string[] {
  */
 async function measureSpeed(
   path: string,
-  life: readonly RunEvent[],
+  life: readonly EventLine[],
   step: number,
 ): Promise<number | undefined> {
   const saved = life

@@ -1,7 +1,7 @@
 /** A pool with one local worker that computes with a checkpoint's model, and writes no file. */
 import type { Logger, LogLevel } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import { sinkOf } from '../../reporting/fact.ts';
+import { handleEvents } from '../../reporting/run-events.ts';
 import { openWorkerPool } from '../../session/pool/open-worker-pool.ts';
 import type { PoolSetup } from '../../session/pool/pool-job.ts';
 import type { WorkerPool } from '../../training/worker-pool.ts';
@@ -37,7 +37,7 @@ export function openLocalPool(
   { options, prepared: { recipe, plan }, checkpoint }: TrainedRun,
   { backend, log, logLevel, onJoin }: LocalPoolOptions,
 ): WorkerPool {
-  const sink = sinkOf({
+  const onEvent = handleEvents({
     record({ entry }) {
       if (entry.event === 'worker-joined') onJoin(entry.backend);
       if (entry.event === 'worker-failed' || entry.event === 'worker-refused')
@@ -50,10 +50,7 @@ export function openLocalPool(
     first: { recipe, run: { ...plan.run, generatesOnly: true } },
     recipeFile: plan.recipeFile,
     checkpoint,
-    intercept(fact) {
-      sink.emit(fact);
-      return fact;
-    },
+    callbacks: [{ onEvent }],
   };
   return openWorkerPool(setup, { log });
 }

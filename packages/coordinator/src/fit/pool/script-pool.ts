@@ -104,7 +104,7 @@ export class ScriptPool {
       .obtain(request)
       .finally(() => this.closed.signal.throwIfAborted());
     const pool = (this.pool ??= this.open(variant));
-    const network = (await pool.select(variant)).get('model')!;
+    const network = (await pool.select(variant, this.labels.suffixOf(owner))).get('model')!;
     if (variant.user?.owner !== owner)
       variant.user = { owner, sync: createWeightSync(tf, model, network, source.weightNames) };
     return { ...request, pool, sync: variant.user.sync };
@@ -131,7 +131,6 @@ export class ScriptPool {
       first,
       recipeFile: this.variants.recipeFile,
       expectedSteps: () => Math.min(mostSteps, pool.steps + this.request.stepsLeft()),
-      intercept: (fact) => this.labels.label(fact, this.request.owner),
       watched: {
         path,
         logFile,

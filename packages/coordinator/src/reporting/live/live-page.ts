@@ -5,7 +5,7 @@
 import { type ThroughputUnit, throughputUnit } from '@lockstep/outputs';
 import type { Logger, Recipe } from '@lockstep/shared';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
-import { type Rate, sinkOf } from '../fact.ts';
+import { type Rate, handleEvents } from '../run-events.ts';
 import type { Status, WorkerStatus } from '../status.ts';
 import { causeWords, runningMean, type WorkerTimes } from '../worker-times.ts';
 import { createCurveStore } from '../../storage/run/curve-store.ts';
@@ -77,7 +77,7 @@ export function createLiveStats({ unit, perSample }: ThroughputUnit) {
   const phases = new Map<string, PhaseTimes>();
   let latest: Rate = {};
   return {
-    ...sinkOf({
+    onEvent: handleEvents({
       'time-round'({ round: { phase }, seconds }) {
         const { idle, checkpoint, data, serialise, send, compute, wait, reduce, apply } = seconds;
         // Some parts are joined, so that the bar on the page stays readable.

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdir, truncate, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import type { Fact } from '../fact.ts';
+import type { RunEvent } from '../run-events.ts';
 import { createLiveStats } from './live-page.ts';
 import { createRunView, type RunView } from './run-view.ts';
 import { writtenRun } from './testing.ts';
@@ -169,7 +169,7 @@ test('damaged and overlong files do no harm', async (t) => {
 test('what a coordinator knows wins over its files, but for the end', async (t) => {
   const run = await writtenRun(t);
   const stats = createLiveStats({ unit: 'images', perSample: 1 });
-  const emit = (fact: object): void => stats.emit(fact as Fact);
+  const emit = (event: object): void => stats.onEvent(event as RunEvent);
   const about = { runId: 'gan-1', recipe: 'gan', seed: 7, steps: 100, workersWanted: 2 };
   const head = () => ({
     ...about,

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { carrierNames, handshakeRefusals, protocolVersion } from '@lockstep/shared';
 import { register } from 'prom-client';
 import { dropReasons, leaveReasons, refusalCodes } from '../../training/core/reports.ts';
-import type { Fact } from '../fact.ts';
+import type { RunEvent } from '../run-events.ts';
 import { createMetrics, type Metrics } from './metrics.ts';
 import { directions, type PhasePart, phaseParts } from './table.ts';
 import { metricTable } from './table.ts';
@@ -24,7 +24,7 @@ const create = (options: { processMetrics: boolean } = { processMetrics: false }
     nowMs: () => clock.nowMs,
     ...options,
   });
-const emit = (metrics: Metrics, fact: object): void => metrics.emit(fact as Fact);
+const emit = (metrics: Metrics, event: object): void => metrics.onEvent(event as RunEvent);
 const join = (metrics: Metrics, worker: string, host = 'host'): void =>
   emit(metrics, {
     do: 'record',

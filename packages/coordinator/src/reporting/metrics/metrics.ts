@@ -1,5 +1,5 @@
 /**
- * The run's metrics for Prometheus, from its facts. The number of label values that come from
+ * The run's metrics for Prometheus, from its events. The number of label values that come from
  * outside is bounded.
  */
 import {
@@ -15,7 +15,7 @@ import { isMeshPaused } from '../../training/core/loan-end.ts';
 import type { State } from '../../training/core/state.ts';
 import { countWorkers, workerStates } from '../../training/core/describe.ts';
 import { type WorkerLateness, stragglerCauses } from '../../training/core/stragglers.ts';
-import { type Fact, type RunSink, sinkOf } from '../fact.ts';
+import { type RunEvent, handleEvents } from '../run-events.ts';
 import {
   metricTable,
   type Outcome,
@@ -95,19 +95,22 @@ export function createMetrics({
       instruments.workersWanted.set(plan.workersWanted);
       endsAs(undefined);
     },
-    emit(fact: Fact): void {
-      if (fact.do === 'change-state') ({ state } = fact);
-      else if (fact.do === 'record') record(fact.entry);
-      else training.emit(fact);
+    onEvent: (event: RunEvent): void => {
+      if (event.do === 'change-state') ({ state } = event);
+      else if (event.do === 'record') record(event.entry);
+      else training(event);
     },
     ...workers,
   };
 }
 
-function trainingMetrics(instruments: Instruments, phases: readonly string[]): RunSink {
+function trainingMetrics(
+  instruments: Instruments,
+  phases: readonly string[],
+): (event: RunEvent) => void {
   const isExported = firstNames();
   const isEvaluated = firstNames();
-  return sinkOf({
+  return handleEvents({
     'time-round'({ round: { phase, loss, networks, metrics }, seconds }) {
       // The parts are differences of times, and prom-client throws if a counter would decrease.
       for (const part of phaseParts)
@@ -140,6 +143,7 @@ function trainingMetrics(instruments: Instruments, phases: readonly string[]): R
       instruments.checkpointDuration.observe(seconds);
       instruments.checkpointLastSuccess.set(Date.now() / 1000);
     },
+    'fail-checkpoint': () => instruments.checkpointFailures.inc({}),
     'move-bytes': ({ carrier, direction, bytes }) =>
       instruments.transferredBytes.inc({ carrier, direction }, bytes),
     refuse: ({ code }) => instruments.workerRefusals.inc({ code }),

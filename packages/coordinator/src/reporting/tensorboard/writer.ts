@@ -6,30 +6,19 @@
 import { join } from 'node:path';
 import type { Logger } from '@lockstep/shared';
 import { createExpendableFile } from '../../storage/disk/expendable-file.ts';
-import { type RunSink, sinkOf } from '../fact.ts';
+import type { Callback, StartedRun } from '../callback.ts';
+import { handleEvents } from '../run-events.ts';
 import { createEncoder, type SummaryValue } from './record.ts';
 
-export interface TensorBoardOptions {
-  readonly directory: string;
-  /** Number of this coordinator among those of the run. */
-  readonly term: number;
-  /**
-   * Number of completed steps when the event file begins. TensorBoard forgets what earlier files
-   * hold of later steps.
-   */
-  readonly step: number;
-  readonly log: Logger;
-}
-
-export function createTensorBoardWriter({
-  directory,
-  term,
-  step: committed,
-  log,
-}: TensorBoardOptions): RunSink {
+/** Creates this coordinator's event file in the run directory's `tensorboard/`. */
+function openEventFile({ plan: { term }, step: committed, directory }: StartedRun, log: Logger) {
   const encode = createEncoder();
   // TensorBoard requires `tfevents` in the name.
-  const path = join(directory, `events.out.tfevents.${String(term).padStart(6, '0')}`);
+  const path = join(
+    directory.path,
+    'tensorboard',
+    `events.out.tfevents.${String(term).padStart(6, '0')}`,
+  );
   const lost = (reason: string): void =>
     log.warn(
       `Some of what TensorBoard would show is lost, and training goes on: ${path} cannot be written (${reason}).`,
@@ -43,27 +32,33 @@ export function createTensorBoardWriter({
   const file = createExpendableFile(path, { beginning, lost });
   const write = (step: number, value: readonly SummaryValue[]): void =>
     file.append(encode({ wall_time: wallTime(), step, summary: { value } }));
+  return { write, close: file.close };
+}
+
+export function writeTensorBoard(log: Logger): Callback {
+  let file: ReturnType<typeof openEventFile>;
   return {
-    ...sinkOf({
+    onStart: (started) => void (file = openEventFile(started, log)),
+    onEvent: handleEvents({
       'report-step'({ line, rate: { imagesPerSecond } }) {
         const { step, images: _, ...groups } = line;
-        write(step, [
+        file.write(step, [
           ...Object.entries(groups).flatMap(([group, values]) => scalarsOf(values, `${group}/`)),
           ...scalarsOf({ imagesPerSecond }),
         ]);
       },
       'complete-evaluation': ({ line: { step, evaluation, metrics } }) =>
-        write(step, scalarsOf(metrics, `${evaluation}/`)),
+        file.write(step, scalarsOf(metrics, `${evaluation}/`)),
       'show-preview'({ step, format, bytes }) {
         const content = Buffer.from(bytes);
-        write(step, [
+        file.write(step, [
           format === 'png'
             ? { tag: 'grid', image: imageOf(content) }
             : textOf('texts', content.toString()),
         ]);
       },
     }),
-    close: file.close,
+    onClose: () => file.close(),
   };
 }
 

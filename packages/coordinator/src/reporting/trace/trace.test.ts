@@ -7,7 +7,9 @@ import type { Effect } from '../../training/core/events.ts';
 import type { Event } from '../../training/core/events.ts';
 import type { Plan } from '../../training/core/plan.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
-import { createTrace } from './trace.ts';
+import { isSampled } from '../../training/trace-sampling.ts';
+import type { Callback, StartedRun } from '../callback.ts';
+import { writeTrace } from './trace.ts';
 
 interface Span {
   readonly name: string;
@@ -56,18 +58,33 @@ const result = (workId: number): Event => ({
   },
 });
 
+/** Emits the events of a timeline to a callback, as the runtime does. */
+function playRuntime({ onEvent }: Callback) {
+  return {
+    isSampled: true,
+    event: (input: Event, atMs: number) => onEvent!({ do: 'trace-input', input, atMs }),
+    sending: (atMs: number) => onEvent!({ do: 'trace-send', atMs }),
+    effect(effect: Effect, startMs: number, endMs: number) {
+      if (effect.do === 'begin') this.isSampled = isSampled(effect, 0);
+      onEvent!({ do: 'trace-effect', effect, startMs, endMs, isSampled: this.isSampled });
+    },
+  };
+}
+
 async function spansOf(
   t: Parameters<typeof scratchDirectory>[0],
-  play: (trace: ReturnType<typeof createTrace>) => void,
+  play: (trace: ReturnType<typeof playRuntime>) => void,
 ): Promise<Span[]> {
   const directory = scratchDirectory(t);
   const clock: Clock = { ...systemClock, nowMs: () => 0 };
   const log = { debug: assert.fail, info: assert.fail, warn: assert.fail, error: assert.fail };
-  const trace = createTrace({ plan, directory, clock, log });
+  const callback = writeTrace(log);
+  callback.onStart!({ plan, directory: { path: directory }, clock } as StartedRun);
+  const trace = playRuntime(callback);
   trace.event(hello, 0);
   trace.effect(settle, 1, 1);
   play(trace);
-  await trace.close();
+  await callback.onClose!();
   return (
     JSON.parse(readFileSync(join(directory, 'trace.json'), 'utf8')) as (Span & { ph: string })[]
   ).filter(({ ph }) => ph === 'X');
@@ -110,7 +127,7 @@ test('of a long run, the first hundred steps are shown and then the last ten of 
       const cursor = { step, phase: 0, repetition: 0, round: step, samplePosition: 0 };
       const atMs = 10 * step + 10;
       trace.effect({ do: 'begin', task: 'gradient', cursor }, atMs, atMs);
-      if (trace.isShowing) timed.push(step + 1);
+      if (trace.isSampled) timed.push(step + 1);
       trace.sending(atMs + 1);
       trace.effect({ ...(assign(step) as object), cursor } as Effect, atMs, atMs + 1);
       const received = atMs + 1002;

@@ -3,29 +3,14 @@
  * clock. docs/guides/monitoring.md explains the lanes.
  */
 import { join } from 'node:path';
-import type { Clock, Logger, PeerId } from '@lockstep/shared';
+import type { Logger, PeerId } from '@lockstep/shared';
 import type { Effect } from '../../training/core/events.ts';
-import type { Plan } from '../../training/core/plan.ts';
-import type { Trace } from '../../training/observers.ts';
+import type { Callback } from '../callback.ts';
+import { handleEvents } from '../run-events.ts';
 import { createRoundLane, steps } from './round-lane.ts';
 import { createTraceFile, type Lane, type TraceFile } from './trace-file.ts';
 import { createWorkerLanes } from './worker-lanes.ts';
 
-export interface TraceOptions {
-  readonly plan: Plan;
-  readonly directory: string;
-  readonly clock: Clock;
-  readonly log: Logger;
-}
-
-/**
- * Number of steps at the start that the timeline shows in full. Every span costs the coordinator
- * time, and a long run repeats itself: after the first hundred steps, the last ten of every
- * thousand are shown. Grids, evaluations and events are always shown.
- */
-const firstSteps = 100;
-const everySteps = 1000;
-const shownSteps = 10;
 /** Actions of the coordinator that the timeline leaves out together with their steps. */
 const ofRounds: ReadonlySet<Effect['do']> = new Set([
   'begin',
@@ -40,42 +25,38 @@ const ofRounds: ReadonlySet<Effect['do']> = new Set([
 
 const loop: Lane = { process: 1, thread: 2 };
 
-export function createTrace({ plan, directory, clock, log }: TraceOptions): Trace {
-  const name = plan.term === 1 ? 'trace.json' : `trace.term-${plan.term}.json`;
-  const file = createTraceFile(join(directory, name), { clock, log });
-  file.group(1, 'coordinator', ['steps', 'loop']);
-  const workers = createWorkerLanes(file, plan);
-  const rounds = createRoundLane(file, plan);
-  let startStep: number | undefined;
-  let isShowing = true;
-  const isShown = ({ do: kind }: Effect): boolean => isShowing || !ofRounds.has(kind);
-  function begin({ task, cursor }: Extract<Effect, { do: 'begin' }>, atMs: number): void {
-    startStep ??= cursor.step;
-    const done = cursor.step - startStep;
-    const wasShowing = isShowing;
-    isShowing =
-      task !== 'gradient' || done < firstSteps || done % everySteps >= everySteps - shownSteps;
-    if (isShowing && !wasShowing) workers.resume();
-    if (task === 'gradient') rounds.show(isShowing, cursor.step, atMs);
-  }
+/** Writes trace.json from the runtime's `TraceEvent`s. */
+export function writeTrace(log: Logger): Callback {
+  let file: TraceFile;
+  let workers: ReturnType<typeof createWorkerLanes>;
+  let rounds: ReturnType<typeof createRoundLane>;
+  let wasSampled = true;
   return {
-    get isShowing() {
-      return isShowing;
+    onStart({ plan, directory, clock }) {
+      const name = plan.term === 1 ? 'trace.json' : `trace.term-${plan.term}.json`;
+      file = createTraceFile(join(directory.path, name), { clock, log });
+      file.group(1, 'coordinator', ['steps', 'loop']);
+      workers = createWorkerLanes(file, plan);
+      rounds = createRoundLane(file, plan);
     },
-    event(event, atMs) {
-      const late = workers.event(event, atMs);
-      if (late !== undefined) rounds.answered(late, atMs);
-    },
-    sending: workers.sending,
-    wants: (effect) => effect.do === 'begin' || isShown(effect),
-    effect(effect, startMs, endMs) {
-      if (effect.do === 'begin') begin(effect, startMs);
-      if (!isShown(effect)) return;
-      traceLoop(file, effect, startMs, endMs, workers.nameOf);
-      workers.effect(effect, startMs);
-      rounds.effect(effect, startMs, endMs);
-    },
-    close: file.close,
+    onEvent: handleEvents({
+      'trace-input'({ input, atMs }) {
+        const worker = workers.event(input, atMs);
+        if (worker !== undefined) rounds.answered(worker, atMs);
+      },
+      'trace-send': ({ atMs }) => workers.sending(atMs),
+      'trace-effect'({ effect, startMs, endMs, isSampled }) {
+        if (isSampled && !wasSampled) workers.resume();
+        wasSampled = isSampled;
+        if (effect.do === 'begin' && effect.task === 'gradient')
+          rounds.show(isSampled, effect.cursor.step, startMs);
+        if (!isSampled && ofRounds.has(effect.do)) return;
+        traceLoop(file, effect, startMs, endMs, workers.nameOf);
+        workers.effect(effect, startMs);
+        rounds.effect(effect, startMs, endMs);
+      },
+    }),
+    onClose: () => file.close(),
   };
 }
 

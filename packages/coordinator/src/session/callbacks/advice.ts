@@ -3,17 +3,20 @@ import { hostname } from 'node:os';
 import type { Logger } from '@lockstep/shared';
 import { measureGpuUtilization } from '../../reporting/gpu-utilization.ts';
 import { createNetworkAdvice } from '../../reporting/network-advice.ts';
+import { handleEvents } from '../../reporting/run-events.ts';
 import { advise, withoutPlanner } from '../../planning/advice/advise.ts';
 import { findWaitingGpus } from '../../planning/advice/workers.ts';
 import type { Placement } from '../../planning/place-workers.ts';
 import { remarkOnPlan, situationOf, warnOfPlan } from '../../planning/review-plan.ts';
-import type { Callback, Watched } from './callback.ts';
+import type { Plan } from '../../training/core/plan.ts';
+import type { Callback } from '../../reporting/callback.ts';
+import type { Watched } from './watched.ts';
 
 export function adviseOnPlan({ planned }: Watched, log: Logger): Callback {
   let placed: Placement;
   return {
     onPlan: (placement) => warnOfPlan(planned, (placed = placement), log),
-    onBegin: () => remarkOnPlan(planned, placed, log),
+    onEvent: handleEvents({ announce: () => remarkOnPlan(planned, placed, log) }),
   };
 }
 
@@ -22,17 +25,21 @@ export function adviseOnGpus(
   log: Logger,
 ): Callback {
   const gpuBatchSize = training?.planned.prepared.plan.gpuBatchSize;
+  let plan: Plan;
   let situation = withoutPlanner;
   return {
     onPlan: (placement) => void (situation = situationOf(training!.planned, placement)),
-    onStart: ({ plan: { run } }) =>
-      measureGpuUtilization(run.shardCount, (workers, share) => {
-        const finding = findWaitingGpus({ batchSize: run.batchSize, workers, gpuBatchSize }, share);
-        if (finding !== undefined) log.info(advise(finding, situation));
-      }),
+    onStart: (started) => void ({ plan } = started),
+    ...measureGpuUtilization((workers, share) => {
+      const finding = findWaitingGpus(
+        { batchSize: plan.run.batchSize, workers, gpuBatchSize },
+        share,
+      );
+      if (finding !== undefined) log.info(advise(finding, situation));
+    }),
   };
 }
 
 export function adviseOnNetwork(log: Logger): Callback {
-  return { onStart: ({ plan }) => createNetworkAdvice(plan, hostname(), log) };
+  return createNetworkAdvice(hostname(), log);
 }

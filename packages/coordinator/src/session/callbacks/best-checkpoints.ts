@@ -12,7 +12,8 @@ import { type Best, createBest } from '../../storage/run/best.ts';
 import { type CollapseWatch, createCollapseWatch } from '../../storage/run/collapse.ts';
 import { exportsOf, hashesOf, trainedNetworks } from '../../storage/run/results.ts';
 import type { RunDirectory } from '../../storage/run/run-directory.ts';
-import type { Callback, Watched } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
+import type { Watched } from './watched.ts';
 
 /** Which checkpoint is best depends on both: the metric of `--keep-best`, and any collapse. */
 export interface RunJudges {

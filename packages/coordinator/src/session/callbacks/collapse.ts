@@ -3,7 +3,7 @@ import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, shellWord } from '@lockstep/shared';
 import type { Advice } from '../../options/advice.ts';
 import { valueAfter } from '../../options/changes.ts';
-import { sinkOf } from '../../reporting/fact.ts';
+import { handleEvents } from '../../reporting/run-events.ts';
 import type { Metrics } from '../../reporting/metrics/metrics.ts';
 import { weightsPath } from '../../planning/advice/new-run.ts';
 import { stepName } from '../../storage/checkpoint/name.ts';
@@ -14,7 +14,8 @@ import { collapseSigns, findLastingCollapse, lowestFid } from '../../storage/run
 import { totalLoss } from '../../storage/run/line-files.ts';
 import { resumeCommand } from '../../planning/place-workers.ts';
 import type { RunJudges } from './best-checkpoints.ts';
-import type { Callback, Watched } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
+import type { Watched } from './watched.ts';
 import { adviseTrainingAgain } from './train-again.ts';
 
 /** After a warning, a run that recovers and collapses again is not warned of for so many steps. */
@@ -49,17 +50,17 @@ export async function watchCollapse(
     onStart(started) {
       metrics = started.metrics;
       report();
-      return sinkOf({
-        // On a slow disk, the best checkpoint may not be there yet when the warning names it.
-        'write-checkpoint'({ checkpoint: { cursor, isLast } }) {
-          if (!isLast) checkpoints = [...checkpoints, stepName(cursor.step)];
-        },
-        'report-step'({ line }) {
-          watch.takeLoss(line.step, totalLoss(line.loss), Object.keys(line.loss));
-          report();
-        },
-      });
     },
+    onEvent: handleEvents({
+      // On a slow disk, the best checkpoint may not be there yet when the warning names it.
+      'write-checkpoint'({ checkpoint: { cursor, isLast } }) {
+        if (!isLast) checkpoints = [...checkpoints, stepName(cursor.step)];
+      },
+      'report-step'({ line }) {
+        watch.takeLoss(line.step, totalLoss(line.loss), Object.keys(line.loss));
+        report();
+      },
+    }),
     onEvaluation(line) {
       const isBest = watch.takeEvaluation(line);
       report();

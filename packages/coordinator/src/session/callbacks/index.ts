@@ -1,9 +1,13 @@
-/** The list of all callbacks. */
+/** The callbacks that depend on a run's options. `../recording.ts` has those of every run. */
 import type { Options } from '../../options/option-table.ts';
+import { writeTensorBoard } from '../../reporting/tensorboard/writer.ts';
+import { writeTrace } from '../../reporting/trace/trace.ts';
+import { feedSteps } from '../../reporting/training-steps.ts';
 import type { TrainingProgram } from '../program.ts';
 import { adviseOnGpus, adviseOnNetwork, adviseOnPlan } from './advice.ts';
 import { keepBestCheckpoints, openJudges } from './best-checkpoints.ts';
-import type { Callback, Watched } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
+import type { Watched } from './watched.ts';
 import { watchCollapse } from './collapse.ts';
 import { warnOfFullDisk } from './disk-space.ts';
 import { keepBest } from './keep-best.ts';
@@ -11,8 +15,6 @@ import { reportMirror } from './mirror.ts';
 import { suggestNextCommands } from './next-commands.ts';
 import { warnOfOverfitting } from './overfitting.ts';
 import { reportPrivacy } from './privacy.ts';
-import { feedSteps } from './steps.ts';
-import { writeTensorBoard } from './tensorboard.ts';
 
 /**
  * Returns the callbacks of a session, in the order in which each hook is called. `training` is
@@ -31,8 +33,9 @@ export async function listCallbacks(
     adviseOnNetwork(log),
     training && (await warnOfFullDisk(training, log)),
     training?.mirror && reportMirror(training.mirror),
+    options.trace && writeTrace(log),
     options.tensorboard && writeTensorBoard(log),
-    training && onStep && feedSteps(training, onStep),
+    training && onStep && feedSteps(training.planned.prepared.dataset.count, onStep),
     training && warnOfOverfitting(training, log),
     training && suggestNextCommands(training, log),
     judges && (await watchCollapse(judges, training, log)),

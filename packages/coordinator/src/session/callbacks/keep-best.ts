@@ -1,7 +1,7 @@
 /** Marks the best evaluation by the metric of `--keep-best`, and stops early with `--patience`. */
 import type { Logger } from '@lockstep/shared';
 import type { Best } from '../../storage/run/best.ts';
-import type { Callback } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
 
 export function keepBest({ take, endedWith, patience, totalSteps }: Best, log: Logger): Callback {
   return {

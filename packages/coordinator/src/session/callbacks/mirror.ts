@@ -1,7 +1,7 @@
 /** Shows in the metrics how far the mirror of a run is. */
 import { onScrape } from '@lockstep/shared';
 import type { Mirror } from '../../storage/mirror/mirror.ts';
-import type { Callback } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
 
 export function reportMirror(mirror: Mirror): Callback {
   return {
@@ -13,7 +13,6 @@ export function reportMirror(mirror: Mirror): Callback {
         instruments.mirrorCheckpointTime.set(timeMs / 1000);
         if (step !== undefined) instruments.mirrorCheckpointStep.set(step);
       });
-      return undefined;
     },
   };
 }

@@ -3,7 +3,8 @@ import { hasTestSplit, planData } from '@lockstep/data';
 import { adapterOf } from '@lockstep/models';
 import { findOutputKind } from '@lockstep/outputs';
 import { commandFor, type Logger, type Manifest, type Recipe, shellWord } from '@lockstep/shared';
-import type { Callback, Watched } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
+import type { Watched } from './watched.ts';
 
 export function suggestNextCommands(
   { planned, run: { directory } }: Watched,

@@ -5,7 +5,8 @@ import { stepName } from '../../storage/checkpoint/name.ts';
 import { readLosses } from '../../storage/run/line-files.ts';
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { occasionalPhases } from '../../training/core/plan.ts';
-import type { Callback, Watched } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
+import type { Watched } from './watched.ts';
 import { adviseTrainingAgain } from './train-again.ts';
 
 export interface Point {

@@ -1,13 +1,14 @@
 /** Reports what a private run has spent: in the log, the metrics and the summary. */
 import type { Logger } from '@lockstep/shared';
 import { epsilonAfter } from '../../training/privacy/spent.ts';
-import type { Callback, Watched } from './callback.ts';
+import type { Callback } from '../../reporting/callback.ts';
+import type { Watched } from './watched.ts';
 
 export function reportPrivacy({ planned: { prepared } }: Watched, log: Logger): Callback {
   const privacy = prepared.plan.run.privacy!;
   const spentAfter = epsilonAfter(prepared.plan)!;
   return {
-    onStart({ metrics, step }): undefined {
+    onStart({ metrics, step }) {
       metrics.instruments.privacyEpsilon.set({ kind: 'budget' }, privacy.epsilon);
       metrics.instruments.privacyEpsilon.set({ kind: 'spent' }, spentAfter(step));
     },

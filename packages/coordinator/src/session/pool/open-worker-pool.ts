@@ -12,7 +12,7 @@ import { createPoolJob, type PoolSetup } from './pool-job.ts';
 
 /** Returns at once. If the pool cannot start, its first call rejects. */
 export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
-  const { options, first, recipeFile, checkpoint } = setup;
+  const { options, first, recipeFile, checkpoint, watched, callbacks = [] } = setup;
   const { log } = program;
   const workload = {
     recipeFile,
@@ -25,7 +25,8 @@ export function openWorkerPool(setup: PoolSetup, program: Program): WorkerPool {
       const placement = await placeWorkers(options, workload, log, cleanups);
       const job = createPoolJob(setup, placement, driver, log);
       const host = createHost(placement, await readAccess(options, log), program);
-      const session = await openSession(job, host, await listCallbacks(options, program));
+      const builtIn = watched === undefined ? [] : await listCallbacks(options, program);
+      const session = await openSession(job, host, [...builtIn, ...callbacks]);
       cleanups.defer(session.close);
       const stop = (): void =>
         session.runtime.stop({ reason: 'the program needs its workers no longer' });
@@ -47,10 +48,9 @@ async function recordEnd(
   log: Logger,
 ): Promise<void> {
   if (recording === undefined) return;
-  const { recorder, directory } = recording;
+  const { roster, directory } = recording;
   const { step } = state.cursor;
-  const { shardsCommitted } = recorder.totals(state);
-  await recorder.settled();
+  const shardsCommitted = roster.shardsCommitted(state);
   directory.appendEvent({ event: 'coordinator-ended', outcome, reason, step, shardsCommitted });
   await persistently(directory.flush, log.warn);
   if (outcome === 'stopped') log.info(`Stopped after step ${step}: ${reason}.`);

@@ -9,6 +9,7 @@ import {
 } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
 import { announceAddresses } from '../../reporting/announce.ts';
+import type { Callback } from '../../reporting/callback.ts';
 import type { LogFile } from '../../reporting/log-file.ts';
 import { advise, withoutPlanner } from '../../planning/advice/advise.ts';
 import { findIdleCores, findIdleWorkers, findSmallShards } from '../../planning/advice/workers.ts';
@@ -23,13 +24,13 @@ import type { Plan } from '../../training/core/plan.ts';
 import type { Driver, Variant } from '../../training/driver.ts';
 import { nameSharedWeights } from '../../training/wire/outbound.ts';
 import type { Cleanups } from '../../machine/cleanups.ts';
-import type { Job, JobFiles, OpenJob } from '../job.ts';
+import type { Job, JobFiles } from '../job.ts';
 import { type Devices, sharingNote } from '../../machine/local-workers/plan-local-workers.ts';
 import type { Placement } from '../../planning/place-workers.ts';
 import { planWorkers } from '../../planning/plan-workers.ts';
 import { unsuitableShards } from '../../planning/warnings.ts';
 
-export interface PoolSetup extends Pick<OpenJob, 'intercept'> {
+export interface PoolSetup {
   readonly options: Options;
   readonly runId: string;
   readonly first: Variant;
@@ -39,6 +40,8 @@ export interface PoolSetup extends Pick<OpenJob, 'intercept'> {
   readonly checkpoint?: Checkpoint;
   /** The step at which the program expects to stop, for progress reports only. */
   readonly expectedSteps?: () => number;
+  /** The program's own callbacks. */
+  readonly callbacks?: readonly Callback[];
   /** Makes the pool a run to watch: with a directory, metrics and a live page, but no checkpoints. */
   readonly watched?: {
     /** The run directory, which is made. */
@@ -57,7 +60,7 @@ export function createPoolJob(
   driver: Driver,
   log: Logger,
 ): Job {
-  const { first, checkpoint, watched, intercept } = setup;
+  const { first, checkpoint, watched } = setup;
   const { options, devices } = placement;
   const { batches, heldOut } = driver;
   return {
@@ -71,7 +74,7 @@ export function createPoolJob(
         ...(checkpoint && { manifestKey: manifestKeyOf(checkpointManifests(checkpoint)) }),
       };
       const files = watched && (await openFiles(watched, plan, placement, cleanups, log));
-      return { plan, start, batches, heldOut, driver, files, intercept };
+      return { plan, start, batches, heldOut, driver, files };
     },
     async begin(addresses) {
       announceAddresses({ addresses, options, log });

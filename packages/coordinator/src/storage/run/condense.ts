@@ -1,7 +1,7 @@
 /** Reduces a run's evaluations and events to those that still decide or show something. Pure. */
 import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
 import { parseCheckpointName } from '../checkpoint/name.ts';
-import type { RunEvent } from './line-files.ts';
+import type { EventLine } from './line-files.ts';
 
 export interface KeptEvaluation extends EvaluationLine {
   /** How many lines of this evaluation were left out before this one: --patience counts them. */
@@ -61,9 +61,9 @@ const ofWorker = new Set(['worker-joined', 'worker-left']);
  * Keeps the last events, and those earlier ones that say how the run stands: its last start, end
  * and best evaluation, and when each worker of that start last joined and left.
  */
-export function condenseEvents(events: readonly RunEvent[]): RunEvent[] {
+export function condenseEvents(events: readonly EventLine[]): EventLine[] {
   const seen = new Set<string>();
-  const kept: RunEvent[] = [];
+  const kept: EventLine[] = [];
   for (const entry of events.toReversed()) {
     const { event, worker } = entry;
     const isOfWorker =

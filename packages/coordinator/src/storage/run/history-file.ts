@@ -11,7 +11,7 @@ import { parseCheckpointName } from '../checkpoint/name.ts';
 import { checkpointNames } from '../checkpoint/read.ts';
 import type { KeptEvaluation } from './condense.ts';
 import type { SavedCurves } from './curve-store.ts';
-import type { RunEvent } from './line-files.ts';
+import type { EventLine } from './line-files.ts';
 import type { LossState } from './loss-watch.ts';
 import type { ScoreState } from './score-watch.ts';
 
@@ -44,7 +44,7 @@ export interface EventSummary {
   wentBackInTerm: number;
   /** Workers that an audit found wrong. */
   readonly wrongWorkers: string[];
-  entries: RunEvent[];
+  entries: EventLine[];
 }
 
 export interface SavedHistory {

@@ -26,7 +26,13 @@ import {
   readSavedHistory,
   type SavedHistory,
 } from './history-file.ts';
-import { evaluationsName, eventsName, lossesName, type RunEvent, totalLoss } from './line-files.ts';
+import {
+  evaluationsName,
+  eventsName,
+  lossesName,
+  type EventLine,
+  totalLoss,
+} from './line-files.ts';
 import { createLossState, judgeLoss } from './loss-watch.ts';
 import { createScoreState, judgeScores } from './score-watch.ts';
 
@@ -175,7 +181,7 @@ function takeEvent(summary: EventSummary, line: Line | undefined): void {
   // The term was called `epoch` up to version 0.1.0.
   const { event, worker, quarantined, epoch, term = epoch } = line ?? {};
   if (typeof event !== 'string') return;
-  summary.entries.push(line as RunEvent);
+  summary.entries.push(line as EventLine);
   if (event === 'coordinator-started' && Number.isSafeInteger(term))
     summary.term = Math.max(summary.term, term as number);
   if (event === 'went-back' && Number.isSafeInteger(term))

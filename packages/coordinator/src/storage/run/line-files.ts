@@ -145,7 +145,7 @@ export function totalLoss(byPhase: object): number {
 }
 
 /** Something that happened to a run. The names in `event` are public. */
-export interface RunEvent {
+export interface EventLine {
   readonly event: string;
   readonly [field: string]: unknown;
 }
@@ -159,7 +159,7 @@ const shortList = 50;
  * The line of events.jsonl for an event. One that would be too long is shortened and marked
  * `"shortened": true`.
  */
-export function eventLine(event: RunEvent, time: Date): string {
+export function eventLine(event: EventLine, time: Date): string {
   const whole = { time: time.toISOString(), ...event };
   const line = JSON.stringify(whole);
   if (line.length <= maximumEventLength) return line;

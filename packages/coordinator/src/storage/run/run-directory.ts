@@ -30,7 +30,7 @@ import {
   eventsName,
   type LossLine,
   lossesName,
-  type RunEvent,
+  type EventLine,
 } from './line-files.ts';
 import { secretName } from './privacy-secret.ts';
 import type { Summary } from './summary.ts';
@@ -76,7 +76,7 @@ export interface RunDirectory {
   /** Adds a line to evaluations.jsonl. Only for a directory that was opened with `evaluates`. */
   appendEvaluation(line: EvaluationLine): void;
   /** Adds a line with the time to events.jsonl. Overlong strings and lists are shortened. */
-  appendEvent(event: RunEvent): void;
+  appendEvent(event: EventLine): void;
   /**
    * Adds the start of this coordinator to events.jsonl, with the next term. Wait for it before a
    * worker can see the term.
@@ -278,7 +278,7 @@ async function openRunDirectory(
     file.append(line);
     handedOver += 1;
   };
-  const appendEvent = (event: RunEvent): void => append(events, eventLine(event, now()));
+  const appendEvent = (event: EventLine): void => append(events, eventLine(event, now()));
   const previews = shownFiles(path, () => void (handedOver += 1));
   let lastStep = completedSteps;
   let { term } = history.events();

@@ -1,23 +1,19 @@
-/**
- * The interface by which the rest of the coordinator observes training, and makes decisions about
- * it.
- */
+/** The events that the runtime emits. `reporting/run-events.ts` adds those derived from them. */
 import type { CarrierName } from '@lockstep/shared';
 import type { EvaluationLine } from './arithmetic/evaluation.ts';
 import type { SavedNetwork } from './arithmetic/model.ts';
 import type { CommittedRound } from './arithmetic/round.ts';
-import type { Do, Effect, Event, Verdict } from './core/events.ts';
+import type { Do, Effect, Event } from './core/events.ts';
 import type { RefusalCode, Report } from './core/reports.ts';
 import type { State } from './core/state.ts';
 
 /** Work that the coordinator does itself, and whose time is measured. */
 export type TimedPart = 'checkpoint' | 'data' | 'serialise' | 'send';
 
-/**
- * An event for observers: an effect of the core, as it is carried out, or a finding of the runtime.
- */
-export type TrainingFact =
+/** An effect of the core, as it is carried out, or a measurement of the runtime. */
+export type TrainingEvent =
   | Report
+  | TraceEvent
   | Do<'begin' | 'skip' | 'complete-step' | 'save-grid' | 'write-off'>
   | { readonly do: 'refuse'; readonly code: RefusalCode }
   /** `busy`: the names of workers that still computed for this round, or an earlier one. */
@@ -47,48 +43,38 @@ export type TrainingFact =
   /** The core's state may have changed: told at the start, and after every event. */
   | { readonly do: 'change-state'; readonly state: State };
 
-/** Is told what happens in training, and reports it. Never throws, and never makes the run wait. */
-export interface TrainingObserver {
-  emit(fact: TrainingFact): void;
-}
+/** The times for the timeline of `--trace`. Other runs do not emit these. */
+export type TraceEvent =
+  /** The core is given an input, such as a worker's message. */
+  | { readonly do: 'trace-input'; readonly input: Event; readonly atMs: number }
+  /** Shards are about to be sent. A worker may read them before the effect has ended. */
+  | { readonly do: 'trace-send'; readonly atMs: number }
+  | {
+      readonly do: 'trace-effect';
+      readonly effect: Effect;
+      readonly startMs: number;
+      readonly endMs: number;
+      /** Whether the timeline shows the current step in full. */
+      readonly isSampled: boolean;
+    };
 
-/** An observer whose facts can be held back while workers wait for the coordinator. */
-export interface HeldObserver extends TrainingObserver {
+/** Passes events on, or buffers them while workers wait for the coordinator. */
+export interface EventBuffer {
+  emit(event: TrainingEvent): void;
   hold(): void;
-  /** Passes on what was held, in order, and all further facts at once. */
+  /** Passes on the buffered events in order, and all further events at once. */
   release(): void;
 }
 
-export function withHolding(observer: TrainingObserver): HeldObserver {
-  let held: TrainingFact[] | undefined;
+export function createEventBuffer(emit: (event: TrainingEvent) => void): EventBuffer {
+  let held: TrainingEvent[] | undefined;
   return {
-    emit: (fact) => (held === undefined ? observer.emit(fact) : void held.push(fact)),
+    emit: (event) => (held === undefined ? emit(event) : void held.push(event)),
     hold: () => void (held ??= []),
     release() {
-      const facts = held ?? [];
+      const events = held ?? [];
       held = undefined;
-      for (const fact of facts) observer.emit(fact);
+      for (const event of events) emit(event);
     },
   };
 }
-
-/** The timeline of a run, for `--trace`. */
-export interface Trace {
-  /** Whether this part of the run is being traced. If so, workers are asked for timestamps. */
-  readonly isShowing: boolean;
-  event(event: Event, atMs: number): void;
-  /**
-   * Records the time just before a message is sent. `effect` comes too late for that: by then the
-   * receiver may have read it.
-   */
-  sending(atMs: number): void;
-  /**
-   * Whether the timeline needs the times of this effect, an action that the core has decided on.
-   */
-  wants(effect: Effect): boolean;
-  effect(effect: Effect, startMs: number, endMs: number): void;
-  close(): Promise<void>;
-}
-
-/** Says whether an evaluated step is the best so far, and whether the run ends with it. */
-export type EvaluationJudge = (line: EvaluationLine) => Verdict;

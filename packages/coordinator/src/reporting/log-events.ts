@@ -1,7 +1,8 @@
 /** Logs entries of events.jsonl, and evaluations. */
 import { carrierWords, type Logger, UserMessage, msg, type Reason } from '@lockstep/shared';
 import type { RecordEntry } from '../training/core/reports.ts';
-import { type RunSink, sinkOf } from './fact.ts';
+import type { Callback } from './callback.ts';
+import { handleEvents } from './run-events.ts';
 import { sentenceOf } from './live/event-text.ts';
 
 /**
@@ -27,13 +28,13 @@ function messageOf(entry: RecordEntry, parts: Reason['parts']): UserMessage | st
 }
 
 /**
- * Creates the sink that logs the events of a run. `isDriven`: the program that drives the run
+ * Logs the events of a run. `isDriven`: the program that drives the run
  * judges its evaluations itself.
  */
-export function createLogSink(log: Logger, isDriven = false): RunSink {
-  return sinkOf({
+export function logEvents(log: Logger, isDriven = false): Callback {
+  const onEvent = handleEvents({
     record({ entry, parts }) {
-      // The progress sink logs each wait once.
+      // `reportProgress` logs each wait once.
       if (entry.event === 'waiting') return;
       if (entry.event !== 'worker-joined')
         return log[levels[entry.event] ?? 'warn'](messageOf(entry, parts));
@@ -41,6 +42,11 @@ export function createLogSink(log: Logger, isDriven = false): RunSink {
       log.info(
         `Worker ${worker} joined: ${backend} on ${card}, host ${host}, tensors ${carrierWords[carrier]}.`,
       );
+    },
+    'written-checkpoint': ({ path }) => log.debug(`Checkpoint: ${path}`),
+    'fail-checkpoint'({ error, isLast }) {
+      const reason = error instanceof Error ? error.message : String(error);
+      if (!isLast) log.error(`A checkpoint could not be written; training continues: ${reason}`);
     },
     // TF.js itself refuses to differentiate most of these operations. In a part of a loss they are
     // useful.
@@ -68,4 +74,5 @@ export function createLogSink(log: Logger, isDriven = false): RunSink {
           );
     },
   });
+  return { onEvent };
 }

@@ -1,16 +1,17 @@
-/** The interface of features that watch a run, like the callbacks of Keras or Lightning. */
-import type { RunSink } from '../../reporting/fact.ts';
-import type { Metrics } from '../../reporting/metrics/metrics.ts';
-import type { OpenRun } from '../../planning/open-run.ts';
-import type { Mirror } from '../../storage/mirror/mirror.ts';
-import type { Export, TrainedNetwork } from '../../storage/run/results.ts';
-import type { RunDirectory } from '../../storage/run/run-directory.ts';
-import type { Summary } from '../../storage/run/summary.ts';
-import type { EvaluationLine } from '../../training/arithmetic/evaluation.ts';
-import type { Verdict } from '../../training/core/events.ts';
-import type { Plan } from '../../training/core/plan.ts';
-import type { Placement } from '../../planning/place-workers.ts';
-import type { PlannedTraining } from '../../planning/plan-training.ts';
+/**
+ * The one way to watch a run, like the callbacks of Keras or Lightning. The run's files, metrics,
+ * log, live page and timeline are callbacks too.
+ */
+import type { Clock } from '@lockstep/shared';
+import type { RunEvent } from './run-events.ts';
+import type { Metrics } from './metrics/metrics.ts';
+import type { Export, TrainedNetwork } from '../storage/run/results.ts';
+import type { RunDirectory } from '../storage/run/run-directory.ts';
+import type { Summary } from '../storage/run/summary.ts';
+import type { EvaluationLine } from '../training/arithmetic/evaluation.ts';
+import type { Verdict } from '../training/core/events.ts';
+import type { Plan } from '../training/core/plan.ts';
+import type { Placement } from '../planning/place-workers.ts';
 
 /** The hooks, in the order of a run. A callback may end a run, but never changes its weights. */
 export interface Callback {
@@ -18,13 +19,16 @@ export interface Callback {
   hasEnded?(step: number): boolean;
   /** Called before any port is open, for a training that has something left to compute. */
   onPlan?(placement: Placement): void;
-  /** Called before workers join. A sink that it returns is told all that happens in the session. */
-  onStart?(started: StartedRun): RunSink | undefined;
-  /** Called once the log has said what is trained, and where to watch it. */
-  onBegin?(): void;
+  /** Called before the first event, unless the job is a pool without a run directory. */
+  onStart?(started: StartedRun): void;
+  /** Called with every event of the session, in order. Must not throw, or make the run wait. */
+  readonly onEvent?: (event: RunEvent) => void;
+  /** Judges an evaluation: whether its step is the best so far, and whether the run ends there. */
   onEvaluation?(line: EvaluationLine): Verdict;
   /** The steps whose checkpoints are kept however old they are. `names`: those that exist. */
   keptSteps?(names: readonly string[]): number[];
+  /** Called once, when the session's workers have ended, to complete the callback's files. */
+  onClose?(): Promise<void> | void;
   /** Adds to summary.json, and to the exported networks, of a run that has trained `steps` steps. */
   summarize?(
     steps: number,
@@ -39,6 +43,7 @@ export interface StartedRun {
   readonly step: number;
   readonly directory: RunDirectory;
   readonly metrics: Metrics;
+  readonly clock: Clock;
   /** The size of the weights and optimizers, as a checkpoint has them; 0 until a worker has joined. */
   readonly modelBytes: () => number;
 }
@@ -48,13 +53,6 @@ export interface CompletedRun {
   readonly networks: readonly TrainedNetwork[];
   /** Whether `--resume` found nothing left to compute. */
   readonly wasComplete: boolean;
-}
-
-/** The training that a callback watches. */
-export interface Watched {
-  readonly planned: PlannedTraining;
-  readonly run: OpenRun;
-  readonly mirror?: Mirror | undefined;
 }
 
 /** Shows an evaluation to all callbacks, and merges their verdicts. */

@@ -1,8 +1,8 @@
-/** Everything that happens in a run, as one stream of facts for all reporters. */
+/** Everything that happens in a run. Callbacks listen to these events (`callback.ts`). */
 import type { Previewer } from '@lockstep/outputs';
 import type { LossLine } from '../storage/run/line-files.ts';
 import type { CommittedRound } from '../training/arithmetic/round.ts';
-import type { TrainingFact } from '../training/observers.ts';
+import type { TrainingEvent } from '../training/training-events.ts';
 import type { RoundSeconds, StepRecord } from './step-stats.ts';
 
 /** The line of a completed step in losses.jsonl. */
@@ -22,8 +22,10 @@ export interface Rate {
   readonly remainingSeconds?: number | undefined;
 }
 
-export type Fact =
-  | TrainingFact
+export type RunEvent =
+  | TrainingEvent
+  /** The log has said what is trained, and where to watch it. Workers are answered next. */
+  | { readonly do: 'announce' }
   /** The weights were updated once (a round). `seconds`: time of each part of the round. */
   | {
       readonly do: 'time-round';
@@ -46,6 +48,8 @@ export type Fact =
       readonly bytes: number;
       readonly seconds: number;
     }
+  /** `isLast`: the run ends with this checkpoint, and so with this error. */
+  | { readonly do: 'fail-checkpoint'; readonly error: unknown; readonly isLast: boolean }
   | {
       readonly do: 'show-preview';
       readonly step: number;
@@ -53,20 +57,11 @@ export type Fact =
       readonly bytes: Uint8Array;
     };
 
-/**
- * Reports what happens in a run, such as to the log or the live page. It never throws, and the run
- * never waits for it.
- */
-export interface RunSink {
-  emit(fact: Fact): void;
-  close?(): Promise<void>;
-}
+type Handlers = {
+  readonly [Kind in RunEvent['do']]?: (event: RunEvent & { readonly do: Kind }) => void;
+};
 
-type Handlers = { readonly [Kind in Fact['do']]?: (fact: Fact & { readonly do: Kind }) => void };
-
-/**
- * Makes a reporter from one function for each kind of fact that it reports. It ignores the others.
- */
-export function sinkOf(handlers: Handlers): RunSink {
-  return { emit: (fact) => (handlers[fact.do] as ((fact: Fact) => void) | undefined)?.(fact) };
+/** Makes a callback's `onEvent` from one function for each kind of event. It ignores other kinds. */
+export function handleEvents(handlers: Handlers): (event: RunEvent) => void {
+  return (event) => (handlers[event.do] as ((event: RunEvent) => void) | undefined)?.(event);
 }

@@ -13,13 +13,14 @@ import { countSamples } from '../training/core/cursor.ts';
 import { describe, preparingWorkers } from '../training/core/describe.ts';
 import type { Plan } from '../training/core/plan.ts';
 import { readyWorkers, type State } from '../training/core/state.ts';
-import { type RunSink, sinkOf } from './fact.ts';
+import type { Callback } from './callback.ts';
+import { handleEvents } from './run-events.ts';
 import type { ProgressView } from './progress-line.ts';
 import type { Progress } from './progress.ts';
 import { createStallWatch, describeStall } from './stall.ts';
 import type { Throughput } from './throughput.ts';
 
-export interface ProgressSinkOptions {
+export interface ProgressOptions {
   readonly plan: Plan;
   readonly recipe: Recipe;
   readonly dataset: Pick<DatasetInfo, 'count'>;
@@ -34,10 +35,10 @@ export interface ProgressSinkOptions {
  */
 const preparingMs = 5000;
 
-export function createProgressSink(
-  { plan, recipe, dataset, progress, log, clock }: ProgressSinkOptions,
+export function reportProgress(
+  { plan, recipe, dataset, progress, log, clock }: ProgressOptions,
   throughput: Throughput,
-): RunSink {
+): Callback {
   let state: State | undefined;
   // The core changes the state in place.
   let stage: State['stage'] | undefined;
@@ -81,7 +82,7 @@ export function createProgressSink(
     // Late answers come after the end too.
     if (stage !== 'ended') stall.moved();
   };
-  return sinkOf({
+  const onEvent = handleEvents({
     begin: moved,
     measure({ task, phase, computeSeconds, counts }) {
       if (task === 'gradient' && counts) computeMs.set(phase, 1000 * computeSeconds);
@@ -96,14 +97,15 @@ export function createProgressSink(
     'complete-evaluation'({ line }) {
       stats.evaluations[line.evaluation] = line.metrics;
     },
-    'change-state'(fact) {
-      ({ state } = fact);
+    'change-state'(event) {
+      ({ state } = event);
       if (state.stage !== stage) logWait(state);
       if (state.stage === 'ended') stall.close();
       ({ stage } = state);
       show();
     },
   });
+  return { onEvent };
 }
 
 /** Makes the function that logs what a run waits for. Call it when the run enters a stage. */

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import type { Logger } from '@lockstep/shared';
-import { createLogSink } from './log-sink.ts';
+import { logEvents } from './log-events.ts';
 
 test('warns of a phase that learns nothing, in the first step alone', () => {
   const warnings: string[] = [];
-  const sink = createLogSink({
+  const { onEvent } = logEvents({
     warn: (sentence: string) => warnings.push(sentence),
   } as unknown as Logger);
   const report = (step: number, gradientNorm: Record<string, number>): void =>
-    sink.emit({
+    onEvent!({
       do: 'report-step',
       line: { step, images: 1, loss: {}, gradientNorm, metrics: {} },
       images: 1,

@@ -1,0 +1,48 @@
+/** The callback that notes the run's backend, and how many shards each worker has computed. */
+import type { Numerics } from '../planning/config-file.ts';
+import type { State } from '../training/core/state.ts';
+import type { Callback } from './callback.ts';
+import type { Metrics } from './metrics/metrics.ts';
+import { handleEvents } from './run-events.ts';
+
+export interface RosterOptions {
+  /** The checkpoint of a resumed run. Undefined for a new run. */
+  readonly resumed: { readonly backend: string } | undefined;
+  /**
+   * Called once, by a run without a checkpoint, with the backend of its first worker and the
+   * fingerprint of that worker's arithmetic.
+   */
+  readonly computesWith: (numerics: Numerics) => void;
+}
+
+export interface Roster extends Callback {
+  /** Empty until the first worker of a new run has joined. */
+  readonly backend: () => string;
+  /** The shards that each worker has computed for weight updates in this process. */
+  shardsCommitted(state: State): Record<string, number>;
+}
+
+export function createRoster({ resumed, computesWith }: RosterOptions, metrics: Metrics): Roster {
+  let backend = resumed?.backend ?? '';
+  if (backend !== '') metrics.runsOn(backend);
+  const departed: Record<string, number> = {};
+  return {
+    onEvent: handleEvents({
+      record({ entry }) {
+        if (entry.event === 'worker-joined' && backend === '') {
+          metrics.runsOn((backend = entry.backend));
+          computesWith(entry);
+        }
+        if (entry.event === 'worker-left')
+          departed[entry.worker] = (departed[entry.worker] ?? 0) + entry.shardsCommitted;
+      },
+    }),
+    backend: () => backend,
+    shardsCommitted(state) {
+      const counts = { ...departed };
+      for (const { name, shardsCommitted } of state.workers.values())
+        counts[name] = (counts[name] ?? 0) + shardsCommitted;
+      return counts;
+    },
+  };
+}
