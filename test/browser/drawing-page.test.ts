@@ -113,7 +113,7 @@ async function sampled(
 }
 
 describe(
-  'page beside an exported model',
+  'demo page of an exported model',
   { skip: noChromium, concurrency: false, timeout: 600_000 },
   () => {
     let browser: Browser;
@@ -127,7 +127,7 @@ describe(
       ['layers of its own', fixture('own-layers.mjs')],
     ] as const) {
       test(
-        `draws what coordinator sample draws: ${what}`,
+        `generates the same images as coordinator sample: ${what}`,
         { skip: recipe === 'dcgan' && longOnly },
         async (t) => {
           const exported = await trainAndExport(t, ['--recipe', recipe]);
@@ -144,7 +144,7 @@ describe(
     }
 
     test(
-      'truncates and mixes the styles of stylegan as coordinator sample does, and plays a path, without the ResNet',
+      'matches coordinator sample for StyleGAN truncation, style mixing and interpolation',
       { skip: longOnly },
       async (t) => {
         const exported = await trainAndExport(t, [
@@ -191,7 +191,7 @@ describe(
       },
     );
 
-    test('draws a chosen digit of the default GAN as coordinator sample does, and morphs another into it', async (t) => {
+    test('generates a chosen digit like coordinator sample, and morphs between digits', async (t) => {
       const exported = await trainAndExport(
         t,
         '--recipe conv-gan --set width=2 --steps 1'.split(' '),
@@ -210,7 +210,7 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test('draws the class that a person chooses, as plain TF.js does with the exported model', async (t) => {
+    test('generates the chosen class like plain TF.js with the exported model', async (t) => {
       const { url, directory } = await trainAndExport(t, ['--recipe', 'conditional-gan']);
       const { page, errors } = await openPage(t, browser, url);
       await state(page, 'Image 0 of class 0.');
@@ -255,7 +255,7 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test('can be used by everybody: by keyboard, in both themes, on a phone; and says that it needs a web server', async (t) => {
+    test('is accessible by keyboard, in both themes and on a phone', async (t) => {
       const { url, directory } = await trainAndExport(t, []);
       await state(
         (await openPage(t, browser, `file://${directory}/index.html`)).page,
@@ -303,7 +303,7 @@ describe(
     });
 
     test(
-      'names the classes of the data, and draws them as coordinator sample --class does',
+      "lists the data's class names and matches coordinator sample --class",
       { skip: longOnly },
       async (t) => {
         const data = join(await temporaryDirectory(t), 'photos');
@@ -331,7 +331,7 @@ describe(
       },
     );
 
-    test('draws what a person types, as coordinator sample --prompt does', async (t) => {
+    test('generates an image for a typed prompt like coordinator sample --prompt', async (t) => {
       const data = join(await temporaryDirectory(t), 'captioned');
       await writeCaptioned(data);
       const settings = '--recipe pictures --set width=8 --set drawingSteps=2'.split(' ');
@@ -355,7 +355,7 @@ describe(
     });
 
     test(
-      'shows colours, with a slider for each dimension where there are few',
+      'shows colour images, with one slider per dimension of a small latent space',
       { skip: longOnly },
       async (t) => {
         const height = 4;
@@ -431,7 +431,7 @@ describe(
       },
     );
 
-    test('of a classifier on a ResNet gives the probabilities of coordinator predict', async (t) => {
+    test('gives the probabilities of coordinator predict for a ResNet classifier', async (t) => {
       const folder = await temporaryDirectory(t);
       cacheIn(t, folder);
       const imageFile = (index: number): Buffer => {
@@ -484,7 +484,7 @@ describe(
       assert.deepEqual(errors, []);
     });
 
-    test('of a recipe that draws nothing says so, and where the networks are', async (t) => {
+    test('points to the network files if the recipe generates nothing', async (t) => {
       const { url } = await trainAndExport(t, ['--recipe', fixture('tiny-classifier.mjs')]);
       const { page, errors } = await openPage(t, browser, url);
       await state(page, "The recipe 'tiny-classifier' generates no images.");

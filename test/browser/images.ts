@@ -33,7 +33,7 @@ const bypassCSP = true;
 
 const imagePath = (name: string): string => join(root, 'docs/images', name);
 
-test('the live page in the last fifth of a run like that of npm start, and the page of its model', async (t) => {
+test("takes the manual's screenshots of the live page and the model's demo page", async (t) => {
   const { scripts } = JSON.parse(await readFile(join(root, 'package.json'), 'utf8')) as {
     scripts: { start: string };
   };
@@ -105,7 +105,7 @@ async function startSleepers(
   return run;
 }
 
-test('the workers of a run, of which one is late', async (t) => {
+test("takes the manual's screenshot of a straggler on the live page", async (t) => {
   const run = await startSleepers(t, { 'node-0': 40, 'node-1': 70, 'node-2': 40, 'node-3': 40 }, [
     '--steps',
     '80',
@@ -119,7 +119,7 @@ test('the workers of a run, of which one is late', async (t) => {
   await run.completed();
 });
 
-test('a timeline with a slow worker', async (t) => {
+test("draws the manual's timeline of a run with a slow worker", async (t) => {
   const run = await startSleepers(t, { quick: 5, slow: 9 }, ['--steps', '40', '--trace']);
   await run.completed();
   const plot = [

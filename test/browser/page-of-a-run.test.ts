@@ -20,7 +20,7 @@ import { hasImage, isDrawn, length, timeLimit, shows, stepOf, until } from './li
 const slowly = { [pauseVariable]: '30' };
 
 test(
-  'the live page draws a run, goes on with it, and survives a restart of its coordinator',
+  'the live page shows a run, keeps updating and survives a coordinator restart',
   { skip: noChromium },
   async (t) => {
     const browser = await startBrowser();

@@ -41,7 +41,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
   before(async () => void (browser = await startBrowser()));
   after(() => browser?.close());
 
-  test('with a token: the printed link shows the page once, and the browser that used it keeps seeing it', async (t) => {
+  test('the printed token link works once, and that browser keeps access', async (t) => {
     const file = join(await temporaryDirectory(t), 'metrics.token');
     await writeFile(file, 'a-token-of-some-length\n', { mode: 0o600 });
     const run = await startRun(t, {
@@ -79,7 +79,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     assert.deepEqual(errors, []);
   });
 
-  test('says whom a run waits for, and why it failed', async (t) => {
+  test('shows which workers a run waits for, and why it failed', async (t) => {
     const recipe = join(await temporaryDirectory(t), 'runaway.mjs');
     await writeFile(recipe, runaway);
     const run = await startRun(t, {
@@ -96,7 +96,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     assert.match((await page.locator('#state').textContent())!, /^Failed: /);
   });
 
-  test('has the last images when the coordinator is gone, even if nobody looked at it meanwhile', async (t) => {
+  test('keeps the last images after the coordinator exits, even in a hidden tab', async (t) => {
     const run = await startRun(t, {
       args: [...length, ...spawnOne, '--steps', '60'],
       environment: { [pauseVariable]: '20' },
@@ -117,7 +117,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
 
   // What the page is told of them is in test/lifecycle/stragglers.test.ts too.
   test(
-    'names who is late and why, and who is in quarantine for it',
+    'shows stragglers with their cause, and quarantined workers',
     { skip: longOnly },
     async (t) => {
       // Three of five decide what is usual.
@@ -159,7 +159,7 @@ describe('live page', { skip: noChromium, concurrency: false, timeout: 300_000 }
     },
   );
 
-  test('of finished runs is served by watch', async (t) => {
+  test('is served for finished runs by coordinator watch', async (t) => {
     const { directory } = await trainHere(t, { args: [...length, '--steps', '40'] });
     for (const [runs, count] of [
       [[directory], 1],

@@ -25,7 +25,7 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
   before(async () => void (browser = await startBrowser()));
   after(() => browser?.close());
 
-  test('the live page shows the newest, and earlier ones by its slider', async (t) => {
+  test('the live page shows the newest generated texts, and earlier ones by slider', async (t) => {
     const run = await trainHere(t, { args: [...training, ...recipe] });
     await run.completed();
     const texts = await Promise.all(
@@ -57,7 +57,7 @@ describe('texts in a browser', { skip: noChromium, concurrency: false, timeout: 
     assert.deepEqual(errors, []);
   });
 
-  test('the page of an exported model writes what coordinator sample writes, and stops when it is told to', async (t) => {
+  test('the demo page generates the same text as coordinator sample, and can be stopped', async (t) => {
     const run = await trainHere(t, { args: [...training, ...recipe] });
     await run.completed();
     const directory = join(run.directory, 'export');

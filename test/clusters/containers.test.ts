@@ -68,7 +68,7 @@ async function says(podman: Podman, container: string, pattern: RegExp): Promise
   );
 }
 
-test('the image', timeLimit, async (t) => {
+test('container image', timeLimit, async (t) => {
   const podman = await startPodman(t);
   const image = await podman.image('wasm');
   const start = (
@@ -78,62 +78,59 @@ test('the image', timeLimit, async (t) => {
     of = image,
   ): string => podman.run('run', '--detach', '--name', name, ...closed, ...flags, of, ...command);
 
-  await t.test(
-    'runs as containers, through shared memory where they share processes; those that fail or are evicted are restarted',
-    async () => {
-      const steps = 300;
-      const runs = await podman.ownDirectory('runs');
-      const endpoint = `tcp://127.0.0.1:${await freePort()}`;
-      // Containers are restarted as deploy/compose has it.
-      const restarted = ['--restart', 'on-failure'];
-      const options = [
-        '--resume',
-        '--run-dir',
-        '/runs/one',
-        '--workers',
-        '2',
-        '--min-workers',
-        '2',
-        '--bind',
-        endpoint,
-        '--metrics-port',
-        '0',
-      ];
-      const coordinate = ['coordinator', ...options, ...settings, '--steps', String(steps)];
-      const work = (name: string, ...flags: readonly string[]): string =>
-        start(
-          name,
-          [...restarted, ...flags],
-          ['worker', '--connect', endpoint, '--name', name, '--backend', 'wasm'],
-        );
-      const signal = (name: string, code: NodeJS.Signals): true =>
-        process.kill(Number(podman.run('inspect', '--format', '{{.State.Pid}}', name)), code);
+  await t.test('trains in containers that are restarted after failure or eviction', async () => {
+    const steps = 300;
+    const runs = await podman.ownDirectory('runs');
+    const endpoint = `tcp://127.0.0.1:${await freePort()}`;
+    // Containers are restarted as deploy/compose has it.
+    const restarted = ['--restart', 'on-failure'];
+    const options = [
+      '--resume',
+      '--run-dir',
+      '/runs/one',
+      '--workers',
+      '2',
+      '--min-workers',
+      '2',
+      '--bind',
+      endpoint,
+      '--metrics-port',
+      '0',
+    ];
+    const coordinate = ['coordinator', ...options, ...settings, '--steps', String(steps)];
+    const work = (name: string, ...flags: readonly string[]): string =>
+      start(
+        name,
+        [...restarted, ...flags],
+        ['worker', '--connect', endpoint, '--name', name, '--backend', 'wasm'],
+      );
+    const signal = (name: string, code: NodeJS.Signals): true =>
+      process.kill(Number(podman.run('inspect', '--format', '{{.State.Pid}}', name)), code);
 
-      start('kept', [...restarted, '--pid', 'host', '--volume', `${runs}:/runs`], coordinate);
-      work('a', '--pid', 'host');
-      work('b');
-      await says(podman, 'kept', / a joined: .* through shared memory\./);
-      await says(podman, 'kept', / b joined: .* in messages\./);
-      await says(podman, 'kept', /Training with 2 workers/);
-      signal('kept', 'SIGTERM');
-      await says(podman, 'kept', /Stopped after step \d+: stopped by SIGTERM[^]* b joined: /);
-      signal('b', 'SIGKILL');
-      const states = (): string =>
-        podman.run(
-          'inspect',
-          '--format',
-          '{{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}',
-          'kept',
-          'a',
-          'b',
-        );
-      await until('the end of all', async () => /^(exited 0 \d\s+){3}$/.test(states()), 600_000);
-      assert.deepEqual(states().trim().split('\n'), ['exited 0 1', 'exited 0 0', 'exited 0 1']);
-      assert.deepEqual(summaryIn(join(runs, 'one')).weightsSha256, await undisturbed(t, steps));
-    },
-  );
+    start('kept', [...restarted, '--pid', 'host', '--volume', `${runs}:/runs`], coordinate);
+    work('a', '--pid', 'host');
+    work('b');
+    await says(podman, 'kept', / a joined: .* through shared memory\./);
+    await says(podman, 'kept', / b joined: .* in messages\./);
+    await says(podman, 'kept', /Training with 2 workers/);
+    signal('kept', 'SIGTERM');
+    await says(podman, 'kept', /Stopped after step \d+: stopped by SIGTERM[^]* b joined: /);
+    signal('b', 'SIGKILL');
+    const states = (): string =>
+      podman.run(
+        'inspect',
+        '--format',
+        '{{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}',
+        'kept',
+        'a',
+        'b',
+      );
+    await until('the end of all', async () => /^(exited 0 \d\s+){3}$/.test(states()), 600_000);
+    assert.deepEqual(states().trim().split('\n'), ['exited 0 1', 'exited 0 0', 'exited 0 1']);
+    assert.deepEqual(summaryIn(join(runs, 'one')).weightsSha256, await undisturbed(t, steps));
+  });
 
-  await t.test('of the target cpu computes with TensorFlow', async () => {
+  await t.test('the cpu target computes with native TensorFlow', async () => {
     const runs = await podman.ownDirectory('native');
     const args = [
       '--run-dir',
@@ -158,56 +155,53 @@ test('the image', timeLimit, async (t) => {
     assert.equal(summaryIn(join(runs, 'one')).steps, 5);
   });
 
-  await t.test(
-    'trains as compose starts it: with a volume for the run, until that is over',
-    async (t) => {
-      const programs = await pythonPrograms(t, 'podman-compose');
-      if (programs === undefined) return;
-      await podman.image('cpu');
-      const endpoint = `tcp://127.0.0.1:${await freePort()}`;
-      const file = join(root, 'deploy/compose/training.yaml');
-      const { services } = parse(readFileSync(file, 'utf8'), { merge: true }) as {
-        services: Record<string, { command: string[] }>;
-      };
-      const coordinates = ['--bind', endpoint, '--metrics-port', '0', ...settings, '--steps', '5'];
-      // On free ports and with few steps, in a file of its own, as a person would.
-      const changed = Object.entries(services).map(([name, { command }]) => {
-        return [
-          name,
-          {
-            command: [
-              ...command,
-              ...(name === 'coordinator' ? coordinates : ['--connect', endpoint]),
-            ],
-          },
-        ];
-      });
-      const own = join(await podman.ownDirectory('compose'), 'own.yaml');
-      await writeFile(own, stringify({ services: Object.fromEntries(changed) as object }));
-      const compose = (...args: readonly string[]): void => {
-        const common = [
-          '--podman-path',
-          podman.program,
-          '--project-name',
-          'trained',
-          '--file',
-          file,
-          '--file',
-          own,
-        ];
-        execFileSync(join(programs, 'podman-compose'), [...common, ...args], { stdio: 'ignore' });
-      };
-      t.after(() => compose('down', '--volumes'));
-      compose('up', '--detach', '--no-build');
-      const names = Object.keys(services).map((name) => `trained_${name}_1`);
-      const states = (): string =>
-        podman.run('inspect', '--format', '{{.State.Status}} {{.State.ExitCode}}', ...names);
-      await until('the end of all', async () => /^(exited 0\s+){3}$/.test(states()), 600_000);
-      assert.match(podman.run('logs', names[0]!), /Worker worker-1 joined[^]*Done: 5 steps/);
-    },
-  );
+  await t.test('trains to completion under compose, with a volume for the run', async (t) => {
+    const programs = await pythonPrograms(t, 'podman-compose');
+    if (programs === undefined) return;
+    await podman.image('cpu');
+    const endpoint = `tcp://127.0.0.1:${await freePort()}`;
+    const file = join(root, 'deploy/compose/training.yaml');
+    const { services } = parse(readFileSync(file, 'utf8'), { merge: true }) as {
+      services: Record<string, { command: string[] }>;
+    };
+    const coordinates = ['--bind', endpoint, '--metrics-port', '0', ...settings, '--steps', '5'];
+    // On free ports and with few steps, in a file of its own, as a person would.
+    const changed = Object.entries(services).map(([name, { command }]) => {
+      return [
+        name,
+        {
+          command: [
+            ...command,
+            ...(name === 'coordinator' ? coordinates : ['--connect', endpoint]),
+          ],
+        },
+      ];
+    });
+    const own = join(await podman.ownDirectory('compose'), 'own.yaml');
+    await writeFile(own, stringify({ services: Object.fromEntries(changed) as object }));
+    const compose = (...args: readonly string[]): void => {
+      const common = [
+        '--podman-path',
+        podman.program,
+        '--project-name',
+        'trained',
+        '--file',
+        file,
+        '--file',
+        own,
+      ];
+      execFileSync(join(programs, 'podman-compose'), [...common, ...args], { stdio: 'ignore' });
+    };
+    t.after(() => compose('down', '--volumes'));
+    compose('up', '--detach', '--no-build');
+    const names = Object.keys(services).map((name) => `trained_${name}_1`);
+    const states = (): string =>
+      podman.run('inspect', '--format', '{{.State.Status}} {{.State.ExitCode}}', ...names);
+    await until('the end of all', async () => /^(exited 0\s+){3}$/.test(states()), 600_000);
+    assert.match(podman.run('logs', names[0]!), /Worker worker-1 joined[^]*Done: 5 steps/);
+  });
 
-  await t.test("runs as Kubernetes's pods, with keys, and answers the probes", async () => {
+  await t.test('runs like Kubernetes pods, with keys, and answers the health probes', async () => {
     const runs = await podman.ownDirectory('volume');
     const keys = await podman.ownDirectory('keys');
     execFileSync(process.execPath, [bins.coordinator, 'keys', '--keys', keys]);

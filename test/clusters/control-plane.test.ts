@@ -14,7 +14,7 @@ import { skipWithoutKubernetes, startControlPlane } from './control-plane.ts';
 const overlay = (name: string): string => join(root, 'deploy/kubernetes/overlays', name);
 
 test(
-  'Jobs replace pods that may succeed later, and no others',
+  'Kubernetes Jobs replace pods only after retryable failures',
   { skip: longOnly || skipWithoutKubernetes },
   async (t) => {
     const kubectl = await startControlPlane(t);

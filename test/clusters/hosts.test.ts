@@ -89,7 +89,7 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
   // The test of buckets has a team and a kill too, and wide-area.test.ts four hosts.
   for (const topology of ['star', 'mesh']) {
     test(
-      `give the bits of one in a ${topology}, with workers placed unevenly, one that is killed and a team`,
+      `match one host bit for bit in a ${topology}, despite uneven placement and a kill`,
       { skip: longOnly },
       async (t) => {
         const hosts = await startHosts(t, 3, gigabit);
@@ -116,7 +116,7 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
   }
 
   test(
-    'send buckets over slow links, with a team, to the losses of a star, also if one is killed',
+    "exchange gradient buckets over slow links with the parameter server's losses",
     { skip: longOnly },
     async (t) => {
       if (!requireBuild(t)) return;
@@ -168,7 +168,7 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
     },
   );
 
-  test('name a slow link in the metrics while they send buckets', { skip: longOnly }, async (t) => {
+  test('report a slow link in the metrics during the all-reduce', { skip: longOnly }, async (t) => {
     if (!requireBuild(t)) return;
     const { args, native } = await bucketFlags(t);
     const [first, ...others] = await startHosts(t, 5, { megabits: 10 });
@@ -196,7 +196,7 @@ describe('several hosts', { concurrency: false, skip: needsHosts }, () => {
   });
 
   test(
-    "in a mesh put little but samples on the coordinator's link",
+    "send little but training samples over the coordinator's link in a mesh",
     { skip: longOnly },
     async (t) => {
       // Wide enough that headers count for little.

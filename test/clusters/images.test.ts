@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { checkOptionValues, parseCommandLine } from '@lockstep/shared';
 import { parse } from 'yaml';
 import { parseCommandLine as parseCoordinator } from '../../packages/coordinator/src/options/command-line.ts';
@@ -42,49 +42,51 @@ const stages = [...containerfile.matchAll(/^FROM (\S+) AS (\S+)$/gm)].map(([, ba
   name: name!,
 }));
 
-test('every image of compose and Kubernetes is a target of the Containerfile, and bears its name', () => {
-  const targets = stages.map(({ name }) => name);
-  for (const [, { image, build }] of services) {
-    assert.equal(image, `lockstep:${build.target}`);
-    assert.ok(targets.includes(build.target), build.target);
-    assert.ok(existsSync(at(join('compose', build.context, build.dockerfile))));
-  }
-  const overlays = ['cpu', 'gpu'].map((name) =>
-    readFileSync(at(`kubernetes/overlays/${name}/kustomization.yaml`), 'utf8'),
-  );
-  for (const text of overlays) assert.ok(targets.includes(/newTag: (\S+)/.exec(text)![1]!));
-});
-
-test('no target runs as root, and each begins with a stage that is there', () => {
-  const known = new Set(['${NODE}']);
-  for (const { base, name } of stages) {
-    assert.ok(known.has(base), base);
-    known.add(name);
-  }
-  const common = containerfile.split(/^FROM /m).find((stage) => /AS common\n/.test(stage))!;
-  assert.match(common, /^USER 10001:10001$/m);
-  for (const name of ['wasm', 'cpu', 'cuda'])
-    assert.equal(stages.find((stage) => stage.name === name)?.base, 'common');
-});
-
-test('services can write to their volumes alone, and are started with options that their programs have', async () => {
-  for (const [name, { read_only: isReadOnly, cap_drop: dropped }] of compose('training.yaml'))
-    assert.deepEqual([isReadOnly, dropped], [true, ['ALL']], name);
-  for (const [, { command = [] }] of services) {
-    const [program, ...args] = command;
-    if (program === 'coordinator') resolveOptions(await parseCoordinator(args), undefined);
-    else if (program !== undefined) {
-      assert.equal(program, 'worker');
-      const usage = { name: 'worker', purpose: '', examples: [] };
-      checkOptionValues(workerTable, await parseCommandLine(args, workerTable, usage));
+describe('container images', () => {
+  test('every image in compose and Kubernetes files is a Containerfile target', () => {
+    const targets = stages.map(({ name }) => name);
+    for (const [, { image, build }] of services) {
+      assert.equal(image, `lockstep:${build.target}`);
+      assert.ok(targets.includes(build.target), build.target);
+      assert.ok(existsSync(at(join('compose', build.context, build.dockerfile))));
     }
-  }
-});
+    const overlays = ['cpu', 'gpu'].map((name) =>
+      readFileSync(at(`kubernetes/overlays/${name}/kustomization.yaml`), 'utf8'),
+    );
+    for (const text of overlays) assert.ok(targets.includes(/newTag: (\S+)/.exec(text)![1]!));
+  });
 
-test('every command of compose has the time to return a lent model, and trains the default recipe', () => {
-  for (const [name, { command }] of services) {
-    if (command === undefined) continue;
-    assert.match(command.join(' '), / --stop-timeout 90\b/, name);
-    assert.ok(!command.includes('--recipe'), name);
-  }
+  test('no target runs as root, and every base stage exists', () => {
+    const known = new Set(['${NODE}']);
+    for (const { base, name } of stages) {
+      assert.ok(known.has(base), base);
+      known.add(name);
+    }
+    const common = containerfile.split(/^FROM /m).find((stage) => /AS common\n/.test(stage))!;
+    assert.match(common, /^USER 10001:10001$/m);
+    for (const name of ['wasm', 'cpu', 'cuda'])
+      assert.equal(stages.find((stage) => stage.name === name)?.base, 'common');
+  });
+
+  test('services write only to their volumes and use valid options', async () => {
+    for (const [name, { read_only: isReadOnly, cap_drop: dropped }] of compose('training.yaml'))
+      assert.deepEqual([isReadOnly, dropped], [true, ['ALL']], name);
+    for (const [, { command = [] }] of services) {
+      const [program, ...args] = command;
+      if (program === 'coordinator') resolveOptions(await parseCoordinator(args), undefined);
+      else if (program !== undefined) {
+        assert.equal(program, 'worker');
+        const usage = { name: 'worker', purpose: '', examples: [] };
+        checkOptionValues(workerTable, await parseCommandLine(args, workerTable, usage));
+      }
+    }
+  });
+
+  test('every compose command has a long stop timeout and the default recipe', () => {
+    for (const [name, { command }] of services) {
+      if (command === undefined) continue;
+      assert.match(command.join(' '), / --stop-timeout 90\b/, name);
+      assert.ok(!command.includes('--recipe'), name);
+    }
+  });
 });

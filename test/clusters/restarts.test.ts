@@ -162,7 +162,7 @@ async function startPrograms(
   };
 }
 
-test('a coordinator that is evicted finds its workers again, and each program is restarted until the run is complete', async (t) => {
+test('a run completes with the same weights after its coordinator is evicted and restarted', async (t) => {
   const { coordinator, index, container } = await startPrograms(t);
   const evicted = await life(coordinator, 1);
   await stepsDone(evicted, 5);

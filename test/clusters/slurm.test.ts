@@ -111,7 +111,7 @@ function stateAfterwards(run: Slurm['run'], job: string, log: Program): Promise<
 }
 
 describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
-  test("makes a run of the tasks of one step, by the manual's command", async (t) => {
+  test("the manual's command trains one run on the tasks of a job step", async (t) => {
     const { environment } = await startSlurm(t);
     const files = await runFiles(t);
     const manual = readFileSync(join(root, 'docs/guides/clusters.md'), 'utf8');
@@ -137,7 +137,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
   });
 
   // The next test has such tasks too.
-  test('makes one worker of a task that sees several GPUs', { skip: longOnly }, async (t) => {
+  test('a task with several GPUs becomes one worker', { skip: longOnly }, async (t) => {
     const { environment } = await startSlurm(t);
     const { PATH, ...others } = await machine(t, gpus(2));
     const files = await runFiles(t);
@@ -189,7 +189,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
     );
   });
 
-  test('keeps the finished steps of teams that are cancelled during a loan', async (t) => {
+  test('keeps finished steps when a job is cancelled while replicas train', async (t) => {
     const { environment, run } = await startSlurm(t);
     const { PATH, ...others } = await machine(t, gpus(2));
     const variables = {
@@ -270,7 +270,7 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
 
   for (const isWarned of [false, true])
     test(
-      `leaves a cancelled job cancelled, with a checkpoint${isWarned ? ', also after the warning of its time limit' : ''}`,
+      `a cancelled job checkpoints and is not requeued${isWarned ? ', also after the warning of its time limit' : ''}`,
       { skip: !isWarned && longOnly },
       async (t) => {
         const { run } = await startSlurm(t);
@@ -291,31 +291,27 @@ describe('Slurm', { skip: skipWithoutSlurm, concurrency: false }, () => {
     ['a warning', false],
     ['its time limit', longOnly],
   ] as const)
-    test(
-      `queues a job again after ${cause}: the weights are those of an undisturbed run`,
-      { skip },
-      async (t) => {
-        const { run } = await startSlurm(t);
-        const { job, log, files } = await submitted(t, run, cause === 'a warning' ? 10 : 300);
-        if (cause === 'a warning') await run('scancel', '--batch', '--signal=USR2', job);
-        else await run('scontrol', 'update', `JobId=${job}`, 'TimeLimit=1');
-        assert.equal(await stateAfterwards(run, job, log), 'PENDING');
-        assert.match(log.output(), /Stopped after step \d+: stopped by SIG/);
-        // Slurm leaves two minutes between two lives of a job.
-        await run('scontrol', 'update', `JobId=${job}`, 'StartTime=now', 'TimeLimit=60');
-        await eventually(
-          log,
-          'the end of the job',
-          async () => (await run('squeue', '-h')) === '',
-          300_000,
-        );
-        assert.equal(await stateAfterwards(run, job, log), 'COMPLETED');
-        assert.deepEqual((await files.summary()).weightsSha256, await undisturbed(t));
-      },
-    );
+    test(`requeues a job after ${cause} and ends with the same weights`, { skip }, async (t) => {
+      const { run } = await startSlurm(t);
+      const { job, log, files } = await submitted(t, run, cause === 'a warning' ? 10 : 300);
+      if (cause === 'a warning') await run('scancel', '--batch', '--signal=USR2', job);
+      else await run('scontrol', 'update', `JobId=${job}`, 'TimeLimit=1');
+      assert.equal(await stateAfterwards(run, job, log), 'PENDING');
+      assert.match(log.output(), /Stopped after step \d+: stopped by SIG/);
+      // Slurm leaves two minutes between two lives of a job.
+      await run('scontrol', 'update', `JobId=${job}`, 'StartTime=now', 'TimeLimit=60');
+      await eventually(
+        log,
+        'the end of the job',
+        async () => (await run('squeue', '-h')) === '',
+        300_000,
+      );
+      assert.equal(await stateAfterwards(run, job, log), 'COMPLETED');
+      assert.deepEqual((await files.summary()).weightsSha256, await undisturbed(t));
+    });
 
   test(
-    'kills the workers of a job, takes it from its nodes and starts it again: the weights are those of an undisturbed run',
+    'a job ends with the same weights after killed workers and a requeue',
     { skip: longOnly },
     async (t) => {
       const { run } = await startSlurm(t);

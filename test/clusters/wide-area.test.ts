@@ -56,7 +56,7 @@ function terminate({ child: { pid } }: Program): void {
 const sum = (values: readonly number[]): number => values.reduce((all, each) => all + each, 0);
 
 test(
-  "replicas go through a join, a slow link, a kill and a partition to the star's weights",
+  'replicas match the parameter server through a join, slow link, kill and partition',
   { skip: needsDelays || skipWithoutPrometheus },
   async (t) => {
     const hosts = await startHosts(t, 4, network);

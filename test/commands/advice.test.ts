@@ -265,86 +265,88 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
   },
 };
 
-for (const topic of topics)
-  test(`the advice on ${topic} works`, { skip: needsShell }, async (t) => {
-    await listGpus(t, 0);
-    await trials[topic](t);
-  });
-
-test(
-  'a fine-tuning takes the data of its earlier run, or warns of MNIST',
-  { skip: needsShell },
-  async (t) => {
-    const data = join(await temporaryDirectory(t), 'images');
-    const names = ['bars/1', 'bars/2', 'dots/1', 'dots/2', 'masks/1'];
-    await writeFiles(data, {
-      ...Object.fromEntries(names.map((name) => [`${name}.png`, png(28)])),
-      'dots/x.png': 'damaged',
-      'dots/y.png': 'damaged',
+describe('command line advice', () => {
+  for (const topic of topics)
+    test(`the advice on ${topic} works`, { skip: needsShell }, async (t) => {
+      await listGpus(t, 0);
+      await trials[topic](t);
     });
-    const line = `${smallGan} --recipe conv-gan --data ${data} --exclude masks`;
-    const { directory } = await train(
-      t,
-      `${line} ${find(await plan(line), /give (--exclude \S+)/)}`,
-    );
-    for (const flags of ['', '--recipe conv-gan'])
-      assert.ok(
-        (await plan(`--init-from ${directory} ${flags}`)).includes(
-          `--data ${data} earlier run\nsamples 4 `,
-        ),
-      );
-    // Released runs that went on with MNIST have no data in their config.json.
-    const path = join(directory, 'on-mnist.json');
-    const config = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as object;
-    await writeFile(
-      path,
-      JSON.stringify({
-        ...config,
-        data: undefined,
-        exclude: undefined,
-        pictureSize: undefined,
-        initFrom: directory,
-      }),
-    );
-    assert.doesNotMatch(await plan(`--config ${path}`), /--data \//);
-    await rm(data, { recursive: true });
-    assert.match(
-      await plan(`--init-from ${directory}`),
-      /WARN This run trains on MNIST.* no longer exists/,
-    );
-  },
-);
 
-test(
-  '--dry-run explains the steps, needs no port, and leaves nothing',
-  { skip: needsShell },
-  async (t) => {
-    await listGpus(t, 0);
-    const folder = await temporaryDirectory(t);
-    const taken = createServer().listen(0, '127.0.0.1');
-    t.after(() => taken.close());
-    await once(taken, 'listening');
-    const { port } = taken.address() as AddressInfo;
-    const program = start(
-      t,
-      'coordinator',
-      words(`--dry-run --metrics-port ${port} --bind tcp://127.0.0.1:${port}`),
-      {},
-      folder,
-    );
-    assert.equal((await program.exited).code, 0);
-    assert.match(
-      program.output(),
-      /^--steps +2343 +from epochs and batch size: 5 epochs x 60000 samples \/ 128 per step$/m,
-    );
-    assert.deepEqual(await readdir(folder), []);
-  },
-);
+  test(
+    "fine-tuning reuses the earlier run's data, or warns that it uses MNIST",
+    { skip: needsShell },
+    async (t) => {
+      const data = join(await temporaryDirectory(t), 'images');
+      const names = ['bars/1', 'bars/2', 'dots/1', 'dots/2', 'masks/1'];
+      await writeFiles(data, {
+        ...Object.fromEntries(names.map((name) => [`${name}.png`, png(28)])),
+        'dots/x.png': 'damaged',
+        'dots/y.png': 'damaged',
+      });
+      const line = `${smallGan} --recipe conv-gan --data ${data} --exclude masks`;
+      const { directory } = await train(
+        t,
+        `${line} ${find(await plan(line), /give (--exclude \S+)/)}`,
+      );
+      for (const flags of ['', '--recipe conv-gan'])
+        assert.ok(
+          (await plan(`--init-from ${directory} ${flags}`)).includes(
+            `--data ${data} earlier run\nsamples 4 `,
+          ),
+        );
+      // Released runs that went on with MNIST have no data in their config.json.
+      const path = join(directory, 'on-mnist.json');
+      const config = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as object;
+      await writeFile(
+        path,
+        JSON.stringify({
+          ...config,
+          data: undefined,
+          exclude: undefined,
+          pictureSize: undefined,
+          initFrom: directory,
+        }),
+      );
+      assert.doesNotMatch(await plan(`--config ${path}`), /--data \//);
+      await rm(data, { recursive: true });
+      assert.match(
+        await plan(`--init-from ${directory}`),
+        /WARN This run trains on MNIST.* no longer exists/,
+      );
+    },
+  );
+
+  test(
+    '--dry-run explains the step count without opening ports or writing files',
+    { skip: needsShell },
+    async (t) => {
+      await listGpus(t, 0);
+      const folder = await temporaryDirectory(t);
+      const taken = createServer().listen(0, '127.0.0.1');
+      t.after(() => taken.close());
+      await once(taken, 'listening');
+      const { port } = taken.address() as AddressInfo;
+      const program = start(
+        t,
+        'coordinator',
+        words(`--dry-run --metrics-port ${port} --bind tcp://127.0.0.1:${port}`),
+        {},
+        folder,
+      );
+      assert.equal((await program.exited).code, 0);
+      assert.match(
+        program.output(),
+        /^--steps +2343 +from epochs and batch size: 5 epochs x 60000 samples \/ 128 per step$/m,
+      );
+      assert.deepEqual(await readdir(folder), []);
+    },
+  );
+});
 
 describe('--dry-run', { skip: needsShell }, () => {
   const warningsIn = (output: string): string[] => output.match(/(?<=WARN ).*/g) ?? [];
 
-  test('has the warnings of the real run', async (t) => {
+  test('prints the same warnings as the real run', async (t) => {
     await listGpus(t, 0);
     const recipe = await writeRecipe(t, 'w.sub(1).square()');
     const { directory } = await train(t, `${recipe} --steps 1 --batch-size 4`);
@@ -356,7 +358,7 @@ describe('--dry-run', { skip: needsShell }, () => {
     assert.deepEqual(planned, warningsIn(beforeWorkers!));
   });
 
-  test('has the refusals of keys, tokens and checkpoints', async (t) => {
+  test('reports missing keys, tokens and checkpoints', async (t) => {
     await listGpus(t, 0);
     const { directory } = await train(t, `${smallGan} --steps 2`);
     for (const flag of ['--keys', '--metrics-token'])
@@ -376,50 +378,52 @@ describe('--dry-run', { skip: needsShell }, () => {
   });
 });
 
-test('one refusal names all that --patience needs', { skip: needsShell }, async (t) => {
-  await listGpus(t, 0);
-  const folder = await temporaryDirectory(t);
-  const rows = Array.from({ length: 40 }, (_, row) => `${row % 7},${row / 4}\n`);
-  await writeFiles(folder, { 'table.csv': `size,price\n${rows.join('')}` });
-  const line = `--data ${folder}/table.csv --steps 2 --patience 5`;
-  const flags = find(await plan(line), /REFUSED .*: add (.*)\. METRIC .* error /);
-  assert.equal(flags, '--keep-best METRIC --evaluate-every epoch --hold-out 0.1');
-  assert.match(
-    (await train(t, `${line} ${flags.replace('METRIC', 'error')}`)).output(),
-    /The best model, with error/,
-  );
-  await follow(`${digits} --patience 5`, /REFUSED .*: add (--keep-best fid)\.$/);
-});
-
-test(
-  '--config with another recipe leaves out the settings that it lacks',
-  { skip: needsShell },
-  async (t) => {
+describe('command line advice', () => {
+  test('one error lists every option that --patience requires', { skip: needsShell }, async (t) => {
     await listGpus(t, 0);
-    const { directory } = await train(t, smallGan);
-    const line = `--config ${directory}/config.json --recipe dcgan`;
-    const output = await plan(line);
-    assert.match(output, /Left out --set width=2 classes=false of --config/);
-    assert.doesNotMatch(output, /REFUSED/);
-    assert.match(await plan(`${line} --set width=2`), /REFUSED .*--set/);
-  },
-);
-
-test(
-  'a stored run stays on its model of GPU, where a new one takes another',
-  { skip: needsShell },
-  async (t) => {
-    const { directory } = await train(t, smallGan);
-    const events = join(directory, 'events.jsonl');
-    await writeFile(
-      events,
-      (await readFile(events, 'utf8')).replace('wasm (SIMD)', 'NVIDIA A10 (GPU 0)'),
+    const folder = await temporaryDirectory(t);
+    const rows = Array.from({ length: 40 }, (_, row) => `${row % 7},${row / 4}\n`);
+    await writeFiles(folder, { 'table.csv': `size,price\n${rows.join('')}` });
+    const line = `--data ${folder}/table.csv --steps 2 --patience 5`;
+    const flags = find(await plan(line), /REFUSED .*: add (.*)\. METRIC .* error /);
+    assert.equal(flags, '--keep-best METRIC --evaluate-every epoch --hold-out 0.1');
+    assert.match(
+      (await train(t, `${line} ${flags.replace('METRIC', 'error')}`)).output(),
+      /The best model, with error/,
     );
-    await listGpus(t, 3, 'A10');
-    const modelFor = async (line: string) =>
-      find(await plan(`${line} --spawn --backend cuda`), /^devices .* NVIDIA (.*)$/m);
-    assert.equal(await modelFor(smallGan), 'A100');
-    assert.equal(await modelFor(`--resume --run-dir ${directory}`), 'A10');
-    assert.equal(await modelFor(`--config ${directory}/config.json --workers 1`), 'A10');
-  },
-);
+    await follow(`${digits} --patience 5`, /REFUSED .*: add (--keep-best fid)\.$/);
+  });
+
+  test(
+    '--config drops the settings that a different recipe lacks',
+    { skip: needsShell },
+    async (t) => {
+      await listGpus(t, 0);
+      const { directory } = await train(t, smallGan);
+      const line = `--config ${directory}/config.json --recipe dcgan`;
+      const output = await plan(line);
+      assert.match(output, /Left out --set width=2 classes=false of --config/);
+      assert.doesNotMatch(output, /REFUSED/);
+      assert.match(await plan(`${line} --set width=2`), /REFUSED .*--set/);
+    },
+  );
+
+  test(
+    'a resumed run keeps its GPU model, even if a better one is available',
+    { skip: needsShell },
+    async (t) => {
+      const { directory } = await train(t, smallGan);
+      const events = join(directory, 'events.jsonl');
+      await writeFile(
+        events,
+        (await readFile(events, 'utf8')).replace('wasm (SIMD)', 'NVIDIA A10 (GPU 0)'),
+      );
+      await listGpus(t, 3, 'A10');
+      const modelFor = async (line: string) =>
+        find(await plan(`${line} --spawn --backend cuda`), /^devices .* NVIDIA (.*)$/m);
+      assert.equal(await modelFor(smallGan), 'A100');
+      assert.equal(await modelFor(`--resume --run-dir ${directory}`), 'A10');
+      assert.equal(await modelFor(`--config ${directory}/config.json --workers 1`), 'A10');
+    },
+  );
+});

@@ -483,48 +483,52 @@ for (const [code, byName] of Object.entries(cases) as [
   keyof typeof cases,
   Readonly<Record<string, Case>>,
 ][]) {
-  describe(`${code} (exit code ${errorTable[code].exitCode})`, { concurrency: 2 }, () => {
-    for (const [index, [name, each]] of Object.entries(byName).entries()) {
-      test(name, async (t) => {
-        const scratch = await temporaryDirectory(t);
-        const {
-          program = 'coordinator',
-          args,
-          says,
-          environment,
-          bare,
-        } = typeof each === 'function' ? await each(t, scratch) : each;
-        const before = await listing(scratch);
-        const own = program === 'worker' || bare === true ? [] : defaults(args, scratch);
-        const runDirectory = program === 'worker' ? [] : ['--run-dir', join(scratch, 'run')];
-        // A command is the first word.
-        const command = args[0]?.startsWith('-') === false ? 1 : 0;
-        const line = [...args.slice(0, command), ...own, ...runDirectory, ...args.slice(command)];
-        const isTraining = program === 'coordinator' && command === 0;
-        const { complaint, ...found } =
-          !isLong && index > 0 && isTraining && ofFlagsAndFiles.includes(code)
-            ? await refuseHere(line)
-            : await readRefusal(start(t, program, line, { TMPDIR: scratch, ...environment }));
-        // It waited for a coordinator, so the backend works.
-        if (
-          code === 'backend-unavailable' &&
-          found.code === errorTable['coordinator-unreachable'].exitCode
-        )
-          return t.skip(`${args[1]} works here`);
-        assert.equal(found.code, errorTable[code].exitCode, complaint);
-        assert.match(
-          complaint,
-          new RegExp(`^${program}: [^\\n]+\\.\\n$`),
-          'one sentence, and nothing else',
-        );
-        assert.match(complaint, says);
-        assert.deepEqual(await listing(scratch), before, 'nothing was made');
-      });
-    }
-  });
+  describe(
+    `bad input ends with ${code} (exit code ${errorTable[code].exitCode})`,
+    { concurrency: 2 },
+    () => {
+      for (const [index, [name, each]] of Object.entries(byName).entries()) {
+        test(name, async (t) => {
+          const scratch = await temporaryDirectory(t);
+          const {
+            program = 'coordinator',
+            args,
+            says,
+            environment,
+            bare,
+          } = typeof each === 'function' ? await each(t, scratch) : each;
+          const before = await listing(scratch);
+          const own = program === 'worker' || bare === true ? [] : defaults(args, scratch);
+          const runDirectory = program === 'worker' ? [] : ['--run-dir', join(scratch, 'run')];
+          // A command is the first word.
+          const command = args[0]?.startsWith('-') === false ? 1 : 0;
+          const line = [...args.slice(0, command), ...own, ...runDirectory, ...args.slice(command)];
+          const isTraining = program === 'coordinator' && command === 0;
+          const { complaint, ...found } =
+            !isLong && index > 0 && isTraining && ofFlagsAndFiles.includes(code)
+              ? await refuseHere(line)
+              : await readRefusal(start(t, program, line, { TMPDIR: scratch, ...environment }));
+          // It waited for a coordinator, so the backend works.
+          if (
+            code === 'backend-unavailable' &&
+            found.code === errorTable['coordinator-unreachable'].exitCode
+          )
+            return t.skip(`${args[1]} works here`);
+          assert.equal(found.code, errorTable[code].exitCode, complaint);
+          assert.match(
+            complaint,
+            new RegExp(`^${program}: [^\\n]+\\.\\n$`),
+            'one sentence, and nothing else',
+          );
+          assert.match(complaint, says);
+          assert.deepEqual(await listing(scratch), before, 'nothing was made');
+        });
+      }
+    },
+  );
 }
 
-describe('asked for help', { concurrency: 2 }, () => {
+describe('--help and --version', { concurrency: 2 }, () => {
   for (const [program, example] of [
     ['coordinator', 'coordinator --workers 4 --spawn'],
     ['worker', 'worker --gpu 1 --connect tcp://trainer:5555'],

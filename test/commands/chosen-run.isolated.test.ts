@@ -10,7 +10,7 @@ import { root, start, temporaryDirectory, tinyRecipe } from '../support/harness.
 
 const alone = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
-test('the newest run that has a checkpoint is taken and named; a mistyped one begins with a warning that names those near it', async (t) => {
+test('commands default to the newest checkpointed run, and suggest names for a mistyped one', async (t) => {
   const scratch = await temporaryDirectory(t);
   await cp(join(root, 'test/fixtures/stored-runs/format-2'), join(scratch, 'runs/digits'), {
     recursive: true,

@@ -107,7 +107,7 @@ describe('--config', { concurrency: 2 }, () => {
   }
 });
 
-test('five coordinators that start at once have five run directories', async (t: TestContext) => {
+test('five coordinators started at once get five different run directories', async (t: TestContext) => {
   const scratch = await temporaryDirectory(t);
   const args = [
     '--recipe',

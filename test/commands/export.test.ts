@@ -24,7 +24,7 @@ async function exported(
 }
 
 describe('coordinator export', { concurrency: 1 }, () => {
-  test('writes the models of a step and the page, and refuses what it cannot', async (t) => {
+  test("writes a step's models and the demo page, and rejects invalid requests", async (t) => {
     const run = await trainedRun(t);
     const scratch = await temporaryDirectory(t);
     const to = join(scratch, 'new', 'export');
@@ -106,7 +106,7 @@ describe('coordinator export', { concurrency: 1 }, () => {
     );
   });
 
-  test('Python reads the weights by name, with the program of the manual', async (t) => {
+  test("the manual's Python program reads the exported weights by name", async (t) => {
     const programs = await pythonPrograms(t, 'numpy');
     if (programs === undefined) return;
     const run = await trainedRun(t);

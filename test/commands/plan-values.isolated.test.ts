@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import fc from 'fast-check';
 import { recipeNames } from '@lockstep/models';
 import { type DeviceKind, flagOf, LockstepError, silentLogger } from '@lockstep/shared';
@@ -68,57 +68,6 @@ const changes = fc.record({
   ),
 });
 
-for (const devices of ['cpu', 'gpu'] as const)
-  test(`every built-in recipe, on ${devices.toUpperCase()}s`, async (t) => {
-    const { argsFor } = await writeRecipeFiles(await temporaryDirectory(t));
-    const repeats = isLong ? 8 : 1;
-    const drawn = fc.sample(changes, repeats * recipeNames.length);
-    for (const [index, { batchSize, other }] of drawn.entries()) {
-      const recipe = recipeNames[index % recipeNames.length]!;
-      const own = argsFor(recipe);
-      const data =
-        own.includes('--picture-size') || /^(small-)?classifier$/.test(recipe) ? fewDigits : own;
-      const planWith = (...args: string[]) => plan(devices, '--recipe', recipe, ...data, ...args);
-      // A recipe has no defaults for CPUs alone, so the short form tries only some recipes there.
-      if (!isLong && devices === 'cpu' && index % 4 !== 0) continue;
-      const prepared = await prepare(devices, '--recipe', recipe, ...data);
-      const before = prepared.plan;
-      const typed = (name: string) => {
-        const { value } = before.values[name]!;
-        if (name.startsWith('set.')) return ['--set', `${name.slice(4)}=${value}`];
-        return typeof value === 'number' ? [flagOf(name), String(value)] : [];
-      };
-      const all = Object.keys(before.values).filter(
-        (name) => !['samples', 'epochs'].includes(name),
-      );
-      assert.deepEqual(numbersOf(await planWith(...all.flatMap(typed))), numbersOf(before), recipe);
-      for (const name of ['batchSize', 'shards', 'steps']) {
-        const options = { ...prepared.options, [name]: before.values[name]!.value };
-        assert.deepEqual(
-          numbersOf(prepared.planWith(options, false)),
-          numbersOf(before),
-          `${recipe} with its own ${name}`,
-        );
-      }
-
-      for (const [changed, value] of [['batchSize', batchSize], other] as const) {
-        const subject = `${recipe} with ${flagOf(changed)} ${value}`;
-        const after = await planWith(flagOf(changed), String(value)).catch((error: unknown) => {
-          assert.ok(
-            error instanceof LockstepError && /less than one step/.test(error.message),
-            `${subject}: ${String(error)}`,
-          );
-        });
-        if (after === undefined) continue;
-        assert.deepEqual(after.values[changed], { value, origin: 'typed' }, subject);
-        assert.deepEqual(after.run.recipe, before.run.recipe, `the networks of ${subject}`);
-        for (const [name, each] of Object.entries(before.values))
-          if (!dependsOn(after.values, name, changed))
-            assert.equal(after.values[name]!.value, each.value, `${name} of ${subject}`);
-      }
-    }
-  });
-
 async function sizeOf(devices: DeviceKind, flags: string) {
   const { run, totalSteps, qualityImages } = await plan(
     devices,
@@ -127,29 +76,86 @@ async function sizeOf(devices: DeviceKind, flags: string) {
   return [totalSteps, run.recipe.given!.settings['width'], qualityImages];
 }
 
-test('on MNIST, a batch size keeps the epochs on CPUs and the steps on GPUs, and the scores', async () => {
-  assert.deepEqual(await sizeOf('cpu', ''), [2343, 16, 2048]);
-  assert.deepEqual(await sizeOf('cpu', '--batch-size 512'), [585, 16, 2048]);
-  assert.deepEqual(await sizeOf('gpu', ''), [7031, 32, 2048]);
-  assert.deepEqual(await sizeOf('gpu', '--batch-size 1024 --epochs 20'), [1171, 32, 2048]);
-  assert.deepEqual(await sizeOf('cpu', '--evaluate-every 0 --quality-images 0'), [2343, 16, 0]);
-});
+describe('planned hyperparameters', () => {
+  for (const devices of ['cpu', 'gpu'] as const)
+    test(`a flag changes only dependent values, for every built-in recipe on ${devices.toUpperCase()}s`, async (t) => {
+      const { argsFor } = await writeRecipeFiles(await temporaryDirectory(t));
+      const repeats = isLong ? 8 : 1;
+      const drawn = fc.sample(changes, repeats * recipeNames.length);
+      for (const [index, { batchSize, other }] of drawn.entries()) {
+        const recipe = recipeNames[index % recipeNames.length]!;
+        const own = argsFor(recipe);
+        const data =
+          own.includes('--picture-size') || /^(small-)?classifier$/.test(recipe) ? fewDigits : own;
+        const planWith = (...args: string[]) => plan(devices, '--recipe', recipe, ...data, ...args);
+        // A recipe has no defaults for CPUs alone, so the short form tries only some recipes there.
+        if (!isLong && devices === 'cpu' && index % 4 !== 0) continue;
+        const prepared = await prepare(devices, '--recipe', recipe, ...data);
+        const before = prepared.plan;
+        const typed = (name: string) => {
+          const { value } = before.values[name]!;
+          if (name.startsWith('set.')) return ['--set', `${name.slice(4)}=${value}`];
+          return typeof value === 'number' ? [flagOf(name), String(value)] : [];
+        };
+        const all = Object.keys(before.values).filter(
+          (name) => !['samples', 'epochs'].includes(name),
+        );
+        assert.deepEqual(
+          numbersOf(await planWith(...all.flatMap(typed))),
+          numbersOf(before),
+          recipe,
+        );
+        for (const name of ['batchSize', 'shards', 'steps']) {
+          const options = { ...prepared.options, [name]: before.values[name]!.value };
+          assert.deepEqual(
+            numbersOf(prepared.planWith(options, false)),
+            numbersOf(before),
+            `${recipe} with its own ${name}`,
+          );
+        }
 
-test('every batch that the guide to GPUs advises trains the same networks for as many steps', async () => {
-  const guide = await readFile(join(root, 'docs/guides/gpus.md'), 'utf8');
-  const advised = new Set(guide.match(/(?<=`)--batch-size \d+( --shards \d+)?(?=`)/g));
-  assert.ok(advised.size >= 4);
-  for (const flags of advised)
-    assert.deepEqual(await sizeOf('gpu', flags), [7031, 32, 2048], flags);
-});
+        for (const [changed, value] of [['batchSize', batchSize], other] as const) {
+          const subject = `${recipe} with ${flagOf(changed)} ${value}`;
+          const after = await planWith(flagOf(changed), String(value)).catch((error: unknown) => {
+            assert.ok(
+              error instanceof LockstepError && /less than one step/.test(error.message),
+              `${subject}: ${String(error)}`,
+            );
+          });
+          if (after === undefined) continue;
+          assert.deepEqual(after.values[changed], { value, origin: 'typed' }, subject);
+          assert.deepEqual(after.run.recipe, before.run.recipe, `the networks of ${subject}`);
+          for (const [name, each] of Object.entries(before.values))
+            if (!dependsOn(after.values, name, changed))
+              assert.equal(after.values[name]!.value, each.value, `${name} of ${subject}`);
+        }
+      }
+    });
 
-test('the flags in Upgrading give the former plan of a batch size on GPUs', async () => {
-  const flags = '--set width=16 --epochs 5';
-  assert.ok((await readFile(join(root, 'docs/reference/upgrading.md'), 'utf8')).includes(flags));
-  assert.deepEqual((await sizeOf('gpu', `--batch-size 8192 ${flags}`)).slice(0, 2), [36, 16]);
-});
+  test('on MNIST, --batch-size keeps the epochs on CPUs and the steps on GPUs', async () => {
+    assert.deepEqual(await sizeOf('cpu', ''), [2343, 16, 2048]);
+    assert.deepEqual(await sizeOf('cpu', '--batch-size 512'), [585, 16, 2048]);
+    assert.deepEqual(await sizeOf('gpu', ''), [7031, 32, 2048]);
+    assert.deepEqual(await sizeOf('gpu', '--batch-size 1024 --epochs 20'), [1171, 32, 2048]);
+    assert.deepEqual(await sizeOf('cpu', '--evaluate-every 0 --quality-images 0'), [2343, 16, 0]);
+  });
 
-test('on GPUs, conv-gan passes over small data about as often as over MNIST', async () => {
-  const { totalSteps, values } = await plan('gpu', ...fewDigits);
-  assert.deepEqual([totalSteps, values['epochs']!.value], [1000, 1000]);
+  test('every batch size in the GPU guide keeps the networks and the step count', async () => {
+    const guide = await readFile(join(root, 'docs/guides/gpus.md'), 'utf8');
+    const advised = new Set(guide.match(/(?<=`)--batch-size \d+( --shards \d+)?(?=`)/g));
+    assert.ok(advised.size >= 4);
+    for (const flags of advised)
+      assert.deepEqual(await sizeOf('gpu', flags), [7031, 32, 2048], flags);
+  });
+
+  test('the flags in the upgrade guide restore the former plan on GPUs', async () => {
+    const flags = '--set width=16 --epochs 5';
+    assert.ok((await readFile(join(root, 'docs/reference/upgrading.md'), 'utf8')).includes(flags));
+    assert.deepEqual((await sizeOf('gpu', `--batch-size 8192 ${flags}`)).slice(0, 2), [36, 16]);
+  });
+
+  test('conv-gan on GPUs trains about as many epochs on small data as on MNIST', async () => {
+    const { totalSteps, values } = await plan('gpu', ...fewDigits);
+    assert.deepEqual([totalSteps, values['epochs']!.value], [1000, 1000]);
+  });
 });

@@ -53,8 +53,8 @@ async function editConfig(directory: string, changes: object): Promise<void> {
   );
 }
 
-describe("a run's code", () => {
-  test('an edited, broken or deleted recipe is replaced by the copy', async (t) => {
+describe('stored recipe code', () => {
+  test("the run's copy replaces an edited, broken or deleted recipe", async (t) => {
     const { project, directory, copy } = await trainOwn(t);
     assert.equal(await open(directory), join(project, 'mine.ts'));
     for (const [name, text] of [
@@ -73,7 +73,7 @@ describe("a run's code", () => {
     assert.match(resumed.output(), /mine\.ts is gone, so the run's copy of it is used/);
   });
 
-  test('--resume names the changed file, and both of its offers work', async (t) => {
+  test('--resume names the changed file, and both suggested fixes work', async (t) => {
     const { project, directory, copy } = await trainOwn(t);
     const resume = (...more: string[]) =>
       trainHere(t, { directory, args: ['--resume', '--steps', '4', ...more] });
@@ -102,7 +102,7 @@ describe("a run's code", () => {
     assert.equal((await (await resume('--recipe', copy)).summary()).steps, 4);
   });
 
-  test("somebody else's copy runs only after it has been named", async (t) => {
+  test("another user's recipe copy runs only if passed with --recipe", async (t) => {
     const { project, directory, copy } = await trainOwn(t);
     await rm(project, { recursive: true });
     cacheIn(t, await temporaryDirectory(t));
@@ -148,7 +148,7 @@ describe("a run's code", () => {
     }
   });
 
-  test("the user's own runs of earlier releases open without a question", async (t) => {
+  test("the user's own runs from earlier releases open without confirmation", async (t) => {
     const { project, directory, copy } = await trainOwn(t);
     cacheIn(t, await temporaryDirectory(t));
     // A recipe within the directory of a run that was written here.

@@ -7,7 +7,7 @@ import { trainHere } from '../support/here.ts';
 
 const example = (name: string): string => join(root, 'examples', name);
 
-test('a recipe that draws numbers leaves tables, in its run and afterwards: the same seed the same numbers', async (t) => {
+test('a recipe that generates numbers writes reproducible tables, in training and sampling', async (t) => {
   const data = ['--recipe', example('points.mjs'), '--data', example('points.npy')];
   const run = await trainHere(t, { args: ['--steps', '2', '--grid-every', '1', ...data] });
   await run.completed();

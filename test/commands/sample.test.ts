@@ -28,8 +28,8 @@ async function valuesOf(path: string): Promise<Buffer> {
   return bytes.subarray(10 + bytes.readUInt16LE(8));
 }
 
-describe('what a trained model draws', { concurrency: 1 }, () => {
-  test('the same seed gives the same images, set 0 those of the grid, and more images begin with the same ones', async (t) => {
+describe('sampling images', { concurrency: 1 }, () => {
+  test('the same seed gives the same images, whatever their count', async (t) => {
     const run = await trainedRun(t);
     const drawn = async (name: string, ...args: string[]): Promise<string> => {
       const to = join(run.directory, name);
@@ -73,7 +73,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
   });
 
   test(
-    'a classifier of another run gives scores in its features, and is named by its weights',
+    "scores samples in the features of another run's classifier",
     { skip: longOnly },
     async (t) => {
       const run = await trainedRun(t);
@@ -127,7 +127,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     },
   );
 
-  test('a run without a test split is scored in the features of a ResNet, which is looked for before any image is drawn', async (t) => {
+  test('scores a run without a test split in ResNet features, loaded before sampling', async (t) => {
     const folder = await temporaryDirectory(t);
     const data = join(folder, 'photos');
     const cache = { XDG_CACHE_HOME: folder, HF_HUB_CACHE: folder, HF_HUB_OFFLINE: '1' };
@@ -259,7 +259,7 @@ describe('what a trained model draws', { concurrency: 1 }, () => {
     );
   });
 
-  test('a recipe that draws nothing is refused, and a person who stops it does not wait', async (t) => {
+  test('rejects a recipe that generates nothing, and stops at once on interrupt', async (t) => {
     const args = [...training, '--recipe', join(root, 'test/fixtures/tiny-classifier.mjs')];
     const run = await trainHere(t, { args });
     await run.completed();

@@ -12,7 +12,7 @@ import { trainHere } from '../support/here.ts';
 
 const layers = join(root, 'test/fixtures/layers.mjs');
 
-test('state and the average of the weights are exported, and again if they are missing', async (t) => {
+test('export writes buffers and averaged weights, and restores them if missing', async (t) => {
   const run = await trainHere(t, { args: ['--recipe', layers, '--steps', '4'] });
   const { averageSha256, stateSha256, weightsSha256 } = (await run.completed()) as Summary & Line;
   const hashOf = async (name: string, file = 'weights.bin'): Promise<string> =>

@@ -9,7 +9,7 @@ import { test } from 'node:test';
 import { start, startRun, tinyRecipe, within } from '../support/harness.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
-test('a run whose files name no arithmetic ends with the weights of an undisturbed one, on a worker that starts itself again', async (t) => {
+test('a native run without an arithmetic version resumes to the same weights', async (t) => {
   if (!requireBuild(t)) return;
   const first = ['--arithmetic', '1', '--spawn', '--backend', 'tensorflow', '--grid-every', '0'];
   const whole = await startRun(t, { args: [...first, '--steps', '8'] });

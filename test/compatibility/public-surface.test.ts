@@ -10,7 +10,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { promisify } from 'node:util';
 import * as coordinator from '@lockstep/coordinator';
 import { errorTable, flagOf, type OptionSpec } from '@lockstep/shared';
@@ -62,77 +62,79 @@ async function outputOf(line: string): Promise<string> {
   return (await printed.get(line)!).stdout;
 }
 
-test('programs have their flags', async () => {
-  const checks = Object.entries(released.flags).map(async ([line, flags]) => {
-    const help = await outputOf(`${line} --help${line === 'lockstep-native' ? '' : ' all'}`);
-    has(line, help.match(/--[a-z-]+/g)!, flags);
-  });
-  await Promise.all(checks);
-  has('config.json', [...optionNames, 'about'], released.runDirectory['config.json']);
-  has(
-    'coordinator train',
-    [...optionNames, 'resume', 'step', 'config', 'dryRun'].map(flagOf),
-    released.flags['coordinator train']!,
-  );
-});
-
-test('--help all lists every option, and --help a few', async () => {
-  const tables = {
-    'coordinator train': { ...sourceTable, ...dryRunTable, ...optionTable },
-    worker: workerTable,
-  };
-  for (const [program, table] of Object.entries(tables)) {
-    const flagsIn = async (line: string): Promise<Set<string>> =>
-      new Set((await outputOf(line)).match(/(?<=^ {2})--[a-z-]+/gm));
-    const visible = Object.entries<OptionSpec>(table).flatMap(([name, { isHidden }]) =>
-      isHidden === true ? [] : [flagOf(name)],
+describe('public interface', () => {
+  test('the programs keep their released flags', async () => {
+    const checks = Object.entries(released.flags).map(async ([line, flags]) => {
+      const help = await outputOf(`${line} --help${line === 'lockstep-native' ? '' : ' all'}`);
+      has(line, help.match(/--[a-z-]+/g)!, flags);
+    });
+    await Promise.all(checks);
+    has('config.json', [...optionNames, 'about'], released.runDirectory['config.json']);
+    has(
+      'coordinator train',
+      [...optionNames, 'resume', 'step', 'config', 'dryRun'].map(flagOf),
+      released.flags['coordinator train']!,
     );
-    assert.deepEqual(
-      [...(await flagsIn(`${program} --help all`))].toSorted(),
-      [...visible, '--help', '--version'].toSorted(),
-      program,
-    );
-    assert.ok((await flagsIn(`${program} --help`)).size <= 18, program);
-  }
-});
-
-test('exit codes mean what they meant', () => {
-  for (const [name, exitCode] of Object.entries(released.exitCodes))
-    assert.equal(errorTable[name as keyof typeof errorTable]?.exitCode, exitCode, name);
-});
-
-test('programs find what they import', () =>
-  has('@lockstep/coordinator', Object.keys(coordinator), released.exports));
-
-test('HTTP routes answer', () => {
-  const nothing = (): never => assert.fail('nobody asks');
-  const registry = { metrics: nothing } as unknown as Parameters<
-    typeof createRoutes
-  >[0]['registry'];
-  const own = createRoutes({
-    runId: '',
-    registry,
-    lastScrape: createLastScrape(),
-    status: nothing,
-    targets: nothing,
-    nowMs: () => 0,
   });
-  has(
-    'routes',
-    Object.keys({
-      ...own,
-      ...pageRoutes([], { connect: nothing } as unknown as Parameters<typeof pageRoutes>[1]),
-    }),
-    released.routes,
-  );
-});
 
-test('metrics have their names and labels', () => {
-  const declared = new Map(
-    Object.values(tables).flatMap((table) =>
-      Object.values(table).map(({ name, labels }) => [name, Object.keys(labels)]),
-    ),
-  );
-  for (const [name, labels] of Object.entries(released.metrics))
-    has(name, declared.get(name) ?? assert.fail(`${name} is gone`), labels);
+  test('--help all lists every option, and --help a few', async () => {
+    const tables = {
+      'coordinator train': { ...sourceTable, ...dryRunTable, ...optionTable },
+      worker: workerTable,
+    };
+    for (const [program, table] of Object.entries(tables)) {
+      const flagsIn = async (line: string): Promise<Set<string>> =>
+        new Set((await outputOf(line)).match(/(?<=^ {2})--[a-z-]+/gm));
+      const visible = Object.entries<OptionSpec>(table).flatMap(([name, { isHidden }]) =>
+        isHidden === true ? [] : [flagOf(name)],
+      );
+      assert.deepEqual(
+        [...(await flagsIn(`${program} --help all`))].toSorted(),
+        [...visible, '--help', '--version'].toSorted(),
+        program,
+      );
+      assert.ok((await flagsIn(`${program} --help`)).size <= 18, program);
+    }
+  });
+
+  test('exit codes keep their released meanings', () => {
+    for (const [name, exitCode] of Object.entries(released.exitCodes))
+      assert.equal(errorTable[name as keyof typeof errorTable]?.exitCode, exitCode, name);
+  });
+
+  test('packages keep their released exports', () =>
+    has('@lockstep/coordinator', Object.keys(coordinator), released.exports));
+
+  test('HTTP routes answer', () => {
+    const nothing = (): never => assert.fail('nobody asks');
+    const registry = { metrics: nothing } as unknown as Parameters<
+      typeof createRoutes
+    >[0]['registry'];
+    const own = createRoutes({
+      runId: '',
+      registry,
+      lastScrape: createLastScrape(),
+      status: nothing,
+      targets: nothing,
+      nowMs: () => 0,
+    });
+    has(
+      'routes',
+      Object.keys({
+        ...own,
+        ...pageRoutes([], { connect: nothing } as unknown as Parameters<typeof pageRoutes>[1]),
+      }),
+      released.routes,
+    );
+  });
+
+  test('metrics keep their released names and labels', () => {
+    const declared = new Map(
+      Object.values(tables).flatMap((table) =>
+        Object.values(table).map(({ name, labels }) => [name, Object.keys(labels)]),
+      ),
+    );
+    for (const [name, labels] of Object.entries(released.metrics))
+      has(name, declared.get(name) ?? assert.fail(`${name} is gone`), labels);
+  });
 });

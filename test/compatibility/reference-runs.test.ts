@@ -74,8 +74,8 @@ async function figuresOf(t: TestContext, node: string, recipe: string): Promise<
   return { weightsSha256, lossesSha256: createHash('sha256').update(losses).digest('hex') };
 }
 
-describe('the reference runs', { concurrency: false }, () => {
-  test('are those that this test knows', () =>
+describe('stored reference hashes', { concurrency: false }, () => {
+  test('exist for exactly the recipes of this test', () =>
     assert.deepEqual(Object.keys(recipes), Object.keys(reference.runs)));
 
   for (const [name, recipe] of Object.entries(recipes)) {

@@ -78,7 +78,7 @@ const bitsOf = (flat: Float32Array): number[] => [
 
 for (const [name, pair] of Object.entries(pairs)) {
   describe(`carrier ${name}`, () => {
-    test('carries every bit: denormals, infinities, NaN payloads, empty flats', (t) => {
+    test('preserves denormals, infinities, NaN payloads and empty arrays', (t) => {
       const { sender, receiver } = pair(t);
       let count = 0;
       fc.assert(
@@ -116,7 +116,7 @@ for (const [format, bytes] of [
   ['fp8', 33 / 32],
   ['int8', 33 / 32],
 ] as const)
-  test(`carrier inline sends ${bytes} bytes of a number in ${format}, however many of a flat are`, () => {
+  test(`the inline carrier sends ${bytes} bytes per number rounded to ${format}`, () => {
     fc.assert(
       fc.property(fc.uint32Array({ minLength: 1, maxLength: 50 }), fc.nat(), (words, part) => {
         const count = part % (words.length + 1);
@@ -147,7 +147,7 @@ for (const [format, bytes] of [
     );
   });
 
-test('carrier inline notices any bit that changes on the way', () => {
+test('the inline carrier detects any flipped bit', () => {
   fc.assert(
     fc.property(fc.uint32Array({ minLength: 1, maxLength: 50 }), fc.nat(), (words, at) => {
       const { payload, frames } = atOnce(
@@ -178,7 +178,7 @@ test('carrier inline notices any bit that changes on the way', () => {
 });
 
 describe('shared memory', () => {
-  test('the next version takes the place of the one before, which cannot be read any more from when it begins to be written', (t) => {
+  test('writing a new version reuses the slot and invalidates the old one', (t) => {
     const writer = region(t);
     const reader = openRegion(writer.offer)!;
     const long = partLength + 1;
@@ -195,7 +195,7 @@ describe('shared memory', () => {
     reader.close();
   });
 
-  test('a flat that its owner keeps there is not copied; it cannot be read under an old number from when it is about to change', (t) => {
+  test('a reserved array is shared without copying, and invalidated before it changes', (t) => {
     const writer = region(t);
     const reader = openRegion(writer.offer)!;
     const { flat, changes } = atOnce(writer.reserve('w', 10))!;
@@ -212,7 +212,7 @@ describe('shared memory', () => {
     reader.close();
   });
 
-  test('whoever opens a region to write can write into a flat that it was given', (t) => {
+  test('a region opened for writing can be modified in place', (t) => {
     const writer = region(t);
     const reference = put(writer, 'answer', 1, new Float32Array(10))!;
     const reader = openRegion(writer.offer)!;
@@ -222,7 +222,7 @@ describe('shared memory', () => {
     for (const each of [reader, adder]) each.close();
   });
 
-  test('flats of any length take turns under one key, in the memory of the longest', (t) => {
+  test("arrays of any length under one key reuse the longest one's memory", (t) => {
     const writer = region(t);
     const reader = openRegion(writer.offer)!;
     const offsets = [1000, 5000, 10, 5000, 1000].map((length, version) => {
@@ -234,7 +234,7 @@ describe('shared memory', () => {
     reader.close();
   });
 
-  test('a key with room for the longest keeps its place from the start', (t) => {
+  test('a key reserved for its longest array never moves', (t) => {
     const writer = region(t);
     const offsets = [1000, 20_000, 10].map(
       (length, version) => put(writer, 'k', version, new Float32Array(length), 20_000)!.offset,
@@ -242,14 +242,14 @@ describe('shared memory', () => {
     assert.equal(new Set(offsets).size, 1);
   });
 
-  test('one version for many workers is written once', (t) => {
+  test('a version is written once for all workers', (t) => {
     const writer = region(t);
     const flat = new Float32Array(10);
     assert.deepEqual({ ...put(writer, 'w', 1, flat) }, { ...put(writer, 'w', 1, flat) });
     assert.notDeepEqual({ ...put(writer, 'w', 1, flat) }, { ...put(writer, 'w', 2, flat) });
   });
 
-  test('a region that is not the one offered, or is not a region, is not opened', (t) => {
+  test('refuses to open a region other than the one offered', (t) => {
     const { offer } = region(t);
     assert.equal(openRegion({ ...offer, token: '0'.repeat(32) }), undefined);
     assert.equal(openRegion({ ...offer, descriptor: 99_999 }), undefined);
@@ -258,7 +258,7 @@ describe('shared memory', () => {
     assert.equal(openRegion({ ...offer, descriptor: 0 }), undefined);
   });
 
-  test('a file that could be truncated under its reader is not opened', (t) => {
+  test('refuses to open a file that could be truncated while mapped', (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'lockstep-'));
     const descriptor = openSync(join(directory, 'file'), 'w+');
     t.after(() => {
@@ -272,7 +272,7 @@ describe('shared memory', () => {
   });
 
   test(
-    'a flat stays readable when the peer and its reader are gone, and is freed when nobody reads it',
+    'an array outlives its peer and is unmapped once unreferenced',
     { timeout: 30_000 },
     async (t) => {
       setFlagsFromString('--expose-gc');
@@ -327,7 +327,7 @@ describe('shared memory', () => {
     }
   });
 
-  test('a flat for which memory runs out is not written, and the next one may be', () => {
+  test('a write that runs out of memory fails without affecting the next', () => {
     const program = `
       import { atOnce, createRegion, openRegion } from '@lockstep/shared';
       const writer = createRegion();
@@ -348,7 +348,7 @@ describe('shared memory', () => {
     assert.equal(output.trim(), '100,,,99');
   });
 
-  test('there is no shared memory if koffi has no binary', () => {
+  test('is unavailable if koffi has no native binary', () => {
     const program = `
       import Module from 'node:module';
       import { createRegion } from '@lockstep/shared';
@@ -364,7 +364,7 @@ describe('shared memory', () => {
     );
   });
 
-  test('has no name in /dev/shm from the start, so that nothing can be left behind', (t) => {
+  test('never creates a file in /dev/shm', (t) => {
     const before = readdirSync('/dev/shm');
     put(region(t), 'k', 1, new Float32Array(1000));
     assert.deepEqual(readdirSync('/dev/shm'), before);

@@ -342,7 +342,7 @@ for (const implementation of implementations) {
       return { directory, open };
     };
 
-    test('has the samples, by any ids, in the order asked for, repeats included', async (t) => {
+    test('returns samples in the requested order, including repeats', async (t) => {
       const { open } = await place(t);
       const dataset = await open();
       assert.equal(dataset.count, count);
@@ -374,7 +374,7 @@ for (const implementation of implementations) {
       dataset.close();
     });
 
-    test('its SHA-256 changes with any sample, and with nothing else', async (t) => {
+    test("the data set's SHA-256 depends on every sample and nothing else", async (t) => {
       const { directory, open } = await place(t);
       const first = await open();
       const sha256 = first.computeSha256();
@@ -394,7 +394,7 @@ for (const implementation of implementations) {
       other.close();
     });
 
-    test('the test split is there, or its absence is said', async (t) => {
+    test('opens the test split, or reports that there is none', async (t) => {
       const { open } = await place(t);
       if (implementation.hasTest) {
         const dataset = await open('test');
@@ -407,7 +407,7 @@ for (const implementation of implementations) {
       );
     });
 
-    test('ids, fields and memory that do not fit are mistakes of the program', async (t) => {
+    test('throws on invalid sample IDs, fields and buffer sizes', async (t) => {
       const { open } = await place(t);
       const dataset = await open();
       const [field] = dataset.fields;
@@ -419,7 +419,7 @@ for (const implementation of implementations) {
       dataset.close();
     });
 
-    test('damaged data is named in a refusal or a warning, before anything is trained', async (t) => {
+    test('reports corrupt data before training, by error or warning', async (t) => {
       const { directory, open } = await place(t);
       const [name, bytes, says] = implementation.damaged;
       await rm(join(directory, name), { force: true });

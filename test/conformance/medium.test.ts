@@ -43,7 +43,7 @@ for (const medium of media)
       };
     }
 
-    test('its files are recognised, its recipe needs it, and its format survives JSON', async (t) => {
+    test('the media type is detected, required by its recipe, and its format survives JSON', async (t) => {
       const { path, format } = await setUp(t);
       assert.equal((await describeData(path)).defaultRecipe, defaultRecipe);
       assert.equal((await openRecipe(defaultRecipe)).needs?.medium, kind);
@@ -51,7 +51,7 @@ for (const medium of media)
       assert.equal(format.kind, kind);
     });
 
-    test('a sample that is written and read again looks more like itself than like another', async (t) => {
+    test('a written and reread sample is closer to itself than to another', async (t) => {
       const { folder, format, reopen, own, output, real } = await setUp(t);
       const drawn = (sample: Sample): Uint8Array => output.draw(sample, format).levels;
       const [first] = real.samples;
@@ -65,7 +65,7 @@ for (const medium of media)
       assert.ok(lost! < mean, `it is ${lost} from itself, and ${mean} from the others`);
     });
 
-    test('whatever an untrained model generates is written, drawn and measured', async (t) => {
+    test('any output of an untrained model can be written, previewed and scored', async (t) => {
       const { field, format, output, real } = await setUp(t);
       const bits = sequence(1, 0, 0, 0);
       const any = (): number =>
@@ -99,7 +99,7 @@ for (const medium of media)
       );
     });
 
-    test('a damaged file is read as far as it goes, or refused by its name', async (t) => {
+    test('a corrupt file is read partially or rejected by name', async (t) => {
       const { folder, path, dataset, reopen } = await setUp(t);
       const name = dataset.nameOf!(0);
       const whole = await readFile(join(path, name));

@@ -168,7 +168,7 @@ describe('kinds of output', () => {
   for (const kind of [...outputKinds, series as OutputKind])
     test(kind.name, async (t) => {
       const { context, printed } = await openContext(t, kind);
-      await t.test('is found for its recipe, and for none that generates nothing', () => {
+      await t.test('is selected for its recipe, but not for one that generates nothing', () => {
         const { generate: _, ...withoutGenerate } = context.model.recipe;
         assert.equal(findOutputKind(context.model.recipe), kind);
         assert.equal(findOutputKind(withoutGenerate), undefined);
@@ -176,18 +176,15 @@ describe('kinds of output', () => {
       await t.test('renders previews that depend on the samples alone', () =>
         checkPreviews(kind, context),
       );
-      await t.test(
-        'writes files that depend on the samples alone, and prints only if it says so',
-        async () => {
-          await checkSamples(kind, context);
-          assert.equal(printed.length > 0, kind.printsSamples === true);
-        },
-      );
+      await t.test('writes deterministic files, and prints only if it declares so', async () => {
+        await checkSamples(kind, context);
+        assert.equal(printed.length > 0, kind.printsSamples === true);
+      });
       if (kind.evaluate !== undefined)
-        await t.test('scores repeatably, and says of which model', () =>
+        await t.test('scores reproducibly and names the scored model', () =>
           checkEvaluation(kind, context),
         );
-      await t.test('refuses a flag of another kind', async () => {
+      await t.test('rejects a flag that belongs to another output kind', async () => {
         const refusal = { code: 'usage', message: /^--of-another is not for .*\. Drop it\.$/ };
         await assert.rejects(kind.planSamples(context, { ofAnother: 1 }), refusal);
         if (kind.evaluate !== undefined)
@@ -195,7 +192,7 @@ describe('kinds of output', () => {
       });
     });
 
-  test('a flag has one definition, in all kinds and commands', () => {
+  test('each flag is defined once across output kinds and commands', () => {
     for (const command of ['sample', 'evaluate'] as const) {
       const tables = [samplingTable, ...outputKinds.map(({ flags }) => flags[command])];
       const all = Object.assign({}, ...tables) as Record<string, unknown>;
@@ -204,7 +201,7 @@ describe('kinds of output', () => {
     }
   });
 
-  test('a seventh kind is previewed, sampled and evaluated by the unchanged coordinator', async (t) => {
+  test('a new output kind works without changes to the coordinator', async (t) => {
     const args = [...(await addSeries(t)), '--steps', '2', '--tensorboard'];
     const run = await trainHere(t, { args });
     const read = (...path: string[]): Promise<string> =>

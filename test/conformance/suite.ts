@@ -69,7 +69,7 @@ function declareTests(
   references: readonly Outcome[],
 ): void {
   for (const [index, computation] of tried.entries()) {
-    it(`${computation.name}: value and gradients as on cpu, the same bits twice, nothing left`, async () => {
+    it(`${computation.name}: values and gradients match the cpu backend, deterministically and without leaks`, async () => {
       const outcome = await evaluate(tf, computation);
       const difference = outcomeDifference(outcome, references[index]!);
       assert.ok(difference <= tolerance, `differs from cpu by ${difference}`);

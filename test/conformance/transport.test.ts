@@ -134,7 +134,7 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
       assert.equal(answer[1]!.length, large.length);
     });
 
-    test('a short message never overtakes a long one, and neither does the end of a connection', async (t) => {
+    test('neither a short message nor a disconnect overtakes a long message', async (t) => {
       const { transport, next } = await server(t, address(), over);
       const worker = await client(t, transport.endpoint, 'w1', over);
       const long = [bytes('long'), new Uint8Array(4_600_000)];
@@ -156,7 +156,7 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
       );
     });
 
-    test('carries frames of any length around that of a piece', async (t) => {
+    test('carries frames with lengths around the chunk size', async (t) => {
       const { transport, next } = await server(t, address(), over);
       const worker = await client(t, transport.endpoint, 'w1', over);
       const lengths = [0, 1, 2].flatMap((pieces) =>
@@ -173,7 +173,7 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
       assert.ok(happening.frames.every((frame, index) => sent[index]!.equals(frame)));
     });
 
-    test('gives the receiver memory of its own', async (t) => {
+    test('delivers frames in memory that the receiver owns', async (t) => {
       const { transport, next } = await server(t, address(), over);
       const worker = await client(t, transport.endpoint, 'w1', over);
       const sent = bytes('x');
@@ -184,7 +184,7 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
       assert.equal(Buffer.from(sent).toString(), 'x');
     });
 
-    test('reports that a peer has closed, after everything it sent', async (t) => {
+    test("reports a peer's disconnect after all of its messages", async (t) => {
       const { transport, next } = await server(t, address(), over);
       const worker = await client(t, transport.endpoint, 'w1', over);
       worker.transport.send([bytes('last')]);
@@ -199,7 +199,7 @@ for (const { name, transport: over, address, fixed, named: pattern } of transpor
       assert.deepEqual(await next(), { what: 'down', peer: 'nobody' });
     });
 
-    test('the same identity can come back, and its messages arrive', async (t) => {
+    test('a client can reconnect under the same identity', async (t) => {
       const { transport, next } = await server(t, address(), over);
       const first = await client(t, transport.endpoint, 'w1', over);
       first.transport.send([bytes('one')]);

@@ -24,7 +24,7 @@ export default {
   generate: ({ tf, z }) => tf.tile(tf.tensor(red, [1, 1, 1, 3]), [z.shape[0], ${height}, ${width}, 1]),
 };`;
 
-test('colour images without labels', async (t) => {
+test('a run on unlabelled colour images writes a colour preview grid', async (t) => {
   const directory = await temporaryDirectory(t);
   const header = Buffer.from([0, 0, 8, 4, 0, 0, 0, 8, 0, 0, 0, height, 0, 0, 0, width, 0, 0, 0, 3]);
   const data = join(directory, 'data');

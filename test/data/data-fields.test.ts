@@ -50,10 +50,10 @@ async function train(
 }
 const bits = async (run: Finished): Promise<object> => (await run.summary()).weightsSha256;
 
-describe('fields of the data', { concurrency: false }, () => {
+describe('data fields', { concurrency: false }, () => {
   for (const recipe of [classifier, conditionalGan]) {
     test(
-      `${recipe.slice(root.length)}: equal bits for one, two and three workers`,
+      `${recipe.slice(root.length)} is bit-identical with one, two and three workers`,
       { skip: longOnly },
       async (t) => {
         const one = await train(t, recipe, 1, '--steps', '12', '--shards', '3');
@@ -67,7 +67,7 @@ describe('fields of the data', { concurrency: false }, () => {
   }
 
   test(
-    'a classifier learns from the labels, draws no grid, and is the same after a kill -9 and a resume',
+    'a classifier learns from labels and is unchanged by kill -9 and a resume',
     { skip: longOnly },
     async (t) => {
       const whole = await train(t, classifier, 1, '--steps', '150');

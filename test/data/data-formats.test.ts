@@ -108,7 +108,7 @@ describe('data of other formats', { concurrency: false }, () => {
     },
   );
 
-  test('a run that is stopped while its data is read for the first time ends at once, and leaves nothing', async (t) => {
+  test('stopping a run during the first data read exits at once and leaves no files', async (t) => {
     const directory = await temporaryDirectory(t);
     const header = Buffer.alloc(16);
     // 200 GB, of which nothing is on the disk: longer to read than any test waits.
@@ -123,7 +123,7 @@ describe('data of other formats', { concurrency: false }, () => {
     await assert.rejects(access(run.directory));
   });
 
-  test("a module of one's own is data, read by the coordinator alone", async (t) => {
+  test('a custom data module is read only by the coordinator', async (t) => {
     const directory = await temporaryDirectory(t);
     const path = join(directory, 'data.mjs');
     await writeFile(
@@ -138,7 +138,7 @@ describe('data of other formats', { concurrency: false }, () => {
     assert.deepEqual((await two.summary()).weightsSha256, (await one.summary()).weightsSha256);
   });
 
-  test('a run that diverges because of its data names the file and the sample, not the learning rate', async (t) => {
+  test('divergence caused by bad data names the file and the sample', async (t) => {
     const directory = await temporaryDirectory(t);
     await writeFiles(directory, {
       'data/x.npy': npy('<f4', [8, 2], new Float32Array(16).fill(NaN, 10, 11)),

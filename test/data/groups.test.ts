@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { oddPairs, rankingsOf, spreadsheet, visitsOf } from '../fixtures/grouped-data.ts';
 import { longOnly } from '../support/form.ts';
@@ -19,85 +19,87 @@ async function setUp(t: TestContext, name: string, content: string) {
 const accuracyOf = async (run: Finished): Promise<number> =>
   ((await run.evaluations()).at(-1) as { metrics: { accuracy: number } }).metrics.accuracy;
 
-test('the rows of a patient give no label away, and the run says that it overfits', async (t) => {
-  const { data } = await setUp(t, 'visits.csv', visitsOf(300));
-  const flags =
-    '--recipe numbers --hold-out 0.4 --steps 150 --evaluate-every 50 --shards 1 --batch-size 128 --learning-rate 0.01';
-  const args = [...data, ...flags.split(' ')];
-  const grouped = await trainHere(t, { args });
-  const single = await trainHere(t, { args: [...args, '--group-by', 'none'] });
-  const honest = await accuracyOf(grouped);
-  const leaked = await accuracyOf(single);
-  t.diagnostic(`accuracy: ${honest} by patient, ${leaked} by row`);
-  // 120 patients are held out, so the standard error is 0.046.
-  assert.ok(Math.abs(honest - 0.5) < 0.12 && leaked > 0.85);
-  assert.match(grouped.output(), /same 'patient_id' are a group.* 300 groups \(--group-by\)/);
-  assert.match(grouped.output(), /WARN The model overfits: .* best after step \d+/);
-  assert.doesNotMatch(single.output(), /overfits/);
-});
-
-// The test above shows the same for a table, and pairs.test.ts that a prompt's pairs are a group.
-test('the pairs of a prompt give no preference away', { skip: longOnly }, async (t) => {
-  const { folder, data } = await setUp(t, 'pairs.jsonl', rankingsOf(60));
-  const flags =
-    '--recipe dpo --hold-out 0.3 --epochs 8 --learning-rate 0.006 --evaluate-every 0 --shards 1 --grid-every 0';
-  const args = [
-    ...data,
-    '--init-from',
-    await writeTinyLlama(join(folder, 'model')),
-    ...flags.split(' '),
-  ];
-  const accuracy = await accuracyOf(await trainHere(t, { args }));
-  // With --group-by none, it is 0.64.
-  assert.ok(Math.abs(accuracy - 0.5) < 0.1, String(accuracy));
-});
-
-test('the recipe table has no warning about its own code in a private run', async (t) => {
-  const { data } = await setUp(t, 'visits.csv', visitsOf(500));
-  const flags = '--recipe table --epsilon 8 --steps 1 --shards 2 --batch-size 8 --grid-every 0';
-  const run = await trainHere(t, { args: [...data, ...flags.split(' ')] });
-  assert.doesNotMatch(run.output(), /WARN.*(phase|--shards)/);
-});
-
 /**
  * Commit e3ac3779 stopped these runs after step 2. expected.json has what it gave, undisturbed,
  * after step 4.
  */
 const stored = join(root, 'test/fixtures/stored-runs/before-groups');
 
-for (const [recipe, file, content] of [
-  ['numbers', 'sheet.csv', spreadsheet],
-  ['table', 'sheet.csv', spreadsheet],
-  ['dpo', 'pairs.jsonl', oddPairs],
-] as const)
-  test(`a run of ${recipe} that 0.8.0 began keeps its split and its reading`, async (t) => {
-    const { folder, data } = await setUp(t, file, content);
-    const directory = join(folder, 'run');
-    await cp(join(stored, recipe), directory, { recursive: true });
-    const model =
-      recipe === 'dpo' ? ['--init-from', await writeTinyLlama(join(folder, 'model'))] : [];
-    const args = ['--resume', '--steps', '4', ...data, ...model];
-    const run = await trainHere(t, { directory, args, inherits: true });
-    const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8')) as Record<
-      string,
-      unknown
-    >;
-    const { weightsSha256 } = await run.completed();
-    assert.deepEqual(
-      { weightsSha256, evaluation: (await run.evaluations()).at(-1) },
-      expected[recipe],
-    );
+describe('grouped splits in a run', () => {
+  test('grouping rows by patient prevents label leakage and reveals overfitting', async (t) => {
+    const { data } = await setUp(t, 'visits.csv', visitsOf(300));
+    const flags =
+      '--recipe numbers --hold-out 0.4 --steps 150 --evaluate-every 50 --shards 1 --batch-size 128 --learning-rate 0.01';
+    const args = [...data, ...flags.split(' ')];
+    const grouped = await trainHere(t, { args });
+    const single = await trainHere(t, { args: [...args, '--group-by', 'none'] });
+    const honest = await accuracyOf(grouped);
+    const leaked = await accuracyOf(single);
+    t.diagnostic(`accuracy: ${honest} by patient, ${leaked} by row`);
+    // 120 patients are held out, so the standard error is 0.046.
+    assert.ok(Math.abs(honest - 0.5) < 0.12 && leaked > 0.85);
+    assert.match(grouped.output(), /same 'patient_id' are a group.* 300 groups \(--group-by\)/);
+    assert.match(grouped.output(), /WARN The model overfits: .* best after step \d+/);
+    assert.doesNotMatch(single.output(), /overfits/);
   });
 
-test('a worker with --data joins a run of 0.8.0, and reads as that run does', async (t) => {
-  const { folder, data } = await setUp(t, 'sheet.csv', spreadsheet);
-  const directory = join(folder, 'run');
-  await cp(join(stored, 'numbers'), directory, { recursive: true });
-  const args = ['--resume', '--steps', '4', '--no-spawn', ...data];
-  const run = await startRun(t, { directory, args });
-  const worker = ['--connect', await run.endpoint(), '--backend', 'wasm', ...data];
-  // On its own, this worker would leave out the row of totals, which the run has begun to learn.
-  start(t, 'worker', worker);
-  const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8'));
-  assert.deepEqual((await run.completed()).weightsSha256, expected.numbers.weightsSha256);
+  // The test above shows the same for a table, and pairs.test.ts that a prompt's pairs are a group.
+  test('grouping pairs by prompt prevents preference leakage', { skip: longOnly }, async (t) => {
+    const { folder, data } = await setUp(t, 'pairs.jsonl', rankingsOf(60));
+    const flags =
+      '--recipe dpo --hold-out 0.3 --epochs 8 --learning-rate 0.006 --evaluate-every 0 --shards 1 --grid-every 0';
+    const args = [
+      ...data,
+      '--init-from',
+      await writeTinyLlama(join(folder, 'model')),
+      ...flags.split(' '),
+    ];
+    const accuracy = await accuracyOf(await trainHere(t, { args }));
+    // With --group-by none, it is 0.64.
+    assert.ok(Math.abs(accuracy - 0.5) < 0.1, String(accuracy));
+  });
+
+  test('the table recipe triggers no code warning in a private run', async (t) => {
+    const { data } = await setUp(t, 'visits.csv', visitsOf(500));
+    const flags = '--recipe table --epsilon 8 --steps 1 --shards 2 --batch-size 8 --grid-every 0';
+    const run = await trainHere(t, { args: [...data, ...flags.split(' ')] });
+    assert.doesNotMatch(run.output(), /WARN.*(phase|--shards)/);
+  });
+
+  for (const [recipe, file, content] of [
+    ['numbers', 'sheet.csv', spreadsheet],
+    ['table', 'sheet.csv', spreadsheet],
+    ['dpo', 'pairs.jsonl', oddPairs],
+  ] as const)
+    test(`a ${recipe} run begun by 0.8.0 keeps its split and data format`, async (t) => {
+      const { folder, data } = await setUp(t, file, content);
+      const directory = join(folder, 'run');
+      await cp(join(stored, recipe), directory, { recursive: true });
+      const model =
+        recipe === 'dpo' ? ['--init-from', await writeTinyLlama(join(folder, 'model'))] : [];
+      const args = ['--resume', '--steps', '4', ...data, ...model];
+      const run = await trainHere(t, { directory, args, inherits: true });
+      const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8')) as Record<
+        string,
+        unknown
+      >;
+      const { weightsSha256 } = await run.completed();
+      assert.deepEqual(
+        { weightsSha256, evaluation: (await run.evaluations()).at(-1) },
+        expected[recipe],
+      );
+    });
+
+  test('a worker with --data reads the data like the 0.8.0 run that it joins', async (t) => {
+    const { folder, data } = await setUp(t, 'sheet.csv', spreadsheet);
+    const directory = join(folder, 'run');
+    await cp(join(stored, 'numbers'), directory, { recursive: true });
+    const args = ['--resume', '--steps', '4', '--no-spawn', ...data];
+    const run = await startRun(t, { directory, args });
+    const worker = ['--connect', await run.endpoint(), '--backend', 'wasm', ...data];
+    // On its own, this worker would leave out the row of totals, which the run has begun to learn.
+    start(t, 'worker', worker);
+    const expected = JSON.parse(await readFile(join(stored, 'expected.json'), 'utf8'));
+    assert.deepEqual((await run.completed()).weightsSha256, expected.numbers.weightsSha256);
+  });
 });

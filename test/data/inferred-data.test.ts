@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../packages/data/src/testing.ts';
@@ -42,76 +42,78 @@ const recipe = `export default {
   optimizers: { line: { kind: 'sgd', learningRate: 0.01 } },
 };`;
 
-test('inspect shows decisions and samples, and says what it did not use', async (t) => {
-  const scratch = await temporaryDirectory(t);
-  cacheIn(t, join(scratch, 'cache'));
-  await writeFiles(scratch, { 'data.zip': zipSync(files) });
-  const inspect = async (code: number, ...args: string[]): Promise<string> => {
-    const program = start(t, 'coordinator', [
-      'inspect',
+describe('inferred data', () => {
+  test('inspect shows how the data is read, sample rows and unused files', async (t) => {
+    const scratch = await temporaryDirectory(t);
+    cacheIn(t, join(scratch, 'cache'));
+    await writeFiles(scratch, { 'data.zip': zipSync(files) });
+    const inspect = async (code: number, ...args: string[]): Promise<string> => {
+      const program = start(t, 'coordinator', [
+        'inspect',
+        '--data',
+        join(scratch, 'data.zip'),
+        ...args,
+      ]);
+      assert.equal((await program.exited).code, code, program.output());
+      return program.output();
+    };
+    assert.match(
+      await inspect(0),
+      /Warning: Not used, although it names samples: about\.csv \(shade, title\)/,
+    );
+    const output = await inspect(
+      0,
+      ...choices,
+      '--recipe',
+      'classifier',
+      '--out',
+      join(scratch, 'samples.png'),
+    );
+    assert.match(
+      output,
+      /Classes: 2, from the column 'shade' of about\.csv: bright, dim \(--labels\)\.\n +0 bright: 2 samples\n/,
+    );
+    assert.match(output, /images\/3\.png: image 4 x 4 x 3, mean level 60; label 0 \(bright\)/);
+    assert.ok(PNG.sync.read(await readFile(join(scratch, 'samples.png'))).width > 4 * 4);
+    await assert.rejects(
+      trainHere(t, { args: ['--recipe', 'classifier', '--data', join(scratch, 'data.zip')] }),
+      /needs two classes or more.*--labels/,
+    );
+  });
+
+  test('caption choice is independent of resumes and of which process reads the data', async (t) => {
+    const scratch = await temporaryDirectory(t);
+    cacheIn(t, join(scratch, 'cache'));
+    const data = join(scratch, 'data');
+    await writeFiles(data, files);
+    await writeFiles(scratch, { 'words.mjs': recipe });
+    const args = [
+      '--recipe',
+      join(scratch, 'words.mjs'),
       '--data',
-      join(scratch, 'data.zip'),
-      ...args,
-    ]);
-    assert.equal((await program.exited).code, code, program.output());
-    return program.output();
-  };
-  assert.match(
-    await inspect(0),
-    /Warning: Not used, although it names samples: about\.csv \(shade, title\)/,
-  );
-  const output = await inspect(
-    0,
-    ...choices,
-    '--recipe',
-    'classifier',
-    '--out',
-    join(scratch, 'samples.png'),
-  );
-  assert.match(
-    output,
-    /Classes: 2, from the column 'shade' of about\.csv: bright, dim \(--labels\)\.\n +0 bright: 2 samples\n/,
-  );
-  assert.match(output, /images\/3\.png: image 4 x 4 x 3, mean level 60; label 0 \(bright\)/);
-  assert.ok(PNG.sync.read(await readFile(join(scratch, 'samples.png'))).width > 4 * 4);
-  await assert.rejects(
-    trainHere(t, { args: ['--recipe', 'classifier', '--data', join(scratch, 'data.zip')] }),
-    /needs two classes or more.*--labels/,
-  );
-});
+      data,
+      ...choices,
+      '--shards',
+      '2',
+      '--picture-size',
+      '4',
+    ];
+    const { weightsSha256 } = await (
+      await trainHere(t, { args: [...args, '--steps', '6'] })
+    ).completed();
 
-test('the captions that are chosen depend neither on a resume nor on who reads them', async (t) => {
-  const scratch = await temporaryDirectory(t);
-  cacheIn(t, join(scratch, 'cache'));
-  const data = join(scratch, 'data');
-  await writeFiles(data, files);
-  await writeFiles(scratch, { 'words.mjs': recipe });
-  const args = [
-    '--recipe',
-    join(scratch, 'words.mjs'),
-    '--data',
-    data,
-    ...choices,
-    '--shards',
-    '2',
-    '--picture-size',
-    '4',
-  ];
-  const { weightsSha256 } = await (
-    await trainHere(t, { args: [...args, '--steps', '6'] })
-  ).completed();
+    const { directory } = await trainHere(t, { args: [...args, '--steps', '3'] });
+    // A new run would take its captions from this table.
+    await writeFiles(data, { 'metadata.csv': 'file_name,text\nimages/0.png,blue\n' });
+    const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '6'] });
+    assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
 
-  const { directory } = await trainHere(t, { args: [...args, '--steps', '3'] });
-  // A new run would take its captions from this table.
-  await writeFiles(data, { 'metadata.csv': 'file_name,text\nimages/0.png,blue\n' });
-  const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '6'] });
-  assert.deepEqual((await resumed.completed()).weightsSha256, weightsSha256);
-
-  const run = await startRun(t, { args: [...args, '--steps', '6', '--workers', '3'] });
-  // The first worker knows of the labels and captions only from the coordinator.
-  await startWorker(t, run, ['--data', data, '--recipe', join(scratch, 'words.mjs')]);
-  const withConfig = ['--data', data, '--run-config', join(directory, 'config.json')];
-  await startWorker(t, run, [...withConfig, '--recipe', join(scratch, 'words.mjs')]);
-  await startWorker(t, run, ['--recipe', join(scratch, 'words.mjs')]);
-  assert.deepEqual((await run.completed()).weightsSha256, weightsSha256);
+    const run = await startRun(t, { args: [...args, '--steps', '6', '--workers', '3'] });
+    // The first worker knows of the labels and captions only from the coordinator.
+    await startWorker(t, run, ['--data', data, '--recipe', join(scratch, 'words.mjs')]);
+    const withConfig = ['--data', data, '--run-config', join(directory, 'config.json')];
+    await startWorker(t, run, [...withConfig, '--recipe', join(scratch, 'words.mjs')]);
+    await startWorker(t, run, ['--recipe', join(scratch, 'words.mjs')]);
+    assert.deepEqual((await run.completed()).weightsSha256, weightsSha256);
+  });
 });

@@ -32,7 +32,7 @@ describe('large inputs', { concurrency: 2 }, () => {
     await trainHere(t, { args: [...quick, ...spawn, '--recipe', recipe] });
   });
 
-  test('a network of more parameters than there may be is refused by its worker, with a sentence', async (t) => {
+  test('a worker rejects a network above the parameter limit with a clear error', async (t) => {
     const recipe = await recipeFile(t, (tiny) => {
       const wide =
         "...Array.from({ length: 2050 }, (_, index) => tf.layers.dense({ name: 'deep_' + index, units: 1 }))";

@@ -10,8 +10,8 @@ import { longOnly } from '../support/form.ts';
 
 const short = ['--shards', '4', '--grid-every', '0', '--checkpoint-every', '0'];
 
-describe('a worker with the data', { concurrency: false }, () => {
-  test('gives the weights and losses of one that gets its samples', async (t) => {
+describe('a worker with its own --data', { concurrency: false }, () => {
+  test('gives the same weights and losses as one that is sent its samples', async (t) => {
     const reference = await trainHere(t, { args: [...short, '--steps', '20'] });
     const run = await startRun(t, { args: [...short, '--steps', '20', '--workers', '3'] });
     await startWorker(t, run, fewDigits);
@@ -24,7 +24,7 @@ describe('a worker with the data', { concurrency: false }, () => {
     assert.deepEqual(await run.losses(), await reference.losses());
   });
 
-  test('takes no samples from the link', { skip: longOnly }, async (t) => {
+  test('receives no samples over the network', { skip: longOnly }, async (t) => {
     const bytes: number[] = [];
     for (const data of [[], fewDigits]) {
       const run = await startRun(t, {
@@ -39,7 +39,7 @@ describe('a worker with the data', { concurrency: false }, () => {
     assert.ok(Math.abs(bytes[0]! - bytes[1]! - 64 * 784) < 0.1 * bytes[0]!, bytes.join(', '));
   });
 
-  test('is refused if it is other data', async (t) => {
+  test("is refused if its data differs from the coordinator's", async (t) => {
     const run = await startRun(t, { args: [...short, '--steps', '20', '--workers', '1'] });
     const worker = await startWorker(t, run, allDigits);
     assert.equal(

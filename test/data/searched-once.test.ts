@@ -7,7 +7,7 @@ import fs from 'node:fs/promises';
 import { Session } from 'node:inspector/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { join, relative } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { zipSync } from 'fflate';
 import { PNG } from 'pngjs';
 import { type DataPlan, loadDataset } from '@lockstep/data';
@@ -70,43 +70,6 @@ const kinds: Readonly<
   'an archive of arrays': [{ 'all.npz': zipSync({ 'x_train.npy': points, 'x_test.npy': points }) }],
 };
 
-for (const [kind, [files, ...flags]] of Object.entries(kinds))
-  test(`${kind}: each folder is listed once, and not again by a reader of the plan`, async (t) => {
-    const folder = await temporaryDirectory(t);
-    const data = join(folder, 'data');
-    cacheIn(t, folder);
-    await writeFiles(data, files);
-    const listed = watchListings(t, data);
-    const options = resolveOptions(
-      await parseCommandLine([
-        '--data',
-        data,
-        '--batch-size',
-        '2',
-        '--shards',
-        '1',
-        '--steps',
-        '1',
-        ...flags,
-      ]),
-      undefined,
-    );
-    const prepared = await planRun(options, { devices: 'cpu', log: silentLogger });
-    await prepared.close();
-    assert.ok(listed.includes(''));
-    assert.deepEqual(listed, [...new Set(listed)]);
-
-    listed.length = 0;
-    const plan = JSON.parse(JSON.stringify(prepared.plan.request)) as DataPlan;
-    const training = await loadDataset(plan);
-    const heldOut = await loadDataset({ ...plan, split: 'test' });
-    assert.deepEqual(
-      [training.computeSha256(), heldOut.count > 0, listed],
-      [prepared.dataset.sha256, true, []],
-    );
-    for (const dataset of [training, heldOut]) dataset.close();
-  });
-
 /** Runs `work`, and names the functions that it has called to infer, guess or upgrade. */
 async function guessesIn<T>(work: () => Promise<T>): Promise<[result: T, guesses: string[]]> {
   const session = new Session();
@@ -128,26 +91,65 @@ async function guessesIn<T>(work: () => Promise<T>): Promise<[result: T, guesses
   }
 }
 
-for (const [kind, [files, ...flags]] of Object.entries(kinds))
-  test(`${kind}: a resume calls no guess`, async (t) => {
-    const folder = await temporaryDirectory(t);
-    const data = join(folder, 'data');
-    cacheIn(t, folder);
-    await writeFiles(data, files);
-    const small = ['--batch-size', '2', '--shards', '1', '--steps', '1'];
-    const typed = await parseCommandLine(['--data', data, ...small, ...flags]);
-    const options = resolveOptions(typed, undefined);
-    const context = { devices: 'cpu', log: silentLogger } as const;
-    const [begun, atFirst] = await guessesIn(() => planRun(options, context));
-    await begun.close();
-    assert.ok(atFirst.includes('inferSpec'), 'a new run is seen to guess');
+describe('data discovery', () => {
+  for (const [kind, [files, ...flags]] of Object.entries(kinds))
+    test(`${kind}: lists each folder only once`, async (t) => {
+      const folder = await temporaryDirectory(t);
+      const data = join(folder, 'data');
+      cacheIn(t, folder);
+      await writeFiles(data, files);
+      const listed = watchListings(t, data);
+      const options = resolveOptions(
+        await parseCommandLine([
+          '--data',
+          data,
+          '--batch-size',
+          '2',
+          '--shards',
+          '1',
+          '--steps',
+          '1',
+          ...flags,
+        ]),
+        undefined,
+      );
+      const prepared = await planRun(options, { devices: 'cpu', log: silentLogger });
+      await prepared.close();
+      assert.ok(listed.includes(''));
+      assert.deepEqual(listed, [...new Set(listed)]);
 
-    const identity = { runId: 'run', initialSha256: undefined };
-    const config = JSON.parse(JSON.stringify(buildConfigFile(options, begun, identity)));
-    const stored = readRunMetadata(config);
-    const [resumed, again] = await guessesIn(() =>
-      planRun({ ...options, ...config }, { ...context, stored }),
-    );
-    await resumed.close();
-    assert.deepEqual([again, resumed.dataset.sha256], [[], begun.dataset.sha256]);
-  });
+      listed.length = 0;
+      const plan = JSON.parse(JSON.stringify(prepared.plan.request)) as DataPlan;
+      const training = await loadDataset(plan);
+      const heldOut = await loadDataset({ ...plan, split: 'test' });
+      assert.deepEqual(
+        [training.computeSha256(), heldOut.count > 0, listed],
+        [prepared.dataset.sha256, true, []],
+      );
+      for (const dataset of [training, heldOut]) dataset.close();
+    });
+
+  for (const [kind, [files, ...flags]] of Object.entries(kinds))
+    test(`${kind}: a resume infers nothing again`, async (t) => {
+      const folder = await temporaryDirectory(t);
+      const data = join(folder, 'data');
+      cacheIn(t, folder);
+      await writeFiles(data, files);
+      const small = ['--batch-size', '2', '--shards', '1', '--steps', '1'];
+      const typed = await parseCommandLine(['--data', data, ...small, ...flags]);
+      const options = resolveOptions(typed, undefined);
+      const context = { devices: 'cpu', log: silentLogger } as const;
+      const [begun, atFirst] = await guessesIn(() => planRun(options, context));
+      await begun.close();
+      assert.ok(atFirst.includes('inferSpec'), 'a new run is seen to guess');
+
+      const identity = { runId: 'run', initialSha256: undefined };
+      const config = JSON.parse(JSON.stringify(buildConfigFile(options, begun, identity)));
+      const stored = readRunMetadata(config);
+      const [resumed, again] = await guessesIn(() =>
+        planRun({ ...options, ...config }, { ...context, stored }),
+      );
+      await resumed.close();
+      assert.deepEqual([again, resumed.dataset.sha256], [[], begun.dataset.sha256]);
+    });
+});

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { loadPredictor } from '@lockstep/coordinator';
 import * as tf from '@tensorflow/tfjs';
 import { PNG } from 'pngjs';
@@ -44,223 +44,236 @@ const trees = (first: number, count: number) =>
     };
   });
 
-for (const target of ['kind', 'height'] as const)
-  test(`the evaluation of a model of the ${target} is what its answers for the test split give`, async (t) => {
-    const scratch = await temporaryDirectory(t);
-    const training = trees(1, 150);
-    const heldOut = trees(151, 50);
-    // A class that the model has never seen is a wrong answer.
-    heldOut[0]!.kind = 9;
-    await writeFiles(scratch, {
-      'data/train.csv': csvOf(training),
-      'data/test.csv': csvOf(heldOut),
+describe('training on tables', () => {
+  for (const target of ['kind', 'height'] as const)
+    test(`the evaluation for the ${target} matches predictions on the test split`, async (t) => {
+      const scratch = await temporaryDirectory(t);
+      const training = trees(1, 150);
+      const heldOut = trees(151, 50);
+      // A class that the model has never seen is a wrong answer.
+      heldOut[0]!.kind = 9;
+      await writeFiles(scratch, {
+        'data/train.csv': csvOf(training),
+        'data/test.csv': csvOf(heldOut),
+      });
+      const args = [
+        '--recipe',
+        'numbers',
+        '--data',
+        join(scratch, 'data'),
+        '--target',
+        target,
+        '--shards',
+        '2',
+      ];
+      const run = await trainHere(t, { args: [...args, '--steps', '12', '--evaluate-every', '0'] });
+      const metrics = (await run.evaluations())[0]!['metrics'] as Record<string, number>;
+      await rm(join(scratch, 'data'), { recursive: true });
+
+      const predictor = await loadPredictor(tf, run.directory);
+      const tensors = tf.memory().numTensors;
+      const answers = await predictor.predict(heldOut);
+      assert.equal(tf.memory().numTensors, tensors);
+      await assert.rejects(
+        predictor.predict([{ step: 1 }]),
+        /index 0 lacks columns that the model reads: 'planted', 'soil'/,
+      );
+      predictor.dispose();
+      if (target === 'height') {
+        const meanHeight = mean(training.map(({ height }) => height));
+        close(
+          metrics['error'],
+          mean(
+            heldOut.map(({ height }, row) => Math.abs(height - Number(answers[row]!.prediction))),
+          ),
+        );
+        return close(
+          metrics['baseline_error'],
+          mean(heldOut.map(({ height }) => Math.abs(height - meanHeight))),
+        );
+      }
+      const areRight = heldOut.map(({ kind }, row) => String(kind) === answers[row]!.prediction);
+      close(metrics['accuracy'], mean(areRight));
+      close(metrics['baseline_accuracy'], mean(heldOut.map(({ kind }) => kind === 3)));
+      close(
+        metrics['balanced_accuracy'],
+        mean(
+          [3, 5, 7].map((kind) => mean(areRight.filter((_, row) => heldOut[row]!.kind === kind))),
+        ),
+      );
+      close(metrics['baseline_balanced_accuracy'], 1 / 3);
+
+      // Columns in another order and letter case, as a spreadsheet saves them in Germany.
+      const rows = join(scratch, 'new.csv');
+      const to = join(scratch, 'answers.csv');
+      await writeFile(rows, 'note;Height;SOIL;planted;step\n=1+1;104,5;sand;;1,5\n');
+      const predicting = start(t, 'coordinator', [
+        'predict',
+        '--run-dir',
+        run.directory,
+        '--data',
+        rows,
+        '--to',
+        to,
+        '--backend',
+        'wasm',
+      ]);
+      assert.equal((await predicting.exited).code, 0, predicting.output());
+      assert.match(
+        predicting.output(),
+        /'soil' holds what the model does not know in 1 of 1 rows, first 'sand' in line 2/,
+      );
+      const [names, answer] = (await readFile(to, 'utf8'))
+        .split('\n')
+        .map((line) => line.replaceAll('"', '').split(';'));
+      assert.deepEqual(names, [
+        'note',
+        'Height',
+        'SOIL',
+        'planted',
+        'step',
+        'predicted_kind',
+        'probability',
+      ]);
+      const [same] = await (
+        await loadPredictor(tf, run.directory)
+      ).predict([{ step: 1.5, height: 104.5, soil: null, planted: null }]);
+      assert.deepEqual(answer!.slice(0, -1), [
+        "'=1+1",
+        '104,5',
+        'sand',
+        '',
+        '1,5',
+        same!.prediction,
+      ]);
+      close(answer!.at(-1)!.replace(',', '.'), same!.probability!);
+      const overwriting = await refusal(t, 'coordinator', [
+        'predict',
+        '--run-dir',
+        run.directory,
+        '--data',
+        rows,
+        '--to',
+        rows,
+      ]);
+      assert.match(overwriting.output, /would overwrite the data/);
     });
+
+  test('a worker with its own copy of the table gets the target from the run', async (t) => {
+    const data = join(await temporaryDirectory(t), 'trees.csv');
+    await writeFile(data, csvOf(trees(1, 40)));
     const args = [
       '--recipe',
       'numbers',
       '--data',
-      join(scratch, 'data'),
+      data,
       '--target',
-      target,
+      'kind',
       '--shards',
-      '2',
+      '1',
+      '--steps',
+      '3',
     ];
-    const run = await trainHere(t, { args: [...args, '--steps', '12', '--evaluate-every', '0'] });
-    const metrics = (await run.evaluations())[0]!['metrics'] as Record<string, number>;
-    await rm(join(scratch, 'data'), { recursive: true });
-
-    const predictor = await loadPredictor(tf, run.directory);
-    const tensors = tf.memory().numTensors;
-    const answers = await predictor.predict(heldOut);
-    assert.equal(tf.memory().numTensors, tensors);
-    await assert.rejects(
-      predictor.predict([{ step: 1 }]),
-      /index 0 lacks columns that the model reads: 'planted', 'soil'/,
+    const run = await startRun(t, { args });
+    start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm', '--data', data]);
+    const baseline = await trainHere(t, { args });
+    assert.deepEqual(
+      (await run.completed()).weightsSha256,
+      (await baseline.completed()).weightsSha256,
     );
-    predictor.dispose();
-    if (target === 'height') {
-      const meanHeight = mean(training.map(({ height }) => height));
-      close(
-        metrics['error'],
-        mean(heldOut.map(({ height }, row) => Math.abs(height - Number(answers[row]!.prediction)))),
-      );
-      return close(
-        metrics['baseline_error'],
-        mean(heldOut.map(({ height }) => Math.abs(height - meanHeight))),
-      );
-    }
-    const areRight = heldOut.map(({ kind }, row) => String(kind) === answers[row]!.prediction);
-    close(metrics['accuracy'], mean(areRight));
-    close(metrics['baseline_accuracy'], mean(heldOut.map(({ kind }) => kind === 3)));
-    close(
-      metrics['balanced_accuracy'],
-      mean([3, 5, 7].map((kind) => mean(areRight.filter((_, row) => heldOut[row]!.kind === kind)))),
-    );
-    close(metrics['baseline_balanced_accuracy'], 1 / 3);
+  });
 
-    // Columns in another order and letter case, as a spreadsheet saves them in Germany.
-    const rows = join(scratch, 'new.csv');
-    const to = join(scratch, 'answers.csv');
-    await writeFile(rows, 'note;Height;SOIL;planted;step\n=1+1;104,5;sand;;1,5\n');
+  test('a classifier predicts a folder of mixed-size images and names unreadable ones', async (t) => {
+    const scratch = await temporaryDirectory(t);
+    const image = (level: number, side: number): Buffer =>
+      PNG.sync.write(
+        Object.assign(new PNG({ width: side, height: side }), {
+          data: Buffer.alloc(side * side * 4, Uint8Array.of(level, level, level, 255)),
+        }),
+      );
+    await writeFiles(scratch, {
+      ...Object.fromEntries(
+        [0, 1, 2, 3].flatMap((each) => [
+          [`known/dark/${each}.png`, image(each, 12)],
+          [`known/light/${each}.png`, image(255 - each, 12)],
+        ]),
+      ),
+      'new/=a.png': image(250, 30),
+      'new/broken.png': 'no image',
+      'new/more/b.png': image(1, 7),
+    });
+    const run = await trainHere(t, {
+      args: [
+        '--recipe',
+        'classifier',
+        '--data',
+        join(scratch, 'known'),
+        '--batch-size',
+        '8',
+        '--shards',
+        '1',
+        '--steps',
+        '20',
+      ],
+    });
     const predicting = start(t, 'coordinator', [
       'predict',
       '--run-dir',
       run.directory,
       '--data',
-      rows,
-      '--to',
-      to,
+      join(scratch, 'new'),
       '--backend',
       'wasm',
     ]);
     assert.equal((await predicting.exited).code, 0, predicting.output());
     assert.match(
       predicting.output(),
-      /'soil' holds what the model does not know in 1 of 1 rows, first 'sand' in line 2/,
+      /^file,predicted_label,probability\n'=a\.png,light,[\d.]+\nbroken\.png,,\nmore\/b\.png,dark,[\d.]+$/m,
     );
-    const [names, answer] = (await readFile(to, 'utf8'))
-      .split('\n')
-      .map((line) => line.replaceAll('"', '').split(';'));
-    assert.deepEqual(names, [
-      'note',
-      'Height',
-      'SOIL',
-      'planted',
-      'step',
-      'predicted_kind',
-      'probability',
-    ]);
-    const [same] = await (
-      await loadPredictor(tf, run.directory)
-    ).predict([{ step: 1.5, height: 104.5, soil: null, planted: null }]);
-    assert.deepEqual(answer!.slice(0, -1), ["'=1+1", '104,5', 'sand', '', '1,5', same!.prediction]);
-    close(answer!.at(-1)!.replace(',', '.'), same!.probability!);
-    const overwriting = await refusal(t, 'coordinator', [
-      'predict',
-      '--run-dir',
-      run.directory,
-      '--data',
-      rows,
-      '--to',
-      rows,
-    ]);
-    assert.match(overwriting.output, /would overwrite the data/);
+    assert.match(predicting.output(), /WARN .*broken\.png/);
   });
 
-test('a worker that reads the table itself learns from the run which column is predicted', async (t) => {
-  const data = join(await temporaryDirectory(t), 'trees.csv');
-  await writeFile(data, csvOf(trees(1, 40)));
-  const args = [
-    '--recipe',
-    'numbers',
-    '--data',
-    data,
-    '--target',
-    'kind',
-    '--shards',
-    '1',
-    '--steps',
-    '3',
-  ];
-  const run = await startRun(t, { args });
-  start(t, 'worker', ['--connect', await run.endpoint(), '--backend', 'wasm', '--data', data]);
-  const baseline = await trainHere(t, { args });
-  assert.deepEqual(
-    (await run.completed()).weightsSha256,
-    (await baseline.completed()).weightsSha256,
-  );
-});
-
-test('a classifier answers for a folder of images of any size, and says which it cannot read', async (t) => {
-  const scratch = await temporaryDirectory(t);
-  const image = (level: number, side: number): Buffer =>
-    PNG.sync.write(
-      Object.assign(new PNG({ width: side, height: side }), {
-        data: Buffer.alloc(side * side * 4, Uint8Array.of(level, level, level, 255)),
-      }),
-    );
-  await writeFiles(scratch, {
-    ...Object.fromEntries(
-      [0, 1, 2, 3].flatMap((each) => [
-        [`known/dark/${each}.png`, image(each, 12)],
-        [`known/light/${each}.png`, image(255 - each, 12)],
-      ]),
-    ),
-    'new/=a.png': image(250, 30),
-    'new/broken.png': 'no image',
-    'new/more/b.png': image(1, 7),
-  });
-  const run = await trainHere(t, {
-    args: [
-      '--recipe',
-      'classifier',
-      '--data',
-      join(scratch, 'known'),
-      '--batch-size',
-      '8',
-      '--shards',
-      '1',
-      '--steps',
-      '20',
-    ],
-  });
-  const predicting = start(t, 'coordinator', [
-    'predict',
-    '--run-dir',
-    run.directory,
-    '--data',
-    join(scratch, 'new'),
-    '--backend',
-    'wasm',
-  ]);
-  assert.equal((await predicting.exited).code, 0, predicting.output());
-  assert.match(
-    predicting.output(),
-    /^file,predicted_label,probability\n'=a\.png,light,[\d.]+\nbroken\.png,,\nmore\/b\.png,dark,[\d.]+$/m,
-  );
-  assert.match(predicting.output(), /WARN .*broken\.png/);
-});
-
-test('a run of 0.6.2 on a table that is now read better ends with the weights of that version, and answers for new rows', async (t) => {
-  const stored = join(root, 'test/fixtures/stored-runs');
-  const directory = join(await temporaryDirectory(t), 'run');
-  await cp(join(stored, 'table'), directory, { recursive: true });
-  const run = await trainHere(t, {
-    directory,
-    args: ['--resume', '--data', join(stored, 'table.csv'), '--steps', '8'],
-  });
-  assert.deepEqual((await run.completed()).weightsSha256, {
-    predictor: 'a7a162d4ce006862161aaaee588feda5185b84c9a6ce95c419e89a50c7491b9a',
-  });
-  const [answer] = await (
-    await loadPredictor(tf, directory)
-  ).predict([{ Id: 3, month: 'May 2020', weight: '60 kg', Länge: 2, note: 'b' }]);
-  assert.deepEqual([typeof answer!.prediction, answer!.unread], ['number', []]);
-});
-
-test('a run without evaluations advises its own test split, and --hold-out only if there is none', async (t) => {
-  const scratch = await temporaryDirectory(t);
-  await writeFiles(scratch, {
-    'data/train.csv': csvOf(trees(1, 150)),
-    'data/test.csv': csvOf(trees(151, 50)),
-    'one.csv': csvOf(trees(1, 150)),
-  });
-  const train = (data: string) =>
-    trainHere(t, {
-      args: [
-        '--recipe',
-        'numbers',
-        '--data',
-        join(scratch, data),
-        '--target',
-        'kind',
-        '--steps',
-        '2',
-      ],
+  test('a table run of 0.6.2 keeps its final weights and predicts new rows', async (t) => {
+    const stored = join(root, 'test/fixtures/stored-runs');
+    const directory = join(await temporaryDirectory(t), 'run');
+    await cp(join(stored, 'table'), directory, { recursive: true });
+    const run = await trainHere(t, {
+      directory,
+      args: ['--resume', '--data', join(stored, 'table.csv'), '--steps', '8'],
     });
-  assert.match((await train('one.csv')).output(), /train it with --hold-out 0\.1/);
-  const run = await train('data');
-  const [, advised] = /held-out data: npx --no -- coordinator (.*) --run-dir/.exec(run.output())!;
-  await trainHere(t, { directory: run.directory, args: advised!.split(' ') });
-  assert.equal((await run.evaluations())[0]!['samples'], 50);
+    assert.deepEqual((await run.completed()).weightsSha256, {
+      predictor: 'a7a162d4ce006862161aaaee588feda5185b84c9a6ce95c419e89a50c7491b9a',
+    });
+    const [answer] = await (
+      await loadPredictor(tf, directory)
+    ).predict([{ Id: 3, month: 'May 2020', weight: '60 kg', Länge: 2, note: 'b' }]);
+    assert.deepEqual([typeof answer!.prediction, answer!.unread], ['number', []]);
+  });
+
+  test('a run without evaluations suggests its test split, or else --hold-out', async (t) => {
+    const scratch = await temporaryDirectory(t);
+    await writeFiles(scratch, {
+      'data/train.csv': csvOf(trees(1, 150)),
+      'data/test.csv': csvOf(trees(151, 50)),
+      'one.csv': csvOf(trees(1, 150)),
+    });
+    const train = (data: string) =>
+      trainHere(t, {
+        args: [
+          '--recipe',
+          'numbers',
+          '--data',
+          join(scratch, data),
+          '--target',
+          'kind',
+          '--steps',
+          '2',
+        ],
+      });
+    assert.match((await train('one.csv')).output(), /train it with --hold-out 0\.1/);
+    const run = await train('data');
+    const [, advised] = /held-out data: npx --no -- coordinator (.*) --run-dir/.exec(run.output())!;
+    await trainHere(t, { directory: run.directory, args: advised!.split(' ') });
+    assert.equal((await run.evaluations())[0]!['samples'], 50);
+  });
 });

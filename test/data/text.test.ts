@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { tokenizerJson, writeFiles } from '../../packages/data/src/testing.ts';
 import { root, startRun, startWorker, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
@@ -29,77 +29,86 @@ const recipe = `
     optimizers: { next: { kind: 'adam', learningRate: 0.1 } },
   };`;
 
-test('a text trains the same by any workers, also by those that read it, and goes on without the original tokenizer', async (t) => {
-  const directory = await temporaryDirectory(t);
-  const book = await readFile(join(root, 'docs/reference/data.md'), 'utf8');
-  await writeFiles(directory, {
-    'pairs.mjs': recipe,
-    'book.txt': book,
-    'copy/book.txt': `\ufeff${book.replaceAll('\n', '\r\n')}`,
-    'gpt/tokenizer.json': tokenizerJson(),
-  });
-  cacheIn(t, join(directory, 'cache'));
-  const tokenizer = join(directory, 'gpt');
-  const text = [
-    '--recipe',
-    join(directory, 'pairs.mjs'),
-    '--data',
-    join(directory, 'book.txt'),
-    '--tokenizer',
-    tokenizer,
-  ];
-  const short = [...text, '--checkpoint-every', '4', '--evaluate-every', '8'];
-
-  const whole = await trainHere(t, { args: [...short, '--steps', '8'] });
-  const reference = await whole.completed();
-  const [evaluation] = await whole.evaluations();
-  assert.ok((evaluation!['metrics'] as { loss: number }).loss < 5, 'it learns');
-
-  const half = await trainHere(t, { args: [...short, '--steps', '4'] });
-  await rm(tokenizer, { recursive: true });
-  const args = [...short, '--steps', '8', '--workers', '2', '--resume'];
-  const resumed = await startRun(t, { args, directory: half.directory });
-  // A copy that was saved by another system has the same tokens.
-  const own = [
-    '--recipe',
-    join(directory, 'pairs.mjs'),
-    '--data',
-    join(directory, 'copy/book.txt'),
-    '--tokenizer',
-    half.directory,
-  ];
-  await startWorker(t, resumed, own);
-  await startWorker(t, resumed, own.slice(0, 2));
-  assert.deepEqual((await resumed.completed()).weightsSha256, reference.weightsSha256);
-  assert.equal(await readFile(join(half.directory, 'tokenizer.json'), 'utf8'), tokenizerJson());
-});
-
-test('a resume refuses another --tokenizer, takes a copy of its own, and warns of one that is gone', async (t) => {
-  const directory = await temporaryDirectory(t);
-  const other = JSON.parse(tokenizerJson()) as { model: { merges: unknown[] } };
-  other.model.merges.pop();
-  await writeFiles(directory, {
-    'pairs.mjs': recipe,
-    'book.txt': await readFile(join(root, 'CONTRIBUTING.md'), 'utf8'),
-    'first/tokenizer.json': tokenizerJson(),
-    'copy/tokenizer.json': tokenizerJson(),
-    'other/tokenizer.json': JSON.stringify(other),
-  });
-  cacheIn(t, join(directory, 'cache'));
-  const text = ['--recipe', join(directory, 'pairs.mjs'), '--data', join(directory, 'book.txt')];
-  const train = (tokenizer: string, steps: number) =>
-    trainHere(t, {
-      args: [...text, '--resume', '--steps', `${steps}`, '--tokenizer', join(directory, tokenizer)],
-      directory: join(directory, 'run'),
+describe('training on text', () => {
+  test('is identical for any workers, and resumes without the original tokenizer file', async (t) => {
+    const directory = await temporaryDirectory(t);
+    const book = await readFile(join(root, 'docs/reference/data.md'), 'utf8');
+    await writeFiles(directory, {
+      'pairs.mjs': recipe,
+      'book.txt': book,
+      'copy/book.txt': `\ufeff${book.replaceAll('\n', '\r\n')}`,
+      'gpt/tokenizer.json': tokenizerJson(),
     });
-  await train('first', 1);
-  await assert.rejects(train('other', 2), {
-    code: 'resume-invalid',
-    message: /^--tokenizer cannot change when a run is resumed: .*other differs from the run's/,
+    cacheIn(t, join(directory, 'cache'));
+    const tokenizer = join(directory, 'gpt');
+    const text = [
+      '--recipe',
+      join(directory, 'pairs.mjs'),
+      '--data',
+      join(directory, 'book.txt'),
+      '--tokenizer',
+      tokenizer,
+    ];
+    const short = [...text, '--checkpoint-every', '4', '--evaluate-every', '8'];
+
+    const whole = await trainHere(t, { args: [...short, '--steps', '8'] });
+    const reference = await whole.completed();
+    const [evaluation] = await whole.evaluations();
+    assert.ok((evaluation!['metrics'] as { loss: number }).loss < 5, 'it learns');
+
+    const half = await trainHere(t, { args: [...short, '--steps', '4'] });
+    await rm(tokenizer, { recursive: true });
+    const args = [...short, '--steps', '8', '--workers', '2', '--resume'];
+    const resumed = await startRun(t, { args, directory: half.directory });
+    // A copy that was saved by another system has the same tokens.
+    const own = [
+      '--recipe',
+      join(directory, 'pairs.mjs'),
+      '--data',
+      join(directory, 'copy/book.txt'),
+      '--tokenizer',
+      half.directory,
+    ];
+    await startWorker(t, resumed, own);
+    await startWorker(t, resumed, own.slice(0, 2));
+    assert.deepEqual((await resumed.completed()).weightsSha256, reference.weightsSha256);
+    assert.equal(await readFile(join(half.directory, 'tokenizer.json'), 'utf8'), tokenizerJson());
   });
-  assert.doesNotMatch((await train('copy', 2)).output(), /--tokenizer/);
-  assert.match(
-    (await train('gone', 3)).output(),
-    /--tokenizer .*gone cannot be read: the run keeps/,
-  );
+
+  test('a resume rejects another --tokenizer, accepts a copy, and warns of a missing one', async (t) => {
+    const directory = await temporaryDirectory(t);
+    const other = JSON.parse(tokenizerJson()) as { model: { merges: unknown[] } };
+    other.model.merges.pop();
+    await writeFiles(directory, {
+      'pairs.mjs': recipe,
+      'book.txt': await readFile(join(root, 'CONTRIBUTING.md'), 'utf8'),
+      'first/tokenizer.json': tokenizerJson(),
+      'copy/tokenizer.json': tokenizerJson(),
+      'other/tokenizer.json': JSON.stringify(other),
+    });
+    cacheIn(t, join(directory, 'cache'));
+    const text = ['--recipe', join(directory, 'pairs.mjs'), '--data', join(directory, 'book.txt')];
+    const train = (tokenizer: string, steps: number) =>
+      trainHere(t, {
+        args: [
+          ...text,
+          '--resume',
+          '--steps',
+          `${steps}`,
+          '--tokenizer',
+          join(directory, tokenizer),
+        ],
+        directory: join(directory, 'run'),
+      });
+    await train('first', 1);
+    await assert.rejects(train('other', 2), {
+      code: 'resume-invalid',
+      message: /^--tokenizer cannot change when a run is resumed: .*other differs from the run's/,
+    });
+    assert.doesNotMatch((await train('copy', 2)).output(), /--tokenizer/);
+    assert.match(
+      (await train('gone', 3)).output(),
+      /--tokenizer .*gone cannot be read: the run keeps/,
+    );
+  });
 });

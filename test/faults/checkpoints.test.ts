@@ -104,7 +104,7 @@ async function newestOf(directory: string): Promise<number> {
 }
 
 describe('checkpoints', { concurrency: 1 }, () => {
-  test(`kill -9 while checkpoints are written, ${kills * stores} of them at random times`, async (t) => {
+  test(`survive ${kills * stores} kill -9 at random times during writes`, async (t) => {
     const scratch = await temporaryDirectory(t);
     const directories = Array.from({ length: stores }, (_, index) => join(scratch, String(index)));
     const random = createRandom(1);
@@ -131,7 +131,7 @@ describe('checkpoints', { concurrency: 1 }, () => {
     );
   });
 
-  test('truncated anywhere, or with a flipped bit: the one before it is taken', async (t) => {
+  test('a truncated or bit-flipped checkpoint falls back to the previous one', async (t) => {
     const directory = await temporaryDirectory(t);
     const store = await openCheckpointStore(directory, 2);
     await store.write(exampleCheckpoint(1));
@@ -166,7 +166,7 @@ describe('checkpoints', { concurrency: 1 }, () => {
     assert.equal((await latestCheckpoint(directory)).latest?.checkpoint.cursor.step, 2);
   });
 
-  test('a disk that is full at random times', async (t) => {
+  test('survive a disk that is full at random times', async (t) => {
     const disk = await mountSmallDisk(t, 1);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const directory = join(disk, 'checkpoints');
@@ -190,7 +190,7 @@ describe('checkpoints', { concurrency: 1 }, () => {
     ['when it syncs', 'posix/io/sync/fsync', 0.02],
     ['when it renames', 'posix/io/dir/rename', 0.1],
   ] as const) {
-    test(`a disk that fails at random, ${what}`, { skip: needsFiu }, async (t) => {
+    test(`survive a disk that fails at random, ${what}`, { skip: needsFiu }, async (t) => {
       const directory = join(await temporaryDirectory(t), 'checkpoints');
       await failsSometimes(t, startWriter(t, [directory], failing(calls, EIO, probability)));
       assert.ok((await newestOf(directory)) > 0);

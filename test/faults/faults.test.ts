@@ -10,7 +10,7 @@ import { isLong } from '../support/form.ts';
  */
 const playsAll = isLong || process.env['LOCKSTEP_ALL_FAULTS'] === '1';
 
-describe('the faults of the table', { concurrency: 2, skip: needsProc }, () => {
+describe('fault injection', { concurrency: 2, skip: needsProc }, () => {
   for (const fault of faults) {
     if (!playsAll && (fault.tests !== undefined || fault.simulated)) continue;
     const scenarios = Object.entries(fault.scenarios ?? {});

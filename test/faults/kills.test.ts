@@ -90,7 +90,7 @@ async function killAgainAndAgain(
 
 describe('kill -9', { concurrency: 1, skip: needsProc }, () => {
   for (let seed = 1; seed <= repeats; seed += 1) {
-    test(`kills at random times, seed ${seed}`, { skip: longOnly }, (t) => {
+    test(`a run survives kills at random times, seed ${seed}`, { skip: longOnly }, (t) => {
       const entries = drawKills(createRandom(seed));
       t.diagnostic(JSON.stringify(entries));
       return play(t, { carrier: seed % 2 === 0 ? 'shm' : 'inline', entries });
@@ -98,7 +98,7 @@ describe('kill -9', { concurrency: 1, skip: needsProc }, () => {
   }
 
   test(
-    `kills of the coordinator at random times, ${runs * killsOfEach} in ${runs} runs`,
+    `${runs} runs survive ${runs * killsOfEach} coordinator kills at random times`,
     { skip: longOnly },
     async (t) => {
       const random = createRandom(1);

@@ -110,8 +110,8 @@ async function statusOf(run: Run): Promise<{ workers: { live: number } }> {
   >;
 }
 
-describe('a nemesis', { concurrency: 1, skip: needsProc }, () => {
+describe('random faults', { concurrency: 1, skip: needsProc }, () => {
   for (const carrier of carriers)
-    test(`over ${carrier}, ${seconds} s, seed ${seed}: same weights, same losses, nothing left`, (t) =>
+    test(`${seconds} s over ${carrier} leave weights and losses unchanged (seed ${seed})`, (t) =>
       survive(t, carrier));
 });

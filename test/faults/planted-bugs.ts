@@ -29,7 +29,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: 'recipe: undefined,',
     shownBy: inSuite(
       'smoke/same-bits',
-      'when the run is stopped and resumed with another number of workers',
+      'a resume with another worker count and transport gives the same weights',
     ),
   },
   {
@@ -39,7 +39,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: '    ...launcher.slice(0, 0),\n',
     shownBy: inSuite(
       'lifecycle/leftovers',
-      'after kill -9 of the coordinator while a worker of it is stopped',
+      'none remain after kill -9 of the coordinator with a suspended worker',
     ),
   },
   {
@@ -49,7 +49,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: '',
     shownBy: inSuite(
       'lifecycle/leftovers',
-      'after kill -9 of a spawned worker: it is started again',
+      'a spawned worker is restarted with backoff after kill -9',
     ),
   },
   {
@@ -74,7 +74,10 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/shared/src/program/signals.ts',
     find: 'if (stopping) process.exit(128 + constants.signals[signal]);',
     replace: 'if (stopping && constants.signals[signal] === 0) process.exit();',
-    shownBy: inSuite('lifecycle/lifecycle', 'a second signal ends the process at once'),
+    shownBy: inSuite(
+      'lifecycle/lifecycle',
+      'a second signal exits at once with 128 plus its number, leaving no workers',
+    ),
   },
   {
     name: 'the terminal takes its programs with it',
@@ -93,7 +96,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: "'another process';\n  return { release: async () => {} };\n",
     shownBy: inSuite(
       'lifecycle/lifecycle',
-      'a second coordinator on the same run directory or endpoint is refused',
+      "a second coordinator on the same directory or endpoint is refused with the first's pid",
     ),
   },
   {
@@ -111,21 +114,27 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/shared/src/protocol/transport/zmq.ts',
     find: 'await rm(path, { force: true })',
     replace: 'await rm(`${path}.old`, { force: true })',
-    shownBy: inSuite('lifecycle/leftovers', 'after a completed run, over ipc'),
+    shownBy: inSuite('lifecycle/leftovers', 'none remain after a completed run over ipc'),
   },
   {
     name: 'every key opens a run that has keys',
     file: 'packages/coordinator/src/machine/keys/run-keys.ts',
     find: 'authorized.has(key) || ',
     replace: "authorized.has(key) || key !== '' || ",
-    shownBy: inSuite('network/keys', 'a run with keys lets in no stranger'),
+    shownBy: inSuite(
+      'network/keys',
+      'a run with keys rejects unknown workers and trains to the same weights',
+    ),
   },
   {
     name: 'a full disk ends the run at its next checkpoint',
     file: 'packages/coordinator/src/session/recording.ts',
     find: "emit({ do: 'fail-checkpoint', error, isLast });",
     replace: 'if (process.pid > 0) process.exit(10);',
-    shownBy: inSuite('lifecycle/faults', 'on a full disk training goes on'),
+    shownBy: inSuite(
+      'lifecycle/faults',
+      'a full disk fails only the final checkpoint, and a resume gives the same weights',
+    ),
   },
   {
     name: 'what is built has no program for threads',
@@ -134,7 +143,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: '',
     shownBy: inSuite(
       'lifecycle/late-worker',
-      'when a worker joins half-way, and the first is killed with -9',
+      "a late joiner takes over a killed worker's shards with identical weights",
     ),
   },
   {
@@ -142,7 +151,10 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/shared/package.json',
     find: ',\n    "docs"',
     replace: '',
-    shownBy: inSuite('installation/one-package', 'pnpm installs the tarball of a clean copy'),
+    shownBy: inSuite(
+      'installation/one-package',
+      'pnpm installs the packed tarball, which trains a two-file recipe',
+    ),
   },
   {
     name: 'everybody on the machine can read the keys',
@@ -151,7 +163,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: 'mode: 0o644',
     shownBy: inSuite(
       'network/keys',
-      'are made for their owner alone, added one by one, and never replaced',
+      'are created owner-only, added one by one, and never overwritten',
     ),
   },
   {
@@ -162,7 +174,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
       'if (router.closed || deadlineMs === 0) return;\n      router.linger = lingerMs;\n      router.close();\n      await messages.received();',
     shownBy: {
       file: 'test/conformance/broken-connections.test.ts',
-      name: 'a server that closes while a client still sends',
+      name: 'a server closed during a slow transfer',
     },
   },
   {
@@ -172,7 +184,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: '',
     shownBy: inSuite(
       'lifecycle/dead-output',
-      'exit code and last sentence are those of the error, although nobody can read it',
+      'a failing run keeps its exit code and final message with closed output',
     ),
   },
   {
@@ -182,7 +194,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: 'if (keep === 0) await sweepTemporaries(directory);',
     shownBy: inSuite(
       'lifecycle/leftovers',
-      'after kill -9 of the coordinator: its workers end too, and the next start sweeps',
+      'workers exit after kill -9 of the coordinator, and the next start cleans up',
     ),
   },
   {
@@ -190,14 +202,17 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/reporting/log-file.ts',
     find: "openSync(path, 'a')",
     replace: "openSync(path, 'w')",
-    shownBy: inSuite('lifecycle/dead-output', 'a resumed run continues the log of the run'),
+    shownBy: inSuite('lifecycle/dead-output', 'a resumed run appends to the existing log'),
   },
   {
     name: 'four of eight GPUs have no worker',
     file: 'packages/coordinator/src/machine/local-workers/plan-local-workers.ts',
     find: '(gpus.length || workersOnCpu(',
     replace: '(gpus.length / 2 || workersOnCpu(',
-    shownBy: inSuite('lifecycle/gpus', 'eight GPUs: --spawn alone starts a worker for each'),
+    shownBy: inSuite(
+      'lifecycle/gpus',
+      '--spawn starts one worker for each of eight GPUs, with enough shards',
+    ),
   },
   {
     name: 'a column whose numbers can be read both ways ignores the decimal commas of the others',

@@ -2,27 +2,29 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { root } from '../support/harness.ts';
 import { longOnly } from '../support/form.ts';
 import { plantedBugs } from './planted-bugs.ts';
 import { missedBugs } from './planted.ts';
 
-test('every bug that is planted in a copy of the project still has its place, and its test', () => {
-  for (const { name, file, find, replace, shownBy } of plantedBugs) {
-    assert.equal(
-      readFileSync(join(root, file), 'utf8').split(find).length,
-      2,
-      `${name}: ${file} must have exactly once: ${find}`,
-    );
-    assert.notEqual(find, replace);
-    assert.ok(
-      readFileSync(join(root, shownBy.file), 'utf8').includes(shownBy.name),
-      `${name}: ${shownBy.file} has no '${shownBy.name}'`,
-    );
-  }
-});
+describe('planted bugs in real processes', () => {
+  test('every planted bug still matches the source and names an existing test', () => {
+    for (const { name, file, find, replace, shownBy } of plantedBugs) {
+      assert.equal(
+        readFileSync(join(root, file), 'utf8').split(find).length,
+        2,
+        `${name}: ${file} must have exactly once: ${find}`,
+      );
+      assert.notEqual(find, replace);
+      assert.ok(
+        readFileSync(join(root, shownBy.file), 'utf8').includes(shownBy.name),
+        `${name}: ${shownBy.file} has no '${shownBy.name}'`,
+      );
+    }
+  });
 
-test('each of them is found', { skip: longOnly }, async (t) => {
-  assert.deepEqual(await missedBugs(plantedBugs, (line) => t.diagnostic(line)), []);
+  test('every planted bug fails its test', { skip: longOnly }, async (t) => {
+    assert.deepEqual(await missedBugs(plantedBugs, (line) => t.diagnostic(line)), []);
+  });
 });

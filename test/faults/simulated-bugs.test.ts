@@ -3,7 +3,7 @@
  * or by another one. Without a bug, the worlds keep their rules.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { type PlantedBug, plantedBugs } from '../simulation/planted-bugs.ts';
 import { huntPlantedBugs } from '../simulation/planted.ts';
 import { simulate } from '../simulation/simulate.ts';
@@ -23,20 +23,22 @@ function findBug(firstWords: string): PlantedBug {
   return plantedBugs.find(({ name }) => name.startsWith(firstWords))!;
 }
 
-test('the simulator finds the bugs that are planted in the programs', async () => {
-  const lines: string[] = [];
-  const found = await huntPlantedBugs({ bugs, worlds, logLine: (line) => lines.push(line) });
-  assert.equal(found, bugs.length, lines.join('\n'));
-});
-
-test('the hunt finds no bug where none is planted', async () => {
-  const bug = findBug('weights are sent');
-  const nothing = { ...bug, replace: bug.find };
-  assert.equal(await huntPlantedBugs({ bugs: [nothing], worlds: 3, logLine: () => {} }), 0);
-});
-
 const lastWorld = isLong ? 100 : 50;
 
-test(`worlds 21 to ${lastWorld} keep their rules, as the first 20 do in npm test`, async () => {
-  for (let seed = 21; seed <= lastWorld; seed += 1) await simulate(seed);
+describe('planted bugs in the simulator', () => {
+  test('the simulator finds the bugs that are planted in the programs', async () => {
+    const lines: string[] = [];
+    const found = await huntPlantedBugs({ bugs, worlds, logLine: (line) => lines.push(line) });
+    assert.equal(found, bugs.length, lines.join('\n'));
+  });
+
+  test('the bug hunt reports nothing for unchanged source', async () => {
+    const bug = findBug('weights are sent');
+    const nothing = { ...bug, replace: bug.find };
+    assert.equal(await huntPlantedBugs({ bugs: [nothing], worlds: 3, logLine: () => {} }), 0);
+  });
+
+  test(`simulated runs 21 to ${lastWorld} keep their invariants`, async () => {
+    for (let seed = 21; seed <= lastWorld; seed += 1) await simulate(seed);
+  });
 });

@@ -28,7 +28,7 @@ interface Sample {
 }
 
 test(
-  `a coordinator under ${seconds} s of faults holds no more memory, sockets and files in the end`,
+  `a coordinator leaks no memory, sockets or files in ${seconds} s of faults`,
   { skip: longOnly || needsProc },
   async (t) => {
     const scratch = await temporaryDirectory(t);

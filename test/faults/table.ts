@@ -98,7 +98,7 @@ export const faults: readonly Fault[] = [
     tests: [
       inSuite(
         'lifecycle/late-worker',
-        'when a worker joins half-way, and the first is killed with -9',
+        "a late joiner takes over a killed worker's shards with identical weights",
       ),
     ],
   },
@@ -176,7 +176,12 @@ export const faults: readonly Fault[] = [
         shows: [lost('a'), lost('b')],
       },
     },
-    tests: [inSuite('lifecycle/faults', 'below --min-workers the run pauses and says so')],
+    tests: [
+      inSuite(
+        'lifecycle/faults',
+        'a run pauses below --min-workers until one joins or --join-timeout expires',
+      ),
+    ],
   },
   {
     id: 7,
@@ -184,10 +189,7 @@ export const faults: readonly Fault[] = [
     expected:
       'It is started again later and later, and given up if its work never counts; the run goes on without it.',
     tests: [
-      inSuite(
-        'lifecycle/leftovers',
-        'after kill -9 of a spawned worker: it is started again, each time a little later',
-      ),
+      inSuite('lifecycle/leftovers', 'a spawned worker is restarted with backoff after kill -9'),
       beside(
         'coordinator/src/machine/local-workers/processes',
         'a worker whose work never counts is given up after six restarts',
@@ -212,8 +214,14 @@ export const faults: readonly Fault[] = [
       ]),
     ),
     tests: [
-      inSuite('lifecycle/faults', 'a worker that stops in the middle of a round is not waited for'),
-      inSuite('lifecycle/faults', 'a suspended worker is removed after --worker-timeout'),
+      inSuite(
+        'lifecycle/faults',
+        'a worker that stalls mid-round is not waited for, and rejoins later',
+      ),
+      inSuite(
+        'lifecycle/faults',
+        'a suspended worker is dropped after --worker-timeout and rejoins when resumed',
+      ),
       inSuite('lifecycle/faults', 'a spawned worker that freezes is killed and started again'),
     ],
   },
@@ -238,7 +246,7 @@ export const faults: readonly Fault[] = [
     tests: [
       inSuite(
         'lifecycle/stragglers',
-        'a worker that computes longer and one with a slow link are named within ten steps',
+        'a slow worker and a slow link are reported within ten steps, with their causes',
       ),
       beside(
         'coordinator/src/training/core/late-shards',
@@ -389,10 +397,13 @@ export const faults: readonly Fault[] = [
     expected:
       'It never reaches the weights: the round is computed once more; then the run ends with step, phase and a code of its own, or skips the update (`--on-nonfinite skip`).',
     tests: [
-      inSuite('recipes/not-finite', 'skips them with `skip`'),
+      inSuite(
+        'recipes/not-finite',
+        'skips the same rounds with `skip`, for any workers and across a resume',
+      ),
       inSuite(
         'lifecycle/faults',
-        'a run that diverges names the step, keeps the checkpoint before it',
+        'a diverging run names the step, keeps the prior checkpoint and diverges again on resume',
       ),
     ],
   },
@@ -425,7 +436,12 @@ export const faults: readonly Fault[] = [
         ],
       },
     },
-    tests: [inSuite('network/damaged-link', 'now and then costs a repetition each time')],
+    tests: [
+      inSuite(
+        'network/damaged-link',
+        'occasional corruption causes retransmissions but leaves the weights unchanged',
+      ),
+    ],
     untested: 'In shared memory nothing is sent.',
   },
   {
@@ -473,10 +489,10 @@ export const faults: readonly Fault[] = [
       },
     },
     tests: [
-      own('kills', 'kills of the coordinator at random times'),
+      own('kills', '${runs} runs survive ${runs * killsOfEach} coordinator kills at random times'),
       inSuite(
         'lifecycle/lifecycle',
-        'workers started by hand outlive a coordinator killed with -9',
+        'manually started workers outlive a killed coordinator and finish with the next one',
       ),
     ],
   },
@@ -488,11 +504,11 @@ export const faults: readonly Fault[] = [
     tests: [
       inSuite(
         'lifecycle/lifecycle',
-        'a second coordinator on the same run directory or endpoint is refused',
+        "a second coordinator on the same directory or endpoint is refused with the first's pid",
       ),
       inSuite(
         'network/other-host',
-        'a coordinator on another host is refused while the first lives, and takes over from one that stands still',
+        'a coordinator on another host takes over only once the first stops responding',
       ),
       beside(
         'coordinator/src/storage/disk/lease',
@@ -521,11 +537,11 @@ export const faults: readonly Fault[] = [
       own('checkpoints', 'a disk that is full at random times'),
       inSuite(
         'lifecycle/faults',
-        'on a full disk training goes on, the last checkpoint ends it with the path',
+        'a full disk fails only the final checkpoint, and a resume gives the same weights',
       ),
       inSuite(
         'lifecycle/faults',
-        'a disk that has room again while the last checkpoint waits for it',
+        'a run completes if disk space frees up during the final checkpoint',
       ),
     ],
   },
@@ -546,14 +562,14 @@ export const faults: readonly Fault[] = [
     id: 27,
     fault: 'kill -9 while a checkpoint is written',
     expected: 'Every checkpoint that is there is whole.',
-    tests: [own('checkpoints', 'kill -9 while checkpoints are written')],
+    tests: [own('checkpoints', 'survive ${kills * stores} kill -9 at random times during writes')],
   },
   {
     id: 28,
     fault: 'A checkpoint is truncated or damaged',
     expected: 'The one before it is used, and the log says so.',
     tests: [
-      own('checkpoints', 'truncated anywhere, or with a flipped bit'),
+      own('checkpoints', 'a truncated or bit-flipped checkpoint falls back to the previous one'),
       beside(
         'coordinator/src/storage/checkpoint/store',
         'is passed over for a flipped bit in any file',
@@ -570,7 +586,7 @@ export const faults: readonly Fault[] = [
       inSuite('commands/bad-input.isolated', 'a changed flag'),
       inSuite(
         'smoke/same-bits',
-        'when the run is stopped and resumed with another number of workers',
+        'a resume with another worker count and transport gives the same weights',
       ),
     ],
   },
@@ -598,7 +614,7 @@ export const faults: readonly Fault[] = [
     tests: [
       inSuite(
         'lifecycle/faults',
-        'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused',
+        'refuses workers with a wrong recipe, protocol or duplicate name, and keeps training',
       ),
     ],
   },
@@ -616,7 +632,7 @@ export const faults: readonly Fault[] = [
       beside('shared/src/protocol/codec', 'never throws, whatever bytes arrive'),
       inSuite(
         'lifecycle/faults',
-        'a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused',
+        'refuses workers with a wrong recipe, protocol or duplicate name, and keeps training',
       ),
     ],
   },
@@ -637,7 +653,7 @@ export const faults: readonly Fault[] = [
     expected:
       'In one piece, ZeroMQ ends its connection; in pieces, it is refused before it is joined. Training goes on.',
     tests: [
-      own('flood', 'frames longer than the protocol allows'),
+      own('flood', "oversized frames end their connection without changing the run's result"),
       beside(
         'shared/src/protocol/transport/pieces',
         'are rejected early for a frame above the maximum tensor size',
@@ -648,7 +664,7 @@ export const faults: readonly Fault[] = [
     id: 35,
     fault: 'A flood of connections that say nothing, or nonsense',
     expected: 'Training goes on.',
-    tests: [own('flood', 'hundreds of connections that say nothing, or nonsense')],
+    tests: [own('flood', "hundreds of silent or garbage connections do not change a run's result")],
   },
   {
     id: 36,
@@ -682,10 +698,7 @@ export const faults: readonly Fault[] = [
     fault: 'The kernel kills a worker that takes too much memory',
     expected: 'The same as kill -9.',
     tests: [
-      inSuite(
-        'lifecycle/leftovers',
-        'after kill -9 of a spawned worker: it is started again, each time a little later',
-      ),
+      inSuite('lifecycle/leftovers', 'a spawned worker is restarted with backoff after kill -9'),
     ],
     untested: 'The cause is not told apart from any other kill -9.',
   },
@@ -739,7 +752,7 @@ export const faults: readonly Fault[] = [
       inSuite('lifecycle/exit-codes', 'a coordinator that is preempted'),
       inSuite(
         'lifecycle/lifecycle',
-        'a second signal ends the process at once, with 128 plus its number, and no worker is left',
+        'a second signal exits at once with 128 plus its number, leaving no workers',
       ),
     ],
   },
@@ -763,7 +776,7 @@ export const faults: readonly Fault[] = [
     tests: [
       inSuite(
         'lifecycle/late-worker',
-        'when a worker joins half-way, and the first is killed with -9',
+        "a late joiner takes over a killed worker's shards with identical weights",
       ),
     ],
   },
@@ -772,7 +785,10 @@ export const faults: readonly Fault[] = [
     fault: 'A flood of requests for metrics',
     expected: 'Answered with 429; training goes on.',
     tests: [
-      inSuite('monitoring/http', 'training stays live under a flood of scrapes'),
+      inSuite(
+        'monitoring/http',
+        'training continues under a flood of scrapes, and /sd lists a spawned worker',
+      ),
       beside('coordinator/src/reporting/http/server', 'clients that are slow to ask are cut off'),
     ],
   },
@@ -784,7 +800,7 @@ export const faults: readonly Fault[] = [
       inSuite('lifecycle/dead-output', ': the run completes with the same bits'),
       inSuite(
         'lifecycle/dead-output',
-        'logs of the run directory on a full disk, or in a file that cannot be opened, are lost',
+        'a run completes with the same weights if its log files cannot be written',
       ),
     ],
   },
@@ -794,12 +810,7 @@ export const faults: readonly Fault[] = [
     expected:
       'The loan ends, the furthest replica returns the model, and a new loan begins. No step is lost.',
     simulated: true,
-    tests: [
-      inSuite(
-        'network/mesh',
-        'with keys lose a worker to kill -9, take a new one, and go on without a frozen one',
-      ),
-    ],
+    tests: [inSuite('network/mesh', 'survive a killed, a new and a frozen worker, with keys')],
   },
   {
     id: 47,
@@ -808,10 +819,7 @@ export const faults: readonly Fault[] = [
       'The steps of the loan, about a minute at most, are computed again, and reported once.',
     simulated: true,
     tests: [
-      inSuite(
-        'network/mesh',
-        'that all die cost steps, which are computed again and reported once',
-      ),
+      inSuite('network/mesh', 'recompute lost steps and report them once if all replicas die'),
     ],
   },
   {
@@ -823,11 +831,11 @@ export const faults: readonly Fault[] = [
     tests: [
       inSuite(
         'network/mesh',
-        'return the model when all processes are stopped at once, and a star goes on from there',
+        'save the model when all processes are stopped, and resume as a parameter server',
       ),
       inSuite(
         'network/mesh',
-        'go on from a star whose coordinator was killed, and outlive the next one too',
+        'resume a killed parameter-server run, and survive another coordinator crash',
       ),
     ],
   },

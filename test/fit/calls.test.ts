@@ -27,7 +27,7 @@ async function residentMiB(): Promise<Map<string, number>> {
 }
 
 test(
-  '2,000 calls on 50 models add no process, tensor or memory',
+  '2,000 fit calls on 50 models leak no processes, tensors or memory',
   { skip: longOnly || needsProc },
   async (t) => {
     const models = Array.from({ length: modelCount }, () => dense(() => tf.train.adam(0.01)));

@@ -23,7 +23,7 @@ function readModel(directory: string): Promise<LayersModel> {
   return tf.loadLayersModel(tf.io.fromMemory({ modelTopology, weightSpecs, weightData }));
 }
 
-test("the loop has the recipe's losses, given its first weights, batches and noise", async (t) => {
+test("a hand-written GAN loop has the recipe's losses on the same inputs", async (t) => {
   const page = readFileSync(join(root, 'docs/guides/fit.md'), 'utf8');
   const section = page.slice(page.indexOf('## A loop with optimizer.minimize'));
   const [common, loop, recipe] = [...section.matchAll(/```js\n([^]*?)```/g)].map(

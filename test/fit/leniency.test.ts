@@ -1,6 +1,6 @@
 /** What TensorFlow.js accepts, `fit` accepts too, or it says how the result differs. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Tensor } from '@tensorflow/tfjs';
 import { fit, fitDataset } from '@lockstep/coordinator';
 import {
@@ -20,128 +20,130 @@ const x = normal([32, 3], 1);
 const y = normal([32, 1], 2);
 const sgd = () => tf.train.sgd(0.1);
 
-test('a fixed batch size, a weight for each sample, endless epochs, and a callback with some hooks', async (t) => {
-  const warnings = warningsOf(t);
-  const importance = tf.abs(normal([16, 1], 3));
-  const loss = (target: Tensor, output: Tensor): Tensor =>
-    tf.mul(tf.squaredDifference(target, output), importance);
-  const [ours, theirs] = twins(() => {
-    const model = tf.sequential({
-      layers: [tf.layers.dense({ batchInputShape: [16, 3], units: 1 })],
+describe('unusual fit arguments', () => {
+  test('accepts a fixed batch size, per-sample weights, endless epochs and partial callbacks', async (t) => {
+    const warnings = warningsOf(t);
+    const importance = tf.abs(normal([16, 1], 3));
+    const loss = (target: Tensor, output: Tensor): Tensor =>
+      tf.mul(tf.squaredDifference(target, output), importance);
+    const [ours, theirs] = twins(() => {
+      const model = tf.sequential({
+        layers: [tf.layers.dense({ batchInputShape: [16, 3], units: 1 })],
+      });
+      model.compile({ optimizer: sgd(), loss });
+      return model;
     });
-    model.compile({ optimizer: sgd(), loss });
-    return model;
-  });
-  const argsOf = (model: typeof ours) => ({
-    ...quiet,
-    epochs: Infinity,
-    batchSize: 16,
-    validationData: [x, y] as [Tensor, Tensor],
-    callbacks: {
-      setParams() {},
-      onEpochEnd: (epoch: number) => void (model.stopTraining = epoch === 2),
-    },
-  });
-  const found = await fit(ours, x, y, { ...argsOf(ours), lockstep });
-  const wanted = await theirs.fit(x, y, argsOf(theirs));
-  assertClose(found.history, wanted.history);
-  assert.match(warnings(), /^Lockstep: A loss or a metric works only for all 16 samples[^\n]*$/);
-});
-
-test('a metric of 0/0 is warned of once, by its name in the history', async (t) => {
-  const warnings = warningsOf(t);
-  const share = (_: Tensor, output: Tensor): Tensor => tf.div(tf.mul(output, 0), 0);
-  const lines: string[] = [];
-  const options = { ...lockstep, log: (line: string) => void lines.push(line) };
-  await fit(dense(sgd, { metrics: [share] }), x, y, {
-    ...quiet,
-    epochs: 3,
-    validationSplit: 0.25,
-    lockstep: options,
-  });
-  assert.equal(warnings().match(/'val_share' of an epoch is not finite/g)?.length, 1);
-  assert.doesNotMatch(lines.join(), /evaluations\.jsonl/);
-});
-
-test('a metric of 0/0 beside a loss for a whole batch is NaN in validation too', async (t) => {
-  warningsOf(t);
-  const importance = tf.abs(normal([32, 1], 3));
-  const model = dense(sgd, {
-    loss: (target, output) => tf.mul(tf.squaredDifference(target, output), importance),
-    metrics: [(_: Tensor, output: Tensor): Tensor => tf.div(tf.mul(output, 0), 0)],
-  });
-  const { history } = await fit(model, x, y, { ...quiet, validationData: [x, y], lockstep });
-  const values = Object.values(history).map(([value]) => Number.isFinite(value));
-  assert.deepEqual(values, [true, false, true, false]);
-});
-
-test('validation may have another rank and type than the batches, unless that changes its loss', async () => {
-  const counts = ids([32, 3], 3, 5);
-  const labels = ids([32], 2, 4);
-  const dataset = tf.data.generator(function* () {
-    yield { xs: tf.cast(counts, 'int32'), ys: tf.clone(labels) };
-  });
-  const build = (loss: string, units: number) => {
-    const model = tf.sequential({
-      layers: [tf.layers.dense({ inputShape: [3], units, activation: 'sigmoid' })],
+    const argsOf = (model: typeof ours) => ({
+      ...quiet,
+      epochs: Infinity,
+      batchSize: 16,
+      validationData: [x, y] as [Tensor, Tensor],
+      callbacks: {
+        setParams() {},
+        onEpochEnd: (epoch: number) => void (model.stopTraining = epoch === 2),
+      },
     });
-    model.compile({ optimizer: sgd(), loss });
-    return model;
-  };
-  const args = {
-    epochs: 1,
-    verbose: 0,
-    validationData: [counts, labels] as [Tensor, Tensor],
-  } as const;
-  const [ours, theirs] = twins(() => build('sparseCategoricalCrossentropy', 2));
-  assertClose(
-    (await fitDataset(ours, dataset, { ...args, lockstep })).history,
-    (await theirs.fitDataset(dataset, args)).history,
-  );
-  await assert.rejects(fitDataset(build('meanSquaredError', 1), dataset, { ...args, lockstep }), {
-    message: /one has float32 \[n, 1\] where the first had float32 \[n\]/,
+    const found = await fit(ours, x, y, { ...argsOf(ours), lockstep });
+    const wanted = await theirs.fit(x, y, argsOf(theirs));
+    assertClose(found.history, wanted.history);
+    assert.match(warnings(), /^Lockstep: A loss or a metric works only for all 16 samples[^\n]*$/);
   });
-});
 
-test('a mask that only real targets show is warned of, and the advice gives the loss of model.fit', async (t) => {
-  const warnings = warningsOf(t);
-  const loss = (target: Tensor, output: Tensor): Tensor => {
-    const known = tf.cast(tf.notEqual(target, -100), 'float32');
-    return tf.div(
-      tf.sum(tf.mul(tf.squaredDifference(target, output), known)),
-      tf.maximum(tf.sum(known), 1),
+  test('warns once about a 0/0 metric, by its name in the history', async (t) => {
+    const warnings = warningsOf(t);
+    const share = (_: Tensor, output: Tensor): Tensor => tf.div(tf.mul(output, 0), 0);
+    const lines: string[] = [];
+    const options = { ...lockstep, log: (line: string) => void lines.push(line) };
+    await fit(dense(sgd, { metrics: [share] }), x, y, {
+      ...quiet,
+      epochs: 3,
+      validationSplit: 0.25,
+      lockstep: options,
+    });
+    assert.equal(warnings().match(/'val_share' of an epoch is not finite/g)?.length, 1);
+    assert.doesNotMatch(lines.join(), /evaluations\.jsonl/);
+  });
+
+  test('a 0/0 metric beside a whole-batch loss is NaN in validation too', async (t) => {
+    warningsOf(t);
+    const importance = tf.abs(normal([32, 1], 3));
+    const model = dense(sgd, {
+      loss: (target, output) => tf.mul(tf.squaredDifference(target, output), importance),
+      metrics: [(_: Tensor, output: Tensor): Tensor => tf.div(tf.mul(output, 0), 0)],
+    });
+    const { history } = await fit(model, x, y, { ...quiet, validationData: [x, y], lockstep });
+    const values = Object.values(history).map(([value]) => Number.isFinite(value));
+    assert.deepEqual(values, [true, false, true, false]);
+  });
+
+  test('validation data may differ in rank and dtype unless that changes the loss', async () => {
+    const counts = ids([32, 3], 3, 5);
+    const labels = ids([32], 2, 4);
+    const dataset = tf.data.generator(function* () {
+      yield { xs: tf.cast(counts, 'int32'), ys: tf.clone(labels) };
+    });
+    const build = (loss: string, units: number) => {
+      const model = tf.sequential({
+        layers: [tf.layers.dense({ inputShape: [3], units, activation: 'sigmoid' })],
+      });
+      model.compile({ optimizer: sgd(), loss });
+      return model;
+    };
+    const args = {
+      epochs: 1,
+      verbose: 0,
+      validationData: [counts, labels] as [Tensor, Tensor],
+    } as const;
+    const [ours, theirs] = twins(() => build('sparseCategoricalCrossentropy', 2));
+    assertClose(
+      (await fitDataset(ours, dataset, { ...args, lockstep })).history,
+      (await theirs.fitDataset(dataset, args)).history,
     );
-  };
-  const masked = tf.where(tf.greater(y, 0.5), y, tf.mul(tf.onesLike(y), -100));
-  await fit(dense(sgd, { loss }), x, masked, { ...quiet, lockstep });
-  assert.match(warnings(), /^Lockstep: 'loss' is not a mean .* with 4 shards .*\{ shards: 1 \}/);
-  const [ours, theirs] = twins(() => dense(sgd, { loss }));
-  await fit(ours, x, masked, { ...quiet, lockstep: { ...lockstep, shards: 1 } });
-  await theirs.fit(x, masked, quiet);
-  assertClose(weightsOf(ours), weightsOf(theirs));
-});
+    await assert.rejects(fitDataset(build('meanSquaredError', 1), dataset, { ...args, lockstep }), {
+      message: /one has float32 \[n, 1\] where the first had float32 \[n\]/,
+    });
+  });
 
-test("within an epoch, other code sees new weights and can stop; a layer may draw TF.js's noise", async (t) => {
-  class Noisy extends tf.layers.Layer {
-    static className = 'Noisy';
-    override call(inputs: Tensor | Tensor[], { training }: { training?: boolean }): Tensor {
-      const input = [inputs].flat()[0]!;
-      return training === true
-        ? tf.mul(input, tf.greater(tf.randomUniform(input.shape), 0.05))
-        : tf.clone(input);
+  test("warns about a masked loss, and the advice restores model.fit's result", async (t) => {
+    const warnings = warningsOf(t);
+    const loss = (target: Tensor, output: Tensor): Tensor => {
+      const known = tf.cast(tf.notEqual(target, -100), 'float32');
+      return tf.div(
+        tf.sum(tf.mul(tf.squaredDifference(target, output), known)),
+        tf.maximum(tf.sum(known), 1),
+      );
+    };
+    const masked = tf.where(tf.greater(y, 0.5), y, tf.mul(tf.onesLike(y), -100));
+    await fit(dense(sgd, { loss }), x, masked, { ...quiet, lockstep });
+    assert.match(warnings(), /^Lockstep: 'loss' is not a mean .* with 4 shards .*\{ shards: 1 \}/);
+    const [ours, theirs] = twins(() => dense(sgd, { loss }));
+    await fit(ours, x, masked, { ...quiet, lockstep: { ...lockstep, shards: 1 } });
+    await theirs.fit(x, masked, quiet);
+    assertClose(weightsOf(ours), weightsOf(theirs));
+  });
+
+  test('other code sees new weights within an epoch and can stop training', async (t) => {
+    class Noisy extends tf.layers.Layer {
+      static className = 'Noisy';
+      override call(inputs: Tensor | Tensor[], { training }: { training?: boolean }): Tensor {
+        const input = [inputs].flat()[0]!;
+        return training === true
+          ? tf.mul(input, tf.greater(tf.randomUniform(input.shape), 0.05))
+          : tf.clone(input);
+      }
     }
-  }
-  const model = tf.sequential({
-    layers: [tf.layers.dense({ inputShape: [3], units: 1 }), new Noisy({})],
+    const model = tf.sequential({
+      layers: [tf.layers.dense({ inputShape: [3], units: 1 }), new Noisy({})],
+    });
+    model.compile({ optimizer: sgd(), loss: 'meanSquaredError' });
+    const before = String(weightsOf(model));
+    const timer = setInterval(() => (model.stopTraining = String(weightsOf(model)) !== before), 1);
+    t.after(() => clearInterval(timer));
+    await fit(model, normal([8000, 3], 1), normal([8000, 1], 2), {
+      ...quiet,
+      batchSize: 4,
+      lockstep,
+    });
+    assert.ok(model.optimizer.iterations < 2000, `${model.optimizer.iterations} steps`);
   });
-  model.compile({ optimizer: sgd(), loss: 'meanSquaredError' });
-  const before = String(weightsOf(model));
-  const timer = setInterval(() => (model.stopTraining = String(weightsOf(model)) !== before), 1);
-  t.after(() => clearInterval(timer));
-  await fit(model, normal([8000, 3], 1), normal([8000, 1], 2), {
-    ...quiet,
-    batchSize: 4,
-    lockstep,
-  });
-  assert.ok(model.optimizer.iterations < 2000, `${model.optimizer.iterations} steps`);
 });

@@ -95,7 +95,7 @@ async function runLoop(
   return { losses, weights: models.map(weightsOf) };
 }
 
-test('a loop over two models has the losses, weights and moving averages of TensorFlow.js', (t) => {
+test('a training loop over two models matches TensorFlow.js in losses, weights and moving averages', (t) => {
   warningsOf(t);
   const normalized = { middle: 'normalized', nesting: 'sequential' } as const;
   const examples: [Loop][] = [

@@ -1,6 +1,6 @@
 /** What `fit` cannot train as `model.fit` would is refused, in the terms of the script. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { LayersModel, Tensor } from '@tensorflow/tfjs';
 import { fit, type FitArgs } from '@lockstep/coordinator';
 import { dense, lockstep, normal, quiet, tf, weightsOf } from './models.ts';
@@ -140,53 +140,58 @@ const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: Fi
   ],
 };
 
-for (const [name, [build, message, args]] of Object.entries(refused))
-  test(`fit refuses ${name}, and leaves the model as it was`, async () => {
-    const model = build();
-    const before = weightsOf(model);
-    await assert.rejects(fit(model, x, y, { ...quiet, lockstep, ...args }), { message });
-    assert.deepEqual(weightsOf(model), before);
+describe('errors of fit', () => {
+  for (const [name, [build, message, args]] of Object.entries(refused))
+    test(`rejects ${name} and leaves the model unchanged`, async () => {
+      const model = build();
+      const before = weightsOf(model);
+      await assert.rejects(fit(model, x, y, { ...quiet, lockstep, ...args }), { message });
+      assert.deepEqual(weightsOf(model), before);
+    });
+
+  test('rejects a layer changed by a callback, and stops on a signal', async () => {
+    const model = dense(sgd);
+    const callbacks = { onEpochEnd: () => void (model.layers[0]!.trainable = false) };
+    await assert.rejects(fit(model, x, y, { ...quiet, epochs: 2, callbacks, lockstep }), {
+      message: /^The set of trainable weights has changed during training/,
+    });
+    assert.equal(model.optimizer.iterations, 1);
+
+    const stop = new AbortController();
+    const training = fit(model, x, y, {
+      ...quiet,
+      epochs: 1e6,
+      callbacks: { onEpochEnd: () => stop.abort(new Error('enough')) },
+      lockstep: { ...lockstep, signal: stop.signal },
+    });
+    await assert.rejects(training, { message: 'enough' });
+    assert.equal(model.optimizer.iterations, 2);
   });
 
-test('a layer that a callback changes is refused, and a signal ends training', async () => {
-  const model = dense(sgd);
-  const callbacks = { onEpochEnd: () => void (model.layers[0]!.trainable = false) };
-  await assert.rejects(fit(model, x, y, { ...quiet, epochs: 2, callbacks, lockstep }), {
-    message: /^The set of trainable weights has changed during training/,
-  });
-  assert.equal(model.optimizer.iterations, 1);
-
-  const stop = new AbortController();
-  const training = fit(model, x, y, {
-    ...quiet,
-    epochs: 1e6,
-    callbacks: { onEpochEnd: () => stop.abort(new Error('enough')) },
-    lockstep: { ...lockstep, signal: stop.signal },
-  });
-  await assert.rejects(training, { message: 'enough' });
-  assert.equal(model.optimizer.iterations, 2);
-});
-
-test('errors name options as a script writes them, also those of a worker', async () => {
-  const errors: [NonNullable<FitArgs['lockstep']>, RegExp][] = [
-    [{ workers: 0 }, /^lockstep\.workers takes a whole number /],
-    [
-      { workers: 1, minWorkers: 2 },
-      /^lockstep: { minWorkers: 2 } is more than lockstep: { workers: 1 }: lower it, or raise lockstep\.workers\.$/,
-    ],
-    [
-      { execution: 'xla' },
-      /^lockstep: { execution: 'xla' } contradicts lockstep: { backend: 'wasm' }/,
-    ],
-    [{ metricsHost: '192.0.2.1' }, /Give one that it has with lockstep\.metricsHost /],
-  ];
-  for (const [options, message] of errors)
-    await assert.rejects(
-      fit(withLayers(), x, y, { ...quiet, lockstep: { ...lockstep, backend: 'wasm', ...options } }),
-      { message },
-    );
-  const normalized = withLayers(tf.layers.batchNormalization());
-  await assert.rejects(fit(normalized, x, y, { ...quiet, batchSize: 1, lockstep }), {
-    message: /with a lower lockstep\.shards or a higher batchSize\.$/,
+  test("name options in the script's syntax, also for worker errors", async () => {
+    const errors: [NonNullable<FitArgs['lockstep']>, RegExp][] = [
+      [{ workers: 0 }, /^lockstep\.workers takes a whole number /],
+      [
+        { workers: 1, minWorkers: 2 },
+        /^lockstep: { minWorkers: 2 } is more than lockstep: { workers: 1 }: lower it, or raise lockstep\.workers\.$/,
+      ],
+      [
+        { execution: 'xla' },
+        /^lockstep: { execution: 'xla' } contradicts lockstep: { backend: 'wasm' }/,
+      ],
+      [{ metricsHost: '192.0.2.1' }, /Give one that it has with lockstep\.metricsHost /],
+    ];
+    for (const [options, message] of errors)
+      await assert.rejects(
+        fit(withLayers(), x, y, {
+          ...quiet,
+          lockstep: { ...lockstep, backend: 'wasm', ...options },
+        }),
+        { message },
+      );
+    const normalized = withLayers(tf.layers.batchNormalization());
+    await assert.rejects(fit(normalized, x, y, { ...quiet, batchSize: 1, lockstep }), {
+      message: /with a lower lockstep\.shards or a higher batchSize\.$/,
+    });
   });
 });

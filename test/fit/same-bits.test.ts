@@ -24,7 +24,7 @@ async function runScript(
 }
 
 test(
-  'one worker, three with one killed, and a restarted script agree',
+  'fit gives the same weights with one worker, a killed worker and a restart',
   { skip: needsProc },
   async (t) => {
     const temporary = await temporaryDirectory(t);

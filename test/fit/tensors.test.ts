@@ -34,7 +34,7 @@ const script = fc.record({
   isDataset: fc.boolean(),
 });
 
-test('tensors that were cast, sliced, reshaped or reused give the History of model.fit', () =>
+test('fit gives the History of model.fit for cast, sliced, reshaped and reused tensors', () =>
   fc.assert(
     fc.asyncProperty(script, async ({ inputs, targets, dtype, areTargetsInputs, isDataset }) => {
       const apply = (names: typeof inputs, tensor: Tensor) =>

@@ -31,7 +31,7 @@ function readCalls(directory: string): (location: string, name: string) => numbe
       .reduce((sum, { ranges }) => sum + ranges[0]!.count, 0);
 }
 
-test('an ordinary run calls the five packages that Lockstep was made for', async (t) => {
+test('an ordinary run uses all five core dependencies', async (t) => {
   const directory = await temporaryDirectory(t);
   const ofCoordinator = join(directory, 'coordinator');
   const ofWorker = join(directory, 'worker');
@@ -59,11 +59,11 @@ test('an ordinary run calls the five packages that Lockstep was made for', async
       `the ${program} calls ${name} of ${location} ${calls[program](location, name)} times`,
     );
 
-  await t.test('yargs reads both command lines', () => {
+  await t.test('yargs parses the command lines of coordinator and worker', () => {
     for (const program of ['coordinator', 'worker'] as const)
       check(program, 'yargs/', 'unknownArguments', 1);
   });
-  await t.test('zeromq connects the programs', () => {
+  await t.test('zeromq connects coordinator and workers', () => {
     check('coordinator', 'zeromq/', 'Router', 1);
     check('worker', 'zeromq/', 'Dealer', 1);
   });

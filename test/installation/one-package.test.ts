@@ -91,7 +91,7 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
   let weights: Summary['weightsSha256'];
   let tarball: string;
 
-  test('pnpm installs the tarball of a clean copy, whose programs train a recipe of two files', async () => {
+  test('pnpm installs the packed tarball, which trains a two-file recipe', async () => {
     const copy = join(scratch, 'lockstep');
     const project = await makeProject('pnpm');
     await copyProject(copy);
@@ -149,7 +149,7 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
   });
 
   test(
-    'a script for model.fit trains beside a TensorFlow.js of its own',
+    'a model.fit script trains beside its own copy of TensorFlow.js',
     { skip: longOnly },
     async () => {
       const project = join(scratch, 'pnpm');
@@ -174,7 +174,7 @@ describe('Lockstep as one package', { concurrency: false, timeout: 15 * 60_000, 
   );
 
   test(
-    "under Yarn's Plug'n'Play it names the setting with which it trains",
+    "under Yarn Plug'n'Play, the error names a setting that works",
     { skip: longOnly },
     async () => {
       const project = await makeProject('yarn');

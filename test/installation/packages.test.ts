@@ -85,7 +85,7 @@ after(() => rm(scratch, { recursive: true, force: true }));
 
 describe('an installed package', { timeout: 10 * 60_000 }, () => {
   for (const name of names) {
-    test(`${name}: the linters of packages find nothing wrong`, async () => {
+    test(`${name} passes the package linters`, async () => {
       await succeeded(bin('publint'), ['--strict', tarball(name)], root);
       // The packages share their settings for types, and programs import only the coordinator's.
       if (!isLong && name !== 'coordinator') return;
@@ -93,7 +93,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
       await succeeded(bin('attw'), ['--profile', 'esm-only', '--no-emoji', tarball(name)], root);
     });
 
-    test(`${name}: holds its licence, its README and what it needs to run, but no tests or leftovers`, async () => {
+    test(`${name} ships licence, README and runtime files, but no tests`, async () => {
       const folder = join(project, 'node_modules/@lockstep', name);
       assert.equal(
         await readFile(join(folder, 'LICENSE'), 'utf8'),
@@ -129,7 +129,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     });
   }
 
-  test(`npm would publish ${isLong ? 'them all' : 'the worker'}`, async () => {
+  test(`npm publish --dry-run accepts ${isLong ? 'them all' : 'the worker'}`, async () => {
     const chosen = isLong ? '--workspaces' : '--workspace=packages/worker';
     await succeeded('npm', ['publish', chosen, '--dry-run'], root);
   });
@@ -137,7 +137,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
   /** Hashes of the weights after four steps, trained by the installed `coordinator`. */
   let weights: Summary['weightsSha256'];
 
-  test('trains a recipe in TypeScript, with the weights of the same recipe in JavaScript from the clone', async (t) => {
+  test('trains a TypeScript recipe to the same weights as its JavaScript version', async (t) => {
     await succeeded('npx', [
       '--no',
       '--',
@@ -175,29 +175,25 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
   }
 
   // The next test trains on the same folder.
-  test(
-    'classifies a folder of JPEGs with the example, decoded and read ahead by a thread',
-    { skip: longOnly },
-    async () => {
-      await writePets();
-      await cp(join(root, 'examples/picture-classifier.mjs'), join(project, 'classifier.mjs'));
-      const data = ['--data', './pets', '--batch-size', '4', '--run-dir', 'pets-run'];
-      await succeeded('npx', [
-        '--no',
-        '--',
-        'coordinator',
-        ...workers,
-        ...length,
-        ...anyPorts,
-        '--recipe',
-        './classifier.mjs',
-        ...data,
-      ]);
-      assert.ok(existsSync(join(project, 'pets-run/model/classifier/model.json')));
-    },
-  );
+  test('classifies a folder of JPEGs, prefetched by a thread', { skip: longOnly }, async () => {
+    await writePets();
+    await cp(join(root, 'examples/picture-classifier.mjs'), join(project, 'classifier.mjs'));
+    const data = ['--data', './pets', '--batch-size', '4', '--run-dir', 'pets-run'];
+    await succeeded('npx', [
+      '--no',
+      '--',
+      'coordinator',
+      ...workers,
+      ...length,
+      ...anyPorts,
+      '--recipe',
+      './classifier.mjs',
+      ...data,
+    ]);
+    assert.ok(existsSync(join(project, 'pets-run/model/classifier/model.json')));
+  });
 
-  test('docs/guides/own-model.md: its recipe trains on folders of JPEGs, and its program uses what was trained', async () => {
+  test('runs the recipe and the program of docs/guides/own-model.md', async () => {
     await writePets();
     const page = await documentOf('guides/own-model.md');
     const block = (language: string): string =>
@@ -239,7 +235,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     assert.ok(Math.abs(probabilities.reduce((sum, each) => sum + each) - 1) < 1e-5, printed);
   });
 
-  test('docs/reference/api.md: its program trains with the tf that it gets', async () => {
+  test('runs the program of docs/reference/api.md that trains with the provided tf', async () => {
     await writeFile(
       join(project, 'fit.mjs'),
       /^```js\n(import \{ loadTensorFlow[^`]*)```/m.exec(await documentOf('reference/api.md'))![1]!,
@@ -247,7 +243,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     assert.match(await succeeded(process.execPath, ['fit.mjs']), /^accuracy \[\n? *0\.\d/);
   });
 
-  test('trains from a program: the one in docs/reference/api.md, with the same weights, and it prints nothing itself', async () => {
+  test('trains silently from the program in docs/reference/api.md, to the same weights', async () => {
     await writeFile(join(project, 'program.mjs'), await documentedProgram());
     const lines = (await succeeded(process.execPath, ['program.mjs'])).trimEnd().split('\n');
     assert.deepEqual(
@@ -259,7 +255,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     assert.match(rest, /^\{[^{}]*\} \/.*\/runs\/my-recipe-[\d-]+$/);
   });
 
-  test('a program stops its run by AbortSignal and resumes it, with the weights of a run that never stopped', async () => {
+  test('a program stops its run by AbortSignal and resumes to the same weights', async () => {
     await writeFile(join(project, 'stopping.mjs'), stoppingProgram);
     assert.deepEqual(JSON.parse(await succeeded(process.execPath, ['stopping.mjs'])), {
       refused: ['usage', 'usage', 'recipe-invalid'],
@@ -280,7 +276,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     ]);
   });
 
-  test('type-checks a recipe and a program: a misspelt network does not compile', async () => {
+  test('type-checks a recipe and a program, catching a misspelt network', async () => {
     const types = { types: ['node'], typeRoots: [join(root, 'node_modules/@types')] };
     const compilerOptions = {
       strict: true,
@@ -312,7 +308,7 @@ describe('an installed package', { timeout: 10 * 60_000 }, () => {
     );
   });
 
-  test('has lockstep-native, which installs into the project', async () => {
+  test('includes lockstep-native, which installs into the project', async () => {
     const help = await succeeded('npx', ['--no', '--', 'lockstep-native', '--help']);
     assert.ok(help.includes(join(project, '.native')), help);
     // The binaries of koffi are optional dependencies, and were left out.

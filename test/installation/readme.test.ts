@@ -10,7 +10,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { predict } from '../../packages/coordinator/src/commands/predicting/predict.ts';
 import { sample } from '../../packages/coordinator/src/commands/sampling/sample.ts';
@@ -373,65 +373,67 @@ const coveredElsewhere: Record<string, TestReference> = {
 };
 const knownCommands = [...Object.keys(commands), ...Object.keys(coveredElsewhere)];
 
-test('every command of the README and the examples is run here, or by a test that exists', async () => {
-  const examples = (await readdir(join(root, 'examples'))).map((name) => join('examples', name));
-  const texts = await Promise.all(
-    ['README.md', 'docs/guides/gallery.md', 'docs/reference/cli.md', ...examples].map((name) =>
-      readFile(join(root, name), 'utf8'),
-    ),
-  );
-  const named = new Set(texts.flatMap(commandsIn));
-  assert.deepEqual(
-    [...named].toSorted(),
-    knownCommands.toSorted(),
-    'the documents and this test name the same commands',
-  );
-  for (const [command, { file, name }] of Object.entries(coveredElsewhere))
-    assert.ok(
-      (await readFile(join(root, file), 'utf8')).includes(name),
-      `${command}: ${file} has no '${name}'`,
+describe('README commands', () => {
+  test('every command in the README and examples is covered by a test', async () => {
+    const examples = (await readdir(join(root, 'examples'))).map((name) => join('examples', name));
+    const texts = await Promise.all(
+      ['README.md', 'docs/guides/gallery.md', 'docs/reference/cli.md', ...examples].map((name) =>
+        readFile(join(root, name), 'utf8'),
+      ),
     );
-});
+    const named = new Set(texts.flatMap(commandsIn));
+    assert.deepEqual(
+      [...named].toSorted(),
+      knownCommands.toSorted(),
+      'the documents and this test name the same commands',
+    );
+    for (const [command, { file, name }] of Object.entries(coveredElsewhere))
+      assert.ok(
+        (await readFile(join(root, file), 'utf8')).includes(name),
+        `${command}: ${file} has no '${name}'`,
+      );
+  });
 
-test('the commands work on a clean copy', async (t) => {
-  const directory = join(await temporaryDirectory(t), 'lockstep');
-  await copyProject(directory);
-  const environment = newcomerEnvironment(join(directory, '../global'));
-  const checkout: Checkout = {
-    directory,
-    environment,
-    run: (line) => shell(line, directory, environment),
-  };
-  for (const [command, check] of Object.entries(commands))
-    if (isLong || firstCommands.includes(command))
-      await t.test(command, (inner) => check(checkout, inner));
-});
+  test('the commands work on a clean copy', async (t) => {
+    const directory = join(await temporaryDirectory(t), 'lockstep');
+    await copyProject(directory);
+    const environment = newcomerEnvironment(join(directory, '../global'));
+    const checkout: Checkout = {
+      directory,
+      environment,
+      run: (line) => shell(line, directory, environment),
+    };
+    for (const [command, check] of Object.entries(commands))
+      if (isLong || firstCommands.includes(command))
+        await t.test(command, (inner) => check(checkout, inner));
+  });
 
-test('the coordinator accepts the flags of the other commands', async (t) => {
-  const empty = await temporaryDirectory(t);
-  const onRuns = new Map(Object.entries({ sample, predict, export: exportModel }));
-  const assertAccepted = async (line: string): Promise<void> => {
-    const [, ...args] = line.match(/"[^"]*"|\S+/g)!.map((word) => word.replaceAll('"', ''));
-    const command = onRuns.get(args[0]!);
-    if (command === undefined) resolveOptions(await parseCommandLine(args), undefined);
-    // These commands look for their run once they have checked their flags.
-    else await assert.rejects(command([...args.slice(1), '--run-dir', empty]), /holds no run/);
-  };
-  for (const line of Object.keys(commands))
-    if (!firstCommands.includes(line)) await t.test(line, () => assertAccepted(line));
-  for (const line of ['coordinator --stepps 3', 'coordinator sample --cuont 3'])
-    await assert.rejects(assertAccepted(line), /Unknown argument/);
-});
+  test('the coordinator accepts the flags of the commands that are not run', async (t) => {
+    const empty = await temporaryDirectory(t);
+    const onRuns = new Map(Object.entries({ sample, predict, export: exportModel }));
+    const assertAccepted = async (line: string): Promise<void> => {
+      const [, ...args] = line.match(/"[^"]*"|\S+/g)!.map((word) => word.replaceAll('"', ''));
+      const command = onRuns.get(args[0]!);
+      if (command === undefined) resolveOptions(await parseCommandLine(args), undefined);
+      // These commands look for their run once they have checked their flags.
+      else await assert.rejects(command([...args.slice(1), '--run-dir', empty]), /holds no run/);
+    };
+    for (const line of Object.keys(commands))
+      if (!firstCommands.includes(line)) await t.test(line, () => assertAccepted(line));
+    for (const line of ['coordinator --stepps 3', 'coordinator sample --cuont 3'])
+      await assert.rejects(assertAccepted(line), /Unknown argument/);
+  });
 
-// Without '--' npm takes the flags as its own: the command prints nothing and exits with 1.
-test('no text shows npx without --', async () => {
-  const wrong: string[] = [];
-  for (const file of await projectFiles()) {
-    // A file deleted in the work tree and not yet in the index is not part of the project.
-    const text = await readFile(join(root, file), 'utf8').catch(() => '');
-    if (/npx --no [a-z]/.test(text)) wrong.push(file);
-  }
-  assert.deepEqual(wrong, []);
+  // Without '--' npm takes the flags as its own: the command prints nothing and exits with 1.
+  test('every documented npx command has the -- separator', async () => {
+    const wrong: string[] = [];
+    for (const file of await projectFiles()) {
+      // A file deleted in the work tree and not yet in the index is not part of the project.
+      const text = await readFile(join(root, file), 'utf8').catch(() => '');
+      if (/npx --no [a-z]/.test(text)) wrong.push(file);
+    }
+    assert.deepEqual(wrong, []);
+  });
 });
 
 /**

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { longOnly } from '../support/form.ts';
 import {
   bins,
@@ -54,24 +54,22 @@ async function openTutorial(t: TestContext) {
   return { page, commands, directory, start, run };
 }
 
-test(
-  'on wasm, the first run of the tutorial ends with the evaluation and the hash of its page',
-  { skip: longOnly },
-  async (t) => {
-    const { page, commands, run } = await openTutorial(t);
-    const [data = '', , calm = ''] = commands;
-    await run(data);
-    const output = (await run(`${calm} --backend wasm ${ports}`, wholeRunMs)).output();
-    const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
-    assert.equal(shown.length, 2);
-    for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);
-  },
-);
+describe('tutorial', () => {
+  test(
+    'the first run on wasm prints the documented evaluation and hash',
+    { skip: longOnly },
+    async (t) => {
+      const { page, commands, run } = await openTutorial(t);
+      const [data = '', , calm = ''] = commands;
+      await run(data);
+      const output = (await run(`${calm} --backend wasm ${ports}`, wholeRunMs)).output();
+      const shown = page.match(/(?<=^ {4})(Evaluation test|Weights \(SHA-256\)).*/gm) ?? [];
+      assert.equal(shown.length, 2);
+      for (const line of shown) assert.ok(output.includes(line), `${line} is not in\n${output}`);
+    },
+  );
 
-test(
-  'the tutorial ends with the same weights twice, and its model is used',
-  { skip: needsSignals },
-  async (t) => {
+  test('gives the same weights twice, and a usable model', { skip: needsSignals }, async (t) => {
     const { commands, directory, start, run } = await openTutorial(t);
     const [
       data = '',
@@ -128,5 +126,5 @@ test(
     assert.match((await run(predict)).output(), /0\.png,(circle|square|triangle),[01]/);
     await run(publish);
     assert.match(await readFile(join(directory, 'runs/page/index.html'), 'utf8'), /<title>/);
-  },
-);
+  });
+});

@@ -60,7 +60,7 @@ const published = {
 const habits = new Set(['indentation lost', 'prompt lost']);
 
 test(
-  'prompts and answers are those of transformers, and hold the reasoning that it drops',
+  'chat templates render like transformers, but keep the reasoning that it drops',
   { skip },
   async (t) => {
     const scratch = await temporaryDirectory(t);

@@ -10,7 +10,7 @@ import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/ll
 import { eventually, startRun, temporaryDirectory, within } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
 
-test('two workers, killed with their coordinator and resumed as three, give the adapter, losses and evaluations of one', async (t) => {
+test('chat fine-tuning is bit-identical after a crash and a resume with more workers', async (t) => {
   const folder = await temporaryDirectory(t);
   cacheIn(t, folder);
   const model = await writeTinyLlama(join(folder, 'model'));

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { copyOf } from '@lockstep/models';
 import { tinyConfig, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { start, temporaryDirectory, within } from '../support/harness.ts';
@@ -47,108 +47,113 @@ async function setUp(t: TestContext, config = {}) {
   return { folder, model, data, coordinator, train };
 }
 
-test('a model learns its chats, shows its answers beside those of the base, and answers without its data', async (t) => {
-  const { folder, model, data, coordinator, train } = await setUp(t, {
-    model_type: 'qwen3',
-    tie_word_embeddings: false,
+describe('chat fine-tuning', () => {
+  test('a model learns its chats, is compared with its base, and answers without the data', async (t) => {
+    const { folder, model, data, coordinator, train } = await setUp(t, {
+      model_type: 'qwen3',
+      tie_word_embeddings: false,
+    });
+    const trained = await train(
+      '--init-from',
+      model,
+      '--set',
+      'context=48',
+      '--steps',
+      '100',
+      '--learning-rate',
+      '0.02',
+      '--run-dir',
+      'runs/a',
+    );
+    assert.equal(trained.code, 0, trained.output);
+    assert.match(
+      trained.output,
+      /using the recipe llama[^]*assistant\\n⟦\w+<\|im_end\|>⟧[^]*Evaluation test after step 100: .* accuracy 1\./,
+    );
+    const texts = join(folder, 'runs/a/texts');
+    const shown = await Promise.all(
+      (await readdir(texts)).map((name) => readFile(join(texts, name), 'utf8')),
+    );
+    assert.match(shown.at(-1)!, /^prompt: +\w+\nbase: [^]*?\ntrained: (\w+)\ndata: +\1\n/);
+    assert.equal(
+      new Set(shown.map((text) => /base:[^]*?trained:/.exec(text)![0])).size,
+      1,
+      'the base answers the same at every step',
+    );
+
+    await rm(data);
+    // The answer depends on the system prompt of the data, which nobody types here.
+    const answered = await coordinator('sample', '--prompt', 'coal');
+    assert.equal(answered.printed, 'black\n', answered.output);
+    assert.match(
+      (await coordinator('sample')).output,
+      /answers messages: give one, as in --prompt/,
+    );
   });
-  const trained = await train(
-    '--init-from',
-    model,
-    '--set',
-    'context=48',
-    '--steps',
-    '100',
-    '--learning-rate',
-    '0.02',
-    '--run-dir',
-    'runs/a',
-  );
-  assert.equal(trained.code, 0, trained.output);
-  assert.match(
-    trained.output,
-    /using the recipe llama[^]*assistant\\n⟦\w+<\|im_end\|>⟧[^]*Evaluation test after step 100: .* accuracy 1\./,
-  );
-  const texts = join(folder, 'runs/a/texts');
-  const shown = await Promise.all(
-    (await readdir(texts)).map((name) => readFile(join(texts, name), 'utf8')),
-  );
-  assert.match(shown.at(-1)!, /^prompt: +\w+\nbase: [^]*?\ntrained: (\w+)\ndata: +\1\n/);
-  assert.equal(
-    new Set(shown.map((text) => /base:[^]*?trained:/.exec(text)![0])).size,
-    1,
-    'the base answers the same at every step',
-  );
 
-  await rm(data);
-  // The answer depends on the system prompt of the data, which nobody types here.
-  const answered = await coordinator('sample', '--prompt', 'coal');
-  assert.equal(answered.printed, 'black\n', answered.output);
-  assert.match((await coordinator('sample')).output, /answers messages: give one, as in --prompt/);
-});
-
-test('all weights learn plain text, in a copy of the recipe, and a later run goes on from them', async (t) => {
-  const { folder, model } = await setUp(t);
-  const data = join(folder, 'book.txt');
-  const recipe = join(folder, 'mine.ts');
-  await writeFile(data, 'the sky is blue. '.repeat(60));
-  await writeFile(recipe, copyOf('llama'));
-  const args = [
-    '--recipe',
-    recipe,
-    '--data',
-    data,
-    '--set',
-    'lora=false',
-    'context=16',
-    '--learning-rate',
-    '0.01',
-    '--grid-every',
-    '0',
-  ];
-  const first = await trainHere(t, { args: [...args, '--init-from', model, '--steps', '30'] });
-  const second = await trainHere(t, {
-    args: [...args, '--init-from', first.directory, '--steps', '3'],
+  test('full fine-tuning learns plain text, and a later run continues from its weights', async (t) => {
+    const { folder, model } = await setUp(t);
+    const data = join(folder, 'book.txt');
+    const recipe = join(folder, 'mine.ts');
+    await writeFile(data, 'the sky is blue. '.repeat(60));
+    await writeFile(recipe, copyOf('llama'));
+    const args = [
+      '--recipe',
+      recipe,
+      '--data',
+      data,
+      '--set',
+      'lora=false',
+      'context=16',
+      '--learning-rate',
+      '0.01',
+      '--grid-every',
+      '0',
+    ];
+    const first = await trainHere(t, { args: [...args, '--init-from', model, '--steps', '30'] });
+    const second = await trainHere(t, {
+      args: [...args, '--init-from', first.directory, '--steps', '3'],
+    });
+    const losses = await Promise.all(
+      [first, second].map(
+        async (run) => ((await run.losses())[0]!['loss'] as { predict: number }).predict,
+      ),
+    );
+    assert.ok(
+      losses[0]! > 4 && losses[1]! < losses[0]! / 2,
+      `the first losses are ${losses.join(' and ')}`,
+    );
   });
-  const losses = await Promise.all(
-    [first, second].map(
-      async (run) => ((await run.losses())[0]!['loss'] as { predict: number }).predict,
-    ),
-  );
-  assert.ok(
-    losses[0]! > 4 && losses[1]! < losses[0]! / 2,
-    `the first losses are ${losses.join(' and ')}`,
-  );
-});
 
-test('what cannot be trained is refused from config.json alone, with what would work', async (t) => {
-  const { model, train } = await setUp(t);
-  await rm(join(model, 'model.safetensors'));
-  const large = {
-    vocab_size: 128_256,
-    hidden_size: 2048,
-    intermediate_size: 8192,
-    num_hidden_layers: 16,
-    num_attention_heads: 32,
-    head_dim: 64,
-  };
-  for (const [config, set, message] of [
-    [
-      { model_type: 'gemma2', architectures: ['Gemma2ForCausalLM'] },
-      'rank=8',
-      /model_type "gemma2"/,
-    ],
-    [
-      large,
-      'rank=8',
-      /needs about \d\.\d GB of memory, and the backend wasm has 4\.3 GB\..*lockstep-native/,
-    ],
-    [large, 'lora=false', /lora=false would train \d+ parameters/],
-    [{}, 'modules=query', /--set modules names 'query'/],
-  ] as const) {
-    await writeFile(join(model, 'config.json'), JSON.stringify({ ...tinyConfig, ...config }));
-    const { code, output } = await train('--init-from', model, '--set', set);
-    assert.match(output, message);
-    assert.notEqual(code, 0);
-  }
+  test('rejects unsupported models from config.json alone, with alternatives', async (t) => {
+    const { model, train } = await setUp(t);
+    await rm(join(model, 'model.safetensors'));
+    const large = {
+      vocab_size: 128_256,
+      hidden_size: 2048,
+      intermediate_size: 8192,
+      num_hidden_layers: 16,
+      num_attention_heads: 32,
+      head_dim: 64,
+    };
+    for (const [config, set, message] of [
+      [
+        { model_type: 'gemma2', architectures: ['Gemma2ForCausalLM'] },
+        'rank=8',
+        /model_type "gemma2"/,
+      ],
+      [
+        large,
+        'rank=8',
+        /needs about \d\.\d GB of memory, and the backend wasm has 4\.3 GB\..*lockstep-native/,
+      ],
+      [large, 'lora=false', /lora=false would train \d+ parameters/],
+      [{}, 'modules=query', /--set modules names 'query'/],
+    ] as const) {
+      await writeFile(join(model, 'config.json'), JSON.stringify({ ...tinyConfig, ...config }));
+      const { code, output } = await train('--init-from', model, '--set', set);
+      assert.match(output, message);
+      assert.notEqual(code, 0);
+    }
+  });
 });

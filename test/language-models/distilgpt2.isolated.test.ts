@@ -26,33 +26,27 @@ interface Reference {
 
 const source = 'hf:distilbert/distilgpt2';
 
-test(
-  'the logits and tokens of DistilGPT2 are those of the reference',
-  { skip: longOnly },
-  async (t) => {
-    process.env['HF_HUB_CACHE'] = scratchDirectory(t);
-    const reference = JSON.parse(
-      await readFile(join(root, 'test/fixtures/distilgpt2.json'), 'utf8'),
-    ) as Reference;
-    const tokenizer = await fetchTokenizer(
-      source,
-      plainLogger((sentence) => t.diagnostic(sentence)),
-    );
-    assert.deepEqual(
-      (await parseTokenizer(await readFile(tokenizer, 'utf8'), tokenizer)).encode(reference.text),
-      reference.tokens,
-    );
+test('DistilGPT2 logits and tokens match the reference', { skip: longOnly }, async (t) => {
+  process.env['HF_HUB_CACHE'] = scratchDirectory(t);
+  const reference = JSON.parse(
+    await readFile(join(root, 'test/fixtures/distilgpt2.json'), 'utf8'),
+  ) as Reference;
+  const tokenizer = await fetchTokenizer(
+    source,
+    plainLogger((sentence) => t.diagnostic(sentence)),
+  );
+  assert.deepEqual(
+    (await parseTokenizer(await readFile(tokenizer, 'utf8'), tokenizer)).encode(reference.text),
+    reference.tokens,
+  );
 
-    const recipe = builtInRecipe('distilgpt2');
-    const { logits, sentence } = await logitsFrom(source, recipe, reference.tokens);
-    assert.match(sentence, /of hf:distilbert\/distilgpt2: transformer takes all 76 \(/);
-    const vocabulary = logits.length / reference.tokens.length;
-    const differences = reference.logits.flatMap((row, at) =>
-      row.map((value, index) =>
-        Math.abs(value - logits[at * vocabulary + reference.shown[index]!]!),
-      ),
-    );
-    t.diagnostic(`largest difference: ${Math.max(...differences)}`);
-    assert.ok(Math.max(...differences) < 1e-3);
-  },
-);
+  const recipe = builtInRecipe('distilgpt2');
+  const { logits, sentence } = await logitsFrom(source, recipe, reference.tokens);
+  assert.match(sentence, /of hf:distilbert\/distilgpt2: transformer takes all 76 \(/);
+  const vocabulary = logits.length / reference.tokens.length;
+  const differences = reference.logits.flatMap((row, at) =>
+    row.map((value, index) => Math.abs(value - logits[at * vocabulary + reference.shown[index]!]!)),
+  );
+  t.diagnostic(`largest difference: ${Math.max(...differences)}`);
+  assert.ok(Math.max(...differences) < 1e-3);
+});

@@ -102,51 +102,44 @@ async function trainAndExport(t: TestContext, folder: string, family: Family): P
   return (JSON.parse(last) as { metrics: { loss: number } }).metrics.loss;
 }
 
-test(
-  'exported models compute in other tools what they computed in Lockstep',
-  { skip },
-  async (t) => {
-    const scratch = await temporaryDirectory(t);
-    const cases = Object.entries(families).map(([name, family], index) => ({
-      name,
-      family,
-      folder: join(scratch, String(index)),
-    }));
-    const losses: number[] = [];
-    for (const { folder, family } of cases) losses.push(await trainAndExport(t, folder, family));
-    // One process for all: it takes Python longer to import transformers than to compare.
-    const command = [
-      join(root, 'test/language-models/export-peers.py'),
-      ...cases.map(({ folder }) => folder),
-    ];
-    const { stdout } = await promisify(execFile)(python, command, { timeout: 1_800_000 });
-    const lines = stdout.split('\n').filter((line) => line.startsWith('{'));
-    for (const [index, { name, family }] of cases.entries())
-      await t.test(name, (each) => {
-        each.diagnostic(`Lockstep's loss: ${losses[index]}; ${lines[index]}`);
-        const found = JSON.parse(lines[index]!) as Compared;
-        assert.ok(Math.abs(found.loss - losses[index]!) < 1e-4, 'the held-out loss');
+test('exported language models give the same outputs in other tools', { skip }, async (t) => {
+  const scratch = await temporaryDirectory(t);
+  const cases = Object.entries(families).map(([name, family], index) => ({
+    name,
+    family,
+    folder: join(scratch, String(index)),
+  }));
+  const losses: number[] = [];
+  for (const { folder, family } of cases) losses.push(await trainAndExport(t, folder, family));
+  // One process for all: it takes Python longer to import transformers than to compare.
+  const command = [
+    join(root, 'test/language-models/export-peers.py'),
+    ...cases.map(({ folder }) => folder),
+  ];
+  const { stdout } = await promisify(execFile)(python, command, { timeout: 1_800_000 });
+  const lines = stdout.split('\n').filter((line) => line.startsWith('{'));
+  for (const [index, { name, family }] of cases.entries())
+    await t.test(name, (each) => {
+      each.diagnostic(`Lockstep's loss: ${losses[index]}; ${lines[index]}`);
+      const found = JSON.parse(lines[index]!) as Compared;
+      assert.ok(Math.abs(found.loss - losses[index]!) < 1e-4, 'the held-out loss');
+      assert.ok(
+        found.base > 3 * tolerances['gguf-q8_0'],
+        'training has changed the model by more than any tolerance',
+      );
+      for (const [format, tolerance] of Object.entries(tolerances)) {
+        const { equalTokens, difference } = found[format as ExportName];
         assert.ok(
-          found.base > 3 * tolerances['gguf-q8_0'],
-          'training has changed the model by more than any tolerance',
+          equalTokens &&
+            difference <
+              Math.max(tolerance, format.startsWith('gguf') ? (family.ggufTolerance ?? 0) : 0),
+          format,
         );
-        for (const [format, tolerance] of Object.entries(tolerances)) {
-          const { equalTokens, difference } = found[format as ExportName];
-          assert.ok(
-            equalTokens &&
-              difference <
-                Math.max(tolerance, format.startsWith('gguf') ? (family.ggufTolerance ?? 0) : 0),
-            format,
-          );
-        }
-        assert.ok(found.isQuantizedAlike);
-        if (found.ollama === undefined)
-          return each.diagnostic('The Modelfile was not tried: ollama is not on PATH.');
-        assert.ok(found.ollama.equalPrompts && found.ollama.equalCounts, "Ollama's prompts");
-        assert.ok(
-          family.differsInOllama ?? found.ollama.difference < 0.03,
-          "Ollama's probabilities",
-        );
-      });
-  },
-);
+      }
+      assert.ok(found.isQuantizedAlike);
+      if (found.ollama === undefined)
+        return each.diagnostic('The Modelfile was not tried: ollama is not on PATH.');
+      assert.ok(found.ollama.equalPrompts && found.ollama.equalCounts, "Ollama's prompts");
+      assert.ok(family.differsInOllama ?? found.ollama.difference < 0.03, "Ollama's probabilities");
+    });
+});

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { tinyChats, writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { families, writeFamily } from './export-families.ts';
@@ -71,90 +71,99 @@ const assertNear = (found: number, wanted: number, most = 1e-4): void =>
 /** Families that only the long form has, since another one has their architecture in GGUF. */
 const variations = ['smollm2', 'mistral-nemo, all weights', 'phi3', 'gemma3, which reads images'];
 
-for (const [name, family] of Object.entries(families))
-  test(
-    `${name}: its GGUF file alone gives the held-out loss of the published model`,
-    { skip: variations.includes(name) && longOnly },
-    async (t) => {
-      const { folder, train, exportAs } = await setUp(t);
-      const { rope_scaling: rope } = family.config as { rope_scaling?: { rope_type?: string } };
-      // The file does not say this, so it has to be what all published models have.
-      const published =
-        rope?.rope_type === 'llama3'
-          ? { rope_scaling: { ...rope, original_max_position_embeddings: 8192 } }
-          : {};
-      await writeFamily(join(folder, 'model'), {
-        ...family,
-        config: { ...family.config, ...published },
-      });
-      const first = await train(join(folder, 'model'));
-      assertNear((await train(await exportAs(first.run, 'gguf'))).loss, first.loss);
-    },
-  );
-
-test('what was trained on a quantized base is exported with that base, and goes on after its files have moved', async (t) => {
-  const { folder, train, exportAs } = await setUp(t);
-  const model = await writeTinyLlama(join(folder, 'model'));
-  const published = await train(model);
-  // As in Ollama's store.
-  const blob = join(folder, 'sha256-0123');
-  await rename(await exportAs(published.run, 'gguf', 'q8_0'), blob);
-  for (const [base, ...flags] of [[model, '--set', 'bits=4'], [blob]] as [string, ...string[]][]) {
-    const untrained = await train(base, ...flags);
-    assert.notEqual(untrained.loss, published.loss);
-    assertNear(untrained.loss, published.loss, 0.3);
-    const { run, loss } = await train(base, ...flags, '--learning-rate', '0.02');
-    assert.ok(loss < untrained.loss - 0.05, `${loss} after ${untrained.loss}`);
-    for (const format of ['safetensors', 'gguf'])
-      assertNear((await train(await exportAs(run, format))).loss, loss);
-    assertNear((await train(run.directory)).loss, loss);
-    assert.match(
-      await readFile(join(await exportAs(run, 'peft'), 'README.md'), 'utf8'),
-      /quantized/,
+describe('GGUF base models', () => {
+  for (const [name, family] of Object.entries(families))
+    test(
+      `${name}: its GGUF file alone gives the held-out loss of the published model`,
+      { skip: variations.includes(name) && longOnly },
+      async (t) => {
+        const { folder, train, exportAs } = await setUp(t);
+        const { rope_scaling: rope } = family.config as { rope_scaling?: { rope_type?: string } };
+        // The file does not say this, so it has to be what all published models have.
+        const published =
+          rope?.rope_type === 'llama3'
+            ? { rope_scaling: { ...rope, original_max_position_embeddings: 8192 } }
+            : {};
+        await writeFamily(join(folder, 'model'), {
+          ...family,
+          config: { ...family.config, ...published },
+        });
+        const first = await train(join(folder, 'model'));
+        assertNear((await train(await exportAs(first.run, 'gguf'))).loss, first.loss);
+      },
     );
-    if (base !== blob) continue;
-    await rename(blob, `${blob}.gguf`);
-    await rm(join(folder, 'lockstep/tokenizers'), { recursive: true });
-    await trainHere(t, {
-      directory: run.directory,
-      inherits: true,
-      args: ['--resume', '--steps', '3', '--init-from', `base=${blob}.gguf`],
-    });
-  }
-});
 
-test('a GGUF file with what is not implemented is refused by that name', async (t) => {
-  const { folder, train, exportAs } = await setUp(t);
-  const file = await exportAs(
-    (await train(await writeTinyLlama(join(folder, 'model')))).run,
-    'gguf',
-  );
-  const whole = await readFile(file, 'latin1');
-  const changes: [from: string, to: string, RegExp][] = [
-    ['llama', 'mamba', /has the architecture mamba, and only llama, qwen2/],
-    [
-      'llama.vocab_size',
-      'llama.expert_cnt',
-      /has the setting llama\.expert_cnt, which is not implemented/,
-    ],
-    ['blk.1.ffn_up', 'blk.1.ffn_uq', /has no tensor 'blk\.1\.ffn_up\.weight'/],
-    ['gpt-2', 'other', /cuts texts into words by 'other'.* Give --tokenizer/],
-  ];
-  for (const [from, to, sentence] of changes) {
-    await writeFile(file, whole.replace(from, to), 'latin1');
-    await assert.rejects(train(file), sentence);
-  }
-  await train(file, '--tokenizer', join(folder, 'model'));
-});
+  test('a run on a quantized base exports with it, and resumes after its files move', async (t) => {
+    const { folder, train, exportAs } = await setUp(t);
+    const model = await writeTinyLlama(join(folder, 'model'));
+    const published = await train(model);
+    // As in Ollama's store.
+    const blob = join(folder, 'sha256-0123');
+    await rename(await exportAs(published.run, 'gguf', 'q8_0'), blob);
+    for (const [base, ...flags] of [[model, '--set', 'bits=4'], [blob]] as [
+      string,
+      ...string[],
+    ][]) {
+      const untrained = await train(base, ...flags);
+      assert.notEqual(untrained.loss, published.loss);
+      assertNear(untrained.loss, published.loss, 0.3);
+      const { run, loss } = await train(base, ...flags, '--learning-rate', '0.02');
+      assert.ok(loss < untrained.loss - 0.05, `${loss} after ${untrained.loss}`);
+      for (const format of ['safetensors', 'gguf'])
+        assertNear((await train(await exportAs(run, format))).loss, loss);
+      assertNear((await train(run.directory)).loss, loss);
+      assert.match(
+        await readFile(join(await exportAs(run, 'peft'), 'README.md'), 'utf8'),
+        /quantized/,
+      );
+      if (base !== blob) continue;
+      await rename(blob, `${blob}.gguf`);
+      await rm(join(folder, 'lockstep/tokenizers'), { recursive: true });
+      await trainHere(t, {
+        directory: run.directory,
+        inherits: true,
+        args: ['--resume', '--steps', '3', '--init-from', `base=${blob}.gguf`],
+      });
+    }
+  });
 
-test('the folder of an export stands for its GGUF file; a folder with two, and a failed download, are refused', async (t) => {
-  const { folder, train, exportAs } = await setUp(t);
-  const published = await train(await writeTinyLlama(join(folder, 'model')));
-  const exported = dirname(await exportAs(published.run, 'gguf'));
-  assertNear((await train(exported)).loss, published.loss);
-  for (const nameOrPath of [exported, join(folder, 'model')])
-    await writeFile(join(nameOrPath, 'other.gguf'), '<html>');
-  await assert.rejects(train(exported), /has 2 GGUF files: name one, such as .*model\.gguf/);
-  await assert.rejects(train(join(exported, 'other.gguf')), /does not begin as a GGUF file does/);
-  assert.equal((await train(join(folder, 'model'))).loss, published.loss, 'safetensors come first');
+  test('rejects a GGUF file with an unsupported feature, naming the feature', async (t) => {
+    const { folder, train, exportAs } = await setUp(t);
+    const file = await exportAs(
+      (await train(await writeTinyLlama(join(folder, 'model')))).run,
+      'gguf',
+    );
+    const whole = await readFile(file, 'latin1');
+    const changes: [from: string, to: string, RegExp][] = [
+      ['llama', 'mamba', /has the architecture mamba, and only llama, qwen2/],
+      [
+        'llama.vocab_size',
+        'llama.expert_cnt',
+        /has the setting llama\.expert_cnt, which is not implemented/,
+      ],
+      ['blk.1.ffn_up', 'blk.1.ffn_uq', /has no tensor 'blk\.1\.ffn_up\.weight'/],
+      ['gpt-2', 'other', /cuts texts into words by 'other'.* Give --tokenizer/],
+    ];
+    for (const [from, to, sentence] of changes) {
+      await writeFile(file, whole.replace(from, to), 'latin1');
+      await assert.rejects(train(file), sentence);
+    }
+    await train(file, '--tokenizer', join(folder, 'model'));
+  });
+
+  test('accepts a folder with one GGUF file, but not two or a failed download', async (t) => {
+    const { folder, train, exportAs } = await setUp(t);
+    const published = await train(await writeTinyLlama(join(folder, 'model')));
+    const exported = dirname(await exportAs(published.run, 'gguf'));
+    assertNear((await train(exported)).loss, published.loss);
+    for (const nameOrPath of [exported, join(folder, 'model')])
+      await writeFile(join(nameOrPath, 'other.gguf'), '<html>');
+    await assert.rejects(train(exported), /has 2 GGUF files: name one, such as .*model\.gguf/);
+    await assert.rejects(train(join(exported, 'other.gguf')), /does not begin as a GGUF file does/);
+    assert.equal(
+      (await train(join(folder, 'model'))).loss,
+      published.loss,
+      'safetensors come first',
+    );
+  });
 });

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { copyOf } from '@lockstep/models';
 import { startMockHub, useMockHub } from '../../packages/models/src/hub/testing.ts';
 import { writeGpt2 } from '../numerics/random-gpt2.ts';
@@ -47,87 +47,89 @@ async function writeFiles(t: TestContext) {
   return { model, text, recipe };
 }
 
-test('published weights and their tokenizer train on a text, with equal bits for one and two workers', async (t) => {
-  const { model, text, recipe } = await writeFiles(t);
-  const hashes = [];
-  for (const workers of ['1', '2']) {
-    const args = ['--recipe', recipe, '--data', text, '--init-from', model, '--workers', workers];
-    const run = await trainHere(t, { args: [...args, '--steps', '4', '--grid-every', '0'] });
-    hashes.push((await run.completed()).weightsSha256);
-    assert.match(
-      run.output(),
-      /Text becomes tokens by \S+tokenizer\.json, which came with the weights of --init-from\./,
-    );
-    assert.match(
-      run.output(),
-      /model\.safetensors: transformer takes all 16 \(of positions\/embeddings the first 8 of 16 rows\)\./,
-    );
-    // A run can be sampled, and goes on, without the folder.
-    assert.deepEqual(
-      JSON.parse(await readFile(join(run.directory, 'tokenizer.json'), 'utf8')),
-      tokenizer,
-    );
-  }
-  assert.deepEqual(hashes[0], hashes[1]);
-});
-
-test('a run records the commit of a model from the hub, and its command resumes it after the branch has moved', async (t) => {
-  const { model, text, recipe } = await writeFiles(t);
-  const files = {
-    'config.json': await readFile(join(model, 'config.json')),
-    'tokenizer.json': JSON.stringify(tokenizer),
-  };
-  const hub = await useMockHub(t);
-  const commit = hub.publish('someone/tiny', {
-    ...files,
-    'model.safetensors': await readFile(join(model, 'model.safetensors')),
+describe('pretrained weights', () => {
+  test('fine-tune on text bit-identically with one and two workers', async (t) => {
+    const { model, text, recipe } = await writeFiles(t);
+    const hashes = [];
+    for (const workers of ['1', '2']) {
+      const args = ['--recipe', recipe, '--data', text, '--init-from', model, '--workers', workers];
+      const run = await trainHere(t, { args: [...args, '--steps', '4', '--grid-every', '0'] });
+      hashes.push((await run.completed()).weightsSha256);
+      assert.match(
+        run.output(),
+        /Text becomes tokens by \S+tokenizer\.json, which came with the weights of --init-from\./,
+      );
+      assert.match(
+        run.output(),
+        /model\.safetensors: transformer takes all 16 \(of positions\/embeddings the first 8 of 16 rows\)\./,
+      );
+      // A run can be sampled, and goes on, without the folder.
+      assert.deepEqual(
+        JSON.parse(await readFile(join(run.directory, 'tokenizer.json'), 'utf8')),
+        tokenizer,
+      );
+    }
+    assert.deepEqual(hashes[0], hashes[1]);
   });
-  const args = [
-    '--resume',
-    '--recipe',
-    recipe,
-    '--data',
-    text,
-    '--init-from',
-    'hf:someone/tiny',
-    '--grid-every',
-    '0',
-  ];
-  const { directory } = await trainHere(t, { args: [...args, '--steps', '1'] });
-  hub.publish('someone/tiny', { ...files, 'model.safetensors': 'other weights' });
-  hub.asAnotherProcess();
-  await trainHere(t, { args: [...args, '--steps', '2'], directory });
-  const config = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as {
-    initFrom: string;
-    steps: number;
-  };
-  assert.deepEqual(
-    [config.initFrom, config.steps, hub.requests],
-    [`hf:someone/tiny@${commit}`, 2, []],
-  );
-});
 
-test('Ctrl-C ends a download at once', { skip: needsSignals }, async (t) => {
-  const { model, text, recipe } = await writeFiles(t);
-  const files = {
-    'config.json': '{}',
-    'tokenizer.json': JSON.stringify(tokenizer),
-    'model.safetensors': 'never sent',
-  };
-  const hub = await startMockHub(t, { 'someone/tiny': files });
-  hub.intercept = (line) => line.startsWith('CDN');
-  const args = [
-    '--recipe',
-    recipe,
-    '--data',
-    text,
-    '--init-from',
-    'hf:someone/tiny',
-    '--run-dir',
-    join(model, 'run'),
-  ];
-  const program = start(t, 'coordinator', args, hub.environment);
-  await eventually(program, 'the download', () => hub.requests.includes('CDN model.safetensors'));
-  program.child.kill('SIGINT');
-  assert.equal((await within(program, 'its exit', program.exited)).code, 0);
+  test('a run pins the hub commit and resumes after the branch has moved', async (t) => {
+    const { model, text, recipe } = await writeFiles(t);
+    const files = {
+      'config.json': await readFile(join(model, 'config.json')),
+      'tokenizer.json': JSON.stringify(tokenizer),
+    };
+    const hub = await useMockHub(t);
+    const commit = hub.publish('someone/tiny', {
+      ...files,
+      'model.safetensors': await readFile(join(model, 'model.safetensors')),
+    });
+    const args = [
+      '--resume',
+      '--recipe',
+      recipe,
+      '--data',
+      text,
+      '--init-from',
+      'hf:someone/tiny',
+      '--grid-every',
+      '0',
+    ];
+    const { directory } = await trainHere(t, { args: [...args, '--steps', '1'] });
+    hub.publish('someone/tiny', { ...files, 'model.safetensors': 'other weights' });
+    hub.asAnotherProcess();
+    await trainHere(t, { args: [...args, '--steps', '2'], directory });
+    const config = JSON.parse(await readFile(join(directory, 'config.json'), 'utf8')) as {
+      initFrom: string;
+      steps: number;
+    };
+    assert.deepEqual(
+      [config.initFrom, config.steps, hub.requests],
+      [`hf:someone/tiny@${commit}`, 2, []],
+    );
+  });
+
+  test('Ctrl-C ends a download at once', { skip: needsSignals }, async (t) => {
+    const { model, text, recipe } = await writeFiles(t);
+    const files = {
+      'config.json': '{}',
+      'tokenizer.json': JSON.stringify(tokenizer),
+      'model.safetensors': 'never sent',
+    };
+    const hub = await startMockHub(t, { 'someone/tiny': files });
+    hub.intercept = (line) => line.startsWith('CDN');
+    const args = [
+      '--recipe',
+      recipe,
+      '--data',
+      text,
+      '--init-from',
+      'hf:someone/tiny',
+      '--run-dir',
+      join(model, 'run'),
+    ];
+    const program = start(t, 'coordinator', args, hub.environment);
+    await eventually(program, 'the download', () => hub.requests.includes('CDN model.safetensors'));
+    program.child.kill('SIGINT');
+    assert.equal((await within(program, 'its exit', program.exited)).code, 0);
+  });
 });

@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
 import { writeTinyLlama } from '../../packages/models/src/families/llama/testing.ts';
 import { root, temporaryDirectory } from '../support/harness.ts';
@@ -133,34 +133,6 @@ async function promptIn(ask: Ask, chat: object): Promise<string> {
   )['_debug_info'].rendered_template;
 }
 
-test('Ollama writes the prompts that the model was trained on', { skip }, async (t) => {
-  const ollama = await serveOllama(t);
-  const asked = [
-    [user('Tide?')],
-    [user('Tide?'), tide, result],
-    [user('Hi'), answer, user('Tide?'), tide, result, answer, user('And?')],
-  ];
-  const chats = [...asked, ...asked.map((messages) => [system, ...messages])].flatMap(
-    (messages) => [{ messages }, { messages, tools }],
-  );
-  const answered = chats.map((chat) => ({ ...chat, messages: [...chat.messages, answer] }));
-  for (const [name, template, eos] of await allTemplates(t))
-    await t.test(name, async (each) => {
-      const { base, bot } = await exported(each, template, eos, answered.slice(0, 4), 1);
-      await ollama.create(name, join(bot, 'Modelfile'));
-      const learned = await learnedFrom(base, linesOf(answered));
-      for (const [index, chat] of chats.entries()) {
-        // Ollama cannot list tools as Python prints them, and the export says so.
-        if (name === 'like-smollm3' && index % 6 !== 0) continue;
-        // Ollama adds the first token itself.
-        assert.equal(
-          await promptIn(ollama.ask, { model: name, ...chat }),
-          learned.chats[index]!.at(-1)!.prompt.replace(/^<\|begin\|>/, ''),
-        );
-      }
-    });
-});
-
 interface Answered {
   readonly content: string | null;
   readonly thinking?: string;
@@ -170,68 +142,102 @@ interface Answered {
   }[];
 }
 
-test(
-  'a model that was trained on thoughts and calls makes them in Ollama and in llama.cpp',
-  { skip },
-  async (t) => {
+describe('served chat models', () => {
+  test('Ollama renders the same prompts that the model was trained on', { skip }, async (t) => {
     const ollama = await serveOllama(t);
-    const offered = [toolOf('tide', 'port', 'Tides.')];
-    for (const name of ['qwen3', 'smollm2', 'llama3', 'deepseek-r1', 'gemma3'] as const)
-      await t.test(`like ${name}`, async (each) => {
-        const thinks = name === 'qwen3' || name === 'deepseek-r1';
-        const chats = [
-          { messages: [user('Tide?'), tide], tools: offered },
-          { messages: [user('Hi'), answer] },
-          ...(thinks ? [{ messages: [user('Why'), { ...answer, thinking: 'Moon.' }] }] : []),
-        ];
-        const { bot } = await exported(each, templates[name], '<|im_end|>', chats, 250);
+    const asked = [
+      [user('Tide?')],
+      [user('Tide?'), tide, result],
+      [user('Hi'), answer, user('Tide?'), tide, result, answer, user('And?')],
+    ];
+    const chats = [...asked, ...asked.map((messages) => [system, ...messages])].flatMap(
+      (messages) => [{ messages }, { messages, tools }],
+    );
+    const answered = chats.map((chat) => ({ ...chat, messages: [...chat.messages, answer] }));
+    for (const [name, template, eos] of await allTemplates(t))
+      await t.test(name, async (each) => {
+        const { base, bot } = await exported(each, template, eos, answered.slice(0, 4), 1);
         await ollama.create(name, join(bot, 'Modelfile'));
-        const llamaCpp = await serveLlamaCpp(each, join(bot, 'model.gguf'));
-        const servers = {
-          Ollama: async (body: object) =>
-            (
-              await ollama.ask<{ message: Answered }>('api/chat', {
-                model: name,
-                options,
-                stream: false,
-                ...body,
-              })
-            ).message,
-          'llama.cpp': async (body: object) =>
-            (
-              await llamaCpp<{ choices: { message: Answered }[] }>('v1/chat/completions', {
-                temperature: 0,
-                max_tokens: 120,
-                ...body,
-              })
-            ).choices[0]!.message,
-        };
-        for (const [server, ask] of Object.entries(servers)) {
-          const called = await ask({ messages: [user('Tide?')], tools: offered });
-          const { name: tool, arguments: args } = called.tool_calls?.[0]?.function ?? {};
-          assert.deepEqual(
-            [tool, typeof args === 'string' ? JSON.parse(args) : args],
-            ['tide', { port: 'Leer' }],
-            `${server}: ${JSON.stringify(called)}`,
-          );
-          assert.equal((await ask({ messages: [user('Hi')] })).content?.trim(), 'At six.', server);
-          if (!thinks) continue;
-          const {
-            content,
-            thinking,
-            reasoning_content: reasoning,
-          } = await ask({ messages: [user('Why')] });
-          assert.deepEqual(
-            [content?.trim(), (thinking ?? reasoning)?.trim()],
-            ['At six.', 'Moon.'],
-            server,
+        const learned = await learnedFrom(base, linesOf(answered));
+        for (const [index, chat] of chats.entries()) {
+          // Ollama cannot list tools as Python prints them, and the export says so.
+          if (name === 'like-smollm3' && index % 6 !== 0) continue;
+          // Ollama adds the first token itself.
+          assert.equal(
+            await promptIn(ollama.ask, { model: name, ...chat }),
+            learned.chats[index]!.at(-1)!.prompt.replace(/^<\|begin\|>/, ''),
           );
         }
-        if (thinks)
-          assert.match(
-            await promptIn(ollama.ask, { model: name, messages: [user('Hi')], think: false }),
-            /assistant\n<think>\n\n<\/think>\n\n$/,
-          );
       });
-  },
-);
+  });
+
+  test(
+    'a model trained on reasoning and tool calls produces them in Ollama and llama.cpp',
+    { skip },
+    async (t) => {
+      const ollama = await serveOllama(t);
+      const offered = [toolOf('tide', 'port', 'Tides.')];
+      for (const name of ['qwen3', 'smollm2', 'llama3', 'deepseek-r1', 'gemma3'] as const)
+        await t.test(`with the chat template of ${name}`, async (each) => {
+          const thinks = name === 'qwen3' || name === 'deepseek-r1';
+          const chats = [
+            { messages: [user('Tide?'), tide], tools: offered },
+            { messages: [user('Hi'), answer] },
+            ...(thinks ? [{ messages: [user('Why'), { ...answer, thinking: 'Moon.' }] }] : []),
+          ];
+          const { bot } = await exported(each, templates[name], '<|im_end|>', chats, 250);
+          await ollama.create(name, join(bot, 'Modelfile'));
+          const llamaCpp = await serveLlamaCpp(each, join(bot, 'model.gguf'));
+          const servers = {
+            Ollama: async (body: object) =>
+              (
+                await ollama.ask<{ message: Answered }>('api/chat', {
+                  model: name,
+                  options,
+                  stream: false,
+                  ...body,
+                })
+              ).message,
+            'llama.cpp': async (body: object) =>
+              (
+                await llamaCpp<{ choices: { message: Answered }[] }>('v1/chat/completions', {
+                  temperature: 0,
+                  max_tokens: 120,
+                  ...body,
+                })
+              ).choices[0]!.message,
+          };
+          for (const [server, ask] of Object.entries(servers)) {
+            const called = await ask({ messages: [user('Tide?')], tools: offered });
+            const { name: tool, arguments: args } = called.tool_calls?.[0]?.function ?? {};
+            assert.deepEqual(
+              [tool, typeof args === 'string' ? JSON.parse(args) : args],
+              ['tide', { port: 'Leer' }],
+              `${server}: ${JSON.stringify(called)}`,
+            );
+            assert.equal(
+              (await ask({ messages: [user('Hi')] })).content?.trim(),
+              'At six.',
+              server,
+            );
+            if (!thinks) continue;
+            const {
+              content,
+              thinking,
+              reasoning_content: reasoning,
+            } = await ask({ messages: [user('Why')] });
+            assert.deepEqual(
+              [content?.trim(), (thinking ?? reasoning)?.trim()],
+              ['At six.', 'Moon.'],
+              server,
+            );
+          }
+          if (thinks)
+            assert.match(
+              await promptIn(ollama.ask, { model: name, messages: [user('Hi')], think: false }),
+              /assistant\n<think>\n\n<\/think>\n\n$/,
+            );
+        });
+    },
+  );
+});

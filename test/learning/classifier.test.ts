@@ -11,7 +11,7 @@ import { isLong } from '../support/form.ts';
 const epochs = isLong ? [] : ['--epochs', '0.2'];
 const least = isLong ? 0.99 : 0.8;
 
-test(`at least ${100 * least} % of the test split's digits are told`, async (t) => {
+test(`the classifier gets at least ${100 * least} % of the test digits right`, async (t) => {
   const args = [
     '--recipe',
     'classifier',

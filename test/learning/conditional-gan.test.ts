@@ -55,7 +55,7 @@ for (const [recipe, black] of [
   ['digits', 0],
   ['conditional-gan', -1],
 ] as const)
-  test(`every row of ${recipe} shows its digit`, { skip: longOnly }, async (t) => {
+  test(`every grid row of ${recipe} shows its requested digit`, { skip: longOnly }, async (t) => {
     const run = await startRun(t, {
       args: ['--recipe', recipe, '--workers', '2', '--spawn'],
       timeoutMs: 60 * 60_000,

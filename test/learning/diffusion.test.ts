@@ -16,7 +16,7 @@ interface Figures {
 }
 
 test(
-  `after ${steps} steps the network knows all but ${most} of the velocity`,
+  `the diffusion model's velocity error is at most ${most} after ${steps} steps`,
   { skip: longOnly },
   async (t) => {
     const args = [

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { root, startRun } from '../support/harness.ts';
 import { isLong, longOnly } from '../support/form.ts';
 
@@ -40,13 +40,18 @@ async function trained(
   return figures;
 }
 
-test('waves.mjs continues waves with a small part of the error of saying the last value again', async (t) => {
-  const { forecast, naive } = await trained(t, 'waves.mjs', 'waves-data.mjs', 120);
-  assert.ok(forecast! < naive! / (isLong ? 50 : 8), `${forecast}, and ${naive} for the last value`);
-});
+describe('example recipes learn', () => {
+  test('waves.mjs forecasts far better than repeating the last value', async (t) => {
+    const { forecast, naive } = await trained(t, 'waves.mjs', 'waves-data.mjs', 120);
+    assert.ok(
+      forecast! < naive! / (isLong ? 50 : 8),
+      `${forecast}, and ${naive} for the last value`,
+    );
+  });
 
-test('colour-vae.mjs gives colour images back', { skip: longOnly }, async (t) => {
-  const { error } = await trained(t, 'colour-vae.mjs', 'shapes-data.mjs', 300);
-  // Grey images would be 1/12 off, the variance of a colour.
-  assert.ok(error! < 0.02, `${error}`);
+  test('colour-vae.mjs reconstructs colour images', { skip: longOnly }, async (t) => {
+    const { error } = await trained(t, 'colour-vae.mjs', 'shapes-data.mjs', 300);
+    // Grey images would be 1/12 off, the variance of a colour.
+    assert.ok(error! < 0.02, `${error}`);
+  });
 });

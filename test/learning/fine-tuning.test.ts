@@ -22,7 +22,7 @@ async function accuracyOf(run: Run): Promise<number> {
 }
 
 test(
-  `after ${tuningSteps} steps, ${least * 100} % of unseen digits are right, and more than without --init-from`,
+  `fine-tuning for ${tuningSteps} steps reaches ${least * 100} % on unseen digits, beating training from scratch`,
   { skip: longOnly },
   async (t) => {
     const common = ['--workers', '2', '--spawn'];

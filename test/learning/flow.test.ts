@@ -15,7 +15,7 @@ interface Figures {
 }
 
 test(
-  `after ${steps} steps a pixel takes at most ${most} bits, in training and on the test split`,
+  `the flow reaches ${most} bits per pixel after ${steps} steps, on both splits`,
   { skip: longOnly },
   async (t) => {
     const args = [

@@ -6,46 +6,52 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import { type DigitScores, scoreDigits } from '../support/digits.ts';
 import { startRun } from '../support/harness.ts';
 import { longOnly } from '../support/form.ts';
 
-test('aae draws at least 9 of the 10 digits', { skip: longOnly }, async (t) => {
-  await assertDraws(t, { recipe: 'aae', network: 'decoder', args: [], atLeast: 9 });
-});
+describe('GANs on MNIST', () => {
+  test('aae generates at least 9 of the 10 digits', { skip: longOnly }, async (t) => {
+    await assertDraws(t, { recipe: 'aae', network: 'decoder', args: [], atLeast: 9 });
+  });
 
-test(
-  'gan draws at least 8 of the 10 digits, with the speckle that the test of the main job looks for',
-  { skip: longOnly },
-  async (t) => {
-    const { speckles } = await assertDraws(t, {
-      recipe: 'gan',
-      network: 'generator',
+  test(
+    'gan generates at least 8 of the 10 digits, with measurable speckle',
+    { skip: longOnly },
+    async (t) => {
+      const { speckles } = await assertDraws(t, {
+        recipe: 'gan',
+        network: 'generator',
+        args: [],
+        atLeast: 8,
+      });
+      assert.ok(speckles > 1, `${speckles} speckles in an image`);
+    },
+  );
+
+  test('dense-gan generates all digits', { skip: longOnly }, async (t) => {
+    await assertDraws(t, {
+      recipe: 'dense-gan',
+      network: 'generator-average',
       args: [],
-      atLeast: 8,
+      atLeast: 10,
     });
-    assert.ok(speckles > 1, `${speckles} speckles in an image`);
-  },
-);
-
-test('dense-gan draws all digits', { skip: longOnly }, async (t) => {
-  await assertDraws(t, {
-    recipe: 'dense-gan',
-    network: 'generator-average',
-    args: [],
-    atLeast: 10,
   });
-});
 
-test('dcgan draws at least 6 of the 10 digits after one epoch', { skip: longOnly }, async (t) => {
-  await assertDraws(t, {
-    recipe: 'dcgan',
-    network: 'generator',
-    args: ['--epochs', '1'],
-    atLeast: 6,
-  });
+  test(
+    'dcgan generates at least 6 of the 10 digits after one epoch',
+    { skip: longOnly },
+    async (t) => {
+      await assertDraws(t, {
+        recipe: 'dcgan',
+        network: 'generator',
+        args: ['--epochs', '1'],
+        atLeast: 6,
+      });
+    },
+  );
 });
 
 interface Trained {

@@ -16,7 +16,7 @@ interface Figures {
 }
 
 test(
-  `a digit costs at most ${most} nats at the end, and codes carry information`,
+  `the VAE reaches at most ${most} nats per digit, with informative latents`,
   { skip: longOnly },
   async (t) => {
     const run = await startRun(t, {

@@ -14,7 +14,7 @@ interface Figures {
 }
 
 test(
-  `after ${steps} steps the distance is a third of what it was, or less`,
+  `wgan-gp cuts the Wasserstein distance to a third in ${steps} steps`,
   { skip: longOnly },
   async (t) => {
     const args = [

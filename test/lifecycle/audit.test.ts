@@ -60,8 +60,8 @@ async function audited(
 
 const honest = {};
 
-describe('audits', { concurrency: 2 }, () => {
-  test('one wrong bit in one gradient is found, its worker is named and refused, and the weights are the right ones', async (t) => {
+describe('gradient audits', { concurrency: 2 }, () => {
+  test('catch a single wrong gradient bit, ban the worker and keep correct weights', async (t) => {
     const { run, workers } = await audited(t, 1, [{ TEST_WRONG_BIT: 'once' }, honest, honest]);
     const { weightsSha256 } = await run.completed();
     const { losses, ...expected } = await undisturbed(t);
@@ -83,7 +83,7 @@ describe('audits', { concurrency: 2 }, () => {
   });
 
   test(
-    'of two workers the one that corrects itself stays, and the weights are the right ones',
+    'keep a worker whose recomputed gradient is right, with correct weights',
     { skip: longOnly },
     async (t) => {
       const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'once' }, honest]);
@@ -98,7 +98,7 @@ describe('audits', { concurrency: 2 }, () => {
     },
   );
 
-  test('two workers that never agree end the run with a code of its own', async (t) => {
+  test('end the run with a dedicated exit code if two workers never agree', async (t) => {
     const { run } = await audited(t, 1, [{ TEST_WRONG_BIT: 'always' }, honest]);
     const { code } = await within(run, 'its end', run.exited);
     assert.equal(code, errorTable['audit-failed'].exitCode, run.output());
@@ -109,7 +109,7 @@ describe('audits', { concurrency: 2 }, () => {
   });
 
   // test/network/wire.test.ts audits honest workers too.
-  test('audits that find nothing change nothing', { skip: longOnly }, async (t) => {
+  test('do not change the result if all workers are correct', { skip: longOnly }, async (t) => {
     const { run } = await audited(t, 0.5, [honest, honest]);
     assert.deepEqual((await run.completed()).weightsSha256, (await undisturbed(t)).weightsSha256);
     assert.deepEqual(await eventsNamed(run, 'audit-differs'), []);

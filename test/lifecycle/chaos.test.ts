@@ -23,7 +23,7 @@ import { longOnly } from '../support/form.ts';
 const often = ['--kill-every', '1.5', '--stop-every', '1.5', '--delay-every', '0.5', '--seed', '7'];
 
 describe('coordinator chaos', { concurrency: 2, skip: needsProc }, () => {
-  test('kills, stops and delays the workers of a run, tells what came of it, and finds the weights of an undisturbed run', async (t) => {
+  test('kills, suspends and delays workers, then verifies the final weights', async (t) => {
     const run = await startRun(t, { args: [...quick, ...spawnTwo, ...endless] });
     await stepsDone(run, 5);
     const args = ['chaos', '--run-dir', run.directory, '--duration', '4', '--verify', ...often];
@@ -56,34 +56,30 @@ describe('coordinator chaos', { concurrency: 2, skip: needsProc }, () => {
     assert.match(chaos.output(), /Weights of generator: sha256 [0-9a-f]{64}, as undisturbed/);
   });
 
-  test(
-    'Ctrl-C ends it at once, and whoever was stopped continues',
-    { skip: longOnly },
-    async (t) => {
-      const run = await startRun(t, { args: [...quick, ...spawnTwo, ...endless] });
-      await stepsDone(run, 5);
-      const rates = ['--kill-every', '0', '--delay-every', '0', '--stop-every', '0.5'];
-      const chaos = start(t, 'coordinator', [
-        'chaos',
-        '--run-dir',
-        run.directory,
-        '--duration',
-        '60',
-        ...rates,
-      ]);
-      await eventually(chaos, 'a stop', () => /stop local-\d/.test(chaos.output()));
-      const name = /stop (local-\d)/.exec(chaos.output())![1]!;
-      const pid = (await workerPid(run, name))!;
-      chaos.child.kill('SIGINT');
-      assert.equal((await within(chaos, 'its end', chaos.exited)).code, 0, chaos.output());
-      assert.notEqual(await processState(pid), 'T');
-      run.child.kill('SIGTERM');
-      await within(run, 'its end', run.exited);
-    },
-  );
+  test('exits at once on Ctrl-C and resumes suspended workers', { skip: longOnly }, async (t) => {
+    const run = await startRun(t, { args: [...quick, ...spawnTwo, ...endless] });
+    await stepsDone(run, 5);
+    const rates = ['--kill-every', '0', '--delay-every', '0', '--stop-every', '0.5'];
+    const chaos = start(t, 'coordinator', [
+      'chaos',
+      '--run-dir',
+      run.directory,
+      '--duration',
+      '60',
+      ...rates,
+    ]);
+    await eventually(chaos, 'a stop', () => /stop local-\d/.test(chaos.output()));
+    const name = /stop (local-\d)/.exec(chaos.output())![1]!;
+    const pid = (await workerPid(run, name))!;
+    chaos.child.kill('SIGINT');
+    assert.equal((await within(chaos, 'its end', chaos.exited)).code, 0, chaos.output());
+    assert.notEqual(await processState(pid), 'T');
+    run.child.kill('SIGTERM');
+    await within(run, 'its end', run.exited);
+  });
 
   test(
-    'a directory without a run under way, and workers that nobody would start again, are refused',
+    'refuses an inactive run, and workers that would not be restarted',
     { skip: longOnly },
     async (t) => {
       const empty = await temporaryDirectory(t);

@@ -94,7 +94,7 @@ async function assertUndisturbed(
   assert.ok(!log.includes('\u001b'), 'no colours in a file');
 }
 
-describe('dead output', { concurrency: 2, skip: needsProc }, () => {
+describe('unwritable output', { concurrency: 2, skip: needsProc }, () => {
   const lines = {
     'a pipe whose reader goes after two lines': '"$@" | head -2 >&2; exit ${PIPESTATUS[0]}',
     'both outputs in a pipe whose reader is gone': '"$@" 2>&1 | true; exit ${PIPESTATUS[0]}',
@@ -155,7 +155,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     assert.match(await logOf(directory), /SIGHUP received/);
   });
 
-  test('a terminal that has closed: SIGTERM still checkpoints, and ends with its code', async (t) => {
+  test('SIGTERM still checkpoints and sets the exit code after the terminal closes', async (t) => {
     const directory = await runDirectory(t);
     const goesOn = trains.with(trains.indexOf(String(steps)), endless[1]!);
     const events = async (): Promise<string> =>
@@ -183,7 +183,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
 
   for (const before of ['', 'nohup']) {
     test(
-      `SIGHUP to a coordinator${before === '' ? '' : ' under nohup'} and to its workers: both go on`,
+      `a coordinator${before === '' ? '' : ' under nohup'} and its workers survive SIGHUP`,
       { skip: before !== '' && longOnly },
       async (t) => {
         const directory = await runDirectory(t);
@@ -231,7 +231,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     },
   );
 
-  test('logs of the run directory on a full disk, or in a file that cannot be opened, are lost, and the run completes with the same bits', async (t) => {
+  test('a run completes with the same weights if its log files cannot be written', async (t) => {
     const directory = await runDirectory(t);
     await mkdir(join(directory, 'workers', 'local-1.log'), { recursive: true });
     await symlink('/dev/full', join(directory, 'coordinator.log'));
@@ -246,7 +246,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     assert.match(program.output(), /WARN The log of local-1 is lost: .*EISDIR/);
   });
 
-  test('exit code and last sentence are those of the error, although nobody can read it', async (t) => {
+  test('a failing run keeps its exit code and final message with closed output', async (t) => {
     const directory = await runDirectory(t);
     const flags = [
       ...quick,
@@ -283,7 +283,7 @@ describe('dead output', { concurrency: 2, skip: needsProc }, () => {
     assert.equal((await within(help, 'its end', help.exited)).code, 0);
   });
 
-  test('a resumed run continues the log of the run', async (t) => {
+  test('a resumed run appends to the existing log', async (t) => {
     const directory = await runDirectory(t);
     const first = await startRun(t, { directory, args: [...quick, ...spawnOne, ...endless] });
     await stepsDone(first, 3);

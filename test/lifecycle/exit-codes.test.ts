@@ -143,17 +143,21 @@ for (const [code, byName] of Object.entries(cases) as [
   keyof typeof cases,
   (typeof cases)[keyof typeof cases],
 ][]) {
-  describe(`${code} (exit code ${errorTable[code].exitCode})`, { concurrency: 2 }, () => {
-    for (const [name, begin] of Object.entries(byName)) {
-      test(name, async (t) => {
-        const { program, says } = await begin(t);
-        const { code: found } = await within(program, 'its end', program.exited);
-        assert.equal(found, errorTable[code].exitCode, program.output());
-        assert.match(program.output(), says);
-        assert.doesNotMatch(program.output(), /^ {4}at /m, 'no stack');
-      });
-    }
-  });
+  describe(
+    `a run ends with ${code} (exit code ${errorTable[code].exitCode})`,
+    { concurrency: 2 },
+    () => {
+      for (const [name, begin] of Object.entries(byName)) {
+        test(name, async (t) => {
+          const { program, says } = await begin(t);
+          const { code: found } = await within(program, 'its end', program.exited);
+          assert.equal(found, errorTable[code].exitCode, program.output());
+          assert.match(program.output(), says);
+          assert.doesNotMatch(program.output(), /^ {4}at /m, 'no stack');
+        });
+      }
+    },
+  );
 }
 
 /**

@@ -50,7 +50,7 @@ import { fill, mountSmallDisk } from '../support/small-disk.ts';
 const packr = new Packr({ useRecords: false });
 
 describe('faults', { concurrency: 2, skip: needsProc }, () => {
-  test('a suspended worker is removed after --worker-timeout, its shards go to others, and once it is resumed it takes part again', async (t) => {
+  test('a suspended worker is dropped after --worker-timeout and rejoins when resumed', async (t) => {
     const run = await startRun(t, {
       args: [...quick, ...waitForLate, '--workers', '2', '--worker-timeout', '2', ...endless],
     });
@@ -113,7 +113,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     assert.deepEqual(weightsSha256, (await undisturbed(t)).weightsSha256);
   });
 
-  test('a worker that stops in the middle of a round is not waited for, and takes part again when it goes on; the weights are the same', async (t) => {
+  test('a worker that stalls mid-round is not waited for, and rejoins later', async (t) => {
     const run = await startRun(t, { args: [...quick, '--workers', '2', ...endless] });
     const [, b] = await Promise.all([
       startWorker(t, run, ['--name', 'a']),
@@ -146,7 +146,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     await assertUndisturbedSteps(t, run);
   });
 
-  test('a coordinator that is suspended until its workers have given it up continues with them, and with the same bits', async (t) => {
+  test('a long-suspended coordinator reconnects its workers and gives the same weights', async (t) => {
     const run = await startRun(t, {
       args: [
         ...quick,
@@ -178,7 +178,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
       assert.deepEqual(await within(worker, 'its end', worker.exited), { code: 0, signal: null });
   });
 
-  test('below --min-workers the run pauses and says so; it continues when one joins, and ends after --join-timeout when none does', async (t) => {
+  test('a run pauses below --min-workers until one joins or --join-timeout expires', async (t) => {
     const bind = `ipc://${join(await temporaryDirectory(t), 'lockstep.sock')}`;
     const [a, b, c] = ['a', 'b', 'c'].map((name) =>
       start(t, 'worker', [
@@ -235,7 +235,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     );
   });
 
-  test('a worker with another recipe, one with another protocol, one with a name in use, and strangers are refused, and the run goes on', async (t) => {
+  test('refuses workers with a wrong recipe, protocol or duplicate name, and keeps training', async (t) => {
     const run = await startRun(t, { args: [...quick, '--workers', '2', '--steps', String(steps)] });
     const endpoint = await run.endpoint();
     const changed = await startWorker(t, run, [
@@ -302,7 +302,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     assert.doesNotMatch(run.output(), /^ {4}at /m);
   });
 
-  test('a coordinator that names a local file as its recipe does not make a worker run that file', async (t) => {
+  test('a worker never executes a local file named by the coordinator', async (t) => {
     const directory = await temporaryDirectory(t);
     const marker = join(directory, 'imported');
     const module = join(directory, 'module.mjs');
@@ -324,7 +324,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     await assert.rejects(access(marker), { code: 'ENOENT' });
   });
 
-  test('a run that diverges names the step, keeps the checkpoint before it, and diverges there again when resumed', async (t) => {
+  test('a diverging run names the step, keeps the prior checkpoint and diverges again on resume', async (t) => {
     const recipe = await recipeFile(t, () => runaway);
     const args = [
       '--recipe',
@@ -358,7 +358,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     assert.match(resumed.output(), sentence);
   });
 
-  test('on a full disk training goes on, the last checkpoint ends it with the path, and once there is room it completes with the same bits', async (t) => {
+  test('a full disk fails only the final checkpoint, and a resume gives the same weights', async (t) => {
     const disk = await mountSmallDisk(t, 4);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const directory = join(disk, 'run');
@@ -407,7 +407,7 @@ describe('faults', { concurrency: 2, skip: needsProc }, () => {
     );
   });
 
-  test('a disk that has room again while the last checkpoint waits for it: the run completes', async (t) => {
+  test('a run completes if disk space frees up during the final checkpoint', async (t) => {
     const disk = await mountSmallDisk(t, 4);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const spawn = [

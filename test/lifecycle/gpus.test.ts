@@ -23,8 +23,8 @@ function linesOf(run: Run, level: string): string[] {
     .filter((line) => line.includes(` ${level} `) && line.includes('Workers run on the CPU'));
 }
 
-describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
-  test('one GPU and two workers train on the CPU, and one warning says why', async (t) => {
+describe('--backend auto with an NVIDIA driver', { concurrency: 2 }, () => {
+  test('two workers with one GPU train on the CPU, with one warning', async (t) => {
     const run = await spawnAuto(t, await machine(t, gpus(1)));
     await run.completed();
     const [line, ...others] = linesOf(run, 'WARN');
@@ -37,7 +37,7 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
     assert.deepEqual(new Set(backends), new Set(['wasm']));
   });
 
-  test('two GPUs without the CUDA addon: the same, with the command that builds it', async (t) => {
+  test('workers without the CUDA addon use the CPU and print the install command', async (t) => {
     const run = await spawnAuto(t, await machine(t, gpus(2)));
     await run.completed();
     const [line, ...others] = linesOf(run, 'WARN');
@@ -61,96 +61,98 @@ describe('auto on a machine with an NVIDIA driver', { concurrency: 2 }, () => {
   });
 });
 
-test('eight GPUs: --spawn alone starts a worker for each, and the batch has work for all of them', async (t) => {
-  const args = [
-    '--spawn',
-    '--batch-size',
-    '1024',
-    '--steps',
-    '2',
-    '--grid-every',
-    '0',
-    '--execution',
-    'eager',
-  ];
-  const run = await startRun(t, {
-    args,
-    environment: { ...(await machine(t, gpus(8))), ...library },
-  });
-  await run.completed();
-  const joined = await eventsNamed(run, 'worker-joined');
-  assert.deepEqual(new Set(joined.map(({ backend }) => backend)), new Set(['cuda']));
-  const names = Array.from({ length: 8 }, (_, index) => `local-${index}`);
-  assert.deepEqual(joined.map(({ worker }) => String(worker)).toSorted(), names);
-  const [ended] = await eventsNamed(run, 'coordinator-ended');
-  const shards = ended!['shardsCommitted'] as Record<string, number>;
-  assert.ok(
-    names.every((name) => shards[name]! > 0),
-    JSON.stringify(shards),
-  );
-  assert.doesNotMatch(run.output(), /WARN|nothing to do/);
-});
-
-test('a worker takes all GPUs of its host with --processes 0', async (t) => {
-  const run = await startRun(t, {
-    args: [...quick, '--workers', '1', '--steps', '2', '--execution', 'eager'],
-  });
-  const args = [
-    '--connect',
-    await run.endpoint(),
-    '--backend',
-    'cuda',
-    '--processes',
-    '0',
-    '--recipe',
-    tinyRecipe,
-  ];
-  start(t, 'worker', args, { ...(await machine(t, gpus(3))), ...library });
-  await run.completed();
-  assert.match(String((await eventsNamed(run, 'worker-joined'))[0]!['device']), /^3 x Fake GPU/);
-});
-
-test(
-  'doctor has every backend train, on each of two GPUs, and says that these compute the same bits',
-  { skip: longOnly },
-  async (t) => {
-    const doctor = start(t, 'coordinator', ['doctor', '--json'], {
-      ...(await machine(t, gpus(2))),
-      ...library,
+describe('machines with GPUs', () => {
+  test('--spawn starts one worker for each of eight GPUs, with enough shards', async (t) => {
+    const args = [
+      '--spawn',
+      '--batch-size',
+      '1024',
+      '--steps',
+      '2',
+      '--grid-every',
+      '0',
+      '--execution',
+      'eager',
+    ];
+    const run = await startRun(t, {
+      args,
+      environment: { ...(await machine(t, gpus(8))), ...library },
     });
-    // It trains with every backend, one after the other.
-    const { code } = await within(doctor, 'its end', doctor.exited, 600_000);
-    assert.equal(code, 0, doctor.output());
-    const { canTrain, backends, findings } = JSON.parse(
-      /^\{[^]*^\}$/m.exec(doctor.output())![0],
-    ) as {
-      canTrain: boolean;
-      backends: string[];
-      findings: { subject: string; state: string; found: string }[];
-    };
-    assert.equal(canTrain, true);
-    // Where `npm run native` never ran.
-    assert.deepEqual(backends.slice(0, 2), ['cuda', 'wasm']);
-    const found = (subject: string) => findings.find((each) => each.subject === subject);
-    assert.match(found('backend cuda')!.found, /^Trains on 2 of 2 GPUs/);
-    assert.equal(found('equal bits')!.found, 'All 2 GPUs compute the same.');
-    assert.match(found('backend tensorflow')!.found, /npx --no -- lockstep-native/);
-  },
-);
-
-test('a coordinator beside a GPU gives a worker on a CPU the defaults of CPUs, and so its weights', async (t) => {
-  const args = ['--recipe', 'gan', ...fewDigits, '--steps', '1', '--grid-every', '0'];
-  const run = await startRun(t, { args, environment: await machine(t, gpus(1)) });
-  start(t, 'worker', ['--backend', 'wasm', '--connect', await run.endpoint()]);
-  const elsewhere = await startRun(t, {
-    args: [...args, '--spawn', '--backend', 'wasm', '--workers', '1'],
+    await run.completed();
+    const joined = await eventsNamed(run, 'worker-joined');
+    assert.deepEqual(new Set(joined.map(({ backend }) => backend)), new Set(['cuda']));
+    const names = Array.from({ length: 8 }, (_, index) => `local-${index}`);
+    assert.deepEqual(joined.map(({ worker }) => String(worker)).toSorted(), names);
+    const [ended] = await eventsNamed(run, 'coordinator-ended');
+    const shards = ended!['shardsCommitted'] as Record<string, number>;
+    assert.ok(
+      names.every((name) => shards[name]! > 0),
+      JSON.stringify(shards),
+    );
+    assert.doesNotMatch(run.output(), /WARN|nothing to do/);
   });
-  assert.deepEqual(
-    (await run.completed()).weightsSha256,
-    (await elsewhere.completed()).weightsSha256,
+
+  test('a worker takes all GPUs of its host with --processes 0', async (t) => {
+    const run = await startRun(t, {
+      args: [...quick, '--workers', '1', '--steps', '2', '--execution', 'eager'],
+    });
+    const args = [
+      '--connect',
+      await run.endpoint(),
+      '--backend',
+      'cuda',
+      '--processes',
+      '0',
+      '--recipe',
+      tinyRecipe,
+    ];
+    start(t, 'worker', args, { ...(await machine(t, gpus(3))), ...library });
+    await run.completed();
+    assert.match(String((await eventsNamed(run, 'worker-joined'))[0]!['device']), /^3 x Fake GPU/);
+  });
+
+  test(
+    'doctor trains on every backend and confirms that two GPUs agree bit for bit',
+    { skip: longOnly },
+    async (t) => {
+      const doctor = start(t, 'coordinator', ['doctor', '--json'], {
+        ...(await machine(t, gpus(2))),
+        ...library,
+      });
+      // It trains with every backend, one after the other.
+      const { code } = await within(doctor, 'its end', doctor.exited, 600_000);
+      assert.equal(code, 0, doctor.output());
+      const { canTrain, backends, findings } = JSON.parse(
+        /^\{[^]*^\}$/m.exec(doctor.output())![0],
+      ) as {
+        canTrain: boolean;
+        backends: string[];
+        findings: { subject: string; state: string; found: string }[];
+      };
+      assert.equal(canTrain, true);
+      // Where `npm run native` never ran.
+      assert.deepEqual(backends.slice(0, 2), ['cuda', 'wasm']);
+      const found = (subject: string) => findings.find((each) => each.subject === subject);
+      assert.match(found('backend cuda')!.found, /^Trains on 2 of 2 GPUs/);
+      assert.equal(found('equal bits')!.found, 'All 2 GPUs compute the same.');
+      assert.match(found('backend tensorflow')!.found, /npx --no -- lockstep-native/);
+    },
   );
-  assert.match(
-    run.output(),
-    /batch 1024 in 4 shards[^]*so the run takes the defaults for CPUs\.\n.*batch 256 in 4 shards/,
-  );
+
+  test('a coordinator on a GPU machine uses CPU defaults if its worker is on a CPU', async (t) => {
+    const args = ['--recipe', 'gan', ...fewDigits, '--steps', '1', '--grid-every', '0'];
+    const run = await startRun(t, { args, environment: await machine(t, gpus(1)) });
+    start(t, 'worker', ['--backend', 'wasm', '--connect', await run.endpoint()]);
+    const elsewhere = await startRun(t, {
+      args: [...args, '--spawn', '--backend', 'wasm', '--workers', '1'],
+    });
+    assert.deepEqual(
+      (await run.completed()).weightsSha256,
+      (await elsewhere.completed()).weightsSha256,
+    );
+    assert.match(
+      run.output(),
+      /batch 1024 in 4 shards[^]*so the run takes the defaults for CPUs\.\n.*batch 256 in 4 shards/,
+    );
+  });
 });

@@ -35,8 +35,8 @@ const happened = (run: Run, event: string, worker: string) =>
     (await eventsNamed(run, event)).some((line) => line['worker'] === worker),
   );
 
-describe('rounds that are handed out ahead', { skip: needsProc }, () => {
-  test('have the bits of a message a round, through a kill, a freeze, a join and a resume', async (t) => {
+describe('rounds scheduled ahead', { skip: needsProc }, () => {
+  test('match per-round messages bit for bit through a kill, freeze, join and resume', async (t) => {
     const own = ['--workers', '3', '--worker-timeout', '3', ...endless];
     const run = await startRun(t, { args: [...args, ...own] });
     const [, killed, frozen] = await Promise.all(
@@ -73,7 +73,7 @@ describe('rounds that are handed out ahead', { skip: needsProc }, () => {
     assert.deepEqual(await resumed.losses(), await inline.losses());
   });
 
-  test('take hardly a byte over ZeroMQ', async (t) => {
+  test('send almost no bytes over ZeroMQ', async (t) => {
     const run = await startRun(t, { args: [...args, ...spawn(1), ...endless] });
     await stepsDone(run, 3);
     const before = await sentOverZeroMq(run);

@@ -17,7 +17,7 @@ import { eventsNamed, hold, stepsDone, waitForLate } from '../support/scenarios.
 const short = ['--grid-every', '0', '--checkpoint-every', '0'];
 
 test(
-  'when a worker joins half-way, and the first is killed with -9 and its shards are reassigned; three threads add up a long network, as one does',
+  "a late joiner takes over a killed worker's shards with identical weights",
   { skip: needsSignals },
   async (t) => {
     const recipe = join(await temporaryDirectory(t), 'large.mjs');

@@ -53,8 +53,8 @@ async function watchedRun(
   return { run, traces: () => tracesOf(run, temporary) };
 }
 
-describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
-  test('after a completed run, over ipc', async (t) => {
+describe('leftover processes and files', { concurrency: 2, skip: needsProc }, () => {
+  test('none remain after a completed run over ipc', async (t) => {
     const socket = join(await temporaryDirectory(t), 'lockstep.sock');
     const { run, traces } = await watchedRun(t, [...spawned, '--steps', '3'], `ipc://${socket}`);
     const found = await traces();
@@ -64,7 +64,7 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
   });
 
   // The last test ends with Ctrl-C too.
-  test('after Ctrl-C', { skip: longOnly }, async (t) => {
+  test('none remain after Ctrl-C', { skip: longOnly }, async (t) => {
     const { run, traces } = await watchedRun(t, [...spawned, ...endless]);
     const found = await traces();
     await stepsDone(run, 3);
@@ -74,7 +74,7 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     assert.deepEqual(await unfinishedIn(run.directory), []);
   });
 
-  test('after kill -9 of the coordinator: its workers end too, and the next start sweeps what was unfinished', async (t) => {
+  test('workers exit after kill -9 of the coordinator, and the next start cleans up', async (t) => {
     const { run, traces } = await watchedRun(t, [
       ...spawned,
       '--steps',
@@ -112,7 +112,7 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     assert.deepEqual(await unfinishedIn(run.directory), []);
   });
 
-  test('after kill -9 of the coordinator while a worker of it is stopped', async (t) => {
+  test('none remain after kill -9 of the coordinator with a suspended worker', async (t) => {
     const { run, traces } = await watchedRun(t, [...spawned, ...endless]);
     const found = await traces();
     const pid = await eventually(run, 'a worker', () => workerPid(run, 'local-1'));
@@ -123,7 +123,7 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     await assertNothingLeft(found);
   });
 
-  test('after kill -9 of the coordinator while its workers are still starting', async (t) => {
+  test('none remain after kill -9 of the coordinator while workers are starting', async (t) => {
     const { run, traces } = await watchedRun(t, [...spawned, ...endless]);
     await eventually(run, 'the start of a worker', () =>
       exists(join(run.directory, 'workers', 'local-1.log')),
@@ -134,7 +134,7 @@ describe('nothing is left behind', { concurrency: 2, skip: needsProc }, () => {
     await assertNothingLeft(found);
   });
 
-  test('after kill -9 of a spawned worker: it is started again, each time a little later, and takes part again', async (t) => {
+  test('a spawned worker is restarted with backoff after kill -9', async (t) => {
     const { run, traces } = await watchedRun(t, [...spawned, ...endless]);
     const found = await traces();
     let pid = 0;

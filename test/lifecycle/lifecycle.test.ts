@@ -42,7 +42,7 @@ import {
   waitForLate,
 } from '../support/scenarios.ts';
 
-describe('lives', { concurrency: 2, skip: needsProc }, () => {
+describe('process lifecycle', { concurrency: 2, skip: needsProc }, () => {
   test('a worker that starts before its coordinator joins it', async (t) => {
     const bind = `ipc://${join(await temporaryDirectory(t), 'lockstep.sock')}`;
     const worker = start(t, 'worker', [
@@ -97,7 +97,7 @@ describe('lives', { concurrency: 2, skip: needsProc }, () => {
     },
   );
 
-  test('workers started by hand outlive a coordinator killed with -9, until --reconnect-timeout, and finish the run with the next one', async (t) => {
+  test('manually started workers outlive a killed coordinator and finish with the next one', async (t) => {
     const bind = `tcp://127.0.0.1:${await freePort()}`;
     const directory = join(await temporaryDirectory(t), 'run');
     const first = await startRun(t, {
@@ -148,7 +148,7 @@ describe('lives', { concurrency: 2, skip: needsProc }, () => {
     );
   });
 
-  test('Ctrl-C in the middle of a step: exit 0, workers too, a checkpoint of the cursor, and the resumed run has the same bits', async (t) => {
+  test('Ctrl-C mid-step checkpoints and exits with 0, and the resume is bit-identical', async (t) => {
     const run = await startRun(t, {
       args: [...quick, ...waitForLate, '--workers', '2', '--steps', String(steps)],
     });
@@ -183,7 +183,7 @@ describe('lives', { concurrency: 2, skip: needsProc }, () => {
     assert.deepEqual(await resumed.losses(), (await undisturbed(t)).losses);
   });
 
-  test('a second signal ends the process at once, with 128 plus its number, and no worker is left', async (t) => {
+  test('a second signal exits at once with 128 plus its number, leaving no workers', async (t) => {
     const run = await startRun(t, { args: [...quick, ...spawnTwo, ...endless] });
     const traces = [run.directory, await run.endpoint()];
     await stepsDone(run, 3);
@@ -207,7 +207,7 @@ describe('lives', { concurrency: 2, skip: needsProc }, () => {
     );
   });
 
-  test('a second coordinator on the same run directory or endpoint is refused with the pid of the first, which goes on', async (t) => {
+  test("a second coordinator on the same directory or endpoint is refused with the first's pid", async (t) => {
     const scratch = await temporaryDirectory(t);
     const ipc = `ipc://${join(scratch, 'lockstep.sock')}`;
     const tcp = `tcp://127.0.0.1:${await freePort()}`;

@@ -31,7 +31,7 @@ const badBatch = `export default {
 
 describe('long runs', { concurrency: false }, () => {
   test(
-    'status and checkpoint reach a live run, and know a stopped one',
+    'the status and checkpoint commands reach a live run and recognize a stopped one',
     { skip: needsSignals },
     async (t) => {
       const run = await startRun(t, {
@@ -62,7 +62,7 @@ describe('long runs', { concurrency: false }, () => {
     },
   );
 
-  test('--config repeats a run that went back at a lower rate, also in a mesh', async (t) => {
+  test('--config reproduces a run that rolled back with a lower learning rate', async (t) => {
     const first = [...quick, '--steps', '12', '--learning-rate', '0.002', '--grid-every', '11'];
     const { directory } = await trainHere(t, { args: [...first, '--steps', '5'] });
     const unchanged = await (
@@ -96,7 +96,7 @@ describe('long runs', { concurrency: false }, () => {
     }
   });
 
-  test('a run that a bad batch ended is mirrored, and goes on elsewhere with --on-nonfinite skip', async (t) => {
+  test('a run ended by a bad batch resumes from its mirror with --on-nonfinite skip', async (t) => {
     const store = await startObjectStore();
     t.after(() => store.close());
     const recipe = join(await temporaryDirectory(t), 'bad-batch.mjs');

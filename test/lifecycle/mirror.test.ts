@@ -47,7 +47,7 @@ async function startStore(t: TestContext): Promise<NodeJS.ProcessEnv | undefined
 }
 
 describe('--mirror-to', { concurrency: false }, () => {
-  test('a run whose machine is gone with its disk is resumed from the store, and ends with the same bits', async (t) => {
+  test('a run resumes bit-identically from the mirror after losing its disk', async (t) => {
     const environment = await startStore(t);
     if (environment === undefined) return;
     const mirror = ['--mirror-to', 's3://runs/some/where'];

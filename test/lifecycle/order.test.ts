@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { fewDigits } from '../support/few-digits.ts';
 import { filesOf, launch, root, temporaryDirectory } from '../support/harness.ts';
 import { trainHere } from '../support/here.ts';
@@ -45,39 +45,45 @@ async function checkOrder(name: string, directory: string) {
 
 const smallGan = [...fewDigits, ...'--set width=2 --batch-size 8 --steps 2'.split(' ')];
 
-test('a new run, which is then resumed, and resumed with nothing left to do', async (t) => {
-  const scored = '--shards 2 --quality-images 64 --keep-best fid'.split(' ');
-  await listGpus(t, 0);
-  const { directory } = await trainHere(t, { args: [...smallGan, ...scored], inherits: true });
-  await checkOrder('new', directory);
-  for (const args of [['--resume', '--steps', '3'], ['--resume']])
-    await trainHere(t, { args, directory, inherits: true });
-  await checkOrder('resumed', directory);
-});
+describe('order of log lines and events', () => {
+  test('matches the stored order for a new, a resumed and a finished run', async (t) => {
+    const scored = '--shards 2 --quality-images 64 --keep-best fid'.split(' ');
+    await listGpus(t, 0);
+    const { directory } = await trainHere(t, { args: [...smallGan, ...scored], inherits: true });
+    await checkOrder('new', directory);
+    for (const args of [['--resume', '--steps', '3'], ['--resume']])
+      await trainHere(t, { args, directory, inherits: true });
+    await checkOrder('resumed', directory);
+  });
 
-test('a private run', async (t) => {
-  const { directory } = await trainHere(t, { args: ['--epsilon', '3', '--steps', '2'] });
-  await checkOrder('private', directory);
-});
+  test('matches the stored order for a private run', async (t) => {
+    const { directory } = await trainHere(t, { args: ['--epsilon', '3', '--steps', '2'] });
+    await checkOrder('private', directory);
+  });
 
-test('a run that is planned again for other devices', { skip: needsShell }, async (t) => {
-  await listGpus(t, 1);
-  const { directory } = await trainHere(t, { args: smallGan, inherits: true });
-  await checkOrder('replanned', directory);
-});
+  test(
+    'matches the stored order for a run replanned for other devices',
+    { skip: needsShell },
+    async (t) => {
+      await listGpus(t, 1);
+      const { directory } = await trainHere(t, { args: smallGan, inherits: true });
+      await checkOrder('replanned', directory);
+    },
+  );
 
-test('the pool of a script', async (t) => {
-  const runDir = await temporaryDirectory(t);
-  const lockstep = JSON.stringify({ runDir, workers: 1, backend: 'wasm' });
-  const script = `(async () => {
+  test('matches the stored order for the worker pool of fit', async (t) => {
+    const runDir = await temporaryDirectory(t);
+    const lockstep = JSON.stringify({ runDir, workers: 1, backend: 'wasm' });
+    const script = `(async () => {
     const tf = require('@tensorflow/tfjs');
     const { fit } = await import('@lockstep/coordinator');
     const model = tf.sequential({ layers: [tf.layers.dense({ units: 1, inputShape: [2] })] });
     model.compile({ optimizer: 'sgd', loss: 'meanSquaredError' });
     await fit(model, tf.ones([8, 2]), tf.ones([8, 1]), { batchSize: 4, lockstep: ${lockstep} });
   })()`;
-  assert.equal((await launch(t, [process.execPath, '-e', script]).exited).code, 0);
-  const names = await readdir(runDir, { recursive: true });
-  const log = names.find((name) => name.endsWith('coordinator.log'))!;
-  await checkOrder('pool', join(runDir, dirname(log)));
+    assert.equal((await launch(t, [process.execPath, '-e', script]).exited).code, 0);
+    const names = await readdir(runDir, { recursive: true });
+    const log = names.find((name) => name.endsWith('coordinator.log'))!;
+    await checkOrder('pool', join(runDir, dirname(log)));
+  });
 });

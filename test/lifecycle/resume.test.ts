@@ -33,8 +33,8 @@ import { longOnly } from '../support/form.ts';
 const length = ['--steps', String(steps)];
 const alone = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
-describe('a run whose steps are all done', { concurrency: 2 }, () => {
-  test('but whose export failed is exported by --resume, without workers and ports; the next --resume writes nothing', async (t) => {
+describe('resuming a finished run', { concurrency: 2 }, () => {
+  test('repeats a failed export once, without workers or ports', async (t) => {
     const run = await startRun(t, { args: [...quick, ...length] });
     await run.endpoint();
     const model = join(run.directory, 'model');
@@ -76,7 +76,7 @@ describe('a run whose steps are all done', { concurrency: 2 }, () => {
     assert.deepEqual(await contents(run.directory), before);
   });
 
-  test('that has lost one export keeps what its summary says', { skip: longOnly }, async (t) => {
+  test('restores a lost export and keeps the summary', { skip: longOnly }, async (t) => {
     const run = await startRun(t, { args: [...quick, ...length, ...spawnOne] });
     const summary = await run.completed();
     const weights = join(run.directory, 'model/generator/weights.bin');
@@ -91,7 +91,7 @@ describe('a run whose steps are all done', { concurrency: 2 }, () => {
 });
 
 describe('--resume --step', () => {
-  test('goes back to the checkpoint of a step, removes those after it, and ends with the same weights', async (t) => {
+  test('rolls back to that step, deletes later checkpoints and ends with the same weights', async (t) => {
     const shape = [...quick, ...spawnOne, '--checkpoint-every', '20', '--keep', '9'];
     const run = await trainHere(t, { args: [...shape, ...length] });
     const checkpoints = (): Promise<string[]> => readdir(join(run.directory, 'checkpoints'));
@@ -157,9 +157,9 @@ describe('--resume --step', () => {
   });
 });
 
-describe('--resume where no run has begun', { concurrency: 2 }, () => {
+describe('--resume without an existing run', { concurrency: 2 }, () => {
   test(
-    'starts the run, with any options, in the directory that it names',
+    'starts a new run in the given directory, with any options',
     { skip: longOnly },
     async (t) => {
       const directory = join(await temporaryDirectory(t), 'mine');
@@ -172,7 +172,7 @@ describe('--resume where no run has begun', { concurrency: 2 }, () => {
     },
   );
 
-  test('starts one in runs/ if there is no runs/, and continues it the next time', async (t) => {
+  test('starts a run in runs/ and continues it the next time', async (t) => {
     const scratch = await temporaryDirectory(t);
     const args = ['--resume', ...quick, ...length, ...spawnOne, ...alone, '--recipe', tinyRecipe];
     const first = start(t, 'coordinator', args, {}, scratch);
@@ -222,8 +222,8 @@ describe('--resume where no run has begun', { concurrency: 2 }, () => {
   }
 });
 
-describe('a run that was stopped', { concurrency: 2 }, () => {
-  test('says how to resume it, also with a space in its path, and keeps its options if that is refused', async (t) => {
+describe('a stopped run', { concurrency: 2 }, () => {
+  test('prints a working resume command, and keeps its options if a resume is refused', async (t) => {
     const directory = join(await temporaryDirectory(t), 'my run');
     const run = await stopped(t, directory);
     assert.ok(
@@ -246,7 +246,7 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
     assert.equal((await contents(directory))[config], before[config]);
   });
 
-  test('takes the same recipe and data from another place, by a relative path, and keeps that place', async (t) => {
+  test('accepts its recipe and data at a new relative path, and remembers the path', async (t) => {
     const run = await stopped(t);
     const scratch = await temporaryDirectory(t);
     await cp(tinyRecipe, join(scratch, 'moved.mjs'));
@@ -262,7 +262,7 @@ describe('a run that was stopped', { concurrency: 2 }, () => {
     assert.equal(config.recipe, join(scratch, 'moved.mjs'));
   });
 
-  test('begins a new losses.jsonl if lines were lost, keeps the old one, says so once, and continues the new one', async (t) => {
+  test('starts a new losses.jsonl if lines were lost, keeping the old file', async (t) => {
     const run = await stopped(t);
     const path = join(run.directory, 'losses.jsonl');
     const lines = (await readFile(path, 'utf8')).split('\n');

@@ -22,7 +22,7 @@ const printed = async (program: Program, pattern: RegExp): Promise<string[]> =>
   (await eventually(program, String(pattern), () => pattern.exec(program.output()))).slice(1);
 
 describe('the default ports', { skip: needsHosts }, () => {
-  test('give way with --spawn, and are otherwise refused with advice that works', async (t) => {
+  test('are replaced by free ones with --spawn, and otherwise fail with working advice', async (t) => {
     const { enter } = (await startHosts(t, 1, { megabits: 1000 }))[0]!;
     const directory = await temporaryDirectory(t);
     const run = (name: string, ...flags: string[]): Program => {
@@ -48,7 +48,7 @@ describe('the default ports', { skip: needsHosts }, () => {
 });
 
 describe('worker --persistent', () => {
-  test('trains the next run to the weights that a new worker gives', async (t) => {
+  test('trains the next run to the same weights as a fresh worker', async (t) => {
     const args = (rate: string): string[] => [...short, '--learning-rate', rate];
     const first = await startRun(t, { args: args('0.01') });
     const bind = await first.endpoint();

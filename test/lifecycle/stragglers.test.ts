@@ -32,7 +32,7 @@ interface RunStatus {
   };
 }
 
-test('a worker that computes longer and one with a slow link are named within ten steps, each with its cause', async (t) => {
+test('a slow worker and a slow link are reported within ten steps, with their causes', async (t) => {
   const shape = ['--shards', '4', '--batch-size', '16', '--grid-every', '0', ...endless];
   const run = await startRun(t, { args: [...shape, '--workers', '4', '--carrier', 'inline'] });
   const endpoint = await run.endpoint();

@@ -61,7 +61,7 @@ async function serve(t: TestContext, answers: Record<string, unknown> = {}): Pro
 }
 
 test(
-  'Compose accepts the files, and other ports leave none of the default ones',
+  'Compose accepts the monitoring files, and all default ports can be overridden',
   { skip: compose === undefined && 'Docker Compose is not installed' },
   () => {
     const [program, ...first] = compose!;
@@ -81,58 +81,65 @@ test(
   },
 );
 
-describe('health checks', { skip: !works('sh', '-c', 'command -v wget') && 'needs wget' }, () => {
-  test("somebody else's server on the port passes neither", async (t) => {
-    const port = await serve(t);
-    for (const service of [prometheus, grafana])
-      assert.equal(await isHealthy(t, service, port), false);
-  });
+describe(
+  'Compose health checks',
+  { skip: !works('sh', '-c', 'command -v wget') && 'needs wget' },
+  () => {
+    test('an unrelated server on the port fails both checks', async (t) => {
+      const port = await serve(t);
+      for (const service of [prometheus, grafana])
+        assert.equal(await isHealthy(t, service, port), false);
+    });
 
-  test("Grafana's passes on an imitation of its API, and ignores a proxy", async (t) => {
-    const answers = dashboards.map(
-      (dashboard) => [`/api/dashboards/uid/${dashboard.uid}`, { dashboard }] as const,
+    test("Grafana's check passes on a mock API and ignores a proxy", async (t) => {
+      const answers = dashboards.map(
+        (dashboard) => [`/api/dashboards/uid/${dashboard.uid}`, { dashboard }] as const,
+      );
+      const proxy = { http_proxy: `http://127.0.0.1:${await serve(t)}`, no_proxy: '' };
+      assert.ok(await isHealthy(t, grafana, await serve(t, Object.fromEntries(answers)), proxy));
+    });
+
+    const capabilities = ['-all', ...prometheus.cap_add.map((name) => `+${name.toLowerCase()}`)];
+    const asService = [
+      'setpriv',
+      `--reuid=${prometheus.user}`,
+      `--bounding-set=${capabilities.join()}`,
+      '--no-new-privs',
+    ] as const;
+    const skip =
+      skipWithoutPrometheus || (!works(...asService, 'true') && 'needs root and setpriv');
+
+    test(
+      'Prometheus becomes healthy in a clone that only its owner can read',
+      { skip },
+      async (t) => {
+        const directory = await temporaryDirectory(t);
+        const config = join(directory, 'etc/prometheus/prometheus.yaml');
+        await cp(join(deploy, 'prometheus'), join(directory, 'etc/prometheus'), {
+          recursive: true,
+        });
+        await writeFile(
+          config,
+          (await readFile(config, 'utf8')).replace(':9464', `:${await serve(t)}`),
+        );
+        execFileSync('chown', ['-R', '1000:1000', directory], limits);
+        execFileSync('chmod', ['-R', 'go-rwx', directory], limits);
+        const args = prometheus.command.map((flag) =>
+          withPort(flag, 0).replace('=/', `=${directory}/`),
+        );
+        const server = launch(t, [...asService, 'prometheus', ...args]);
+        const port = await eventually(
+          server,
+          'its port',
+          () => /msg="Listening on".* address=\S+:(\d+)/.exec(server.output())?.[1],
+        );
+        await eventually(
+          server,
+          'its health',
+          async () => (await isHealthy(t, prometheus, Number(port))) || sleep(200, false),
+        );
+        assert.deepEqual([grafana.user, grafana.cap_add], [prometheus.user, prometheus.cap_add]);
+      },
     );
-    const proxy = { http_proxy: `http://127.0.0.1:${await serve(t)}`, no_proxy: '' };
-    assert.ok(await isHealthy(t, grafana, await serve(t, Object.fromEntries(answers)), proxy));
-  });
-
-  const capabilities = ['-all', ...prometheus.cap_add.map((name) => `+${name.toLowerCase()}`)];
-  const asService = [
-    'setpriv',
-    `--reuid=${prometheus.user}`,
-    `--bounding-set=${capabilities.join()}`,
-    '--no-new-privs',
-  ] as const;
-  const skip = skipWithoutPrometheus || (!works(...asService, 'true') && 'needs root and setpriv');
-
-  test(
-    'Prometheus becomes healthy in a clone that only its owner can read',
-    { skip },
-    async (t) => {
-      const directory = await temporaryDirectory(t);
-      const config = join(directory, 'etc/prometheus/prometheus.yaml');
-      await cp(join(deploy, 'prometheus'), join(directory, 'etc/prometheus'), { recursive: true });
-      await writeFile(
-        config,
-        (await readFile(config, 'utf8')).replace(':9464', `:${await serve(t)}`),
-      );
-      execFileSync('chown', ['-R', '1000:1000', directory], limits);
-      execFileSync('chmod', ['-R', 'go-rwx', directory], limits);
-      const args = prometheus.command.map((flag) =>
-        withPort(flag, 0).replace('=/', `=${directory}/`),
-      );
-      const server = launch(t, [...asService, 'prometheus', ...args]);
-      const port = await eventually(
-        server,
-        'its port',
-        () => /msg="Listening on".* address=\S+:(\d+)/.exec(server.output())?.[1],
-      );
-      await eventually(
-        server,
-        'its health',
-        async () => (await isHealthy(t, prometheus, Number(port))) || sleep(200, false),
-      );
-      assert.deepEqual([grafana.user, grafana.cap_add], [prometheus.user, prometheus.cap_add]);
-    },
-  );
-});
+  },
+);

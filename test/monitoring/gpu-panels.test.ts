@@ -12,7 +12,7 @@ const timeoutMs = 280_000;
 const gpus = isLong ? [0, 1, 2, 3] : [2];
 
 test(
-  'workers with no flag but --gpu fill every panel about GPUs',
+  'workers started with only --gpu fill every GPU dashboard panel',
   { skip: withoutCuda || skipWithoutPrometheus },
   async (t) => {
     const machine = await standIn(await temporaryDirectory(t), { gpus: 4 });

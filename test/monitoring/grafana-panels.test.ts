@@ -13,7 +13,7 @@ const panel = (title: string, content: string, head = ''): string =>
   element(`Panel header ${title}`, `<h2>${title}</h2>${head}${element('panel content', content)}`);
 
 test(
-  'panels that are broken, empty, blank or missing are found',
+  'the Grafana check detects broken, empty, blank and missing panels',
   { skip: noChromium },
   async (t) => {
     const browser = await startBrowser();

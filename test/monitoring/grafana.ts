@@ -35,7 +35,7 @@ test('Grafana shows every panel', async (t) => {
   await stage.getByText('No data').waitFor({ timeout: timeoutMs });
   const run = start(t, 'coordinator', [...settings, '--spawn', '--backend', 'wasm', ...files]);
   await eventually(run, 'an evaluation', async () => run.output().includes('Evaluation test'));
-  await t.test('a page that was opened before the run began shows it', () =>
+  await t.test('a dashboard opened before the run starts shows the run', () =>
     stage.getByText('training', { exact: true }).waitFor({ timeout: timeoutMs }),
   );
   for (const { file, uid, panels } of dashboards)

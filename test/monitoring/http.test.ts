@@ -29,8 +29,8 @@ const get = async (url: string): Promise<{ code: number; type: string | null; te
   };
 };
 
-describe('HTTP of a run', { concurrency: false }, () => {
-  test('health is answered while the reading of data holds the main thread', async (t) => {
+describe("coordinator's HTTP endpoints", { concurrency: false }, () => {
+  test('health checks are answered while data loading blocks the main thread', async (t) => {
     const scratch = await temporaryDirectory(t);
     const data = join(scratch, 'data.mjs');
     const gate = join(scratch, 'open');
@@ -56,7 +56,7 @@ describe('HTTP of a run', { concurrency: false }, () => {
     assert.equal((await get(`${url}/status`)).code, 200);
   });
 
-  test('readiness, status and metrics, from waiting to training', async (t) => {
+  test('readiness, status and metrics follow the run from waiting to training', async (t) => {
     const run = await startRun(t, {
       args: [...quick, '--workers', '2', ...endless, '--checkpoint-every', '2'],
     });
@@ -119,7 +119,7 @@ describe('HTTP of a run', { concurrency: false }, () => {
     await stopWith(run, 'SIGINT', 0);
   });
 
-  test('training stays live under a flood of scrapes, and /sd leads to a worker that was spawned', async (t) => {
+  test('training continues under a flood of scrapes, and /sd lists a spawned worker', async (t) => {
     const run = await startRun(t, { args: [...quick, ...spawnOne, ...endless] });
     const url = await run.metricsUrl();
     await stepsDone(run, 1);

@@ -172,7 +172,7 @@ const needsDiscovery =
 const podRun = 'lockstep/lockstep';
 
 test(
-  'a real Prometheus, and the dashboards on its answers',
+  'dashboards on a real Prometheus',
   { skip: skipWithoutPrometheus || needsSignals },
   async (t) => {
     const directory = await temporaryDirectory(t);
@@ -296,7 +296,7 @@ test(
       ]);
     });
 
-    await t.test('every panel, annotation, variable and rule has an answer', async () => {
+    await t.test('every panel, annotation, variable and rule returns data', async () => {
       await answered(prometheus, [runId, podRun].flatMap(questionsAbout));
       const { groups } = (await prometheus.ask('rules')) as {
         groups: { rules: { name: string; health: string; lastError?: string }[] }[];
@@ -305,12 +305,12 @@ test(
         assert.equal(health, 'ok', `${name}: ${lastError}`);
     });
 
-    await t.test('targets that have their labels get no second ones', async () => {
+    await t.test('targets get no duplicate labels', async () => {
       assert.deepEqual(await prometheus.instant('{exported_role!=""}'), []);
     });
 
     await t.test(
-      'a static target fills the panels too, but those that need the workers as targets',
+      'a static target fills all panels that need no worker discovery',
       { skip: longOnly },
       () =>
         answered(
@@ -386,8 +386,10 @@ test(
       reader.sees('training', { Stage: 'no answer (red)', Alerts: noData }),
     );
 
-    await t.test('it is red as a static target too', { skip: longOnly || noGrafana }, () =>
-      createReader(withStaticTarget!).sees('training', { Stage: 'no answer (red)' }),
+    await t.test(
+      'an unreachable coordinator shows red as a static target too',
+      { skip: longOnly || noGrafana },
+      () => createReader(withStaticTarget!).sees('training', { Stage: 'no answer (red)' }),
     );
 
     const resumed = startNext('--resume');
@@ -401,7 +403,7 @@ test(
       /Listening at (\S+)\./.exec(resumed.output())![1]!,
     ]);
     assert.equal((await within(resumed, 'its end', resumed.exited)).code, 0);
-    await t.test('the last step of a run that is shorter than a scrape interval arrives', () =>
+    await t.test('the last step is recorded for a run shorter than the scrape interval', () =>
       has(`last_over_time(lockstep_run_step{run_id="${nextId}"}[15m]) == 5`),
     );
     await has(`up{role="coordinator", run_id="${nextId}"} == 0`);

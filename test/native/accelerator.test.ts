@@ -4,7 +4,7 @@
  * downloads. Like a GPU, that device takes denormals for zero.
  */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import {
   dataInputsOf,
@@ -99,244 +99,254 @@ const ways: [string, Pick<RunSettings, 'execution' | 'precision' | 'wire'>][] = 
   ['gan', { execution: 'xla' }],
   ['gan', { execution: 'graph', precision: 'bf16' }],
 ];
-for (const [name, way] of ways)
-  test(
-    `${name}, ${Object.values(way).join(', ')}: the device's sums have the bits of the host's, and the gradient of a session`,
-    { skip: way.execution === 'xla' && longOnly },
-    async (t) => {
-      const loaded = await load(t);
-      if (loaded === undefined) return;
-      const recipe = builtInRecipe(name);
-      const host = await ready(backendFor(way, loaded.host), recipe, way);
-      const device = await ready(backendFor(way, loaded.device), recipe, way);
-      for (const version of [1, 2])
-        for (const [index, phase] of recipe.phases.entries()) {
-          device.workAhead({ round: version, shards: [1, 2] });
-          const together = await gradientOf(device, recipe, index, version);
-          // As the coordinator adds what two workers send, one with three shards.
-          const three = await gradientOf(device, recipe, index, version, [0, 1, 2]);
-          const one = await gradientOf(device, recipe, index, version, [3]);
-          const [left, third, fourth] = [...three.flats, ...one.flats];
-          sumInto(third!, [third!, fourth!], device.rounded[index]);
-          sumInto(left!, [left!, third!], device.rounded[index]);
-          assert.deepEqual(together.outcomes, [...three.outcomes, ...one.outcomes]);
-          assert.equal(
-            together.flats[0]!.findIndex((sum, at) => !Object.is(sum, left![at])),
-            -1,
-          );
-          const { flats } = await gradientOf(host, recipe, index, version);
-          const distance = relativeDistance(left!, flats[0]!);
-          assert.ok(distance < (way.wire === undefined ? 1e-5 : 1e-3), String(distance));
-          for (const network of updatedNetworks(phase))
-            for (const compute of [host, device]) setWeights(compute, network, version);
-        }
-      for (const compute of [host, device]) compute.dispose();
-    },
-  );
 
-test('so they have where gradients and images are too large to wait for one another', async (t) => {
-  const loaded = await load(t);
-  if (loaded === undefined) return;
-  const length = 1_100_000;
-  const recipe = defineRecipe({
-    name: 'wide',
-    batchSize: 8,
-    epochs: 1,
-    real: { shape: [length], range: [-1, 1] },
-    inputs: {},
-    networks: {
-      line: (tf) =>
-        tf.sequential({
-          layers: [tf.layers.dense({ name: 'line', units: 5, inputShape: [length] })],
-        }),
-    },
-    phases: [
-      {
-        name: 'fit',
-        updates: 'line',
-        inputs: ['real'],
-        loss: ({ tf, networks, real }) => ({ loss: tf.mean(tf.square(networks.line(real))) }),
+describe('accelerator', () => {
+  for (const [name, way] of ways)
+    test(
+      `${name}, ${Object.values(way).join(', ')}: device sums are bit-identical to host sums`,
+      { skip: way.execution === 'xla' && longOnly },
+      async (t) => {
+        const loaded = await load(t);
+        if (loaded === undefined) return;
+        const recipe = builtInRecipe(name);
+        const host = await ready(backendFor(way, loaded.host), recipe, way);
+        const device = await ready(backendFor(way, loaded.device), recipe, way);
+        for (const version of [1, 2])
+          for (const [index, phase] of recipe.phases.entries()) {
+            device.workAhead({ round: version, shards: [1, 2] });
+            const together = await gradientOf(device, recipe, index, version);
+            // As the coordinator adds what two workers send, one with three shards.
+            const three = await gradientOf(device, recipe, index, version, [0, 1, 2]);
+            const one = await gradientOf(device, recipe, index, version, [3]);
+            const [left, third, fourth] = [...three.flats, ...one.flats];
+            sumInto(third!, [third!, fourth!], device.rounded[index]);
+            sumInto(left!, [left!, third!], device.rounded[index]);
+            assert.deepEqual(together.outcomes, [...three.outcomes, ...one.outcomes]);
+            assert.equal(
+              together.flats[0]!.findIndex((sum, at) => !Object.is(sum, left![at])),
+              -1,
+            );
+            const { flats } = await gradientOf(host, recipe, index, version);
+            const distance = relativeDistance(left!, flats[0]!);
+            assert.ok(distance < (way.wire === undefined ? 1e-5 : 1e-3), String(distance));
+            for (const network of updatedNetworks(phase))
+              for (const compute of [host, device]) setWeights(compute, network, version);
+          }
+        for (const compute of [host, device]) compute.dispose();
       },
-    ],
-    optimizers: { line: { kind: 'sgd', learningRate: 1 } },
-  });
-  const device = await ready(loaded.device, recipe);
-  const job = { phase: 0, round: 0, sampled: all, samples: samplesFor(recipe, recipe.phases[0]!) };
-  const shards: Float32Array[] = [];
-  for (const shard of all)
-    shards.push(...(await device.gradient({ ...job, shards: [shard] })).flats);
-  for (const [left, right] of [
-    [0, 1],
-    [2, 3],
-    [0, 2],
-  ] as const)
-    sumInto(shards[left]!, [shards[left]!, shards[right]!]);
-  const [total] = (await device.gradient({ ...job, shards: all })).flats;
-  assert.equal(
-    total!.findIndex((number, index) => !Object.is(number, shards[0]![index])),
-    -1,
-  );
-  device.dispose();
-});
+    );
 
-test('the check of sums passes here, and fails if denormals reach the addition', async (t) => {
-  const loaded = await load(t);
-  if (loaded === undefined) return;
-  const { tf, accelerator } = loaded;
-  for (const format of ['bf16', 'fp8', 'int8'] as const)
-    assert.ok(checkedSums(tf, accelerator, format).includes(2));
-  const asSums = (terms: Terms): Terms =>
-    'left' in terms
-      ? { left: asSums(terms.left), right: asSums(terms.right) }
-      : 'sum' in terms
-        ? terms
-        : { sum: terms.gradient };
-  const unflushed: typeof accelerator = {
-    ...accelerator,
-    sum: (terms, rounded) => accelerator.sum(asSums(terms), rounded),
-  };
-  assert.throws(() => checkedSums(tf, unflushed), {
-    code: 'numerics-mismatch',
-    message: /--arithmetic 4/,
-  });
-});
-
-for (const name of ['conditional-gan', 'gpt', 'classifier', ...(isLong ? ['pictures'] : [])])
-  test(`${name}: evaluations and samples as graphs are those of single operations`, async (t) => {
+  test('device sums match host sums for very large gradients and images', async (t) => {
     const loaded = await load(t);
     if (loaded === undefined) return;
-    const recipe = builtInRecipe(name);
-    const results = [];
-    for (const backend of [loaded.host, loaded.device]) {
-      const compute = await ready(backend, recipe);
-      const found: number[] = [];
-      for (const [evaluation, spec] of (recipe.evaluations ?? []).entries()) {
-        const job = {
-          evaluation,
-          rows: { start: 0, count: run.batchSize },
-          shards: all,
-          samples: samplesFor(recipe, spec),
-        };
-        found.push(
-          ...(await compute.evaluate(job)).flatMap(({ metrics }) => Object.values(metrics)),
-        );
-      }
-      const writing = textGenerator(recipe) && {
-        writing: { prompt: [1, 2, 3], length: 16, temperature: 1 },
-      };
-      if (recipe.generate !== undefined)
-        found.push(...(await compute.generate({ count: 2, ...writing })));
-      if (recipe.describe !== undefined)
-        found.push(
-          ...(await compute.describe({ samples: new Uint8Array(2 * 784).fill(99), count: 2 })),
-        );
-      results.push(found);
-      compute.dispose();
-    }
-    const distance = relativeDistance(results[1]!, results[0]!);
-    assert.ok(distance < 1e-4, String(distance));
-  });
-
-test('a shard without a sample that counts adds nothing, with or without a weight, and large noise is that of the host', async (t) => {
-  const loaded = await load(t);
-  if (loaded === undefined) return;
-  for (const hasWeight of [true, false]) {
+    const length = 1_100_000;
     const recipe = defineRecipe({
-      name: 'masked',
+      name: 'wide',
       batchSize: 8,
       epochs: 1,
-      data: { mask: { shape: [], dtype: 'float32' } },
-      inputs: { noise: { shape: [1024], distribution: 'normal' } },
+      real: { shape: [length], range: [-1, 1] },
+      inputs: {},
       networks: {
         line: (tf) =>
-          tf.sequential({ layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [3] })] }),
+          tf.sequential({
+            layers: [tf.layers.dense({ name: 'line', units: 5, inputShape: [length] })],
+          }),
       },
       phases: [
         {
           name: 'fit',
           updates: 'line',
-          inputs: ['mask', 'noise'],
-          loss({ tf, networks, mask, noise }) {
-            const outputs: Tensor = networks.line(tf.slice(noise, [0, 1021], [-1, 3]));
-            const errors = tf.mul(tf.square(outputs).flatten(), mask);
-            return {
-              loss: tf.div(tf.sum(errors), tf.sum(mask)),
-              ...(hasWeight && { weight: tf.sum(mask) }),
-            };
-          },
+          inputs: ['real'],
+          loss: ({ tf, networks, real }) => ({ loss: tf.mean(tf.square(networks.line(real))) }),
         },
       ],
       optimizers: { line: { kind: 'sgd', learningRate: 1 } },
     });
+    const device = await ready(loaded.device, recipe);
     const job = {
       phase: 0,
       round: 0,
-      shards: all,
-      samples: new Uint8Array(Float32Array.of(1, 1, 0, 0, 1, 0, 1, 1).buffer),
+      sampled: all,
+      samples: samplesFor(recipe, recipe.phases[0]!),
     };
-    const host: LocalCompute = await ready(loaded.host, recipe);
-    // In arithmetic 5 the device makes the normals, which differ from the host's in their last
-    // bits.
-    const device: LocalCompute = await ready(
-      loaded.device,
-      recipe,
-      hasWeight ? { arithmetic: 5 } : {},
+    const shards: Float32Array[] = [];
+    for (const shard of all)
+      shards.push(...(await device.gradient({ ...job, shards: [shard] })).flats);
+    for (const [left, right] of [
+      [0, 1],
+      [2, 3],
+      [0, 2],
+    ] as const)
+      sumInto(shards[left]!, [shards[left]!, shards[right]!]);
+    const [total] = (await device.gradient({ ...job, shards: all })).flats;
+    assert.equal(
+      total!.findIndex((number, index) => !Object.is(number, shards[0]![index])),
+      -1,
     );
-    const { flats, outcomes } = await device.gradient(job);
-    assert.ok(relativeDistance(flats[0]!, (await host.gradient(job)).flats[0]!) < 1e-5);
-    assert.deepEqual(outcomes[1], { shard: 1, loss: 0, metrics: {}, weight: 0 });
-    // The last two shards, by themselves, need no second try on the host.
-    const halves = [
-      await device.gradient({ ...job, sampled: all, shards: [0, 1] }),
-      await device.gradient({ ...job, sampled: all, shards: [2, 3] }),
-    ];
-    const [left, right] = halves.map((each) => each.flats[0]!);
-    sumInto(left!, [left!, right!]);
-    assert.deepEqual(flats, [left]);
-    for (const compute of [host, device]) compute.dispose();
-  }
-});
+    device.dispose();
+  });
 
-test('four shards upload the weights that have changed, pixels as bytes, and download one gradient', async (t) => {
-  const loaded = await load(t);
-  if (loaded === undefined) return;
-  const recipe = builtInRecipe('gan');
-  const compute = await ready(loaded.device, recipe);
-  const bytesOf = (network: string) => 4 * compute.manifests[network]!.length;
-  const inputBytes =
-    run.batchSize *
-    (elementCount(recipe.real!.shape) + 4 * elementCount(recipe.inputs['z']!.shape));
-  const metrics = Object.keys((await gradientOf(compute, recipe, 0)).outcomes[0]!.metrics).length;
-  const fromDevice = bytesOf('discriminator') + all.length * 4 * (1 + metrics);
-  for (const networks of [[], ['discriminator'], ['generator'], ['discriminator', 'generator']]) {
-    for (const network of networks) setWeights(compute, network, 1);
-    const toDevice = networks.reduce((sum, network) => sum + bytesOf(network), inputBytes);
-    assert.deepEqual(
-      (await gradientOf(compute, recipe, 0, 2)).copied,
-      { toDevice, fromDevice },
-      networks.join(),
-    );
-  }
-  compute.dispose();
-});
+  test('the summation self-check passes, and fails if denormals reach the addition', async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    const { tf, accelerator } = loaded;
+    for (const format of ['bf16', 'fp8', 'int8'] as const)
+      assert.ok(checkedSums(tf, accelerator, format).includes(2));
+    const asSums = (terms: Terms): Terms =>
+      'left' in terms
+        ? { left: asSums(terms.left), right: asSums(terms.right) }
+        : 'sum' in terms
+          ? terms
+          : { sum: terms.gradient };
+    const unflushed: typeof accelerator = {
+      ...accelerator,
+      sum: (terms, rounded) => accelerator.sum(asSums(terms), rounded),
+    };
+    assert.throws(() => checkedSums(tf, unflushed), {
+      code: 'numerics-mismatch',
+      message: /--arithmetic 4/,
+    });
+  });
 
-test('eight versions leave no tensor behind', async (t) => {
-  const loaded = await load(t);
-  if (loaded === undefined) return;
-  const { tf } = loaded;
-  const addon = (tf.backend() as unknown as { binding: { getNumOfTensors(): number } }).binding;
-  const counts = () => [tf.memory().numTensors, addon.getNumOfTensors()];
-  const before = counts();
-  const recipe = builtInRecipe('gan');
-  const compute = await ready(loaded.device, recipe);
-  const seen = new Set<string>();
-  for (let version = 1; version <= 8; version += 1) {
-    for (const network of Object.keys(compute.manifests)) setWeights(compute, network, version);
-    for (const phase of recipe.phases.keys()) await gradientOf(compute, recipe, phase, version);
-    await compute.generate({ count: 8 });
-    seen.add(counts().join());
-  }
-  assert.equal(seen.size, 1, [...seen].join('; '));
-  compute.dispose();
-  assert.deepEqual(counts(), before);
+  for (const name of ['conditional-gan', 'gpt', 'classifier', ...(isLong ? ['pictures'] : [])])
+    test(`${name}: evaluations and samples as graphs match eager execution`, async (t) => {
+      const loaded = await load(t);
+      if (loaded === undefined) return;
+      const recipe = builtInRecipe(name);
+      const results = [];
+      for (const backend of [loaded.host, loaded.device]) {
+        const compute = await ready(backend, recipe);
+        const found: number[] = [];
+        for (const [evaluation, spec] of (recipe.evaluations ?? []).entries()) {
+          const job = {
+            evaluation,
+            rows: { start: 0, count: run.batchSize },
+            shards: all,
+            samples: samplesFor(recipe, spec),
+          };
+          found.push(
+            ...(await compute.evaluate(job)).flatMap(({ metrics }) => Object.values(metrics)),
+          );
+        }
+        const writing = textGenerator(recipe) && {
+          writing: { prompt: [1, 2, 3], length: 16, temperature: 1 },
+        };
+        if (recipe.generate !== undefined)
+          found.push(...(await compute.generate({ count: 2, ...writing })));
+        if (recipe.describe !== undefined)
+          found.push(
+            ...(await compute.describe({ samples: new Uint8Array(2 * 784).fill(99), count: 2 })),
+          );
+        results.push(found);
+        compute.dispose();
+      }
+      const distance = relativeDistance(results[1]!, results[0]!);
+      assert.ok(distance < 1e-4, String(distance));
+    });
+
+  test("a fully masked shard adds nothing, and large noise matches the host's", async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    for (const hasWeight of [true, false]) {
+      const recipe = defineRecipe({
+        name: 'masked',
+        batchSize: 8,
+        epochs: 1,
+        data: { mask: { shape: [], dtype: 'float32' } },
+        inputs: { noise: { shape: [1024], distribution: 'normal' } },
+        networks: {
+          line: (tf) =>
+            tf.sequential({
+              layers: [tf.layers.dense({ name: 'line', units: 1, inputShape: [3] })],
+            }),
+        },
+        phases: [
+          {
+            name: 'fit',
+            updates: 'line',
+            inputs: ['mask', 'noise'],
+            loss({ tf, networks, mask, noise }) {
+              const outputs: Tensor = networks.line(tf.slice(noise, [0, 1021], [-1, 3]));
+              const errors = tf.mul(tf.square(outputs).flatten(), mask);
+              return {
+                loss: tf.div(tf.sum(errors), tf.sum(mask)),
+                ...(hasWeight && { weight: tf.sum(mask) }),
+              };
+            },
+          },
+        ],
+        optimizers: { line: { kind: 'sgd', learningRate: 1 } },
+      });
+      const job = {
+        phase: 0,
+        round: 0,
+        shards: all,
+        samples: new Uint8Array(Float32Array.of(1, 1, 0, 0, 1, 0, 1, 1).buffer),
+      };
+      const host: LocalCompute = await ready(loaded.host, recipe);
+      // In arithmetic 5 the device makes the normals, which differ from the host's in their last
+      // bits.
+      const device: LocalCompute = await ready(
+        loaded.device,
+        recipe,
+        hasWeight ? { arithmetic: 5 } : {},
+      );
+      const { flats, outcomes } = await device.gradient(job);
+      assert.ok(relativeDistance(flats[0]!, (await host.gradient(job)).flats[0]!) < 1e-5);
+      assert.deepEqual(outcomes[1], { shard: 1, loss: 0, metrics: {}, weight: 0 });
+      // The last two shards, by themselves, need no second try on the host.
+      const halves = [
+        await device.gradient({ ...job, sampled: all, shards: [0, 1] }),
+        await device.gradient({ ...job, sampled: all, shards: [2, 3] }),
+      ];
+      const [left, right] = halves.map((each) => each.flats[0]!);
+      sumInto(left!, [left!, right!]);
+      assert.deepEqual(flats, [left]);
+      for (const compute of [host, device]) compute.dispose();
+    }
+  });
+
+  test('four shards upload only changed weights and byte pixels, and download one gradient', async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    const recipe = builtInRecipe('gan');
+    const compute = await ready(loaded.device, recipe);
+    const bytesOf = (network: string) => 4 * compute.manifests[network]!.length;
+    const inputBytes =
+      run.batchSize *
+      (elementCount(recipe.real!.shape) + 4 * elementCount(recipe.inputs['z']!.shape));
+    const metrics = Object.keys((await gradientOf(compute, recipe, 0)).outcomes[0]!.metrics).length;
+    const fromDevice = bytesOf('discriminator') + all.length * 4 * (1 + metrics);
+    for (const networks of [[], ['discriminator'], ['generator'], ['discriminator', 'generator']]) {
+      for (const network of networks) setWeights(compute, network, 1);
+      const toDevice = networks.reduce((sum, network) => sum + bytesOf(network), inputBytes);
+      assert.deepEqual(
+        (await gradientOf(compute, recipe, 0, 2)).copied,
+        { toDevice, fromDevice },
+        networks.join(),
+      );
+    }
+    compute.dispose();
+  });
+
+  test('eight weight versions leak no tensors', async (t) => {
+    const loaded = await load(t);
+    if (loaded === undefined) return;
+    const { tf } = loaded;
+    const addon = (tf.backend() as unknown as { binding: { getNumOfTensors(): number } }).binding;
+    const counts = () => [tf.memory().numTensors, addon.getNumOfTensors()];
+    const before = counts();
+    const recipe = builtInRecipe('gan');
+    const compute = await ready(loaded.device, recipe);
+    const seen = new Set<string>();
+    for (let version = 1; version <= 8; version += 1) {
+      for (const network of Object.keys(compute.manifests)) setWeights(compute, network, version);
+      for (const phase of recipe.phases.keys()) await gradientOf(compute, recipe, phase, version);
+      await compute.generate({ count: 8 });
+      seen.add(counts().join());
+    }
+    assert.equal(seen.size, 1, [...seen].join('; '));
+    compute.dispose();
+    assert.deepEqual(counts(), before);
+  });
 });

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { loadNative } from '../support/tensorflow.ts';
 
-test('leaky ReLU is differentiated twice, as gradient penalties need', async (t) => {
+test('leaky ReLU can be differentiated twice, as gradient penalties need', async (t) => {
   const tf = await loadNative(t);
   if (!tf) return;
   const slope = 0.25;

@@ -77,7 +77,7 @@ for (const [what, layer, penalty] of [
   ['without', { scale: false, center: false, epsilon: 0.01 }, false],
   ['inside a gradient penalty', {}, true],
 ] as const) {
-  test(`batch normalization ${what}: TensorFlow's ops and the composed one agree`, async (t) => {
+  test(`batch normalization ${what}: TensorFlow's fused ops match the composed version`, async (t) => {
     const tf = await loadNative(t);
     if (!tf) return;
     assert.ok(tf.getKernel('FusedBatchNormV3', 'tensorflow'), 'it is the op that is compared');

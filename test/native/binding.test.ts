@@ -3,7 +3,7 @@
  * than pass a call on.
  */
 import assert from 'node:assert/strict';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -33,106 +33,108 @@ async function collectGarbage(): Promise<void> {
   (runInNewContext('gc') as () => void)();
 }
 
-test('an aligned array is read in place, and any other is copied', async (t) => {
-  const { tf, binding } = (await load(t)) ?? {};
-  if (!tf || !binding) return;
-  const { c, status, checked, addressOf } = binding.runtime;
-  const seen = [0, 1].map((offset) => {
-    const values = arrayAt(addressOf, 32, offset);
-    const tensor = tf.tensor(values);
-    const start = checked(c.TFE_TensorHandleDevicePointer(tensorHandle(tf, tensor), status));
-    values[0] = 7;
-    return { isInPlace: start === addressOf(values), first: tensor.dataSync()[0] };
+describe('native binding', () => {
+  test('an aligned array is read in place, and any other is copied', async (t) => {
+    const { tf, binding } = (await load(t)) ?? {};
+    if (!tf || !binding) return;
+    const { c, status, checked, addressOf } = binding.runtime;
+    const seen = [0, 1].map((offset) => {
+      const values = arrayAt(addressOf, 32, offset);
+      const tensor = tf.tensor(values);
+      const start = checked(c.TFE_TensorHandleDevicePointer(tensorHandle(tf, tensor), status));
+      values[0] = 7;
+      return { isInPlace: start === addressOf(values), first: tensor.dataSync()[0] };
+    });
+    assert.deepEqual(seen, [
+      { isInPlace: true, first: 7 },
+      { isInPlace: false, first: 0 },
+    ]);
   });
-  assert.deepEqual(seen, [
-    { isInPlace: true, first: 7 },
-    { isInPlace: false, first: 0 },
-  ]);
-});
 
-test('a borrowed array lives as long as a result that lies in it, and no longer', async (t) => {
-  const { tf, binding } = (await load(t)) ?? {};
-  if (!tf || !binding) return;
-  const make = () => {
-    const values = arrayAt(binding.runtime.addressOf, 1024).fill(3);
-    const input = tf.tensor(values);
-    const part = tf.tidy(() => tf.slice(tf.reshape(input, [4, 256]), 2));
-    const sum = tf.add(input, input);
-    input.dispose();
-    return { memory: new WeakRef(values.buffer), part, sum };
-  };
-  const { memory, part, sum } = make();
-  await collectGarbage();
-  assert.ok(memory.deref());
-  assert.deepEqual(part.dataSync(), new Float32Array(512).fill(3));
-  part.dispose();
-  await collectGarbage();
-  assert.equal(memory.deref(), undefined);
-  assert.equal(sum.dataSync()[1023], 6);
-});
+  test('a borrowed array lives exactly as long as a result that aliases it', async (t) => {
+    const { tf, binding } = (await load(t)) ?? {};
+    if (!tf || !binding) return;
+    const make = () => {
+      const values = arrayAt(binding.runtime.addressOf, 1024).fill(3);
+      const input = tf.tensor(values);
+      const part = tf.tidy(() => tf.slice(tf.reshape(input, [4, 256]), 2));
+      const sum = tf.add(input, input);
+      input.dispose();
+      return { memory: new WeakRef(values.buffer), part, sum };
+    };
+    const { memory, part, sum } = make();
+    await collectGarbage();
+    assert.ok(memory.deref());
+    assert.deepEqual(part.dataSync(), new Float32Array(512).fill(3));
+    part.dispose();
+    await collectGarbage();
+    assert.equal(memory.deref(), undefined);
+    assert.equal(sum.dataSync()[1023], 6);
+  });
 
-test('tensors of every type come back as they went in, also empty ones, and strings outlive the tensor that brought them', async (t) => {
-  const { tf } = (await load(t)) ?? {};
-  if (!tf) return;
-  const texts = ['', 'ä', 'longer than the 22 bytes that lie within a TF_TString'];
-  for (const [values, dtype] of [
-    [[1.5, -0, NaN], 'float32'],
-    [[], 'float32'],
-    [[-(2 ** 31), 5], 'int32'],
-    [[1, 0], 'bool'],
-    [texts, 'string'],
-    [[], 'string'],
-  ] as const) {
-    const reshaped: Tensor = tf.tidy(() =>
-      tf.reshape(tf.tensor([...values] as number[], [values.length], dtype), [1, values.length]),
+  test('tensors of every dtype round-trip, including empty and string tensors', async (t) => {
+    const { tf } = (await load(t)) ?? {};
+    if (!tf) return;
+    const texts = ['', 'ä', 'longer than the 22 bytes that lie within a TF_TString'];
+    for (const [values, dtype] of [
+      [[1.5, -0, NaN], 'float32'],
+      [[], 'float32'],
+      [[-(2 ** 31), 5], 'int32'],
+      [[1, 0], 'bool'],
+      [texts, 'string'],
+      [[], 'string'],
+    ] as const) {
+      const reshaped: Tensor = tf.tidy(() =>
+        tf.reshape(tf.tensor([...values] as number[], [values.length], dtype), [1, values.length]),
+      );
+      assert.deepEqual(Array.from<unknown>(reshaped.dataSync()), values);
+    }
+  });
+
+  test('a string operation accepts a borrowed input', async (t) => {
+    const { binding } = (await load(t)) ?? {};
+    if (!binding) return;
+    const numbers = binding.createTensor(
+      [1],
+      binding.TF_FLOAT,
+      arrayAt(binding.runtime.addressOf, 1).fill(2.5),
     );
-    assert.deepEqual(Array.from<unknown>(reshaped.dataSync()), values);
-  }
-});
+    const [text] = binding.executeOp(
+      'AsString',
+      [{ name: 'precision', type: binding.TF_ATTR_INT, value: 1 }],
+      [numbers],
+      1,
+    );
+    assert.deepEqual(binding.tensorDataSync(text!.id), [new TextEncoder().encode('2.5')]);
+  });
 
-test('an operation on strings may have a borrowed input', async (t) => {
-  const { binding } = (await load(t)) ?? {};
-  if (!binding) return;
-  const numbers = binding.createTensor(
-    [1],
-    binding.TF_FLOAT,
-    arrayAt(binding.runtime.addressOf, 1).fill(2.5),
-  );
-  const [text] = binding.executeOp(
-    'AsString',
-    [{ name: 'precision', type: binding.TF_ATTR_INT, value: 1 }],
-    [numbers],
-    1,
-  );
-  assert.deepEqual(binding.tensorDataSync(text!.id), [new TextEncoder().encode('2.5')]);
-});
-
-test('what is wrong is thrown, and the next call works', async (t) => {
-  const { tf, binding } = (await load(t)) ?? {};
-  if (!tf || !binding) return;
-  const before = binding.getNumOfTensors();
-  assert.throws(
-    () => binding.createTensor([3], binding.TF_FLOAT, new Float32Array(2)),
-    /needs 12 bytes, and it has 8/,
-  );
-  assert.throws(
-    () => binding.createTensor([2], binding.TF_FLOAT, new Int32Array(2)),
-    /does not match Int32Array/,
-  );
-  assert.throws(
-    () => binding.createTensor([2], binding.TF_STRING, [new Uint8Array(1)]),
-    /cannot be made of 1 strings/,
-  );
-  assert.throws(() => binding.executeOp('NoSuchOp', [], [], 1), /'NoSuchOp' is neither/);
-  assert.throws(() => binding.executeOp('Neg', [], [-5], 1), /not referenced/);
-  assert.throws(
-    () => binding.loadSavedModel('ram://nowhere', 'serve'),
-    /^Error: Failed to load SavedModel: /,
-  );
-  assert.throws(
-    () => binding.addFunction('broken', Uint8Array.of(255), '', ''),
-    /Invalid GraphDef/,
-  );
-  assert.equal(binding.getNumOfTensors(), before);
-  assert.deepEqual(tf.neg(2).dataSync(), Float32Array.of(-2));
+  test('an invalid call throws, and the next call works', async (t) => {
+    const { tf, binding } = (await load(t)) ?? {};
+    if (!tf || !binding) return;
+    const before = binding.getNumOfTensors();
+    assert.throws(
+      () => binding.createTensor([3], binding.TF_FLOAT, new Float32Array(2)),
+      /needs 12 bytes, and it has 8/,
+    );
+    assert.throws(
+      () => binding.createTensor([2], binding.TF_FLOAT, new Int32Array(2)),
+      /does not match Int32Array/,
+    );
+    assert.throws(
+      () => binding.createTensor([2], binding.TF_STRING, [new Uint8Array(1)]),
+      /cannot be made of 1 strings/,
+    );
+    assert.throws(() => binding.executeOp('NoSuchOp', [], [], 1), /'NoSuchOp' is neither/);
+    assert.throws(() => binding.executeOp('Neg', [], [-5], 1), /not referenced/);
+    assert.throws(
+      () => binding.loadSavedModel('ram://nowhere', 'serve'),
+      /^Error: Failed to load SavedModel: /,
+    );
+    assert.throws(
+      () => binding.addFunction('broken', Uint8Array.of(255), '', ''),
+      /Invalid GraphDef/,
+    );
+    assert.equal(binding.getNumOfTensors(), before);
+    assert.deepEqual(tf.neg(2).dataSync(), Float32Array.of(-2));
+  });
 });

@@ -4,33 +4,9 @@
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { checkBackend } from '../../packages/coordinator/src/machine/local-workers/backend-check.ts';
 import { repository, requireBuild } from '../support/tensorflow.ts';
-
-test('a second npm run native has nothing to do and says so', (context) => {
-  if (!requireBuild(context)) return;
-  const { status, stdout, stderr } = spawnSync(
-    process.execPath,
-    ['packages/worker/bin/lockstep-native.js'],
-    {
-      cwd: repository,
-      encoding: 'utf8',
-      timeout: 60_000,
-    },
-  );
-  assert.match(stdout, /^Nothing to do: .* is TensorFlow 2\.21\.0\.\n$/, stderr);
-  assert.equal(status, 0);
-});
-
-test('a worker finds it, as it is bundled', async (context) => {
-  if (!requireBuild(context)) return;
-  const { reason, tensorflow } = await checkBackend('tensorflow', {
-    environment: process.env,
-    trains: true,
-  });
-  assert.deepEqual({ reason, tensorflow }, { reason: undefined, tensorflow: '2.21.0' });
-});
 
 const trainingProgram = `
   import { createRequire } from 'node:module';
@@ -85,18 +61,44 @@ function train(intraOpThreads: number): Training {
   return JSON.parse(stdout) as Training;
 }
 
-test('tfjs-node trains on the TensorFlow that was built, and loads no addon of its own', (context) => {
-  if (!requireBuild(context)) return;
-  const { version, losses, loaded } = train(1);
-  assert.equal(version, '2.21.0');
-  assert.ok(losses[2] < losses[1] && losses[1] < losses[0], `losses ${losses.join(', ')}`);
-  assert.deepEqual(
-    loaded.filter((path) => path.includes('node_modules/@tensorflow')),
-    [],
-  );
-});
+describe('installed native TensorFlow', () => {
+  test('a second npm run native reports that it has nothing to do', (context) => {
+    if (!requireBuild(context)) return;
+    const { status, stdout, stderr } = spawnSync(
+      process.execPath,
+      ['packages/worker/bin/lockstep-native.js'],
+      {
+        cwd: repository,
+        encoding: 'utf8',
+        timeout: 60_000,
+      },
+    );
+    assert.match(stdout, /^Nothing to do: .* is TensorFlow 2\.21\.0\.\n$/, stderr);
+    assert.equal(status, 0);
+  });
 
-test('TF_NUM_INTRAOP_THREADS holds it to one thread: three threads are two more', (context) => {
-  if (!requireBuild(context)) return;
-  assert.equal(train(3).threads - train(1).threads, 2);
+  test('is found by the bundled worker', async (context) => {
+    if (!requireBuild(context)) return;
+    const { reason, tensorflow } = await checkBackend('tensorflow', {
+      environment: process.env,
+      trains: true,
+    });
+    assert.deepEqual({ reason, tensorflow }, { reason: undefined, tensorflow: '2.21.0' });
+  });
+
+  test('is used by tfjs-node, which loads no addon of its own', (context) => {
+    if (!requireBuild(context)) return;
+    const { version, losses, loaded } = train(1);
+    assert.equal(version, '2.21.0');
+    assert.ok(losses[2] < losses[1] && losses[1] < losses[0], `losses ${losses.join(', ')}`);
+    assert.deepEqual(
+      loaded.filter((path) => path.includes('node_modules/@tensorflow')),
+      [],
+    );
+  });
+
+  test('TF_NUM_INTRAOP_THREADS controls the number of threads', (context) => {
+    if (!requireBuild(context)) return;
+    assert.equal(train(3).threads - train(1).threads, 2);
+  });
 });

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -60,145 +60,6 @@ function rowsFor(
   };
   return Object.fromEntries(inputs.map((input) => [input, all[input]!]));
 }
-
-for (const slope of [0, 0.2]) {
-  test(`gan with slope ${slope}: compiled equals eager bit for bit, for both shard sizes, new inputs and new weights`, async (context) => {
-    const tf = await loadNative(context);
-    if (!tf) return;
-    const recipe = ganWithSlope(slope);
-    const networks = await buildNetworks(tf, recipe);
-    const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
-      createRecipeRunner(
-        { name: 'tensorflow', device: '', tf, compile },
-        recipe,
-        networks,
-        recipe.batchSize,
-      );
-    const eager = runnerWith((phase) => phase);
-    const compiled = runnerWith((phase) => compilePhase(tf, phase));
-    for (const round of [0, 1, 2]) {
-      const weights = Object.fromEntries(
-        Object.entries(networks).map(([name, network]) => [
-          name,
-          network.split(initialFlat(network.manifest, round, 1)),
-        ]),
-      );
-      for (const [index, phase] of recipe.phases.entries()) {
-        for (const count of [9, 8]) {
-          const rows = rowsFor(recipe, phase.inputs, count, round);
-          const wanted = await eager.gradient(index, count, weights, rows, assert.fail);
-          const found = await compiled.gradient(index, count, weights, rows, assert.fail);
-          assert.ok(wanted.flat.some((value) => value !== 0));
-          assert.deepEqual(Buffer.from(found.flat.buffer), Buffer.from(wanted.flat.buffer));
-          assert.deepEqual(
-            { loss: found.loss, metrics: found.metrics },
-            { loss: wanted.loss, metrics: wanted.metrics },
-          );
-        }
-      }
-      for (const tensor of Object.values(weights).flat()) tensor.dispose();
-    }
-  });
-}
-
-test('a gradient that is read in parts has the bits of a joined one, lies in the memory that is offered, and leaves no tensor', async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  const recipe = ganWithSlope(0.2);
-  const networks = await buildNetworks(tf, recipe);
-  const backend = tfjsNodeBackend('tensorflow', '', tf);
-  if (backend.readInto === undefined) return context.skip("tfjs-node's own addon");
-  const partCounts = new Set<number>();
-  const counting: typeof backend.readInto = (flat, parts) => {
-    partCounts.add(parts.length);
-    backend.readInto!(flat, parts);
-  };
-  const joined = createRecipeRunner(
-    { ...backend, readInto: undefined },
-    recipe,
-    networks,
-    recipe.batchSize,
-  );
-  const weights = Object.fromEntries(
-    Object.entries(networks).map(([name, network]) => [
-      name,
-      network.split(initialFlat(network.manifest, 4, 1)),
-    ]),
-  );
-  for (const compile of [backend.compile, (eager: PhaseFunction) => eager]) {
-    const inParts = createRecipeRunner(
-      { ...backend, compile, readInto: counting },
-      recipe,
-      networks,
-      recipe.batchSize,
-    );
-    for (const [index, phase] of recipe.phases.entries()) {
-      const rows = rowsFor(recipe, phase.inputs, 9, 2);
-      const wanted = await joined.gradient(index, 9, weights, rows, assert.fail);
-      assert.deepEqual(await inParts.gradient(index, 9, weights, rows, assert.fail), wanted);
-      const { numTensors } = tf.memory();
-      const memory = new Float32Array(wanted.flat.length + 2).fill(7);
-      const found = await inParts.gradient(index, 9, weights, rows, assert.fail, (length) =>
-        memory.subarray(1, 1 + length),
-      );
-      assert.deepEqual(found, wanted);
-      assert.deepEqual(
-        [found.flat.buffer === memory.buffer, memory[0], memory.at(-1)],
-        [true, 7, 7],
-      );
-      assert.equal(tf.memory().numTensors, numTensors);
-    }
-    inParts.dispose();
-  }
-  assert.deepEqual([...partCounts], [8]);
-  joined.dispose();
-  for (const tensor of Object.values(weights).flat()) tensor.dispose();
-});
-
-test('gan through XLA: within 1e-6 of the norm of eager, bits that differ from those without XLA, and the same bits from every new session', async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  const recipe = ganWithSlope(0.2);
-  const networks = await buildNetworks(tf, recipe);
-  const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
-    createRecipeRunner(
-      { name: 'tensorflow', device: '', tf, compile },
-      recipe,
-      networks,
-      recipe.batchSize,
-    );
-  const eager = runnerWith((phase) => phase);
-  const [xla, again] = [0, 1].map(() =>
-    runnerWith((phase) => compilePhase(tf, phase, { xla: true })),
-  );
-  const weights = Object.fromEntries(
-    Object.entries(networks).map(([name, network]) => [
-      name,
-      network.split(initialFlat(network.manifest, 4, 1)),
-    ]),
-  );
-  for (const [index, phase] of recipe.phases.entries()) {
-    const rows = rowsFor(recipe, phase.inputs, 9, 2);
-    const run = (runner: RecipeRunner): ReturnType<RecipeRunner['gradient']> =>
-      runner.gradient(index, 9, weights, rows, assert.fail);
-    const wanted = await run(eager);
-    const found = await run(xla!);
-    const repeated = await run(again!);
-    assertClose(found.flat, wanted.flat);
-    assertClose(Float32Array.of(found.loss), Float32Array.of(wanted.loss));
-    // If these were equal, TensorFlow would have left XLA out.
-    assert.notDeepEqual(Buffer.from(found.flat.buffer), Buffer.from(wanted.flat.buffer));
-    assert.deepEqual(repeated, found);
-  }
-  for (const tensor of Object.values(weights).flat()) tensor.dispose();
-});
-
-test('whether TensorFlow has XLA is found out without running anything', async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  requireXla(tf);
-  assert.equal(hasOp(nodeBackendOf(tf), 'NoSuchOperation'), false);
-});
 
 /**
  * A training phase of one network that is computed eagerly: the gradient of `loss` for all weights.
@@ -282,122 +143,259 @@ const losses: Record<string, (tf: Tf) => Parameters<typeof phaseOf>[1]> = {
     },
 };
 
-for (const [name, make] of Object.entries(losses)) {
-  for (const xla of [false, true])
-    test(`${name}: compiled${xla ? ' by XLA' : ''} equals eager within 1e-6 of the norm`, async (context) => {
+describe('graph compilation', () => {
+  for (const slope of [0, 0.2]) {
+    test(`gan with slope ${slope}: compiled equals eager bit for bit`, async (context) => {
       const tf = await loadNative(context);
       if (!tf) return;
-      const eager = phaseOf(tf, make(tf));
-      const compiled = compilePhase(tf, eager, { xla });
-      const values = (length: number, start: number): Float32Array =>
-        Float32Array.from({ length }, (_, index) => Math.sin(start + 2.7 * index));
-      const used = name.startsWith('convolutions') ? 2 : 1;
-      for (const round of [0, 1]) {
-        tf.tidy(() => {
-          const weights = [
-            tf.tensor(values(36, round), [3, 3, 1, 4]),
-            tf.tensor(values(36, 5 + round), [3, 3, 1, 4]),
-          ].slice(0, used);
-          const inputs = {
-            weights: { network: weights },
-            inputs: { x: tf.tensor(values(5 * 36, 9 + round), [5, 36]) },
-          };
-          assertClose(runPhase(tf, compiled, inputs), runPhase(tf, eager, inputs));
-        });
+      const recipe = ganWithSlope(slope);
+      const networks = await buildNetworks(tf, recipe);
+      const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
+        createRecipeRunner(
+          { name: 'tensorflow', device: '', tf, compile },
+          recipe,
+          networks,
+          recipe.batchSize,
+        );
+      const eager = runnerWith((phase) => phase);
+      const compiled = runnerWith((phase) => compilePhase(tf, phase));
+      for (const round of [0, 1, 2]) {
+        const weights = Object.fromEntries(
+          Object.entries(networks).map(([name, network]) => [
+            name,
+            network.split(initialFlat(network.manifest, round, 1)),
+          ]),
+        );
+        for (const [index, phase] of recipe.phases.entries()) {
+          for (const count of [9, 8]) {
+            const rows = rowsFor(recipe, phase.inputs, count, round);
+            const wanted = await eager.gradient(index, count, weights, rows, assert.fail);
+            const found = await compiled.gradient(index, count, weights, rows, assert.fail);
+            assert.ok(wanted.flat.some((value) => value !== 0));
+            assert.deepEqual(Buffer.from(found.flat.buffer), Buffer.from(wanted.flat.buffer));
+            assert.deepEqual(
+              { loss: found.loss, metrics: found.metrics },
+              { loss: wanted.loss, metrics: wanted.metrics },
+            );
+          }
+        }
+        for (const tensor of Object.values(weights).flat()) tensor.dispose();
       }
     });
-}
-
-test('what a graph would fix is refused: randomness, state, control flow, and reading values', async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  let calls = 0;
-  const cases: [string, RegExp, Parameters<typeof phaseOf>[1]][] = [
-    [
-      'numerics-mismatch',
-      /changes from call to call/,
-      ([w], { x }) => tf.mean(tf.mul(tf.add(w!, tf.randomNormal([3])), x!)),
-    ],
-    [
-      'numerics-mismatch',
-      /changes from call to call/,
-      ([w], { x }) => tf.mean(tf.mul(tf.mul(w!, calls++), x!)),
-    ],
-    [
-      'recipe-invalid',
-      /same operations every time/,
-      ([w], { x }) => tf.mean(tf.mul(calls++ % 2 ? tf.sin(w!) : tf.cos(w!), x!)),
-    ],
-    [
-      'recipe-invalid',
-      /reads a tensor's value/,
-      ([w], { x }) => tf.mean(tf.mul(x!.dataSync()[0]! > 0 ? tf.sin(w!) : w!, x!)),
-    ],
-    [
-      'recipe-invalid',
-      /reads a tensor's value/,
-      ([w], { x }) => (void x!.data(), tf.mean(tf.mul(w!, x!))),
-    ],
-  ];
-  const before = tf.memory().numTensors;
-  for (const [code, sentence, loss] of cases) {
-    const phase = compilePhase(tf, phaseOf(tf, loss));
-    tf.tidy(() => {
-      const inputs = {
-        weights: { network: [tf.tensor([1, 2, 3])] },
-        inputs: { x: tf.tensor([4, 5, 6]) },
-      };
-      assert.throws(
-        () => phase(inputs),
-        (error) =>
-          error instanceof LockstepError &&
-          error.code === code &&
-          sentence.test(error.message) &&
-          !error.message.includes('\n'),
-      );
-    });
   }
-  assert.equal(tf.memory().numTensors, before);
-});
 
-test('sessions are bounded, evicted ones are rebuilt correctly, and no tensor, session or file is left over', async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  const temporary = mkdtempSync(join(tmpdir(), 'lockstep-compile-test-'));
-  context.after(() => rmSync(temporary, { recursive: true }));
-  process.env['TMPDIR'] = temporary;
-  const phase = compilePhase(
-    tf,
-    phaseOf(tf, ([w], { x }) => tf.mean(tf.mul(w!, x!))),
-  );
-  const weight = tf.tensor([1, 2, 3]);
-  const gradientOf = (rows: number): number => {
-    return tf.tidy(
-      () =>
-        runPhase(tf, phase, {
-          weights: { network: [weight] },
-          inputs: { x: tf.mul(tf.ones([rows, 3]), rows) },
-        })[0]!,
+  test('a gradient read in parts equals the joined one, in the given buffer, without leaks', async (context) => {
+    const tf = await loadNative(context);
+    if (!tf) return;
+    const recipe = ganWithSlope(0.2);
+    const networks = await buildNetworks(tf, recipe);
+    const backend = tfjsNodeBackend('tensorflow', '', tf);
+    if (backend.readInto === undefined) return context.skip("tfjs-node's own addon");
+    const partCounts = new Set<number>();
+    const counting: typeof backend.readInto = (flat, parts) => {
+      partCounts.add(parts.length);
+      backend.readInto!(flat, parts);
+    };
+    const joined = createRecipeRunner(
+      { ...backend, readInto: undefined },
+      recipe,
+      networks,
+      recipe.batchSize,
     );
-  };
-  const sessionsBefore = addonOf(tf).getNumOfSavedModels();
-  gradientOf(1);
-  const tensors = tf.memory().numTensors;
-  const native = addonOf(tf).getNumOfTensors();
-  for (let call = 0; call < 200; call += 1) {
-    const rows = call < 100 ? 1 : 1 + (call % 7);
-    assert.ok(Math.abs(gradientOf(rows) - rows / 3) < 1e-6);
-  }
-  assert.equal(addonOf(tf).getNumOfSavedModels() - sessionsBefore, 4);
-  assert.deepEqual([tf.memory().numTensors, addonOf(tf).getNumOfTensors()], [tensors, native]);
-  assert.deepEqual(readdirSync(temporary), []);
-  weight.dispose();
-});
+    const weights = Object.fromEntries(
+      Object.entries(networks).map(([name, network]) => [
+        name,
+        network.split(initialFlat(network.manifest, 4, 1)),
+      ]),
+    );
+    for (const compile of [backend.compile, (eager: PhaseFunction) => eager]) {
+      const inParts = createRecipeRunner(
+        { ...backend, compile, readInto: counting },
+        recipe,
+        networks,
+        recipe.batchSize,
+      );
+      for (const [index, phase] of recipe.phases.entries()) {
+        const rows = rowsFor(recipe, phase.inputs, 9, 2);
+        const wanted = await joined.gradient(index, 9, weights, rows, assert.fail);
+        assert.deepEqual(await inParts.gradient(index, 9, weights, rows, assert.fail), wanted);
+        const { numTensors } = tf.memory();
+        const memory = new Float32Array(wanted.flat.length + 2).fill(7);
+        const found = await inParts.gradient(index, 9, weights, rows, assert.fail, (length) =>
+          memory.subarray(1, 1 + length),
+        );
+        assert.deepEqual(found, wanted);
+        assert.deepEqual(
+          [found.flat.buffer === memory.buffer, memory[0], memory.at(-1)],
+          [true, 7, 7],
+        );
+        assert.equal(tf.memory().numTensors, numTensors);
+      }
+      inParts.dispose();
+    }
+    assert.deepEqual([...partCounts], [8]);
+    joined.dispose();
+    for (const tensor of Object.values(weights).flat()) tensor.dispose();
+  });
 
-test(
-  '20,000 calls with new inputs each leave no memory behind',
-  { skip: longOnly },
-  async (context) => {
+  test('gan with XLA is deterministic and within 1e-6 of eager', async (context) => {
+    const tf = await loadNative(context);
+    if (!tf) return;
+    const recipe = ganWithSlope(0.2);
+    const networks = await buildNetworks(tf, recipe);
+    const runnerWith = (compile: (eager: PhaseFunction) => PhaseFunction): RecipeRunner =>
+      createRecipeRunner(
+        { name: 'tensorflow', device: '', tf, compile },
+        recipe,
+        networks,
+        recipe.batchSize,
+      );
+    const eager = runnerWith((phase) => phase);
+    const [xla, again] = [0, 1].map(() =>
+      runnerWith((phase) => compilePhase(tf, phase, { xla: true })),
+    );
+    const weights = Object.fromEntries(
+      Object.entries(networks).map(([name, network]) => [
+        name,
+        network.split(initialFlat(network.manifest, 4, 1)),
+      ]),
+    );
+    for (const [index, phase] of recipe.phases.entries()) {
+      const rows = rowsFor(recipe, phase.inputs, 9, 2);
+      const run = (runner: RecipeRunner): ReturnType<RecipeRunner['gradient']> =>
+        runner.gradient(index, 9, weights, rows, assert.fail);
+      const wanted = await run(eager);
+      const found = await run(xla!);
+      const repeated = await run(again!);
+      assertClose(found.flat, wanted.flat);
+      assertClose(Float32Array.of(found.loss), Float32Array.of(wanted.loss));
+      // If these were equal, TensorFlow would have left XLA out.
+      assert.notDeepEqual(Buffer.from(found.flat.buffer), Buffer.from(wanted.flat.buffer));
+      assert.deepEqual(repeated, found);
+    }
+    for (const tensor of Object.values(weights).flat()) tensor.dispose();
+  });
+
+  test('detects XLA support without running a graph', async (context) => {
+    const tf = await loadNative(context);
+    if (!tf) return;
+    requireXla(tf);
+    assert.equal(hasOp(nodeBackendOf(tf), 'NoSuchOperation'), false);
+  });
+
+  for (const [name, make] of Object.entries(losses)) {
+    for (const xla of [false, true])
+      test(`${name}: compiled${xla ? ' by XLA' : ''} equals eager within 1e-6 of the norm`, async (context) => {
+        const tf = await loadNative(context);
+        if (!tf) return;
+        const eager = phaseOf(tf, make(tf));
+        const compiled = compilePhase(tf, eager, { xla });
+        const values = (length: number, start: number): Float32Array =>
+          Float32Array.from({ length }, (_, index) => Math.sin(start + 2.7 * index));
+        const used = name.startsWith('convolutions') ? 2 : 1;
+        for (const round of [0, 1]) {
+          tf.tidy(() => {
+            const weights = [
+              tf.tensor(values(36, round), [3, 3, 1, 4]),
+              tf.tensor(values(36, 5 + round), [3, 3, 1, 4]),
+            ].slice(0, used);
+            const inputs = {
+              weights: { network: weights },
+              inputs: { x: tf.tensor(values(5 * 36, 9 + round), [5, 36]) },
+            };
+            assertClose(runPhase(tf, compiled, inputs), runPhase(tf, eager, inputs));
+          });
+        }
+      });
+  }
+
+  test('rejects randomness, state, control flow and reading tensor values', async (context) => {
+    const tf = await loadNative(context);
+    if (!tf) return;
+    let calls = 0;
+    const cases: [string, RegExp, Parameters<typeof phaseOf>[1]][] = [
+      [
+        'numerics-mismatch',
+        /changes from call to call/,
+        ([w], { x }) => tf.mean(tf.mul(tf.add(w!, tf.randomNormal([3])), x!)),
+      ],
+      [
+        'numerics-mismatch',
+        /changes from call to call/,
+        ([w], { x }) => tf.mean(tf.mul(tf.mul(w!, calls++), x!)),
+      ],
+      [
+        'recipe-invalid',
+        /same operations every time/,
+        ([w], { x }) => tf.mean(tf.mul(calls++ % 2 ? tf.sin(w!) : tf.cos(w!), x!)),
+      ],
+      [
+        'recipe-invalid',
+        /reads a tensor's value/,
+        ([w], { x }) => tf.mean(tf.mul(x!.dataSync()[0]! > 0 ? tf.sin(w!) : w!, x!)),
+      ],
+      [
+        'recipe-invalid',
+        /reads a tensor's value/,
+        ([w], { x }) => (void x!.data(), tf.mean(tf.mul(w!, x!))),
+      ],
+    ];
+    const before = tf.memory().numTensors;
+    for (const [code, sentence, loss] of cases) {
+      const phase = compilePhase(tf, phaseOf(tf, loss));
+      tf.tidy(() => {
+        const inputs = {
+          weights: { network: [tf.tensor([1, 2, 3])] },
+          inputs: { x: tf.tensor([4, 5, 6]) },
+        };
+        assert.throws(
+          () => phase(inputs),
+          (error) =>
+            error instanceof LockstepError &&
+            error.code === code &&
+            sentence.test(error.message) &&
+            !error.message.includes('\n'),
+        );
+      });
+    }
+    assert.equal(tf.memory().numTensors, before);
+  });
+
+  test('bounds the session cache and rebuilds evicted sessions without leaks', async (context) => {
+    const tf = await loadNative(context);
+    if (!tf) return;
+    const temporary = mkdtempSync(join(tmpdir(), 'lockstep-compile-test-'));
+    context.after(() => rmSync(temporary, { recursive: true }));
+    process.env['TMPDIR'] = temporary;
+    const phase = compilePhase(
+      tf,
+      phaseOf(tf, ([w], { x }) => tf.mean(tf.mul(w!, x!))),
+    );
+    const weight = tf.tensor([1, 2, 3]);
+    const gradientOf = (rows: number): number => {
+      return tf.tidy(
+        () =>
+          runPhase(tf, phase, {
+            weights: { network: [weight] },
+            inputs: { x: tf.mul(tf.ones([rows, 3]), rows) },
+          })[0]!,
+      );
+    };
+    const sessionsBefore = addonOf(tf).getNumOfSavedModels();
+    gradientOf(1);
+    const tensors = tf.memory().numTensors;
+    const native = addonOf(tf).getNumOfTensors();
+    for (let call = 0; call < 200; call += 1) {
+      const rows = call < 100 ? 1 : 1 + (call % 7);
+      assert.ok(Math.abs(gradientOf(rows) - rows / 3) < 1e-6);
+    }
+    assert.equal(addonOf(tf).getNumOfSavedModels() - sessionsBefore, 4);
+    assert.deepEqual([tf.memory().numTensors, addonOf(tf).getNumOfTensors()], [tensors, native]);
+    assert.deepEqual(readdirSync(temporary), []);
+    weight.dispose();
+  });
+
+  test('20,000 calls with new inputs leak no memory', { skip: longOnly }, async (context) => {
     const tf = await loadNative(context);
     if (!tf) return;
     setFlagsFromString('--expose-gc');
@@ -432,28 +430,28 @@ test(
       middleOf(2) <= middleOf(1) + 5,
       `megabytes: ${residentMegabytes.map((value) => value.toFixed(0)).join(' ')}`,
     );
-  },
-);
+  });
 
-test('metrics that count answers, or take means of whole numbers, are compiled as they run eagerly', async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  const label = tf.tensor1d(labels, 'int32');
-  for (const [name, { compute, expected }] of Object.entries(counted)) {
-    const eager: PhaseFunction = ({ weights, inputs }) => {
-      const [weight] = weights['network']!;
-      return {
-        gradient: tf.mul(weight!, 2),
-        loss: tf.sum(weight!),
-        metrics: { found: compute(tf, inputs['logits']!, inputs['label']!) },
+  test('metrics on booleans and integers match eager execution', async (context) => {
+    const tf = await loadNative(context);
+    if (!tf) return;
+    const label = tf.tensor1d(labels, 'int32');
+    for (const [name, { compute, expected }] of Object.entries(counted)) {
+      const eager: PhaseFunction = ({ weights, inputs }) => {
+        const [weight] = weights['network']!;
+        return {
+          gradient: tf.mul(weight!, 2),
+          loss: tf.sum(weight!),
+          metrics: { found: compute(tf, inputs['logits']!, inputs['label']!) },
+        };
       };
-    };
-    for (const phase of [eager, compilePhase(tf, eager)])
-      tf.tidy(() => {
-        const inputs = { logits: tf.tensor2d(logits), label };
-        const { metrics } = phase({ weights: { network: [tf.tensor([1, 2])] }, inputs });
-        assert.deepEqual([...metrics['found']!.dataSync()], expected, name);
-      });
-  }
-  label.dispose();
+      for (const phase of [eager, compilePhase(tf, eager)])
+        tf.tidy(() => {
+          const inputs = { logits: tf.tensor2d(logits), label };
+          const { metrics } = phase({ weights: { network: [tf.tensor([1, 2])] }, inputs });
+          assert.deepEqual([...metrics['found']!.dataSync()], expected, name);
+        });
+    }
+    label.dispose();
+  });
 });

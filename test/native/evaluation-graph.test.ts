@@ -53,7 +53,7 @@ const recipe = defineRecipe({
   optimizers: { net: { kind: 'sgd', learningRate: 1 } },
 });
 
-test('the metrics of convolutional, normalizing and recurrent layers keep their bits', async (t) => {
+test('evaluation graphs keep metrics bit-identical for convolutional, normalizing and recurrent layers', async (t) => {
   if (!requireBuild(t)) return;
   const backend = await loadTensorflow();
   const networks = await buildNetworks(backend.tf, recipe);

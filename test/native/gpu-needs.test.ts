@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { temporaryDirectory } from '../support/harness.ts';
 import { chooseWheels } from '../../packages/tensorflow/src/installer/gpu-needs.ts';
 import { pins } from '../../packages/tensorflow/src/installer/pins.ts';
@@ -39,34 +39,36 @@ const cases = [
   },
 ];
 
-for (const { name, computeCapability, driver = '575.57.08', needs } of cases) {
-  test(`${name}, driver ${driver}: libraries that have code for it, or all of them compiled beforehand`, async (t) => {
-    const folder = await temporaryDirectory(t);
-    const program = join(folder, 'nvidia-smi');
-    await writeFile(
-      program,
-      `#!/bin/sh\necho 'GPU-0000, ${name}, ${driver}, 81559, Disabled, ${computeCapability}'\n`,
-    );
-    await chmod(program, 0o755);
-    const { wheels, ...chosen } = await chooseWheels(
-      pinned,
-      { warn: () => assert.fail('a warning') },
-      { PATH: folder },
-    );
-    const cudnn = wheels
-      .find((wheel) => wheel.name.includes('cudnn'))!
-      .version.split('.', 2)
-      .join('.');
-    assert.deepEqual(JSON.parse(JSON.stringify({ ...chosen, cudnn })), needs);
-  });
-}
+describe('choice of CUDA libraries', () => {
+  for (const { name, computeCapability, driver = '575.57.08', needs } of cases) {
+    test(`picks libraries that support ${name} with driver ${driver}`, async (t) => {
+      const folder = await temporaryDirectory(t);
+      const program = join(folder, 'nvidia-smi');
+      await writeFile(
+        program,
+        `#!/bin/sh\necho 'GPU-0000, ${name}, ${driver}, 81559, Disabled, ${computeCapability}'\n`,
+      );
+      await chmod(program, 0o755);
+      const { wheels, ...chosen } = await chooseWheels(
+        pinned,
+        { warn: () => assert.fail('a warning') },
+        { PATH: folder },
+      );
+      const cudnn = wheels
+        .find((wheel) => wheel.name.includes('cudnn'))!
+        .version.split('.', 2)
+        .join('.');
+      assert.deepEqual(JSON.parse(JSON.stringify({ ...chosen, cudnn })), needs);
+    });
+  }
 
-test('a driver that fails gets the default libraries, with a warning', async (t) => {
-  const folder = await temporaryDirectory(t);
-  await writeFile(join(folder, 'nvidia-smi'), '#!/bin/sh\necho mismatch; exit 18\n', {
-    mode: 0o755,
+  test('picks the default libraries with a warning if the driver fails', async (t) => {
+    const folder = await temporaryDirectory(t);
+    await writeFile(join(folder, 'nvidia-smi'), '#!/bin/sh\necho mismatch; exit 18\n', {
+      mode: 0o755,
+    });
+    const warn = t.mock.fn();
+    assert.equal((await chooseWheels(pinned, { warn }, { PATH: folder })).wheels, pinned);
+    assert.match(String(warn.mock.calls[0]!.arguments[0]), /GPUs are unknown.*'mismatch'/);
   });
-  const warn = t.mock.fn();
-  assert.equal((await chooseWheels(pinned, { warn }, { PATH: folder })).wheels, pinned);
-  assert.match(String(warn.mock.calls[0]!.arguments[0]), /GPUs are unknown.*'mismatch'/);
 });

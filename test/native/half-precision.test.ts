@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { builtInRecipe, describeBase } from '@lockstep/models';
 import {
   dataInputsOf,
@@ -89,36 +89,38 @@ async function gradients(t: TestContext, settings: object, factor = 1) {
   };
 }
 
-test('half is bfloat16 from Ampere on, float16 on a T4 or V100, and float32 before', () => {
-  const chosen = [9, 8, 7.5, 7, 6.1].map((capability) => mixedPrecisionOf('half', capability));
-  assert.deepEqual(chosen, ['bf16 activations', 'bf16 activations', 'fp16', 'fp16', undefined]);
-});
-
-for (const settings of [{ bits: 16 }, { bits: 4, recompute: 'true' }])
-  test(`a gradient in 16 bits, or by XLA, is near that of float32: ${JSON.stringify(settings)}`, async (t) => {
-    if (!requireBuild(t)) return;
-    const gradientOf = await gradients(t, settings);
-    const exact = await gradientOf({});
-    const bounds: [CompileOptions, least: number, most: number][] = [
-      [{ mixed: 'bf16 activations' }, 1e-3, 0.08],
-      [{ mixed: 'fp16' }, 1e-5, 0.005],
-      [{ xla: true }, 0, 1e-4],
-      [{ xla: true, mixed: 'bf16 activations' }, 1e-3, 0.08],
-    ];
-    for (const [options, least, most] of bounds) {
-      // XLA takes long to compile, and test/gpu/stand-in/llama.test.ts has it in float32 on 4 bits.
-      if (options.xla && !isLong) continue;
-      const distance = relativeDistance(await gradientOf(options), exact);
-      t.diagnostic(`${JSON.stringify(options)}: ${distance.toPrecision(2)}`);
-      assert.ok(distance >= least && distance < most, `${JSON.stringify(options)}: ${distance}`);
-    }
+describe('half precision', () => {
+  test('half is bfloat16 from Ampere on, float16 on a T4 or V100, and float32 before', () => {
+    const chosen = [9, 8, 7.5, 7, 6.1].map((capability) => mixedPrecisionOf('half', capability));
+    assert.deepEqual(chosen, ['bf16 activations', 'bf16 activations', 'fp16', 'fp16', undefined]);
   });
 
-test('float16 takes gradients far below and above its range', async (t) => {
-  if (!requireBuild(t)) return;
-  for (const factor of [1e-9, 1e9]) {
-    const gradientOf = await gradients(t, {}, factor);
-    const distance = relativeDistance(await gradientOf({ mixed: 'fp16' }), await gradientOf({}));
-    assert.ok(distance < 0.005, `times ${factor}: ${distance}`);
-  }
+  for (const settings of [{ bits: 16 }, { bits: 4, recompute: 'true' }])
+    test(`a 16-bit or XLA gradient is close to float32: ${JSON.stringify(settings)}`, async (t) => {
+      if (!requireBuild(t)) return;
+      const gradientOf = await gradients(t, settings);
+      const exact = await gradientOf({});
+      const bounds: [CompileOptions, least: number, most: number][] = [
+        [{ mixed: 'bf16 activations' }, 1e-3, 0.08],
+        [{ mixed: 'fp16' }, 1e-5, 0.005],
+        [{ xla: true }, 0, 1e-4],
+        [{ xla: true, mixed: 'bf16 activations' }, 1e-3, 0.08],
+      ];
+      for (const [options, least, most] of bounds) {
+        // XLA takes long to compile, and test/gpu/stand-in/llama.test.ts has it in float32 on 4 bits.
+        if (options.xla && !isLong) continue;
+        const distance = relativeDistance(await gradientOf(options), exact);
+        t.diagnostic(`${JSON.stringify(options)}: ${distance.toPrecision(2)}`);
+        assert.ok(distance >= least && distance < most, `${JSON.stringify(options)}: ${distance}`);
+      }
+    });
+
+  test('float16 handles gradients far below and above its range', async (t) => {
+    if (!requireBuild(t)) return;
+    for (const factor of [1e-9, 1e9]) {
+      const gradientOf = await gradients(t, {}, factor);
+      const distance = relativeDistance(await gradientOf({ mixed: 'fp16' }), await gradientOf({}));
+      assert.ok(distance < 0.005, `times ${factor}: ${distance}`);
+    }
+  });
 });

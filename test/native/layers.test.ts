@@ -3,7 +3,7 @@
  * noise in every round.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import {
   answerLength,
@@ -91,24 +91,6 @@ async function pair(tf: Tf, recipe: Recipe): Promise<[eager: Compute, compiled: 
   return [eager, compiled];
 }
 
-test('layers that draw noise: compiled equals eager bit for bit, in every round and for both shard sizes', async (context) => {
-  const tf = await loadNative(context);
-  if (!tf) return;
-  const [eager, compiled] = await pair(tf, noisy);
-  assert.equal(await compiled.fingerprint(), await eager.fingerprint());
-  const seen = new Set<string>();
-  for (const round of [0, 1, 2]) {
-    const job = { phase: 0, round, shards: [0, 1, 2], samples: new Uint8Array(0) };
-    const wanted = await eager.gradient(job);
-    const found = await compiled.gradient(job);
-    assert.deepEqual(found, wanted);
-    seen.add(Buffer.from(wanted.flats[0]!.buffer).toString('hex'));
-  }
-  assert.equal(seen.size, 3);
-  eager.dispose();
-  compiled.dispose();
-});
-
 const withState: Readonly<Record<string, () => Promise<Recipe>>> = {
   'batch normalization, called for real and for generated samples': async () =>
     (await loadRecipe(fileURLToPath(new URL('../fixtures/layers.mjs', import.meta.url)))).recipe,
@@ -117,36 +99,56 @@ const withState: Readonly<Record<string, () => Promise<Recipe>>> = {
   'dcgan, narrow': async () => dcgan(4)(mnistArguments({})),
 };
 
-for (const [name, load] of Object.entries(withState)) {
-  test(`${name}: compiled equals eager within 1e-6 of the norm, moments included`, async (context) => {
+describe('compiled layers', () => {
+  test('stochastic layers equal eager execution bit for bit in every round', async (context) => {
     const tf = await loadNative(context);
     if (!tf) return;
-    const recipe = await load();
-    const [eager, compiled] = await pair(tf, recipe);
-    const samples = Uint8Array.from({ length: 10 * 784 }, (_, index) => (index * 31) % 256);
-    for (const [phase, { updates, inputs }] of recipe.phases.entries()) {
-      const job = {
-        phase,
-        round: phase,
-        shards: [0, 1, 2],
-        samples: inputs.includes('real') ? samples : new Uint8Array(0),
-      };
+    const [eager, compiled] = await pair(tf, noisy);
+    assert.equal(await compiled.fingerprint(), await eager.fingerprint());
+    const seen = new Set<string>();
+    for (const round of [0, 1, 2]) {
+      const job = { phase: 0, round, shards: [0, 1, 2], samples: new Uint8Array(0) };
       const wanted = await eager.gradient(job);
       const found = await compiled.gradient(job);
-      const manifest = eager.manifests[updates as string]!;
-      assert.equal(wanted.flats[0]!.length, answerLength([manifest]));
-      assertClose(found.flats[0]!, wanted.flats[0]!);
-      if (manifest.state !== undefined)
-        assertClose(
-          found.flats[0]!.subarray(manifest.length),
-          wanted.flats[0]!.subarray(manifest.length),
-        );
+      assert.deepEqual(found, wanted);
+      seen.add(Buffer.from(wanted.flats[0]!.buffer).toString('hex'));
     }
-    assert.deepEqual(await compiled.generate({ count: 4 }), await eager.generate({ count: 4 }));
+    assert.equal(seen.size, 3);
     eager.dispose();
     compiled.dispose();
   });
-}
+
+  for (const [name, load] of Object.entries(withState)) {
+    test(`${name} equals eager execution within 1e-6, including batch statistics`, async (context) => {
+      const tf = await loadNative(context);
+      if (!tf) return;
+      const recipe = await load();
+      const [eager, compiled] = await pair(tf, recipe);
+      const samples = Uint8Array.from({ length: 10 * 784 }, (_, index) => (index * 31) % 256);
+      for (const [phase, { updates, inputs }] of recipe.phases.entries()) {
+        const job = {
+          phase,
+          round: phase,
+          shards: [0, 1, 2],
+          samples: inputs.includes('real') ? samples : new Uint8Array(0),
+        };
+        const wanted = await eager.gradient(job);
+        const found = await compiled.gradient(job);
+        const manifest = eager.manifests[updates as string]!;
+        assert.equal(wanted.flats[0]!.length, answerLength([manifest]));
+        assertClose(found.flats[0]!, wanted.flats[0]!);
+        if (manifest.state !== undefined)
+          assertClose(
+            found.flats[0]!.subarray(manifest.length),
+            wanted.flats[0]!.subarray(manifest.length),
+          );
+      }
+      assert.deepEqual(await compiled.generate({ count: 4 }), await eager.generate({ count: 4 }));
+      eager.dispose();
+      compiled.dispose();
+    });
+  }
+});
 
 /**
  * Checks that two gradients are equal but for rounding: TensorFlow reorders some arithmetic of a

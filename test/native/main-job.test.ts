@@ -30,7 +30,7 @@ const startWorker = async (t: TestContext, run: Run): Promise<Program> =>
   start(t, 'worker', ['--connect', await run.endpoint()]);
 
 test(
-  'the default GAN outlives a kill with the bits of one worker, and learns digits',
+  'the default GAN learns digits and survives a killed worker bit-identically',
   { skip: skipWithoutPrometheus },
   async (t) => {
     if (!requireBuild(t)) return;

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Machine, Outcome } from './command.ts';
 import { addEarlierBuild, addProgram, currentBuild, emptyMachine, runNative } from './command.ts';
 
@@ -29,118 +29,6 @@ function assertRefused(machine: Machine, outcome: Outcome, sentence: RegExp, exi
 const playing = (platform: string, arch: string): string =>
   `import { play } from '${new URL('../systems/played.mjs', import.meta.url).href}'; play('${platform}', '${arch}');`;
 
-test('an unknown flag is refused by name with exit code 2', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  assertRefused(
-    machine,
-    runNative(machine, ['--cudda']),
-    /Unknown argument: cudda\. Did you mean --cuda\?/,
-    2,
-  );
-  assertRefused(machine, runNative(machine, ['--libtensorflow']), /following: libtensorflow/, 2);
-});
-
-test('a platform without wheels is named: an Intel Mac, an unknown processor, CUDA on arm64, another C library, an old glibc', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  const glibc = (version: string): string =>
-    `process.report.getReport = () => ({ header: { glibcVersionRuntime: ${version} } });`;
-  assertRefused(
-    machine,
-    runNative(machine, [], { preload: playing('darwin', 'x64') }),
-    /no library for macOS on x64; .+ Node for arm64/,
-  );
-  assertRefused(
-    machine,
-    runNative(machine, [], { preload: playing('linux', 'riscv64') }),
-    /no library for Linux on riscv64; use --backend wasm/,
-  );
-  assertRefused(
-    machine,
-    runNative(machine, ['--cuda'], { preload: playing('linux', 'arm64') }),
-    /only for Linux on x64, and this is Linux on arm64/,
-  );
-  assertRefused(
-    machine,
-    runNative(machine, [], { preload: glibc('undefined') }),
-    /need glibc and this system has another/,
-  );
-  assertRefused(
-    machine,
-    runNative(machine, [], { preload: glibc("'2.26'") }),
-    /2\.27 or newer and this system has 2\.26/,
-  );
-});
-
-test('a Windows without the Visual C++ runtime is told where to get it, before anything is downloaded', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  const preload = playing('win32', 'x64');
-  assertRefused(
-    machine,
-    runNative(machine, [], { preload }),
-    /Visual C\+\+ runtime.+vcruntime140\.dll; install https:\S+vc_redist/,
-  );
-});
-
-test('an older GPU gets a cuDNN that has code for it, and no other does', (context) => {
-  const machine = emptyMachine(context);
-  const outputFor = (computeCapability: string): string => {
-    addProgram(
-      machine,
-      'nvidia-smi',
-      `echo 'GPU-0000, Tesla V100, 575.57.08, 16384, [N/A], ${computeCapability}'`,
-    );
-    return runNative(machine, ['--cuda']).output;
-  };
-  assert.match(
-    outputFor('7.0'),
-    /^Tesla V100 needs an older cuDNN than other GPUs: taking 9\.10\.2\.21$/m,
-  );
-  assert.doesNotMatch(outputFor('7.5'), /older/);
-});
-
-test('a wheel that is not the pinned one is refused by its hash', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  const wheels = join(machine.directory, 'wheels');
-  mkdirSync(wheels);
-  for (const name of [
-    'tensorflow_cpu-2.21.0-cp312-cp312-manylinux_2_27_x86_64.whl',
-    'tensorflow-2.21.0-cp312-cp312-manylinux_2_27_aarch64.whl',
-  ]) {
-    writeFileSync(join(wheels, name), 'not the pinned wheel');
-  }
-  const environment = { PIP_FIND_LINKS: wheels };
-  assertRefused(
-    machine,
-    runNative(machine, [], { environment }),
-    /is not the file that was pinned/,
-  );
-});
-
-test('too little disk is refused before anything is downloaded, with the numbers', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  const preload = `import fs from 'node:fs'; import { syncBuiltinESMExports } from 'node:module';
-    fs.promises.statfs = async () => ({ bavail: 1000, bsize: 500_000 }); syncBuiltinESMExports();`;
-  assertRefused(machine, runNative(machine, [], { preload }), /500 MB free and 1\.4 GB are needed/);
-});
-
-test('--libtensorflow: a folder that does not exist, or has no library', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  const library = join(machine.directory, 'library');
-  assertRefused(machine, runNative(machine, ['--libtensorflow', library]), /there is no folder/);
-  mkdirSync(join(library, 'lib'), { recursive: true });
-  assertRefused(
-    machine,
-    runNative(machine, ['--libtensorflow', library]),
-    /libtensorflow\.so\.2 or libtensorflow_cc\.so\.2/,
-  );
-});
-
 /** Makes a folder that looks like TensorFlow's C library until it is linked. */
 function addFakeLibrary(machine: Machine): string {
   const library = join(machine.directory, 'library');
@@ -150,33 +38,151 @@ function addFakeLibrary(machine: Machine): string {
   return library;
 }
 
-test('a library that does not train is not installed', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  const library = addFakeLibrary(machine);
-  assertRefused(
-    machine,
-    runNative(machine, ['--libtensorflow', library]),
-    /could not train one step, so it was not installed: .+/,
-  );
-});
+describe('lockstep-native installer', () => {
+  test('an unknown flag is refused by name with exit code 2', (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    assertRefused(
+      machine,
+      runNative(machine, ['--cudda']),
+      /Unknown argument: cudda\. Did you mean --cuda\?/,
+      2,
+    );
+    assertRefused(machine, runNative(machine, ['--libtensorflow']), /following: libtensorflow/, 2);
+  });
 
-test('a second installer of the same kind is refused while the first one runs; the lock of a dead one is taken over', (context) => {
-  const machine = emptyMachine(context);
-  addEarlierBuild(machine);
-  // `npm run setup:swiftshader` at work, which .ci/run starts beside this one.
-  writeFileSync(join(machine.store, 'swiftshader.lock'), `${process.pid}\n`);
-  assert.match(runNative(machine, []).errors, /\.whl is not at any place of pip's settings/);
-  rmSync(join(machine.store, 'swiftshader.lock'));
-  writeFileSync(join(machine.store, 'tensorflow.lock'), `${process.pid}\n`);
-  const outcome = runNative(machine, []);
-  assert.match(
-    outcome.errors,
-    new RegExp(`Another process \\(${process.pid}\\) is installing \\S+tensorflow; wait`),
-  );
-  assert.equal(outcome.status, 1);
-  // Beyond the largest process id that Linux gives.
-  writeFileSync(join(machine.store, 'tensorflow.lock'), `${2 ** 22 + 1}\n`);
-  mkdirSync(join(machine.store, 'tensorflow-interrupted'));
-  assertRefused(machine, runNative(machine, []), /\.whl is not at any place of pip's settings/);
+  test('names an unsupported platform, such as an Intel Mac or an old glibc', (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    const glibc = (version: string): string =>
+      `process.report.getReport = () => ({ header: { glibcVersionRuntime: ${version} } });`;
+    assertRefused(
+      machine,
+      runNative(machine, [], { preload: playing('darwin', 'x64') }),
+      /no library for macOS on x64; .+ Node for arm64/,
+    );
+    assertRefused(
+      machine,
+      runNative(machine, [], { preload: playing('linux', 'riscv64') }),
+      /no library for Linux on riscv64; use --backend wasm/,
+    );
+    assertRefused(
+      machine,
+      runNative(machine, ['--cuda'], { preload: playing('linux', 'arm64') }),
+      /only for Linux on x64, and this is Linux on arm64/,
+    );
+    assertRefused(
+      machine,
+      runNative(machine, [], { preload: glibc('undefined') }),
+      /need glibc and this system has another/,
+    );
+    assertRefused(
+      machine,
+      runNative(machine, [], { preload: glibc("'2.26'") }),
+      /2\.27 or newer and this system has 2\.26/,
+    );
+  });
+
+  test('points to the Visual C++ runtime on Windows before downloading', (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    const preload = playing('win32', 'x64');
+    assertRefused(
+      machine,
+      runNative(machine, [], { preload }),
+      /Visual C\+\+ runtime.+vcruntime140\.dll; install https:\S+vc_redist/,
+    );
+  });
+
+  test('installs an older cuDNN only for GPUs that need it', (context) => {
+    const machine = emptyMachine(context);
+    const outputFor = (computeCapability: string): string => {
+      addProgram(
+        machine,
+        'nvidia-smi',
+        `echo 'GPU-0000, Tesla V100, 575.57.08, 16384, [N/A], ${computeCapability}'`,
+      );
+      return runNative(machine, ['--cuda']).output;
+    };
+    assert.match(
+      outputFor('7.0'),
+      /^Tesla V100 needs an older cuDNN than other GPUs: taking 9\.10\.2\.21$/m,
+    );
+    assert.doesNotMatch(outputFor('7.5'), /older/);
+  });
+
+  test('rejects a wheel whose hash is not the pinned one', (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    const wheels = join(machine.directory, 'wheels');
+    mkdirSync(wheels);
+    for (const name of [
+      'tensorflow_cpu-2.21.0-cp312-cp312-manylinux_2_27_x86_64.whl',
+      'tensorflow-2.21.0-cp312-cp312-manylinux_2_27_aarch64.whl',
+    ]) {
+      writeFileSync(join(wheels, name), 'not the pinned wheel');
+    }
+    const environment = { PIP_FIND_LINKS: wheels };
+    assertRefused(
+      machine,
+      runNative(machine, [], { environment }),
+      /is not the file that was pinned/,
+    );
+  });
+
+  test('fails before downloading if disk space is short, giving the sizes', (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    const preload = `import fs from 'node:fs'; import { syncBuiltinESMExports } from 'node:module';
+    fs.promises.statfs = async () => ({ bavail: 1000, bsize: 500_000 }); syncBuiltinESMExports();`;
+    assertRefused(
+      machine,
+      runNative(machine, [], { preload }),
+      /500 MB free and 1\.4 GB are needed/,
+    );
+  });
+
+  test('rejects a --libtensorflow folder that is missing or has no library', (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    const library = join(machine.directory, 'library');
+    assertRefused(machine, runNative(machine, ['--libtensorflow', library]), /there is no folder/);
+    mkdirSync(join(library, 'lib'), { recursive: true });
+    assertRefused(
+      machine,
+      runNative(machine, ['--libtensorflow', library]),
+      /libtensorflow\.so\.2 or libtensorflow_cc\.so\.2/,
+    );
+  });
+
+  test('does not install a library that fails a test training', (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    const library = addFakeLibrary(machine);
+    assertRefused(
+      machine,
+      runNative(machine, ['--libtensorflow', library]),
+      /could not train one step, so it was not installed: .+/,
+    );
+  });
+
+  test("refuses to run twice at once, but takes over a dead installer's lock", (context) => {
+    const machine = emptyMachine(context);
+    addEarlierBuild(machine);
+    // `npm run setup:swiftshader` at work, which .ci/run starts beside this one.
+    writeFileSync(join(machine.store, 'swiftshader.lock'), `${process.pid}\n`);
+    assert.match(runNative(machine, []).errors, /\.whl is not at any place of pip's settings/);
+    rmSync(join(machine.store, 'swiftshader.lock'));
+    writeFileSync(join(machine.store, 'tensorflow.lock'), `${process.pid}\n`);
+    const outcome = runNative(machine, []);
+    assert.match(
+      outcome.errors,
+      new RegExp(`Another process \\(${process.pid}\\) is installing \\S+tensorflow; wait`),
+    );
+    assert.equal(outcome.status, 1);
+    // Beyond the largest process id that Linux gives.
+    writeFileSync(join(machine.store, 'tensorflow.lock'), `${2 ** 22 + 1}\n`);
+    mkdirSync(join(machine.store, 'tensorflow-interrupted'));
+    assertRefused(machine, runNative(machine, []), /\.whl is not at any place of pip's settings/);
+  });
 });

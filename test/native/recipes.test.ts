@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { builtInRecipe, loadRecipe } from '@lockstep/models';
 import { pictureGenerator, type Recipe, type ShardOutcome } from '@lockstep/shared';
 import type { Backend } from '../../packages/tensorflow/src/backends/backend.ts';
@@ -81,35 +81,6 @@ const joined = ['gpt', 'conv-gan', 'diffusion', 'flow'];
 /** Recipes that only the long form compares, since others have their layers and losses. */
 const variations = ['digits', 'aae', 'conditional-gan', 'dense-gan'];
 
-for (const [title, { load }] of Object.entries(recipes).filter(
-  ([title]) => !joined.includes(title) && (isLong || !variations.includes(title)),
-)) {
-  test(`${title}: compiled gradients equal eager ones bit for bit, in every phase, for both shard sizes and by two workers`, async (t) => {
-    const tf = await loadNative(t);
-    if (!tf) return;
-    const recipe = await load();
-    const on = (compile: Backend['compile']): Promise<Compute> =>
-      ready({ name: 'tensorflow', device: '', tf, compile }, recipe);
-    const eager = await on((phase) => phase);
-    const compiled = await on((phase) => compilePhase(tf, phase));
-    for (const phase of recipe.phases.keys()) {
-      for (const round of [phase, phase + 40]) {
-        const job = wholeRound(recipe, phase, round, run);
-        const found = await compiled.gradient(job);
-        const wanted = await eager.gradient(job);
-        assert.deepEqual(found.flats, wanted.flats);
-        assert.deepEqual([await sumOfTwo(compiled, recipe, job, run)], wanted.flats);
-        for (const [shard, outcome] of found.outcomes.entries())
-          assertClose(outcome, wanted.outcomes[shard]!);
-      }
-    }
-    if (pictureGenerator(recipe) !== undefined)
-      assert.deepEqual(await compiled.generate({ count: 16 }), await eager.generate({ count: 16 }));
-    eager.dispose();
-    compiled.dispose();
-  });
-}
-
 /** Flags of a run of real processes on `tensorflow`. */
 function argumentsOf(title: string, steps: number): string[] {
   const { name, data } = recipes[title]!;
@@ -128,59 +99,96 @@ function argumentsOf(title: string, steps: number): string[] {
   ];
 }
 
-for (const title of Object.keys(recipes)) {
-  test(
-    `${title}: the same weights and evaluations with ${counts.join(', ')} workers`,
-    { skip: longOnly },
-    async (t) => {
-      if (!requireBuild(t)) return;
-      const evaluating =
-        (await recipes[title]!.load()).evaluations === undefined ? [] : ['--evaluate-every', '0'];
-      const made = async (workers: number): Promise<object> => {
-        const training = await startRun(t, {
-          args: [...argumentsOf(title, 8), ...evaluating, '--workers', String(workers)],
-        });
-        const { weightsSha256 } = await training.completed();
-        return { weightsSha256, evaluations: await training.evaluations() };
-      };
-      const [alone, ...others] = counts;
-      const wanted = await made(alone);
-      for (const workers of others) assert.deepEqual(await made(workers), wanted);
-    },
-  );
+describe('recipes on TensorFlow', () => {
+  for (const [title, { load }] of Object.entries(recipes).filter(
+    ([title]) => !joined.includes(title) && (isLong || !variations.includes(title)),
+  )) {
+    test(`${title}: compiled gradients equal eager ones bit for bit in every phase`, async (t) => {
+      const tf = await loadNative(t);
+      if (!tf) return;
+      const recipe = await load();
+      const on = (compile: Backend['compile']): Promise<Compute> =>
+        ready({ name: 'tensorflow', device: '', tf, compile }, recipe);
+      const eager = await on((phase) => phase);
+      const compiled = await on((phase) => compilePhase(tf, phase));
+      for (const phase of recipe.phases.keys()) {
+        for (const round of [phase, phase + 40]) {
+          const job = wholeRound(recipe, phase, round, run);
+          const found = await compiled.gradient(job);
+          const wanted = await eager.gradient(job);
+          assert.deepEqual(found.flats, wanted.flats);
+          assert.deepEqual([await sumOfTwo(compiled, recipe, job, run)], wanted.flats);
+          for (const [shard, outcome] of found.outcomes.entries())
+            assertClose(outcome, wanted.outcomes[shard]!);
+        }
+      }
+      if (pictureGenerator(recipe) !== undefined)
+        assert.deepEqual(
+          await compiled.generate({ count: 16 }),
+          await eager.generate({ count: 16 }),
+        );
+      eager.dispose();
+      compiled.dispose();
+    });
+  }
 
-  test(
-    `${title}: the same weights when a worker is killed with -9, and the coordinator too, and the run is resumed`,
-    { skip: longOnly },
-    async (t) => {
-      if (!requireBuild(t)) return;
-      // Enough to be interrupted.
-      const args = argumentsOf(title, ['diffusion', 'flow', 'wgan-gp'].includes(title) ? 12 : 100);
-      const directory = join(await temporaryDirectory(t), 'run');
-      // It pauses without the worker that is killed.
-      const first = await startRun(t, {
-        directory,
-        args: [...args, '--workers', '2', '--min-workers', '2', '--checkpoint-every', '3'],
-      });
-      await eventually(first, 'a checkpoint', async () =>
-        (await first.events()).some(({ event }) => event === 'checkpoint'),
-      );
-      const victim = (await first.events()).find(({ event }) => event === 'worker-joined')!;
-      process.kill(victim['pid'] as number, 'SIGKILL');
-      await eventually(first, 'its loss', async () =>
-        (await first.events()).some(({ event }) => event === 'worker-left'),
-      );
-      first.child.kill('SIGKILL');
-      assert.equal((await first.exited).signal, 'SIGKILL');
-      const undisturbed = await startRun(t, { args: [...args, '--workers', '1'] });
-      const resumed = await startRun(t, {
-        directory,
-        args: ['--resume', '--spawn', '--workers', '3'],
-      });
-      assert.deepEqual(
-        (await resumed.completed()).weightsSha256,
-        (await undisturbed.completed()).weightsSha256,
-      );
-    },
-  );
-}
+  for (const title of Object.keys(recipes)) {
+    test(
+      `${title}: the same weights and evaluations with ${counts.join(', ')} workers`,
+      { skip: longOnly },
+      async (t) => {
+        if (!requireBuild(t)) return;
+        const evaluating =
+          (await recipes[title]!.load()).evaluations === undefined ? [] : ['--evaluate-every', '0'];
+        const made = async (workers: number): Promise<object> => {
+          const training = await startRun(t, {
+            args: [...argumentsOf(title, 8), ...evaluating, '--workers', String(workers)],
+          });
+          const { weightsSha256 } = await training.completed();
+          return { weightsSha256, evaluations: await training.evaluations() };
+        };
+        const [alone, ...others] = counts;
+        const wanted = await made(alone);
+        for (const workers of others) assert.deepEqual(await made(workers), wanted);
+      },
+    );
+
+    test(
+      `${title}: the same weights after killing a worker and the coordinator, and resuming`,
+      { skip: longOnly },
+      async (t) => {
+        if (!requireBuild(t)) return;
+        // Enough to be interrupted.
+        const args = argumentsOf(
+          title,
+          ['diffusion', 'flow', 'wgan-gp'].includes(title) ? 12 : 100,
+        );
+        const directory = join(await temporaryDirectory(t), 'run');
+        // It pauses without the worker that is killed.
+        const first = await startRun(t, {
+          directory,
+          args: [...args, '--workers', '2', '--min-workers', '2', '--checkpoint-every', '3'],
+        });
+        await eventually(first, 'a checkpoint', async () =>
+          (await first.events()).some(({ event }) => event === 'checkpoint'),
+        );
+        const victim = (await first.events()).find(({ event }) => event === 'worker-joined')!;
+        process.kill(victim['pid'] as number, 'SIGKILL');
+        await eventually(first, 'its loss', async () =>
+          (await first.events()).some(({ event }) => event === 'worker-left'),
+        );
+        first.child.kill('SIGKILL');
+        assert.equal((await first.exited).signal, 'SIGKILL');
+        const undisturbed = await startRun(t, { args: [...args, '--workers', '1'] });
+        const resumed = await startRun(t, {
+          directory,
+          args: ['--resume', '--spawn', '--workers', '3'],
+        });
+        assert.deepEqual(
+          (await resumed.completed()).weightsSha256,
+          (await undisturbed.completed()).weightsSha256,
+        );
+      },
+    );
+  }
+});

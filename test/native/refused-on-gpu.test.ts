@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { createReadStream, existsSync } from 'node:fs';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { explainRefusal, refusals } from '../../packages/tensorflow/src/backends/refused-on-gpu.ts';
 import { repository } from '../support/tensorflow.ts';
 
@@ -35,23 +35,25 @@ async function sentencesAbout(word: string, path: string): Promise<Set<string>> 
   return sentences;
 }
 
-test(
-  'the list is that of the library',
-  { skip: !existsSync(library) && 'no TensorFlow for CUDA: npm run native -- --cuda' },
-  async () => {
-    const found = [...(await sentencesAbout('eterminis', library))].filter(
-      (text) => refusal.test(text) && !/XLA|HLO/.test(text),
-    );
-    assert.deepEqual(found.toSorted(), Object.keys(refusals).toSorted());
-  },
-);
-
-test("a refusal that a recipe can come to names what it uses; other errors stay TensorFlow's", () => {
-  const logged =
-    'Invalid TF_Status: 12\nMessage: Determinism is not yet supported in GPU implementation of Bincount.';
-  assert.match(
-    explainRefusal(logged)!.print(),
-    /the layer categoryEncoding.*--backend tensorflow\.$/,
+describe('ops without deterministic GPU kernels', () => {
+  test(
+    'the list of errors matches the messages in the TensorFlow library',
+    { skip: !existsSync(library) && 'no TensorFlow for CUDA: npm run native -- --cuda' },
+    async () => {
+      const found = [...(await sentencesAbout('eterminis', library))].filter(
+        (text) => refusal.test(text) && !/XLA|HLO/.test(text),
+      );
+      assert.deepEqual(found.toSorted(), Object.keys(refusals).toSorted());
+    },
   );
-  assert.equal(explainRefusal('Out of memory.'), undefined);
+
+  test('the error names the layer responsible; other errors pass through', () => {
+    const logged =
+      'Invalid TF_Status: 12\nMessage: Determinism is not yet supported in GPU implementation of Bincount.';
+    assert.match(
+      explainRefusal(logged)!.print(),
+      /the layer categoryEncoding.*--backend tensorflow\.$/,
+    );
+    assert.equal(explainRefusal('Out of memory.'), undefined);
+  });
 });

@@ -9,7 +9,7 @@ import { compilePhase } from '../../packages/tensorflow/src/backends/compile/bac
 import type { PhaseFunction } from '../../packages/tensorflow/src/backends/backend.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
-test('rows that were looked up get their gradients added up, one after the other', async (t) => {
+test('native TensorFlow accumulates the gradients of gathered rows in order', async (t) => {
   const tf = await loadNative(t);
   if (tf === undefined) return;
   const count = 5000;

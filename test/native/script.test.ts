@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { launch, temporaryDirectory } from '../support/harness.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
-test('a script has file://, decodeImage and the faster gradients', async (t) => {
+test("a script's tf supports file://, decodeImage and the faster gradients", async (t) => {
   if (!requireBuild(t)) return;
   const script = `
     import { node } from '@lockstep/coordinator/node';

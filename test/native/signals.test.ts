@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { bundledFile } from '../support/bundled-program.ts';
 import { requireBuild } from '../support/tensorflow.ts';
 
-test('a flood of signals during products of matrices does no harm', async (t) => {
+test('native matrix products survive a flood of signals', async (t) => {
   if (!requireBuild(t)) return;
   const program = fileURLToPath(new URL('products.ts', import.meta.url));
   // Processors with AVX-512 have other products, so they are asked to do without.

@@ -27,7 +27,7 @@ const samples = 60;
 const growthMegabytes = 5;
 
 test(
-  `${steps} steps, ${execution}: resident memory of the last third is at most ${growthMegabytes} MB above the middle third's`,
+  `memory grows by at most ${growthMegabytes} MB in the last third of ${steps} steps (${execution})`,
   { skip: longOnly },
   async (t) => {
     if (!requireBuild(t)) return;

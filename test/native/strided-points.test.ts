@@ -9,7 +9,7 @@ import { nodeBackendOf } from '../../packages/tensorflow/src/backends/compile/tf
 import { trace } from '../../packages/tensorflow/src/backends/compile/trace.ts';
 import { loadNative } from '../support/tensorflow.ts';
 
-test('the filter of a convolution of 1 x 1 with strides has its gradient from a product', async (t) => {
+test('a strided 1 x 1 convolution gets its filter gradient from a matrix product', async (t) => {
   const tf = await loadNative(t);
   if (tf === undefined) return;
   const x = tf.reshape(tf.range(0, 5 * 6 * 2), [1, 5, 6, 2]) as ReturnType<typeof tf.tensor4d>;

@@ -55,8 +55,8 @@ async function runOver(
   };
 }
 
-describe('a link that changes bits', { concurrency: true, skip: needsProc }, () => {
-  test('now and then costs a repetition each time, and the weights are those of an undisturbed run', async (t) => {
+describe('a link that corrupts bits', { concurrency: true, skip: needsProc }, () => {
+  test('occasional corruption causes retransmissions but leaves the weights unchanged', async (t) => {
     const { run } = await runOver(t, (n) => n % 11 === 0);
     const figures = watchFigures(await run.metricsUrl());
     const { weightsSha256 } = await run.completed();
@@ -67,7 +67,7 @@ describe('a link that changes bits', { concurrency: true, skip: needsProc }, () 
     assert.ok(sent > 0 && received > 0, `damaged: ${sent} sent, ${received} received`);
   });
 
-  test('of a model that is lent or returned leaves the weights as they would have been', async (t) => {
+  test('corruption of a model transfer leaves the weights unchanged', async (t) => {
     // A replica gets and sends few tensors. The first that travel are the lent model in one
     // direction, and the returned one in the other.
     const { run } = await runOver(t, (n) => n === 1, 'mesh');
@@ -76,7 +76,7 @@ describe('a link that changes bits', { concurrency: true, skip: needsProc }, () 
     assert.deepEqual(await run.losses(), (await undisturbed(t)).losses);
   });
 
-  test('in every message ends the worker with a sentence that says what to check', async (t) => {
+  test('corruption of every message ends the worker with advice', async (t) => {
     const { run, worker } = await runOver(t, () => true);
     assert.equal(
       (await within(worker, 'its end', worker.exited)).code,

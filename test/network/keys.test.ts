@@ -65,8 +65,8 @@ const refusedHandshakes = async (run: Run): Promise<number> => {
   );
 };
 
-describe('keys', { concurrency: false }, () => {
-  test('are made for their owner alone, added one by one, and never replaced', async (t) => {
+describe('authentication keys', { concurrency: false }, () => {
+  test('are created owner-only, added one by one, and never overwritten', async (t) => {
     const directory = await makeKeys(t, 'first');
     for (const name of ['coordinator.key', 'first.key', 'authorized-workers'])
       assert.equal((await stat(join(directory, name))).mode & 0o777, 0o600, name);
@@ -97,7 +97,7 @@ describe('keys', { concurrency: false }, () => {
     );
   });
 
-  test('leave no empty file on a full disk, wherever it stops them, and are completed once it has room', async (t) => {
+  test('leave no empty file on a full disk, and are completed on a retry', async (t) => {
     const disk = await mountSmallDisk(t, 1);
     if (disk === undefined) return t.skip('needs to mount a tmpfs (root)');
     const filler = join(disk, 'filler');
@@ -119,7 +119,7 @@ describe('keys', { concurrency: false }, () => {
     assert.deepEqual((await sizes()).map(Boolean), Array(4).fill(true));
   });
 
-  test('a run with keys lets in no stranger, and trains the same bits with its workers', async (t) => {
+  test('a run with keys rejects unknown workers and trains to the same weights', async (t) => {
     const keys = await makeKeys(t, 'friend', 'former');
     const strange = await makeKeys(t, 'stranger');
     const list = join(keys, 'authorized-workers');
@@ -191,7 +191,7 @@ describe('keys', { concurrency: false }, () => {
   }
 
   test(
-    'spawned workers have a key that is in no argument, no environment and no file',
+    'the key of spawned workers appears in no argument, environment or file',
     { skip: needsProc },
     async (t) => {
       const keys = await makeKeys(t, 'unused');
@@ -210,7 +210,7 @@ describe('keys', { concurrency: false }, () => {
     },
   );
 
-  test('a key that is taken off the list drops its worker while the run goes on, with the same bits', async (t) => {
+  test("revoking a key drops its worker without changing the run's result", async (t) => {
     const keys = await makeKeys(t, 'kept', 'revoked');
     const run = await startRun(t, {
       args: [...quick, '--workers', '2', '--keys', keys, ...endless],
@@ -239,7 +239,7 @@ describe('keys', { concurrency: false }, () => {
     await assertUndisturbedSteps(t, run);
   });
 
-  test('a list that cannot be read is reported and does not let anybody in or out', async (t) => {
+  test("an unreadable allowlist is reported and changes nobody's access", async (t) => {
     const keys = await makeKeys(t, 'friend');
     const run = await startRun(t, {
       args: [...quick, '--workers', '1', '--keys', keys, ...endless],
@@ -254,7 +254,7 @@ describe('keys', { concurrency: false }, () => {
     await stepsDone(run, done + 5);
   });
 
-  test('with a token, metrics, workers and the live page are shown to who has it', async (t) => {
+  test('metrics, worker list and live page require the token if one is set', async (t) => {
     const keys = await makeKeys(t, 'unused');
     const file = join(keys, 'metrics.token');
     assert.equal((await stat(file)).mode & 0o777, 0o600);
@@ -310,7 +310,7 @@ describe('keys', { concurrency: false }, () => {
     assert.deepEqual(await codes(new URL('/', watched).href), [401, 200]);
   });
 
-  test('an address that other hosts can reach needs keys or --insecure, which warns', async (t) => {
+  test('a public address requires keys or --insecure, which warns', async (t) => {
     const bind = [
       '--bind',
       'tcp://0.0.0.0:0',

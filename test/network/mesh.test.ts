@@ -80,10 +80,10 @@ async function withWorkers(
   return { run, workers: await Promise.all(names.map((name) => worker(t, run, name, ofWorkers))) };
 }
 
-describe('replicas', { concurrency: false }, () => {
+describe('data-parallel replicas', { concurrency: false }, () => {
   // wire.test.ts has replicas in bfloat16 too.
   for (const wire of ['float32', 'fp8-int8', ...(isLong ? ['int8-both', 'bf16', 'bf16-both'] : [])])
-    test(`give the weights, losses and evaluations of a star with --wire ${wire}, through shared memory and in messages`, async (t) => {
+    test(`match the parameter server with --wire ${wire}, over shared memory and messages`, async (t) => {
       const args = [...(await everyUpdateRun(t)), '--wire', wire];
       const expected = await resultOf(await trainHere(t, { args: [...args, ...star] }));
       const ways = ['--workers 1', '--workers 3', '--workers 2 --carrier inline'];
@@ -95,7 +95,7 @@ describe('replicas', { concurrency: false }, () => {
     });
 
   test(
-    'with keys lose a worker to kill -9, take a new one, and go on without a frozen one',
+    'survive a killed, a new and a frozen worker, with keys',
     { skip: needsSignals },
     async (t) => {
       const keys = join(await temporaryDirectory(t), 'keys');
@@ -119,7 +119,7 @@ describe('replicas', { concurrency: false }, () => {
     },
   );
 
-  test('that all die cost steps, which are computed again and reported once', async (t) => {
+  test('recompute lost steps and report them once if all replicas die', async (t) => {
     const { run, workers } = await withWorkers(t, ['a', 'b']);
     await stepsDone(run, 5);
     for (const { child } of workers) child.kill('SIGKILL');
@@ -134,7 +134,7 @@ describe('replicas', { concurrency: false }, () => {
   });
 
   test(
-    'return the model when all processes are stopped at once, and a star goes on from there',
+    'save the model when all processes are stopped, and resume as a parameter server',
     { skip: needsSignals },
     async (t) => {
       const { run, workers } = await withWorkers(t, ['a', 'b']);
@@ -154,7 +154,7 @@ describe('replicas', { concurrency: false }, () => {
     },
   );
 
-  test('go on from a star whose coordinator was killed, and outlive the next one too', async (t) => {
+  test('resume a killed parameter-server run, and survive another coordinator crash', async (t) => {
     const bind =
       process.platform === 'win32'
         ? 'tcp://127.0.0.1:15557'

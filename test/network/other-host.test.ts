@@ -46,7 +46,7 @@ function resumeOnOtherHost(t: TestContext, directory: string): Program {
 }
 
 test(
-  'a coordinator on another host is refused while the first lives, and takes over from one that stands still',
+  'a coordinator on another host takes over only once the first stops responding',
   { skip },
   async (t) => {
     const first = await startRun(t, {

@@ -32,7 +32,7 @@ async function connection(
   return { proxy, near, far, arrived: () => text };
 }
 
-describe('proxy', () => {
+describe('fault-injecting test proxy', () => {
   test('passes bytes on in both directions, and counts them', async (t) => {
     const { proxy, near, far, arrived } = await connection(t);
     near.write('to the target');
@@ -57,7 +57,7 @@ describe('proxy', () => {
     await until('bytes', async () => proxy.passedBytes('down') === 4);
   });
 
-  test('swallows bytes without closing', async (t) => {
+  test('drops bytes without closing the connection', async (t) => {
     const { proxy, near, far, arrived } = await connection(t);
     proxy.set({ swallowing: true });
     // More than the kernel would hold if nobody read it.
@@ -66,7 +66,7 @@ describe('proxy', () => {
     assert.deepEqual([near.closed, far.closed], [false, false]);
   });
 
-  test('passes a large chunk in small parts when it is slow, whole and in order, late too', async (t) => {
+  test('throttles and delays a large chunk, keeping it whole and in order', async (t) => {
     const { proxy, near, arrived } = await connection(t);
     const text = Array.from({ length: 20_000 }, (_, index) => String(index)).join();
     proxy.set({ bytesPerSecond: 1_000_000, delayMs: 5 });
@@ -74,7 +74,7 @@ describe('proxy', () => {
     await until('bytes', async () => arrived() === text);
   });
 
-  test('changes bytes', async (t) => {
+  test('corrupts bytes on request', async (t) => {
     const { proxy, near, arrived } = await connection(t);
     proxy.set({
       change: (bytes, direction) => (direction === 'up' ? Buffer.concat([bytes, bytes]) : bytes),

@@ -98,39 +98,43 @@ async function disturbed(
 
 for (const backend of ['tensorflow', 'wasm'])
   for (const name of recipeNames)
-    test(`${name} on ${backend}`, { skip: longOnly }, async (t) => {
-      if (backend === 'tensorflow' && !requireBuild(t)) return;
-      const recipe = gpt2s.includes(name) ? await withShortContext(t, name) : name;
-      const args = [
-        '--recipe',
-        recipe,
-        ...(await writeRecipeData(t)).argsFor(name),
-        ...shape,
-        '--schedule-steps',
-        '1000',
-      ];
-      if (gpt2s.includes(name)) args.push('--tokenizer', 'hf:openai-community/gpt2');
-      const { run, steps } = await disturbed(
-        t,
-        backend,
-        args,
-        recipe === name ? [] : ['--recipe', recipe],
-      );
-      const toEnd = (topology: string, workers: number, count: number) =>
-        `--topology ${topology} --workers ${workers} --steps ${count}`.split(' ');
-      const star = await spawned(t, backend, [...args, ...toEnd('star', 1, steps + 1)]);
-      const resumed = await spawned(
-        t,
-        backend,
-        ['--recipe', recipe, '--resume', ...toEnd('star', 1, steps + 1)],
-        run.directory,
-      );
-      assert.deepEqual(resumed.result, star.result, 'through faults, and resumed as a star');
+    test(
+      `replicas of ${name} on ${backend} match the parameter server`,
+      { skip: longOnly },
+      async (t) => {
+        if (backend === 'tensorflow' && !requireBuild(t)) return;
+        const recipe = gpt2s.includes(name) ? await withShortContext(t, name) : name;
+        const args = [
+          '--recipe',
+          recipe,
+          ...(await writeRecipeData(t)).argsFor(name),
+          ...shape,
+          '--schedule-steps',
+          '1000',
+        ];
+        if (gpt2s.includes(name)) args.push('--tokenizer', 'hf:openai-community/gpt2');
+        const { run, steps } = await disturbed(
+          t,
+          backend,
+          args,
+          recipe === name ? [] : ['--recipe', recipe],
+        );
+        const toEnd = (topology: string, workers: number, count: number) =>
+          `--topology ${topology} --workers ${workers} --steps ${count}`.split(' ');
+        const star = await spawned(t, backend, [...args, ...toEnd('star', 1, steps + 1)]);
+        const resumed = await spawned(
+          t,
+          backend,
+          ['--recipe', recipe, '--resume', ...toEnd('star', 1, steps + 1)],
+          run.directory,
+        );
+        assert.deepEqual(resumed.result, star.result, 'through faults, and resumed as a star');
 
-      const short = await spawned(t, backend, [...args, ...toEnd('star', 1, 3)]);
-      for (const workers of [1, 2, 3]) {
-        const replicas = await spawned(t, backend, [...args, ...toEnd('mesh', workers, 3)]);
-        assert.deepEqual(replicas.result, short.result, `${workers} replicas`);
-        await assertLent(replicas.run);
-      }
-    });
+        const short = await spawned(t, backend, [...args, ...toEnd('star', 1, 3)]);
+        for (const workers of [1, 2, 3]) {
+          const replicas = await spawned(t, backend, [...args, ...toEnd('mesh', workers, 3)]);
+          assert.deepEqual(replicas.result, short.result, `${workers} replicas`);
+          await assertLent(replicas.run);
+        }
+      },
+    );

@@ -52,7 +52,7 @@ function otherProcess(t: TestContext, endpoint: string, program: string): number
 const longMs = 8000;
 
 describe('slow links', { concurrency: true, skip: needsProc }, () => {
-  test('a message that takes longer to cross than any heartbeat may arrives, in both directions at once', async (t) => {
+  test('a message slower than the heartbeat timeout arrives, in both directions', async (t) => {
     const { transport, received } = await server(t);
     const proxy = await startProxy(t, transport.endpoint);
     proxy.set({ bytesPerSecond: 1_000_000 });
@@ -85,7 +85,7 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
   });
 
   test(
-    'a run whose tensors take longer to cross than any heartbeat may goes on, and ends with the same weights',
+    'a run with transfers slower than the heartbeat timeout gives the same weights',
     { skip: longOnly },
     async (t) => {
       const wide = await recipeFile(t, (tiny) => tiny.replaceAll('units: 24', 'units: 250'));
@@ -118,7 +118,7 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
     },
   );
 
-  test('a silent cut is seen on both sides, and they find each other again once the link is back', async (t) => {
+  test('both sides detect a silent link failure and reconnect afterwards', async (t) => {
     const { transport, received } = await server(t);
     const proxy = await startProxy(t, transport.endpoint);
     const logged: string[] = [];
@@ -142,7 +142,7 @@ describe('slow links', { concurrency: true, skip: needsProc }, () => {
     assert.deepEqual(received, ['w sent 1', 'w is down', 'w sent 1']);
   });
 
-  test('a worker whose event loop is blocked for longer than any heartbeat may take stays connected', async (t) => {
+  test('a worker whose event loop blocks beyond the heartbeat timeout stays connected', async (t) => {
     const { transport, received } = await server(t);
     const block = `transport.send([Buffer.from('before')]); setTimeout(() => {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${longMs});

@@ -49,7 +49,7 @@ async function childrenOf(pid: number): Promise<number[]> {
 const team = (t: TestContext, run: Run, processes: number, name = 'team'): Promise<Program> =>
   startWorker(t, run, ['--name', name, '--processes', String(processes)]);
 
-describe('a worker of several processes', { concurrency: false, skip: needsProc }, () => {
+describe('a multi-process worker', { concurrency: false, skip: needsProc }, () => {
   let reference: Promise<Outcome>;
   const undisturbed = (t: TestContext): Promise<Outcome> =>
     (reference ??= startRun(t, {
@@ -58,7 +58,7 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
 
   // In messages and in a mesh: test/clusters/hosts.test.ts.
   test(
-    'beside an ordinary one, gives the same weights and losses',
+    'gives the same weights and losses beside a single-process worker',
     { skip: longOnly },
     async (t) => {
       const run = await startRun(t, { args: [...short, '--workers', '2'] });
@@ -71,7 +71,7 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     },
   );
 
-  test('goes on when its processes are killed, and starts others', async (t) => {
+  test('replaces killed processes and keeps training', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '1'] });
     const worker = await team(t, run, 3);
     await stepsDone(run, 5);
@@ -92,7 +92,7 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     assert.deepEqual(await eventsNamed(run, 'worker-left'), []);
   });
 
-  test('returns its replica when all of its processes get SIGTERM, as under Slurm', async (t) => {
+  test('hands back its model when all of its processes get SIGTERM', async (t) => {
     const run = await startRun(t, {
       args: [...short, ...endless, '--grid-every', '0', '--workers', '1', '--topology', 'mesh'],
     });
@@ -105,7 +105,7 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     assert.ok(Number(/Stopped after step (\d+)/.exec(run.output())?.[1]) >= 5, run.output());
   });
 
-  test('leaves no process behind, even one that is stopped, when it is killed', async (t) => {
+  test('leaves no process behind when killed, not even a suspended one', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '2'] });
     await startWorker(t, run);
     const worker = await team(t, run, 2);
@@ -121,38 +121,32 @@ describe('a worker of several processes', { concurrency: false, skip: needsProc 
     assert.deepEqual(await outcomeOf(run), await undisturbed(t));
   });
 
-  test(
-    'puts as many bytes on its link with several processes as with 1',
-    { skip: longOnly },
-    async (t) => {
-      const bytes: number[] = [];
-      for (const processes of [1, 4]) {
-        const run = await startRun(t, {
-          args: [
-            ...short,
-            ...endless,
-            '--grid-every',
-            '0',
-            '--workers',
-            '1',
-            '--carrier',
-            'inline',
-            '--topology',
-            'star',
-          ],
-        });
-        await team(t, run, processes);
-        bytes.push(await bytesPerStep(run));
-        run.child.kill('SIGKILL');
-      }
-      t.diagnostic(
-        `bytes a step with 1 and several processes: ${bytes.map(Math.round).join(', ')}`,
-      );
-      assert.ok(Math.abs(bytes[1]! / bytes[0]! - 1) < 0.1, bytes.join(', '));
-    },
-  );
+  test('sends as many bytes as a single-process worker', { skip: longOnly }, async (t) => {
+    const bytes: number[] = [];
+    for (const processes of [1, 4]) {
+      const run = await startRun(t, {
+        args: [
+          ...short,
+          ...endless,
+          '--grid-every',
+          '0',
+          '--workers',
+          '1',
+          '--carrier',
+          'inline',
+          '--topology',
+          'star',
+        ],
+      });
+      await team(t, run, processes);
+      bytes.push(await bytesPerStep(run));
+      run.child.kill('SIGKILL');
+    }
+    t.diagnostic(`bytes a step with 1 and several processes: ${bytes.map(Math.round).join(', ')}`);
+    assert.ok(Math.abs(bytes[1]! / bytes[0]! - 1) < 0.1, bytes.join(', '));
+  });
 
-  test('says which processes have nothing to do, and ends when none can compute', async (t) => {
+  test('reports idle processes, and exits if none can compute', async (t) => {
     const run = await startRun(t, { args: [...short, '--workers', '1', '--shards', '2'] });
     const worker = await team(t, run, 3);
     await eventually(worker, 'the warning', () =>

@@ -65,7 +65,7 @@ describe('--wire bf16', { concurrency: false }, () => {
     '3 workers of a mesh': [...spawned(3), '--topology', 'mesh'],
   };
   for (const [name, args] of Object.entries(ways)) {
-    test(`gives the bits of one worker with ${name}`, async (t) => {
+    test(`is bit-identical to one worker with ${name}`, async (t) => {
       const run = await trainHere(t, {
         args: [...short, ...bf16, ...args, ...(await recipeOf(t))],
       });
@@ -75,7 +75,7 @@ describe('--wire bf16', { concurrency: false }, () => {
     });
   }
 
-  test('belongs to the run: other bits than float32, the same after a resume, which cannot change it', async (t) => {
+  test('differs from float32 and stays fixed across a resume', async (t) => {
     const recipe = await recipeOf(t);
     const plain = await outcomeOf(await trainHere(t, { args: [...short, ...recipe] }));
     const { weightsSha256, losses } = await withOne(t);
@@ -168,7 +168,7 @@ describe('--wire bf16', { concurrency: false }, () => {
 
 describe('rounded weights', { concurrency: false }, () => {
   for (const both of isLong ? [bf16Both, eightBits] : [eightBits])
-    test(`${both.join(' ')} gives the bits of one worker in shared memory, and in a mesh that is resumed`, async (t) => {
+    test(`${both.join(' ')} matches one worker over shared memory and in a resumed mesh`, async (t) => {
       // Grids are computed with the float32 weights, so workers change between both forms.
       const shape = [...short, ...(await recipeOf(t)), '--grid-every', '3'];
       const expected = await outcomeOf(await trainHere(t, { args: [...shape, ...both] }));

@@ -14,7 +14,7 @@ import {
   type MeansOf,
 } from '../../packages/worker/src/compute/recipe/shard-means.ts';
 
-test('the losses of built-in recipes are means', async () => {
+test('the losses of built-in recipes are means over the batch', async () => {
   const backend = await loadWasm();
   // The larger ones have the losses of these.
   for (const name of recipeNames.filter(

@@ -9,7 +9,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { loadBuiltInRecipe, loadRecipe, recipeNames } from '@lockstep/models';
 import { mnistArguments } from '@lockstep/shared';
 import { root } from '../support/harness.ts';
@@ -26,49 +26,53 @@ interface Promised {
 
 const file = join(root, 'test/fixtures/built-in-recipes.json');
 
-test('a built-in recipe whose hash is the same gives the same numbers', async () => {
-  const present: Record<string, Promised> = {};
-  for (const name of recipeNames) {
-    const { recipe, hash } = loadBuiltInRecipe(name);
-    present[name] = {
-      hash,
-      ...(largeRecipes.includes(name)
-        ? {}
-        : {
-            fingerprint: await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint(),
-          }),
-    };
-  }
-  if (process.env['UPDATE_GOLDEN'] === '1')
-    writeFileSync(file, `${JSON.stringify(present, undefined, 2)}\n`);
-  assert.deepEqual(present, JSON.parse(readFileSync(file, 'utf8')));
-});
+describe('stability of built-in recipes', () => {
+  test('an unchanged recipe hash implies unchanged numbers', async () => {
+    const present: Record<string, Promised> = {};
+    for (const name of recipeNames) {
+      const { recipe, hash } = loadBuiltInRecipe(name);
+      present[name] = {
+        hash,
+        ...(largeRecipes.includes(name)
+          ? {}
+          : {
+              fingerprint: await (
+                await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)
+              ).fingerprint(),
+            }),
+      };
+    }
+    if (process.env['UPDATE_GOLDEN'] === '1')
+      writeFileSync(file, `${JSON.stringify(present, undefined, 2)}\n`);
+    assert.deepEqual(present, JSON.parse(readFileSync(file, 'utf8')));
+  });
 
-test('stored runs of table, which lack the setting degree, keep their numbers', async () => {
-  const { recipe } = await loadRecipe('table', () => mnistArguments({ bins: 32, width: 64 }));
-  const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
-  assert.equal(fingerprint, '852ca10e431dc1a95f43cd1fcd55dd163c08e80d0c63b1debf92a180c106023c');
-});
+  test('stored runs of table, which lack the setting degree, keep their numbers', async () => {
+    const { recipe } = await loadRecipe('table', () => mnistArguments({ bins: 32, width: 64 }));
+    const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
+    assert.equal(fingerprint, '852ca10e431dc1a95f43cd1fcd55dd163c08e80d0c63b1debf92a180c106023c');
+  });
 
-test('stored runs of conv-gan, which lack the setting decay, keep their hash and their numbers', async () => {
-  const { recipe, hash } = loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 0 }));
-  assert.equal(hash, 'b279e12aafbbf753f05369683a5ed5659b4d2e1d9d91caac57116776429fbcd8');
-  assert.equal(
-    loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 1 })).hash,
-    '004e7fc6220e587eb270872f9b4c960749cea3c2f8c6b31b6a92020a4b79555c',
-  );
-  const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
-  assert.equal(fingerprint, '7f432b6fd1bcd3c37c27772b4020f42ec40635d9646cd978ea6f3057b0549280');
-});
-
-test('so do those that lack the setting classes, whose numbers classes=false gives too', async () => {
-  const settings = { width: 16, depth: 1, decay: true };
-  const stored = loadBuiltInRecipe('conv-gan', mnistArguments(settings));
-  assert.equal(stored.hash, '12cebd1593ae1764433f35d039d8aabd0074d798617e5b03a42c88e2002dad54');
-  const without = loadBuiltInRecipe('conv-gan', mnistArguments({ ...settings, classes: false }));
-  for (const { recipe } of [stored, without])
+  test('stored runs of conv-gan, which lack the setting decay, keep their hash and their numbers', async () => {
+    const { recipe, hash } = loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 0 }));
+    assert.equal(hash, 'b279e12aafbbf753f05369683a5ed5659b4d2e1d9d91caac57116776429fbcd8');
     assert.equal(
-      await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint(),
-      '262d08fc5d24358ed1f770f1804c98aa357b820ac520583f31e51ac073358e1d',
+      loadBuiltInRecipe('conv-gan', mnistArguments({ width: 16, depth: 1 })).hash,
+      '004e7fc6220e587eb270872f9b4c960749cea3c2f8c6b31b6a92020a4b79555c',
     );
+    const fingerprint = await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint();
+    assert.equal(fingerprint, '7f432b6fd1bcd3c37c27772b4020f42ec40635d9646cd978ea6f3057b0549280');
+  });
+
+  test('stored runs without the setting classes match classes=false', async () => {
+    const settings = { width: 16, depth: 1, decay: true };
+    const stored = loadBuiltInRecipe('conv-gan', mnistArguments(settings));
+    assert.equal(stored.hash, '12cebd1593ae1764433f35d039d8aabd0074d798617e5b03a42c88e2002dad54');
+    const without = loadBuiltInRecipe('conv-gan', mnistArguments({ ...settings, classes: false }));
+    for (const { recipe } of [stored, without])
+      assert.equal(
+        await (await readyCompute({ ...recipe, gridRows: 1 }, 2, 1)).fingerprint(),
+        '262d08fc5d24358ed1f770f1804c98aa357b820ac520583f31e51ac073358e1d',
+      );
+  });
 });

@@ -3,7 +3,7 @@
  * samples, or they take the slow way.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { builtInRecipe, causalAttention } from '@lockstep/models';
 import type { Apply, LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
 import { bothSums, computeOf, privacyOf, samplesOf } from './clipping.ts';
@@ -153,99 +153,105 @@ const slow: Record<string, readonly [Recipe, RegExp]> = {
   ],
 };
 
-for (const [name, [recipe, reason]] of [
-  ...Object.entries(fast).map(([key, each]) => [key, [each, /^$/]] as const),
-  ...Object.entries(slow),
-])
-  test(`${reason.test('') ? 'in one pass' : 'one by one'}: ${name}`, async () => {
-    const { found, expected, outcome, remark, leaked } = await bothSums(await wasm(), recipe);
-    assert.match(remark, reason);
-    assert.ok(relativeDistance(found, expected) < 1e-5, `${relativeDistance(found, expected)}`);
-    assert.ok(Math.abs(outcome.metrics['clipped']! - 3 / 7) < 1e-6);
-    assert.equal(leaked, 0);
+describe('per-sample gradient clipping', () => {
+  for (const [name, [recipe, reason]] of [
+    ...Object.entries(fast).map(([key, each]) => [key, [each, /^$/]] as const),
+    ...Object.entries(slow),
+  ])
+    test(`matches the reference ${reason.test('') ? 'in one pass' : 'one by one'}: ${name}`, async () => {
+      const { found, expected, outcome, remark, leaked } = await bothSums(await wasm(), recipe);
+      assert.match(remark, reason);
+      assert.ok(relativeDistance(found, expected) < 1e-5, `${relativeDistance(found, expected)}`);
+      assert.ok(Math.abs(outcome.metrics['clipped']! - 3 / 7) < 1e-6);
+      assert.equal(leaked, 0);
+    });
+
+  test('detects rare mixing between samples and falls back to one sample at a time', async () => {
+    /** Zero, with a gradient of zero, unless a number is huge. */
+    const rarely = (tf: Tf, values: Tensor): Tensor => tf.relu(tf.sub(values, 1e6));
+    const mixers: Record<string, (context: Context) => Tensor> = {
+      'the largest of the batch': ({ tf, x }) => rarely(tf, tf.max(x)),
+      'the mean of each feature': ({ tf, x }) => rarely(tf, tf.mean(x, 0)),
+      'the order reversed': ({ tf, x }) => rarely(tf, tf.reverse(x, 0)),
+      'the first sample': ({ tf, x }) => rarely(tf, tf.slice(x, [0, 0], [1, -1])),
+      'products of pairs': ({ tf, x }) => rarely(tf, tf.sum(tf.matMul(x, x, false, true), 1, true)),
+      'a square batch, transposed': ({ tf, x }) =>
+        rarely(tf, x.shape[0] === 5 ? tf.transpose(x) : x),
+      'a column broadcast as a row': ({ tf, x }) =>
+        rarely(tf, tf.sum(tf.sub(tf.sum(x, 1), tf.sum(x, 1, true)), 1, true)),
+      'sums along the batch': ({ tf, x }) => rarely(tf, tf.cumsum(x, 0)),
+      'the place in the batch': ({ tf, x }) =>
+        rarely(tf, tf.mul(x, tf.reshape(tf.range(0, x.shape[0]), [-1, 1]))),
+      'values read by JavaScript': ({ tf, x }) => tf.scalar(Number(x.dataSync()[0]! > 1e6)),
+    };
+    const losses: [string, Loss][] = Object.entries(mixers).map(([name, mix]) => [
+      name,
+      (all) => squares({ ...all, x: all.tf.add(all.x, mix(all)) }),
+    ]);
+    losses.push([
+      'after the mean',
+      (all) => all.tf.add(squares(all), rarely(all.tf, squares(all))),
+    ]);
+    for (const [name, loss] of losses) {
+      const compute = await computeOf(await wasm(), recipeOf(numbers(5), dense, loss), {
+        seed: 1,
+        batchSize: 2,
+        shardCount: 1,
+        privacy: privacyOf(1),
+      });
+      let remark = '';
+      await compute.fingerprint(({ reason }) => (remark = reason));
+      compute.dispose();
+      assert.match(remark, /one sample at a time.*(may combine samples|reads the values)/, name);
+    }
   });
 
-test('mixing that made-up samples never show is found all the same, and each sample is computed by itself', async () => {
-  /** Zero, with a gradient of zero, unless a number is huge. */
-  const rarely = (tf: Tf, values: Tensor): Tensor => tf.relu(tf.sub(values, 1e6));
-  const mixers: Record<string, (context: Context) => Tensor> = {
-    'the largest of the batch': ({ tf, x }) => rarely(tf, tf.max(x)),
-    'the mean of each feature': ({ tf, x }) => rarely(tf, tf.mean(x, 0)),
-    'the order reversed': ({ tf, x }) => rarely(tf, tf.reverse(x, 0)),
-    'the first sample': ({ tf, x }) => rarely(tf, tf.slice(x, [0, 0], [1, -1])),
-    'products of pairs': ({ tf, x }) => rarely(tf, tf.sum(tf.matMul(x, x, false, true), 1, true)),
-    'a square batch, transposed': ({ tf, x }) => rarely(tf, x.shape[0] === 5 ? tf.transpose(x) : x),
-    'a column broadcast as a row': ({ tf, x }) =>
-      rarely(tf, tf.sum(tf.sub(tf.sum(x, 1), tf.sum(x, 1, true)), 1, true)),
-    'sums along the batch': ({ tf, x }) => rarely(tf, tf.cumsum(x, 0)),
-    'the place in the batch': ({ tf, x }) =>
-      rarely(tf, tf.mul(x, tf.reshape(tf.range(0, x.shape[0]), [-1, 1]))),
-    'values read by JavaScript': ({ tf, x }) => tf.scalar(Number(x.dataSync()[0]! > 1e6)),
-  };
-  const losses: [string, Loss][] = Object.entries(mixers).map(([name, mix]) => [
-    name,
-    (all) => squares({ ...all, x: all.tf.add(all.x, mix(all)) }),
-  ]);
-  losses.push(['after the mean', (all) => all.tf.add(squares(all), rarely(all.tf, squares(all)))]);
-  for (const [name, loss] of losses) {
-    const compute = await computeOf(await wasm(), recipeOf(numbers(5), dense, loss), {
-      seed: 1,
-      batchSize: 2,
-      shardCount: 1,
-      privacy: privacyOf(1),
-    });
-    let remark = '';
-    await compute.fingerprint(({ reason }) => (remark = reason));
-    compute.dispose();
-    assert.match(remark, /one sample at a time.*(may combine samples|reads the values)/, name);
-  }
-});
+  test('a sample with a non-finite gradient contributes nothing', async () => {
+    for (const recipe of [recipeOf(numbers(5), dense), slow['a regularizer']![0]]) {
+      const samples = samplesOf(recipe, 0, 7);
+      new Float32Array(samples.buffer)[6] = NaN;
+      const { found, expected, outcome } = await bothSums(await wasm(), recipe, samples);
+      assert.ok(relativeDistance(found, expected) < 1e-5);
+      assert.ok(Number.isNaN(outcome.loss));
+    }
+  });
 
-test('a sample whose gradient is not finite adds nothing, and changes nothing else', async () => {
-  for (const recipe of [recipeOf(numbers(5), dense), slow['a regularizer']![0]]) {
-    const samples = samplesOf(recipe, 0, 7);
-    new Float32Array(samples.buffer)[6] = NaN;
-    const { found, expected, outcome } = await bothSums(await wasm(), recipe, samples);
-    assert.ok(relativeDistance(found, expected) < 1e-5);
-    assert.ok(Number.isNaN(outcome.loss));
-  }
-});
+  test('rejects layers that mix samples or update state, by name', async () => {
+    const comparing = recipeOf(numbers(5), dense, ({ tf, net, x }) =>
+      tf.mean(tf.matMul(net(x), net(x), false, true)),
+    );
+    const refused: [Recipe, RegExp][] = [
+      [
+        recipeOf(numbers(5), (layers, tf) => [
+          layers.batchNormalization({ name: 'norm' }),
+          ...dense(layers, tf),
+        ]),
+        /layer 'norm' of 'net' is batch normalization/,
+      ],
+      [
+        recipeOf(numbers(5), dense, squares, { spectralNormalization: ['net'] }),
+        /'net' has spectral normalization/,
+      ],
+      [comparing, /phase 'only' .* compares samples/],
+      [{ ...comparing, isFromScript: true }, /phase 'only' .* compares samples/],
+    ];
+    for (const [recipe, message] of refused) {
+      const compute = await computeOf(await wasm(), recipe, {
+        seed: 1,
+        batchSize: 2,
+        shardCount: 1,
+        privacy: privacyOf(1),
+      });
+      await assert.rejects(compute.fingerprint(), { code: 'recipe-invalid', message });
+      compute.dispose();
+    }
+  });
 
-test('what mixes samples, or moves state, is refused by name', async () => {
-  const comparing = recipeOf(numbers(5), dense, ({ tf, net, x }) =>
-    tf.mean(tf.matMul(net(x), net(x), false, true)),
-  );
-  const refused: [Recipe, RegExp][] = [
-    [
-      recipeOf(numbers(5), (layers, tf) => [
-        layers.batchNormalization({ name: 'norm' }),
-        ...dense(layers, tf),
-      ]),
-      /layer 'norm' of 'net' is batch normalization/,
-    ],
-    [
-      recipeOf(numbers(5), dense, squares, { spectralNormalization: ['net'] }),
-      /'net' has spectral normalization/,
-    ],
-    [comparing, /phase 'only' .* compares samples/],
-    [{ ...comparing, isFromScript: true }, /phase 'only' .* compares samples/],
-  ];
-  for (const [recipe, message] of refused) {
-    const compute = await computeOf(await wasm(), recipe, {
-      seed: 1,
-      batchSize: 2,
-      shardCount: 1,
-      privacy: privacyOf(1),
-    });
-    await assert.rejects(compute.fingerprint(), { code: 'recipe-invalid', message });
-    compute.dispose();
-  }
-});
-
-test('the built-in recipes for privacy are clipped in one pass', async () => {
-  for (const name of ['small-classifier', 'table']) {
-    const { found, expected, remark } = await bothSums(await wasm(), builtInRecipe(name));
-    assert.equal(remark, '');
-    assert.ok(relativeDistance(found, expected) < 1e-5, name);
-  }
+  test('the built-in recipes for privacy are clipped in one pass', async () => {
+    for (const name of ['small-classifier', 'table']) {
+      const { found, expected, remark } = await bothSums(await wasm(), builtInRecipe(name));
+      assert.equal(remark, '');
+      assert.ok(relativeDistance(found, expected) < 1e-5, name);
+    }
+  });
 });

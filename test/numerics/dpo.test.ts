@@ -68,7 +68,7 @@ function packedPairs(): Record<string, Tensor> {
 }
 
 for (const { title, hasAdapter, tokens, ...wanted } of cases)
-  test(`${title}, against ${hasAdapter ? 'an earlier adapter' : 'the base'}${tokens ? ', with rows of tokens' : ''}: loss, metrics and gradients are TRL's`, () =>
+  test(`DPO matches TRL for ${title} against ${hasAdapter ? 'an earlier adapter' : 'the base'}${tokens ? ', with rows of tokens' : ''}`, () =>
     tf.tidy(() => {
       const settings = {
         ...dpo.settings,

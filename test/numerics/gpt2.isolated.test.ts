@@ -89,7 +89,7 @@ function plainLogits(tensors: Tensors): Rows {
   );
 }
 
-test("a recipe with GPT-2's weights gives its logits", async (t) => {
+test("a recipe with GPT-2's weights reproduces GPT-2's logits", async (t) => {
   const folder = scratchDirectory(t);
   const tensors = writeGpt2(folder, tiny);
   const settings = {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { elementCount, type Tensor } from '@lockstep/shared';
 import { type Adapter, adapterWeights } from '../../packages/models/src/families/llama/adapter.ts';
 import { parseLlamaConfig } from '../../packages/models/src/families/llama/config.ts';
@@ -86,84 +86,89 @@ function assertClose(found: ArrayLike<number>, wanted: ArrayLike<number>) {
     );
 }
 
-for (const [title, wanted] of Object.entries(reference))
-  for (const kind of ['lora', 'full'] as const)
-    test(`${title}, ${kind}: logits, loss and every gradient are those of transformers`, () =>
-      tf.tidy(() => {
-        const { listed, decoder, differentiate } = modelOf(
-          title,
-          kind === 'lora' ? lora : { lora: false },
-        );
-        assertClose(
-          tf.slice(decoder.logits(whole()), [0, 11, 0], [1, 1, 8]).dataSync(),
-          wanted[kind].logits,
-        );
-        const { value, grads } = differentiate((each) => each.loss(whole()).loss);
-        assertClose(
-          [value.dataSync()[0]!, decoder.metrics(whole()).loss.dataSync()[0]!],
-          [wanted[kind].loss, wanted[kind].loss],
-        );
-        const products = listed.map(({ name, shape }, index) =>
-          tf.sum(tf.mul(grads[index]!, noise(name.replace('.delta', ''), shape, 0.1))),
-        );
-        assertClose(tf.stack(products).dataSync(), wanted[kind].gradients);
-      }));
-
 const flat = (tensors: Tensor[]) =>
   tf.concat(tensors.map((each) => tf.reshape(each, [-1]))).dataSync();
 
-test('activations that are computed again give the same bits', () =>
-  tf.tidy(() => {
-    const [kept, again] = [false, true].map((recompute) =>
-      modelOf('Qwen 3', lora, recompute).differentiate((each) => each.loss(whole()).loss),
-    );
-    assert.deepEqual(flat(again!.grads), flat(kept!.grads));
-  }));
+describe('Llama numerics', () => {
+  for (const [title, wanted] of Object.entries(reference))
+    for (const kind of ['lora', 'full'] as const)
+      test(`${title}, ${kind}: logits, loss and gradients match transformers`, () =>
+        tf.tidy(() => {
+          const { listed, decoder, differentiate } = modelOf(
+            title,
+            kind === 'lora' ? lora : { lora: false },
+          );
+          assertClose(
+            tf.slice(decoder.logits(whole()), [0, 11, 0], [1, 1, 8]).dataSync(),
+            wanted[kind].logits,
+          );
+          const { value, grads } = differentiate((each) => each.loss(whole()).loss);
+          assertClose(
+            [value.dataSync()[0]!, decoder.metrics(whole()).loss.dataSync()[0]!],
+            [wanted[kind].loss, wanted[kind].loss],
+          );
+          const products = listed.map(({ name, shape }, index) =>
+            tf.sum(tf.mul(grads[index]!, noise(name.replace('.delta', ''), shape, 0.1))),
+          );
+          assertClose(tf.stack(products).dataSync(), wanted[kind].gradients);
+        }));
 
-for (const title of ['Llama 3', 'Mistral', 'Ministral 3', 'Gemma 3']) {
-  test(`${title}: packed sequences that share their beginning have the loss and gradient of separate ones`, () =>
+  test('activation checkpointing gives bit-identical results', () =>
     tf.tidy(() => {
-      const { differentiate } = modelOf(title, {
-        ...lora,
-        modules: ['v_proj', 'k_proj', 'up_proj'],
-      });
-      const separate = differentiate(
-        (each) =>
-          each.loss({
-            tokens: ints([1, 2, 3, 4, 5, 6], [1, 2, 7, 8, 9, 0]),
-            targets: ints([0, 0, 0, 5, 6, 11], [0, 0, 0, 0, 12, 0]),
-            mask: ints([0, 0, 0, 1, 1, 1], [0, 0, 0, 0, 1, 0]),
-          }).loss,
+      const [kept, again] = [false, true].map((recompute) =>
+        modelOf('Qwen 3', lora, recompute).differentiate((each) => each.loss(whole()).loss),
       );
-      const packed = differentiate(
-        (each) =>
-          each.loss({
-            tokens: ints([1, 2, 3, 4, 5, 6, 7, 8, 9, 0]),
-            positions: ints([0, 1, 2, 3, 4, 5, 2, 3, 4, 0]),
-            segments: ints([0, 0, 1, 1, 1, 1, 2, 2, 2, 0]),
-            indices: ints([3, 4, 5, 8, 0]),
-            targets: ints([5, 6, 11, 12, 0]),
-            mask: ints([1, 1, 1, 1, 0]),
-          }).loss,
-      );
-      assertClose(flat([packed.value, ...packed.grads]), flat([separate.value, ...separate.grads]));
+      assert.deepEqual(flat(again!.grads), flat(kept!.grads));
     }));
 
-  test(`${title}: steps with the KV cache give the logits of whole texts, for prompts of several lengths`, () =>
-    tf.tidy(() => {
-      const { config, decoder } = modelOf(title, lora);
-      const all = decoder.logits(whole());
-      const at = (...positions: number[]) =>
-        flat(positions.map((position) => tf.slice(all, [0, position, 0], [1, 1, -1])));
-      const empty = Array.from({ length: 2 * config.layers }, () =>
-        tf.zeros([2, config.keyValueHeads, 9, config.headSize]),
-      );
-      const prompts = ints(text.slice(0, 6), [0, 0, ...text.slice(0, 4)]);
-      const first = decoder.step(prompts, ints([0, 1, 2, 3, 4, 5], [-1, -1, 0, 1, 2, 3]), empty);
-      assertClose(first.logits.dataSync(), at(5, 3));
-      assertClose(
-        decoder.step(ints([text[6]!], [text[4]!]), ints([6], [4]), first.cache).logits.dataSync(),
-        at(6, 4),
-      );
-    }));
-}
+  for (const title of ['Llama 3', 'Mistral', 'Ministral 3', 'Gemma 3']) {
+    test(`${title}: packed sequences with a shared prefix match separate ones`, () =>
+      tf.tidy(() => {
+        const { differentiate } = modelOf(title, {
+          ...lora,
+          modules: ['v_proj', 'k_proj', 'up_proj'],
+        });
+        const separate = differentiate(
+          (each) =>
+            each.loss({
+              tokens: ints([1, 2, 3, 4, 5, 6], [1, 2, 7, 8, 9, 0]),
+              targets: ints([0, 0, 0, 5, 6, 11], [0, 0, 0, 0, 12, 0]),
+              mask: ints([0, 0, 0, 1, 1, 1], [0, 0, 0, 0, 1, 0]),
+            }).loss,
+        );
+        const packed = differentiate(
+          (each) =>
+            each.loss({
+              tokens: ints([1, 2, 3, 4, 5, 6, 7, 8, 9, 0]),
+              positions: ints([0, 1, 2, 3, 4, 5, 2, 3, 4, 0]),
+              segments: ints([0, 0, 1, 1, 1, 1, 2, 2, 2, 0]),
+              indices: ints([3, 4, 5, 8, 0]),
+              targets: ints([5, 6, 11, 12, 0]),
+              mask: ints([1, 1, 1, 1, 0]),
+            }).loss,
+        );
+        assertClose(
+          flat([packed.value, ...packed.grads]),
+          flat([separate.value, ...separate.grads]),
+        );
+      }));
+
+    test(`${title}: decoding with the KV cache matches the logits of whole sequences`, () =>
+      tf.tidy(() => {
+        const { config, decoder } = modelOf(title, lora);
+        const all = decoder.logits(whole());
+        const at = (...positions: number[]) =>
+          flat(positions.map((position) => tf.slice(all, [0, position, 0], [1, 1, -1])));
+        const empty = Array.from({ length: 2 * config.layers }, () =>
+          tf.zeros([2, config.keyValueHeads, 9, config.headSize]),
+        );
+        const prompts = ints(text.slice(0, 6), [0, 0, ...text.slice(0, 4)]);
+        const first = decoder.step(prompts, ints([0, 1, 2, 3, 4, 5], [-1, -1, 0, 1, 2, 3]), empty);
+        assertClose(first.logits.dataSync(), at(5, 3));
+        assertClose(
+          decoder.step(ints([text[6]!], [text[4]!]), ints([6], [4]), first.cache).logits.dataSync(),
+          at(6, 4),
+        );
+      }));
+  }
+});

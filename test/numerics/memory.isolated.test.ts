@@ -9,7 +9,7 @@ import { busyWeights, randomPixels, readyCompute, wasm } from '../support/numeri
 
 const steps = isLong ? 200 : 20;
 
-test(`numTensors and numBytes are constant over ${steps} steps on wasm, and return to where they were`, async () => {
+test(`${steps} training steps on wasm leak no tensors or bytes`, async () => {
   const { tf } = await wasm();
   const before = tf.memory();
   const compute = await readyCompute(builtInRecipe('gan'), 4, 2);

@@ -242,13 +242,13 @@ export async function operationProperties(
   describe(`operations on ${name}`, { skip: failure?.message ?? false }, () => {
     const counts = { values: 0, gradients: 0 };
     for (const [operation, calls] of references)
-      it(`${operation} is right or refused`, () => {
+      it(`${operation} is either correct or rejected`, () => {
         assert.ok(calls.length > 0, 'the reference refuses every call');
         const problems = calls.flatMap((reference) => problemsOf(tf, reference, counts));
         if (problems.length > 0)
           assert.fail(`${problems.length} wrong:\n${problems.slice(0, 3).join('\n')}`);
       });
-    it('all operations are called, and most calls are not refused', (t) => {
+    it('the fuzzer covers all operations, and most calls are accepted', (t) => {
       const isUnchecked = (operation: string): boolean =>
         Object.values(unchecked).some((pattern) => pattern.test(operation));
       assert.deepEqual(

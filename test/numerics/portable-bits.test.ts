@@ -4,7 +4,7 @@
  * included. Sampling may use them: no weight follows from a sample.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { loadBuiltInRecipe, recipeNames } from '@lockstep/models';
 import { longOnly } from '../support/form.ts';
 import { largeRecipes, readyCompute, wasm } from '../support/numerics.ts';
@@ -30,26 +30,28 @@ async function callersIn(work: () => Promise<unknown>): Promise<string[]> {
   return [...callers];
 }
 
-test('a call of such a function is found', async () => {
-  assert.match((await callersIn(async () => Math.cos(1))).join(), /^Math\.cos at /);
-});
-
 /** Recipes that only the long form has, since others have their layers and losses. */
 const variations = ['gan-seed', 'dense-gan', 'aae', 'diffusion', 'music', 'video'];
 
-for (const name of recipeNames.filter((each) => !largeRecipes.includes(each))) {
-  test(
-    `initial weights, gradients and evaluations of ${name} call no approximated function of Math`,
-    { skip: variations.includes(name) && longOnly },
-    async () => {
-      await wasm();
-      const callers = await callersIn(async () => {
-        const { generate: _, ...recipe } = loadBuiltInRecipe(name).recipe;
-        const compute = await readyCompute(recipe, 2, 1);
-        await compute.fingerprint();
-        compute.dispose();
-      });
-      assert.deepEqual(callers, []);
-    },
-  );
-}
+describe('platform-independent math', () => {
+  test('the check detects a call of Math.cos', async () => {
+    assert.match((await callersIn(async () => Math.cos(1))).join(), /^Math\.cos at /);
+  });
+
+  for (const name of recipeNames.filter((each) => !largeRecipes.includes(each))) {
+    test(
+      `${name} calls no platform-dependent Math function in training or evaluation`,
+      { skip: variations.includes(name) && longOnly },
+      async () => {
+        await wasm();
+        const callers = await callersIn(async () => {
+          const { generate: _, ...recipe } = loadBuiltInRecipe(name).recipe;
+          const compute = await readyCompute(recipe, 2, 1);
+          await compute.fingerprint();
+          compute.dispose();
+        });
+        assert.deepEqual(callers, []);
+      },
+    );
+  }
+});

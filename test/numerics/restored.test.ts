@@ -9,7 +9,7 @@ import { builtInRecipe } from '@lockstep/models';
 import type { Recipe } from '@lockstep/shared';
 import { wasm } from '../support/numerics.ts';
 
-test('the SSIM of restored images is that of scikit-image', async () => {
+test('the SSIM of restored images matches scikit-image', async () => {
   const { ssimOfRestored } = JSON.parse(
     await readFile(new URL('../fixtures/scores.json', import.meta.url), 'utf8'),
   ) as {

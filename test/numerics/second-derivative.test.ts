@@ -11,7 +11,7 @@ import { busyWeights, randomPixels, readyCompute } from '../support/numerics.ts'
 const batchSize = 12;
 const recipe = wganGp(6)(mnistArguments({}));
 
-test('the penalty on the slope pulls the weights where its differences say', async () => {
+test('the gradient of a gradient penalty matches finite differences', async () => {
   const compute = await readyCompute(recipe, batchSize, 1);
   const manifest = compute.manifests['critic']!;
   const weights = busyWeights(manifest, 1);

@@ -39,7 +39,7 @@ const constraints = fc.constantFrom<Constraint | undefined>(
   { kind: 'norm', min: 0, max: 1, rate: 1, axis: 0 },
 );
 
-test('any number of threads gives the bits of one: all optimizers, clipping, averages and constraints', () => {
+test('optimizers, clipping, averages and constraints are bit-identical for any thread count', () => {
   fc.assert(
     fc.property(
       optimizers,

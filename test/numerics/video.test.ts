@@ -1,6 +1,6 @@
 /** The recipe `video` around its networks: these are replaced by ones whose answers are known. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Apply, Tensor } from '@lockstep/shared';
 import { modelOf } from '../../packages/models/src/families/video/model.ts';
 import type { Sizes } from '../../packages/models/src/families/video/networks.ts';
@@ -35,44 +35,46 @@ function assertClose(actual: Tensor, expected: readonly number[], within = 1e-5)
     );
 }
 
-test('a subject is found on its ground, and is moved by whole pixels, by halves, and around the edge', async () => {
-  const { tf } = await wasm();
-  tf.tidy(() => {
-    const clips = tf.tensor(dots(0, [1, 7], [3, 4], [5, 2]), [1, 3, 63, 1]);
-    const offsets = subjectOffsets(tf, clips, sizes);
-    assertClose(offsets, [-2, 3, 0, 0, 2, -2]);
-    assertClose(moved(tf, clips, tf.neg(offsets), sizes), dots(0, [3, 4], [3, 4], [3, 4]));
-    const half = dots(0.375, [3, 4]).with(9 * 3 + 5, 0.375);
-    assertClose(moved(tf, clips, tf.tensor([-2, 3, 0, 0.5, 0, 0], [1, 3, 2]), sizes), [
-      ...dots(0, [6, 1]),
-      ...half,
-      ...dots(0, [5, 2]),
-    ]);
-    assertClose(subjectOffsets(tf, tf.zerosLike(clips), sizes), [0, 0, 0, 0, 0, 0]);
+describe('video recipe', () => {
+  test('locates a subject and shifts it by whole and half pixels, with wraparound', async () => {
+    const { tf } = await wasm();
+    tf.tidy(() => {
+      const clips = tf.tensor(dots(0, [1, 7], [3, 4], [5, 2]), [1, 3, 63, 1]);
+      const offsets = subjectOffsets(tf, clips, sizes);
+      assertClose(offsets, [-2, 3, 0, 0, 2, -2]);
+      assertClose(moved(tf, clips, tf.neg(offsets), sizes), dots(0, [3, 4], [3, 4], [3, 4]));
+      const half = dots(0.375, [3, 4]).with(9 * 3 + 5, 0.375);
+      assertClose(moved(tf, clips, tf.tensor([-2, 3, 0, 0.5, 0, 0], [1, 3, 2]), sizes), [
+        ...dots(0, [6, 1]),
+        ...half,
+        ...dots(0, [5, 2]),
+      ]);
+      assertClose(subjectOffsets(tf, tf.zerosLike(clips), sizes), [0, 0, 0, 0, 0, 0]);
+    });
   });
-});
 
-test('a continuation keeps the given frames, goes where the flow leads, and has the details that the decoder lacks', async () => {
-  const { tf } = await wasm();
-  tf.tidy(() => {
-    const network = (apply: (...inputs: Tensor[]) => Tensor): Apply => apply as unknown as Apply;
-    const networks = {
-      encoder: network((levels) => tf.ones([levels.shape[0], 2])),
-      decoder: network((codes) =>
-        tf.tile(tf.tensor(dots(0.25, [3, 4]), [1, 63]), [codes.shape[0], 1]),
-      ),
-      flow: network(() => assert.fail('the velocity is replaced')),
-    };
-    // Two pixels down and three to the right, in sixteenths of the longer side.
-    const goal = tf.tensor([1, 1, (2 * 16) / 9, (3 * 16) / 9]);
-    const velocity = (mixture: Tensor, time: Tensor): Tensor =>
-      tf.div(tf.sub(goal, mixture), tf.sub(1 + 1e-6, tf.expandDims(time, 2)));
-    const model = { ...modelOf(tf, networks, sizes), velocity };
-    const image = tf.tensor(dots(0, [1, 1], [3, 4], [3, 4]), [1, 21, 9, 1]);
-    const mask = tf.concat([tf.zeros([1, 14, 9, 1]), tf.ones([1, 7, 9, 1])], 1);
-    const sample = (strength: number): Tensor =>
-      edited(tf, model, tf.ones([1, 3, 4]), tf.zeros([1], 'int32'), { image, mask, strength });
-    assertClose(sample(1), dots(0, [1, 1], [3, 4], [5, 7]), 1e-4);
-    assertClose(sample(0), dots(0, [1, 1], [3, 4], [3, 4]), 1e-4);
+  test('a continuation keeps the given frames, follows the flow and preserves detail', async () => {
+    const { tf } = await wasm();
+    tf.tidy(() => {
+      const network = (apply: (...inputs: Tensor[]) => Tensor): Apply => apply as unknown as Apply;
+      const networks = {
+        encoder: network((levels) => tf.ones([levels.shape[0], 2])),
+        decoder: network((codes) =>
+          tf.tile(tf.tensor(dots(0.25, [3, 4]), [1, 63]), [codes.shape[0], 1]),
+        ),
+        flow: network(() => assert.fail('the velocity is replaced')),
+      };
+      // Two pixels down and three to the right, in sixteenths of the longer side.
+      const goal = tf.tensor([1, 1, (2 * 16) / 9, (3 * 16) / 9]);
+      const velocity = (mixture: Tensor, time: Tensor): Tensor =>
+        tf.div(tf.sub(goal, mixture), tf.sub(1 + 1e-6, tf.expandDims(time, 2)));
+      const model = { ...modelOf(tf, networks, sizes), velocity };
+      const image = tf.tensor(dots(0, [1, 1], [3, 4], [3, 4]), [1, 21, 9, 1]);
+      const mask = tf.concat([tf.zeros([1, 14, 9, 1]), tf.ones([1, 7, 9, 1])], 1);
+      const sample = (strength: number): Tensor =>
+        edited(tf, model, tf.ones([1, 3, 4]), tf.zeros([1], 'int32'), { image, mask, strength });
+      assertClose(sample(1), dots(0, [1, 1], [3, 4], [5, 7]), 1e-4);
+      assertClose(sample(0), dots(0, [1, 1], [3, 4], [3, 4]), 1e-4);
+    });
   });
 });

@@ -3,7 +3,7 @@
  * up and sent.
  */
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import {
   answerLength,
   atOnce,
@@ -166,61 +166,63 @@ async function plainly(): Promise<Committed> {
   };
 }
 
-test('weights, loss and metrics are those of the whole batch, also where no sample of a shard counts', async () => {
-  const expected = await plainly();
-  for (const shardCount of [1, 2, 3, 5, 12, batchSize]) {
-    const { weights, loss, metrics } = await commit(
-      recipeWith({ isWeighted: true }),
-      each(shardCount),
+describe('weighted loss means', () => {
+  test('match the whole batch, even if a shard is fully masked', async () => {
+    const expected = await plainly();
+    for (const shardCount of [1, 2, 3, 5, 12, batchSize]) {
+      const { weights, loss, metrics } = await commit(
+        recipeWith({ isWeighted: true }),
+        each(shardCount),
+      );
+      const distance = relativeDistance(weights, expected.weights);
+      assert.ok(distance <= 1e-6, `${shardCount} shards: relative distance ${distance}`);
+      assert.ok(
+        Math.abs(loss - expected.loss) <= 1e-6,
+        `${shardCount} shards: loss ${loss}, not ${expected.loss}`,
+      );
+      assert.ok(Math.abs(metrics['size']! - expected.metrics['size']!) <= 1e-6);
+    }
+  });
+
+  test('are bit-identical for any shard assignment, in float32 and bfloat16', async () => {
+    const recipe = recipeWith({ isWeighted: true });
+    const whole = await commit(recipe, each(6));
+    assert.deepEqual(
+      await commit(recipe, [
+        [4, 5],
+        [0, 1, 2, 3],
+      ]),
+      whole,
     );
-    const distance = relativeDistance(weights, expected.weights);
-    assert.ok(distance <= 1e-6, `${shardCount} shards: relative distance ${distance}`);
-    assert.ok(
-      Math.abs(loss - expected.loss) <= 1e-6,
-      `${shardCount} shards: loss ${loss}, not ${expected.loss}`,
-    );
-    assert.ok(Math.abs(metrics['size']! - expected.metrics['size']!) <= 1e-6);
-  }
-});
-
-test('the bits do not depend on who adds up which shards, in float32 and in bfloat16', async () => {
-  const recipe = recipeWith({ isWeighted: true });
-  const whole = await commit(recipe, each(6));
-  assert.deepEqual(
-    await commit(recipe, [
-      [4, 5],
-      [0, 1, 2, 3],
-    ]),
-    whole,
-  );
-  const rounded = await commit(recipe, each(6), 'bf16');
-  assert.deepEqual(await commit(recipe, [[2, 3], [0, 1, 4], [5]], 'bf16'), rounded);
-  const distance = relativeDistance(rounded.weights, whole.weights);
-  assert.ok(distance > 0 && distance < 0.01, `relative distance ${distance}`);
-});
-
-test('where every sample counts once, the bits are those of a plain mean', async () => {
-  const all = recipeWith({
-    isWeighted: true,
-    counts: (tf, real) => tf.onesLike(tf.slice(real, [0, 0], [-1, 1])),
+    const rounded = await commit(recipe, each(6), 'bf16');
+    assert.deepEqual(await commit(recipe, [[2, 3], [0, 1, 4], [5]], 'bf16'), rounded);
+    const distance = relativeDistance(rounded.weights, whole.weights);
+    assert.ok(distance > 0 && distance < 0.01, `relative distance ${distance}`);
   });
-  const plain = await commit(recipeWith({ isWeighted: false }), each(5));
-  assert.deepEqual((await commit(all, each(5))).weights, plain.weights);
-});
 
-test('a batch in which none counts changes nothing, and a weight below 0 is refused as a loss that is not finite', async () => {
-  const none = recipeWith({
-    isWeighted: true,
-    counts: (tf, real) => tf.zerosLike(tf.slice(real, [0, 0], [-1, 1])),
+  test('are bit-identical to a plain mean if all weights are one', async () => {
+    const all = recipeWith({
+      isWeighted: true,
+      counts: (tf, real) => tf.onesLike(tf.slice(real, [0, 0], [-1, 1])),
+    });
+    const plain = await commit(recipeWith({ isWeighted: false }), each(5));
+    assert.deepEqual((await commit(all, each(5))).weights, plain.weights);
   });
-  const { weights, loss } = await commit(none, each(3));
-  const compute = await readyCompute(none, batchSize, 1);
-  assert.deepEqual(weights, busyWeights(compute.manifests['net']!, 0));
-  compute.dispose();
-  assert.equal(loss, 0);
-  const negative = recipeWith({
-    isWeighted: true,
-    counts: (tf, real) => tf.neg(weightsOf(tf, real)),
+
+  test('a fully masked batch changes nothing, and negative weights give a NaN loss', async () => {
+    const none = recipeWith({
+      isWeighted: true,
+      counts: (tf, real) => tf.zerosLike(tf.slice(real, [0, 0], [-1, 1])),
+    });
+    const { weights, loss } = await commit(none, each(3));
+    const compute = await readyCompute(none, batchSize, 1);
+    assert.deepEqual(weights, busyWeights(compute.manifests['net']!, 0));
+    compute.dispose();
+    assert.equal(loss, 0);
+    const negative = recipeWith({
+      isWeighted: true,
+      counts: (tf, real) => tf.neg(weightsOf(tf, real)),
+    });
+    assert.ok(Number.isNaN((await commit(negative, each(3))).loss));
   });
-  assert.ok(Number.isNaN((await commit(negative, each(3))).loss));
 });

@@ -17,7 +17,7 @@ const cases = [
 
 for (const [name, wire, percent] of cases) {
   test(
-    `${name}: rounded for --wire ${wire}, a gradient moves by less than ${percent} %`,
+    `${name}: --wire ${wire} changes a gradient by less than ${percent} %`,
     { skip: name !== 'gan' && longOnly },
     async (t) => {
       const recipe = builtInRecipe(name);

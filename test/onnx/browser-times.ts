@@ -110,6 +110,7 @@ async function measure(t: TestContext, flags: string): Promise<void> {
   }
 }
 
-test('stylegan, 64 x 64', (t) =>
+test('measures ONNX StyleGAN at 64 x 64 in a browser', (t) =>
   measure(t, '--recipe stylegan --init-from resnet --picture-size 64'));
-test('pictures, 32 x 32', (t) => measure(t, '--recipe pictures --picture-size 32'));
+test('measures the ONNX diffusion model at 32 x 32 in a browser', (t) =>
+  measure(t, '--recipe pictures --picture-size 32'));

@@ -128,7 +128,7 @@ async function exportCall(
 }
 
 test(
-  'every operation agrees with TF.js or is refused, and every translation is tried',
+  "every operation's ONNX translation matches TF.js or is refused",
   { skip: noRuntime },
   async (t) => {
     const { tf } = await wasm();

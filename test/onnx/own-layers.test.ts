@@ -51,7 +51,7 @@ export function encode(encoder: Apply, real: Tensor): Tensor {
   });
 
   test(
-    'trains alike on two workers, and its ONNX model draws what sample does',
+    'trains identically on two workers, and its ONNX model matches sample',
     { skip: noRuntime },
     async (t) => {
       const folder = await temporaryDirectory(t);
@@ -123,8 +123,8 @@ export default {
   generate: ({ networks, z }) => networks.scaled(z),
 };`;
 
-describe('networks with layers of their own', () => {
-  test('are built by the recipe, and only if they are called', async (t) => {
+describe('networks with custom layers', () => {
+  test('are rebuilt from the recipe, and only when used', async (t) => {
     const folder = await temporaryDirectory(t);
     await writeFiles(folder, { 'images.npy': npy('|u1', [40, 8, 8], pixels) });
     const file = join(folder, 'recipe.mjs');

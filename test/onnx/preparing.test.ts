@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { featuresOfDate, scaleInto } from '@lockstep/data';
 import { elementCount, sequence } from '@lockstep/shared';
 import { dateFeaturesIn } from '../../packages/outputs/src/export/onnx/dates.ts';
@@ -45,57 +45,60 @@ async function assertGives(
   assert.equal((await check([folder]))[0]!.problem, '');
 }
 
-for (const isCropped of [true, false]) {
+describe('preprocessing for ONNX models', () => {
+  for (const isCropped of [true, false]) {
+    test(
+      `images are ${isCropped ? 'cropped' : 'stretched'} and scaled as in training`,
+      { skip: noRuntime },
+      async (t) => {
+        const shape = isCropped ? ([8, 8, 3] as const) : ([6, 10, 3] as const);
+        const pairs = Array.from({ length: 60 }, (): [Entry, Entry] => {
+          const height = 1 + (bits() % 50);
+          const width = 1 + (bits() % 50);
+          const rgba = Uint8Array.from({ length: height * width * 4 }, () => bits() % 256);
+          const scaled = new Uint8Array(elementCount(shape));
+          scaleInto({ width, height, rgba }, shape, isCropped, scaled);
+          // Only the mean of an even number of pixels can be half-way between two bytes, where
+          // rounding errors decide.
+          const tolerance =
+            (isCropped ? Math.min(height, width) : height * width) % 2 === 0 ? 1 : 0;
+          return [
+            { dims: [1, height, width, 3], data: [...rgba].filter((_, at) => at % 4 < 3) },
+            { dims: [1, ...shape], data: [...scaled], tolerance },
+          ];
+        });
+        const x: Port = { name: 'x', type: 'uint8', shape: ['batch', 'height', 'width', 3] };
+        const y: Port = { name: 'y', type: 'float32', shape: ['batch', ...shape] };
+        await assertGives(
+          await temporaryDirectory(t),
+          [x, y],
+          (graph, input) => scaledIn(graph, input, { shape, isCropped }),
+          pairs,
+        );
+      },
+    );
+  }
+
   test(
-    `images are ${isCropped ? 'cropped' : 'stretched'} and scaled as in training`,
+    'date features match training for every day from 1895 to 2105',
     { skip: noRuntime },
     async (t) => {
-      const shape = isCropped ? ([8, 8, 3] as const) : ([6, 10, 3] as const);
-      const pairs = Array.from({ length: 60 }, (): [Entry, Entry] => {
-        const height = 1 + (bits() % 50);
-        const width = 1 + (bits() % 50);
-        const rgba = Uint8Array.from({ length: height * width * 4 }, () => bits() % 256);
-        const scaled = new Uint8Array(elementCount(shape));
-        scaleInto({ width, height, rgba }, shape, isCropped, scaled);
-        // Only the mean of an even number of pixels can be half-way between two bytes, where
-        // rounding errors decide.
-        const tolerance = (isCropped ? Math.min(height, width) : height * width) % 2 === 0 ? 1 : 0;
-        return [
-          { dims: [1, height, width, 3], data: [...rgba].filter((_, at) => at % 4 < 3) },
-          { dims: [1, ...shape], data: [...scaled], tolerance },
-        ];
-      });
-      const x: Port = { name: 'x', type: 'uint8', shape: ['batch', 'height', 'width', 3] };
-      const y: Port = { name: 'y', type: 'float32', shape: ['batch', ...shape] };
-      await assertGives(
-        await temporaryDirectory(t),
-        [x, y],
-        (graph, input) => scaledIn(graph, input, { shape, isCropped }),
-        pairs,
+      const first = Date.UTC(1895, 0, 1) / 1000;
+      const seconds = Array.from(
+        { length: 211 * 365 },
+        (_, day) => first + day * 86_400 + (bits() % 86_400),
       );
+      const x: Port = { name: 'x', type: 'float64', shape: ['batch'] };
+      const y: Port = { name: 'y', type: 'float32', shape: ['batch', 5] };
+      // Float32 has the days of 2105 in steps of 0.004.
+      const features = {
+        dims: [seconds.length, 5],
+        data: seconds.flatMap((each) => featuresOfDate(each * 1000)),
+        tolerance: 0.005,
+      };
+      await assertGives(await temporaryDirectory(t), [x, y], dateFeaturesIn, [
+        [{ dims: [seconds.length], data: seconds }, features],
+      ]);
     },
   );
-}
-
-test(
-  'every day from 1895 to 2105 has the features that it has in training',
-  { skip: noRuntime },
-  async (t) => {
-    const first = Date.UTC(1895, 0, 1) / 1000;
-    const seconds = Array.from(
-      { length: 211 * 365 },
-      (_, day) => first + day * 86_400 + (bits() % 86_400),
-    );
-    const x: Port = { name: 'x', type: 'float64', shape: ['batch'] };
-    const y: Port = { name: 'y', type: 'float32', shape: ['batch', 5] };
-    // Float32 has the days of 2105 in steps of 0.004.
-    const features = {
-      dims: [seconds.length, 5],
-      data: seconds.flatMap((each) => featuresOfDate(each * 1000)),
-      tolerance: 0.005,
-    };
-    await assertGives(await temporaryDirectory(t), [x, y], dateFeaturesIn, [
-      [{ dims: [seconds.length], data: seconds }, features],
-    ]);
-  },
-);
+});

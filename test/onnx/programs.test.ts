@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { PNG } from 'pngjs';
 import { writeFiles } from '../../packages/data/src/testing.ts';
 import { isLong, longOnly } from '../support/form.ts';
@@ -56,21 +56,25 @@ async function assertProgramsAgree(
   await symlink(runtimeModules, join(directory, 'node_modules'));
   assertAgrees(await outputOf(python, join(directory, 'run.py')));
   assertAgrees(await outputOf(process.execPath, join(directory, 'run.mjs')));
-  await t.test('in a browser', { skip: noChromium || (!inBrowser && longOnly) }, async (inner) => {
-    const browser = await startBrowser();
-    try {
-      const { page } = await openPage(inner, browser, await serve(inner, directory));
-      const lines = 'document.querySelector("pre").textContent';
-      await page.waitForFunction(
-        `${lines}.split("\\n").length > ${count} || /Uncaught/.test(${lines})`,
-        undefined,
-        { timeout: 600_000 },
-      );
-      assertAgrees(await page.evaluate<string>(lines));
-    } finally {
-      await browser.close();
-    }
-  });
+  await t.test(
+    'the exported example program gives the same output in a browser',
+    { skip: noChromium || (!inBrowser && longOnly) },
+    async (inner) => {
+      const browser = await startBrowser();
+      try {
+        const { page } = await openPage(inner, browser, await serve(inner, directory));
+        const lines = 'document.querySelector("pre").textContent';
+        await page.waitForFunction(
+          `${lines}.split("\\n").length > ${count} || /Uncaught/.test(${lines})`,
+          undefined,
+          { timeout: 600_000 },
+        );
+        assertAgrees(await page.evaluate<string>(lines));
+      } finally {
+        await browser.close();
+      }
+    },
+  );
 }
 
 /** Compares the last `count` columns of two tables of answers. */
@@ -124,57 +128,6 @@ Celle,90,1969-12-28 18:45,1000002,230000
 New York,45,2100-03-01,1000006,120000
 `;
 
-for (const [target, outputs] of [
-  ['price', 1],
-  ['town', 2],
-] as const) {
-  test(
-    `a table's ${target} is that of coordinator predict`,
-    { skip: noRuntime || (target === 'price' && longOnly) },
-    async (t) => {
-      const flags = `--recipe numbers --target ${target} --steps 20 --set positive=false`;
-      const { folder, to, log, ofRun } = await exportOf(
-        t,
-        { ...table, 'new.csv': newHomes },
-        'homes.csv',
-        flags,
-      );
-      assert.match(
-        log,
-        /input Größe \(m²\): float32 \[batch\].*\n.*input sold: float64 \[batch\], a date/,
-      );
-      const wanted = await coordinator('predict', ...ofRun, '--data', join(folder, 'new.csv'));
-      assertSameAnswers(
-        await outputOf(python, join(to, 'predict.py'), join(folder, 'new.csv')),
-        wanted,
-        outputs,
-        1e-4,
-      );
-      if (target === 'price') await assertProgramsAgree(t, to, outputs);
-    },
-  );
-}
-
-test("a table's generated rows are those of coordinator sample", { skip: noRuntime }, async (t) => {
-  const { folder, to, ofRun } = await exportOf(t, table, 'homes.csv', '--recipe table --steps 5');
-  await coordinator('sample', ...ofRun, '--count', '4', '--to', join(folder, 'samples'));
-  const [names, ...rows] = rowsOf(await readFile(join(folder, 'samples/samples.csv'), 'utf8'));
-  const { outputs } = await exampleIn(to);
-  assert.deepEqual(Object.keys(outputs), names);
-  const valueOf = (cell: string, type: string): number | string =>
-    type === 'string'
-      ? cell
-      : type === 'float64'
-        ? Date.parse(`${cell}Z`) / 1000
-        : Math.fround(cell === '' ? NaN : Number(cell));
-  for (const [column, { type, data }] of Object.values(outputs).entries())
-    assert.deepEqual(
-      data.map((each) => (type === 'float32' ? Math.fround(Number(each)) : each)),
-      rows.map((row) => valueOf(row[column]!, type)),
-    );
-  await assertProgramsAgree(t, to, names!.length, { inBrowser: true });
-});
-
 interface Example {
   readonly inputs: Record<string, { data: (number | string)[] }>;
   readonly outputs: Record<string, { readonly type: string; data: (number | string)[] }>;
@@ -217,59 +170,119 @@ const newPhotos = Object.fromEntries(
   sizes.map(([width, height], kind) => [`new/${kind}.png`, png(width, height, kind)]),
 );
 
-for (const [size, how] of [
-  ['16', 'cropped'],
-  ['20x16', 'stretched'],
-] as const) {
+describe('example programs of an ONNX export', () => {
+  for (const [target, outputs] of [
+    ['price', 1],
+    ['town', 2],
+  ] as const) {
+    test(
+      `predict a table's ${target} like coordinator predict`,
+      { skip: noRuntime || (target === 'price' && longOnly) },
+      async (t) => {
+        const flags = `--recipe numbers --target ${target} --steps 20 --set positive=false`;
+        const { folder, to, log, ofRun } = await exportOf(
+          t,
+          { ...table, 'new.csv': newHomes },
+          'homes.csv',
+          flags,
+        );
+        assert.match(
+          log,
+          /input Größe \(m²\): float32 \[batch\].*\n.*input sold: float64 \[batch\], a date/,
+        );
+        const wanted = await coordinator('predict', ...ofRun, '--data', join(folder, 'new.csv'));
+        assertSameAnswers(
+          await outputOf(python, join(to, 'predict.py'), join(folder, 'new.csv')),
+          wanted,
+          outputs,
+          1e-4,
+        );
+        if (target === 'price') await assertProgramsAgree(t, to, outputs);
+      },
+    );
+  }
+
+  test('generate the same table rows as coordinator sample', { skip: noRuntime }, async (t) => {
+    const { folder, to, ofRun } = await exportOf(t, table, 'homes.csv', '--recipe table --steps 5');
+    await coordinator('sample', ...ofRun, '--count', '4', '--to', join(folder, 'samples'));
+    const [names, ...rows] = rowsOf(await readFile(join(folder, 'samples/samples.csv'), 'utf8'));
+    const { outputs } = await exampleIn(to);
+    assert.deepEqual(Object.keys(outputs), names);
+    const valueOf = (cell: string, type: string): number | string =>
+      type === 'string'
+        ? cell
+        : type === 'float64'
+          ? Date.parse(`${cell}Z`) / 1000
+          : Math.fround(cell === '' ? NaN : Number(cell));
+    for (const [column, { type, data }] of Object.values(outputs).entries())
+      assert.deepEqual(
+        data.map((each) => (type === 'float32' ? Math.fround(Number(each)) : each)),
+        rows.map((row) => valueOf(row[column]!, type)),
+      );
+    await assertProgramsAgree(t, to, names!.length, { inBrowser: true });
+  });
+
+  for (const [size, how] of [
+    ['16', 'cropped'],
+    ['20x16', 'stretched'],
+  ] as const) {
+    test(
+      `classify images of any size, ${how}, like coordinator predict`,
+      // preparing.test.ts stretches images too.
+      { skip: noRuntime || (how === 'stretched' && longOnly) },
+      async (t) => {
+        const flags = `--recipe classifier --picture-size ${size} --steps 4 --batch-size 4`;
+        const { folder, to, ofRun } = await exportOf(
+          t,
+          { ...photos, ...newPhotos },
+          'photos',
+          flags,
+        );
+        const found = await outputOf(
+          python,
+          join(to, 'predict.py'),
+          ...Object.keys(newPhotos).map((name) => join(folder, name)),
+        );
+        assertSameAnswers(
+          found,
+          await coordinator('predict', ...ofRun, '--data', join(folder, 'new')),
+          2,
+          1e-3,
+        );
+        if (how === 'cropped') await assertProgramsAgree(t, to, 2);
+      },
+    );
+  }
+
   test(
-    `classes of images of any size, ${how}, are those of coordinator predict`,
-    // preparing.test.ts stretches images too.
-    { skip: noRuntime || (how === 'stretched' && longOnly) },
+    'generate the same images as coordinator sample, and reject an unknown class',
+    { skip: noRuntime },
     async (t) => {
-      const flags = `--recipe classifier --picture-size ${size} --steps 4 --batch-size 4`;
-      const { folder, to, ofRun } = await exportOf(t, { ...photos, ...newPhotos }, 'photos', flags);
-      const found = await outputOf(
-        python,
-        join(to, 'predict.py'),
-        ...Object.keys(newPhotos).map((name) => join(folder, name)),
+      const flags =
+        '--recipe pictures --picture-size 16 --steps 2 --batch-size 4 --set width=8 drawingSteps=4';
+      const { folder, to, ofRun } = await exportOf(t, photos, 'photos', flags);
+      const example = await exampleIn(to);
+      assert.deepEqual(Object.keys(example.inputs), ['noise', 'label']);
+      assert.deepEqual(example.inputs['label']!.data, ['across', 'down', 'across', 'down']);
+      await coordinator('sample', ...ofRun, '--count', '1', '--to', join(folder, 'samples'));
+      const { data } = PNG.sync.read(await readFile(join(folder, 'samples/0.png')));
+      const pixels = [...data].filter((_, at) => at % 4 < 3);
+      assert.ok(
+        pixels.every(
+          (byte, at) => Math.abs(byte - Number(example.outputs['image']!.data[at])) <= 1,
+        ),
       );
-      assertSameAnswers(
-        found,
-        await coordinator('predict', ...ofRun, '--data', join(folder, 'new')),
-        2,
-        1e-3,
-      );
-      if (how === 'cropped') await assertProgramsAgree(t, to, 2);
+      await assertProgramsAgree(t, to, 1);
+
+      const runWith = async (changed: Example): Promise<string> => {
+        await writeFile(join(to, 'example.json'), JSON.stringify(changed));
+        return outputOf(python, join(to, 'run.py'));
+      };
+      example.outputs['image']!.data[5] = (Number(example.outputs['image']!.data[5]) + 128) % 256;
+      await assert.rejects(runWith(example), { stdout: /DIFFERS/ });
+      await assert.rejects(outputOf(process.execPath, join(to, 'run.mjs')), { stdout: /DIFFERS/ });
+      example.inputs['label']!.data[1] = 'sideways';
+      await assert.rejects(runWith(example), /label has a name that the model does not know/);
     },
   );
-}
-
-test(
-  'generated images are those of coordinator sample, and an unknown class is an error',
-  { skip: noRuntime },
-  async (t) => {
-    const flags =
-      '--recipe pictures --picture-size 16 --steps 2 --batch-size 4 --set width=8 drawingSteps=4';
-    const { folder, to, ofRun } = await exportOf(t, photos, 'photos', flags);
-    const example = await exampleIn(to);
-    assert.deepEqual(Object.keys(example.inputs), ['noise', 'label']);
-    assert.deepEqual(example.inputs['label']!.data, ['across', 'down', 'across', 'down']);
-    await coordinator('sample', ...ofRun, '--count', '1', '--to', join(folder, 'samples'));
-    const { data } = PNG.sync.read(await readFile(join(folder, 'samples/0.png')));
-    const pixels = [...data].filter((_, at) => at % 4 < 3);
-    assert.ok(
-      pixels.every((byte, at) => Math.abs(byte - Number(example.outputs['image']!.data[at])) <= 1),
-    );
-    await assertProgramsAgree(t, to, 1);
-
-    const runWith = async (changed: Example): Promise<string> => {
-      await writeFile(join(to, 'example.json'), JSON.stringify(changed));
-      return outputOf(python, join(to, 'run.py'));
-    };
-    example.outputs['image']!.data[5] = (Number(example.outputs['image']!.data[5]) + 128) % 256;
-    await assert.rejects(runWith(example), { stdout: /DIFFERS/ });
-    await assert.rejects(outputOf(process.execPath, join(to, 'run.mjs')), { stdout: /DIFFERS/ });
-    example.inputs['label']!.data[1] = 'sideways';
-    await assert.rejects(runWith(example), /label has a name that the model does not know/);
-  },
-);
+});

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { copyOf, recipeNames } from '@lockstep/models';
 import { createLogger, sequence, silentLogger, uniform } from '@lockstep/shared';
 import { exportModel } from '../../packages/coordinator/src/commands/exporting/export.ts';
@@ -98,23 +98,6 @@ for (const name of gpt2s)
     await assertAgrees(t, await exported(t, run.directory));
   });
 
-for (const name of recipeNames.filter(isLlama)) {
-  test(
-    `${name} is refused, and the message names GGUF`,
-    { skip: name !== 'llama' && longOnly },
-    async (t) => {
-      const { argsFor } = await writeRecipeData(t);
-      const { directory } = await trainHere(t, {
-        args: ['--recipe', name, ...argsFor(name), ...brief],
-      });
-      await assert.rejects(exported(t, directory), {
-        code: 'usage',
-        message: /not exported to ONNX\. Use --format gguf for a GGUF file/,
-      });
-    },
-  );
-}
-
 /** The flags of each recipe in examples/. */
 const examples: Readonly<Record<string, (argsOf: (flags: string) => string[]) => string[]>> = {
   'cars.mjs': () => ['--data', example('cars.csv')],
@@ -127,26 +110,6 @@ const examples: Readonly<Record<string, (argsOf: (flags: string) => string[]) =>
   'waves.mjs': () => ['--data', example('waves-data.mjs')],
 };
 
-test('all recipes in examples/ are listed here', () => {
-  const isRecipe = (name: string): boolean =>
-    name.endsWith('.mjs') && /^\s+phases:/m.test(readFileSync(example(name), 'utf8'));
-  assert.deepEqual(readdirSync(example('')).filter(isRecipe).toSorted(), Object.keys(examples));
-});
-
-for (const [name, flagsOf] of Object.entries(examples)) {
-  test(
-    `examples/${name}`,
-    { skip: noRuntime || (!['points.mjs', 'waves.mjs'].includes(name) && longOnly) },
-    async (t) => {
-      const { argsOf } = await writeRecipeData(t);
-      const { directory } = await trainHere(t, {
-        args: ['--recipe', example(name), ...flagsOf(argsOf), ...brief],
-      });
-      await assertAgrees(t, await exported(t, directory));
-    },
-  );
-}
-
 const captioned = Object.fromEntries(
   Array.from({ length: 8 }, (_, index) => [
     [`captioned/${index}.png`, png(16)] as const,
@@ -156,29 +119,6 @@ const captioned = Object.fromEntries(
     ] as const,
   ]).flat(),
 );
-
-for (const [kind, flags, inputs] of [
-  ['captions', '--data captioned', ['noise', 'caption']],
-  ['no classes', '--data photos --labels none', ['noise']],
-] as const) {
-  test(`pictures with ${kind}`, { skip: noRuntime || longOnly }, async (t) => {
-    const { folder, argsOf } = await writeRecipeData(t);
-    await writeFiles(folder, captioned);
-    const { directory } = await trainHere(t, {
-      args: [
-        ...argsOf(`--recipe pictures --picture-size 16 ${flags}`),
-        ...brief,
-        ...moreFlags['pictures']!,
-      ],
-    });
-    const to = await exportedWithNoise(t, directory);
-    assert.deepEqual(
-      Object.keys(JSON.parse(readFileSync(join(to, 'example.json'), 'utf8')).inputs),
-      inputs,
-    );
-    await assertAgrees(t, to);
-  });
-}
 
 /**
  * Trains a recipe file on homes.csv that predicts the price from the area, and generates with this
@@ -203,26 +143,92 @@ async function ownRun(t: TestContext, generated: string): Promise<string> {
   ).directory;
 }
 
-test(
-  'a recipe file that predicts and generates gets a folder for each',
-  { skip: noRuntime },
-  async (t) => {
-    const to = await exported(
-      t,
-      await ownRun(t, 'iterate(tf, 3, z, (x, step) => networks.line(x).add(step))'),
+describe('ONNX export of recipes', () => {
+  for (const name of recipeNames.filter(isLlama)) {
+    test(
+      `refuses ${name} and points to GGUF`,
+      { skip: name !== 'llama' && longOnly },
+      async (t) => {
+        const { argsFor } = await writeRecipeData(t);
+        const { directory } = await trainHere(t, {
+          args: ['--recipe', name, ...argsFor(name), ...brief],
+        });
+        await assert.rejects(exported(t, directory), {
+          code: 'usage',
+          message: /not exported to ONNX\. Use --format gguf for a GGUF file/,
+        });
+      },
     );
-    assert.deepEqual(readdirSync(to).toSorted(), ['generate', 'predict']);
-    assert.equal((await assertAgrees(t, to)).operators['Loop'], 1);
-  },
-);
+  }
 
-test('an operation without a translation is refused by its name, and nothing is written', async (t) => {
-  const runDir = await ownRun(t, 'tf.atan2(networks.line(z), z)');
-  const to = await temporaryDirectory(t);
-  const exporting = exportModel(['--run-dir', runDir, '--format', 'onnx', '--to', to]);
-  await assert.rejects(exporting, {
-    code: 'recipe-invalid',
-    message: /no translation for Atan2\. .* or use --format tfjs\.$/,
+  test('this test covers every recipe in examples/', () => {
+    const isRecipe = (name: string): boolean =>
+      name.endsWith('.mjs') && /^\s+phases:/m.test(readFileSync(example(name), 'utf8'));
+    assert.deepEqual(readdirSync(example('')).filter(isRecipe).toSorted(), Object.keys(examples));
   });
-  assert.deepEqual(readdirSync(to), []);
+
+  for (const [name, flagsOf] of Object.entries(examples)) {
+    test(
+      `examples/${name} gives the same outputs in ONNX Runtime`,
+      { skip: noRuntime || (!['points.mjs', 'waves.mjs'].includes(name) && longOnly) },
+      async (t) => {
+        const { argsOf } = await writeRecipeData(t);
+        const { directory } = await trainHere(t, {
+          args: ['--recipe', example(name), ...flagsOf(argsOf), ...brief],
+        });
+        await assertAgrees(t, await exported(t, directory));
+      },
+    );
+  }
+
+  for (const [kind, flags, inputs] of [
+    ['captions', '--data captioned', ['noise', 'caption']],
+    ['no classes', '--data photos --labels none', ['noise']],
+  ] as const) {
+    test(
+      `the diffusion recipe with ${kind} gives the same outputs in ONNX Runtime`,
+      { skip: noRuntime || longOnly },
+      async (t) => {
+        const { folder, argsOf } = await writeRecipeData(t);
+        await writeFiles(folder, captioned);
+        const { directory } = await trainHere(t, {
+          args: [
+            ...argsOf(`--recipe pictures --picture-size 16 ${flags}`),
+            ...brief,
+            ...moreFlags['pictures']!,
+          ],
+        });
+        const to = await exportedWithNoise(t, directory);
+        assert.deepEqual(
+          Object.keys(JSON.parse(readFileSync(join(to, 'example.json'), 'utf8')).inputs),
+          inputs,
+        );
+        await assertAgrees(t, to);
+      },
+    );
+  }
+
+  test(
+    'a recipe file that predicts and generates gets a folder for each',
+    { skip: noRuntime },
+    async (t) => {
+      const to = await exported(
+        t,
+        await ownRun(t, 'iterate(tf, 3, z, (x, step) => networks.line(x).add(step))'),
+      );
+      assert.deepEqual(readdirSync(to).toSorted(), ['generate', 'predict']);
+      assert.equal((await assertAgrees(t, to)).operators['Loop'], 1);
+    },
+  );
+
+  test('refuses an untranslatable operation by name and writes nothing', async (t) => {
+    const runDir = await ownRun(t, 'tf.atan2(networks.line(z), z)');
+    const to = await temporaryDirectory(t);
+    const exporting = exportModel(['--run-dir', runDir, '--format', 'onnx', '--to', to]);
+    await assert.rejects(exporting, {
+      code: 'recipe-invalid',
+      message: /no translation for Atan2\. .* or use --format tfjs\.$/,
+    });
+    assert.deepEqual(readdirSync(to), []);
+  });
 });

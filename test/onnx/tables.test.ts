@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import {
   type DataRequest,
   exportedSchemaOf,
@@ -76,61 +76,6 @@ const readAll = `import json, sys
 from read_table import read_inputs
 print(json.dumps([read_inputs(*call) for call in json.load(open(sys.argv[1], encoding="utf-8"))]).replace("NaN", "null"))`;
 
-test('training, predict and read_table.py read the same values', { skip: noRuntime }, async (t) => {
-  const folder = await folderFor(t);
-  const fixture = (name: string): string => join(root, 'test/fixtures/tables', name);
-  const written = async (name: string, line: (row: number) => string, header = '') => {
-    const lines = Array.from({ length: 30 }, (_, row) => `${line(row)}\n`);
-    await writeFile(join(folder, name), header + lines.join(''));
-    return join(folder, name);
-  };
-  const tables: (readonly [path: string, choices?: DataRequest['table']])[] = [
-    [await written('unnamed.data', (row) => `${row % 7}.5,${'abc'[row % 3]},${row}.25`)],
-    [await written('words.csv', (row) => `${'xy'[row % 2]},${'abc'[row % 3]},${'pq'[row % 2]}`)],
-    [await written('spaces.txt', (row) => `  ${row % 7}.5   ${row % 5}  1${row % 4}\t${row}.25`)],
-    [await written('twice.csv', (row) => `${row % 7},${row % 5},${row}.5`, 'x,x,y\n')],
-    [await written('years.csv', (row) => `${row % 7},${row % 5},${row}.5`, '2020,2021,2022\n')],
-    [await written('said.csv', (row) => `${row % 7}:${row}.5`, 'sep=:\nx:y\n')],
-    [await written('lines.csv', (row) => `" a\n${row % 3}",${row}.5`, 'x,y\n')],
-    [await written('marks.csv', (row) => `"1,${100 + row}",${row}`, 'x,y\n'), { decimal: 'comma' }],
-    [
-      await written('days.csv', (row) => `0${1 + (row % 9)}/02/2021,${row}.5`, 'x,y\n'),
-      { columns: 'x=date-dmy' },
-    ],
-    [fixture('cars.xlsx'), { target: 'origin' }],
-    [fixture('types.parquet'), { target: 'day', columns: 'day=category' }],
-  ];
-  for (const seed of seeds) tables.push([await writeTable(folder, seed)]);
-  const all: Awaited<ReturnType<typeof readingsOf>>[] = [];
-  for (const [path, choices] of tables) all.push(await readingsOf(path, choices));
-
-  await writeFile(join(folder, 'read_table.py'), readTableProgram());
-  await writeFile(join(folder, 'read_all.py'), readAll);
-  await writeFile(join(folder, 'calls.json'), JSON.stringify(all.map(({ call }) => call)));
-  const inPython = JSON.parse(
-    await outputOf(python, join(folder, 'read_all.py'), join(folder, 'calls.json')),
-  ) as Record<string, (number | string | null)[]>[];
-  for (const [index, { fields, trained, predicted }] of all.entries())
-    for (const [input, { name, names, isDate }] of fields.entries()) {
-      const exported = inPython[index]![name]!.flatMap((value) =>
-        typeof value === 'string'
-          ? names!.indexOf(value)
-          : (isDate ? featuresOfDate((value ?? NaN) * 1000) : [value ?? NaN]).map((number) =>
-              Number.isNaN(number) ? missing : Math.fround(number),
-            ),
-      );
-      const location = { path: tables[index]![0], name };
-      assert.deepEqual(
-        { ...location, values: predicted[input] },
-        { ...location, values: trained[input] },
-      );
-      assert.deepEqual(
-        { ...location, values: exported },
-        { ...location, values: predicted[input] },
-      );
-    }
-});
-
 /** Reads `synthetic` as the test split of the table at `path`, that is, by its schema. */
 async function readBack(path: string, synthetic: Uint8Array) {
   const folder = `${path}-splits`;
@@ -144,81 +89,159 @@ async function readBack(path: string, synthetic: Uint8Array) {
   };
 }
 
-test('rows that are written by a schema are read back by it as they were', async (t) => {
-  const folder = await folderFor(t);
-  for (const seed of seeds) {
-    const path = await writeTable(folder, seed);
-    const table = { isGenerated: true, isPreferred: true };
-    const real = await loadAsRun({ path, split: 'train', table });
-    const columns = real.fields.map(
-      ({ name, storedName = name, names, isDate, writing }) =>
-        ({
-          name: storedName,
-          names,
-          format: isDate ? { date: 'minute' } : writing,
-        }) as GeneratedColumn,
-    );
-    // A model generates the first number of a date, and NaN for a missing category.
-    const generated = real.fields.map(({ name, names, shape: [width = 1] }) =>
-      valuesOf(real, name)
-        .filter((_, at) => at % width === 0)
-        .map((value) => (names !== undefined && value < 0 ? NaN : value)),
-    );
-    const rows = generated[0]!.flatMap((_, row) => generated.map((values) => values[row]!));
-    const names = columns.map(({ name }) => name);
-    const csv = encodeCsv(
-      Float32Array.from(rows),
-      names,
-      columns,
-      knownTableOf(real.stored).schema,
-    );
-    const { back } = await readBack(path, csv);
-    for (const {
-      name,
-      shape: [width = 1],
-    } of real.fields) {
-      const [found, wanted] = [back, real].map((dataset) => ({
-        seed,
+describe('tables in ONNX exports', () => {
+  test(
+    'training, predict and read_table.py read the same values',
+    { skip: noRuntime },
+    async (t) => {
+      const folder = await folderFor(t);
+      const fixture = (name: string): string => join(root, 'test/fixtures/tables', name);
+      const written = async (name: string, line: (row: number) => string, header = '') => {
+        const lines = Array.from({ length: 30 }, (_, row) => `${line(row)}\n`);
+        await writeFile(join(folder, name), header + lines.join(''));
+        return join(folder, name);
+      };
+      const tables: (readonly [path: string, choices?: DataRequest['table']])[] = [
+        [await written('unnamed.data', (row) => `${row % 7}.5,${'abc'[row % 3]},${row}.25`)],
+        [
+          await written(
+            'words.csv',
+            (row) => `${'xy'[row % 2]},${'abc'[row % 3]},${'pq'[row % 2]}`,
+          ),
+        ],
+        [
+          await written(
+            'spaces.txt',
+            (row) => `  ${row % 7}.5   ${row % 5}  1${row % 4}\t${row}.25`,
+          ),
+        ],
+        [await written('twice.csv', (row) => `${row % 7},${row % 5},${row}.5`, 'x,x,y\n')],
+        [await written('years.csv', (row) => `${row % 7},${row % 5},${row}.5`, '2020,2021,2022\n')],
+        [await written('said.csv', (row) => `${row % 7}:${row}.5`, 'sep=:\nx:y\n')],
+        [await written('lines.csv', (row) => `" a\n${row % 3}",${row}.5`, 'x,y\n')],
+        [
+          await written('marks.csv', (row) => `"1,${100 + row}",${row}`, 'x,y\n'),
+          { decimal: 'comma' },
+        ],
+        [
+          await written('days.csv', (row) => `0${1 + (row % 9)}/02/2021,${row}.5`, 'x,y\n'),
+          { columns: 'x=date-dmy' },
+        ],
+        [fixture('cars.xlsx'), { target: 'origin' }],
+        [fixture('types.parquet'), { target: 'day', columns: 'day=category' }],
+      ];
+      for (const seed of seeds) tables.push([await writeTable(folder, seed)]);
+      const all: Awaited<ReturnType<typeof readingsOf>>[] = [];
+      for (const [path, choices] of tables) all.push(await readingsOf(path, choices));
+
+      await writeFile(join(folder, 'read_table.py'), readTableProgram());
+      await writeFile(join(folder, 'read_all.py'), readAll);
+      await writeFile(join(folder, 'calls.json'), JSON.stringify(all.map(({ call }) => call)));
+      const inPython = JSON.parse(
+        await outputOf(python, join(folder, 'read_all.py'), join(folder, 'calls.json')),
+      ) as Record<string, (number | string | null)[]>[];
+      for (const [index, { fields, trained, predicted }] of all.entries())
+        for (const [input, { name, names, isDate }] of fields.entries()) {
+          const exported = inPython[index]![name]!.flatMap((value) =>
+            typeof value === 'string'
+              ? names!.indexOf(value)
+              : (isDate ? featuresOfDate((value ?? NaN) * 1000) : [value ?? NaN]).map((number) =>
+                  Number.isNaN(number) ? missing : Math.fround(number),
+                ),
+          );
+          const location = { path: tables[index]![0], name };
+          assert.deepEqual(
+            { ...location, values: predicted[input] },
+            { ...location, values: trained[input] },
+          );
+          assert.deepEqual(
+            { ...location, values: exported },
+            { ...location, values: predicted[input] },
+          );
+        }
+    },
+  );
+
+  test('rows round-trip through their schema', async (t) => {
+    const folder = await folderFor(t);
+    for (const seed of seeds) {
+      const path = await writeTable(folder, seed);
+      const table = { isGenerated: true, isPreferred: true };
+      const real = await loadAsRun({ path, split: 'train', table });
+      const columns = real.fields.map(
+        ({ name, storedName = name, names, isDate, writing }) =>
+          ({
+            name: storedName,
+            names,
+            format: isDate ? { date: 'minute' } : writing,
+          }) as GeneratedColumn,
+      );
+      // A model generates the first number of a date, and NaN for a missing category.
+      const generated = real.fields.map(({ name, names, shape: [width = 1] }) =>
+        valuesOf(real, name)
+          .filter((_, at) => at % width === 0)
+          .map((value) => (names !== undefined && value < 0 ? NaN : value)),
+      );
+      const rows = generated[0]!.flatMap((_, row) => generated.map((values) => values[row]!));
+      const names = columns.map(({ name }) => name);
+      const csv = encodeCsv(
+        Float32Array.from(rows),
+        names,
+        columns,
+        knownTableOf(real.stored).schema,
+      );
+      const { back } = await readBack(path, csv);
+      for (const {
         name,
-        values: valuesOf(dataset, name).filter((_, at) => at % width === 0),
-      }));
-      assert.deepEqual(found, wanted);
+        shape: [width = 1],
+      } of real.fields) {
+        const [found, wanted] = [back, real].map((dataset) => ({
+          seed,
+          name,
+          values: valuesOf(dataset, name).filter((_, at) => at % width === 0),
+        }));
+        assert.deepEqual(found, wanted);
+      }
     }
+  });
+
+  for (const seed of isLong ? [1, 2] : [1]) {
+    test(
+      `predict.py matches coordinator predict for random table ${seed}`,
+      { skip: noRuntime },
+      async (t) => {
+        const folder = await folderFor(t);
+        const data = await writeTable(folder, seed);
+        const args = ['--recipe', 'numbers', '--data', data, '--steps', '10'];
+        const ofRun = ['--run-dir', (await trainHere(t, { args })).directory];
+        await coordinator('export', ...ofRun, '--format', 'onnx', '--to', join(folder, 'onnx'));
+        const [found, wanted] = [
+          await outputOf(python, join(folder, 'onnx/predict.py'), data),
+          await coordinator('predict', ...ofRun, '--backend', 'wasm', '--data', data),
+        ].map((csv) =>
+          csv.match(/\d+([.,]\d+)?(?="?$)/gm)!.map((cell) => Number(cell.replace(',', '.'))),
+        );
+        assert.deepEqual([found!.length, new Set(wanted).size > 30], [60, true]);
+        for (const [row, answer] of wanted!.entries())
+          assert.ok(Math.abs(found![row]! / answer - 1) < 1e-4, `${found![row]} is not ${answer}`);
+      },
+    );
+
+    test(`the synthetic rows of random table ${seed} conform to its schema`, async (t) => {
+      const folder = await folderFor(t);
+      const data = await writeTable(folder, seed);
+      const args = ['--recipe', 'table', '--data', data, '--steps', '3', '--grid-every', '0'];
+      const ofRun = ['--run-dir', (await trainHere(t, { args })).directory, '--backend', 'wasm'];
+      await coordinator('sample', ...ofRun, '--count', '200', '--to', join(folder, 'samples'));
+      const csv = await readFile(join(folder, 'samples/samples.csv'));
+      const { real, back } = await readBack(data, csv);
+      const described = ({ fields }: typeof back) =>
+        fields.map(({ name, names }) => ({ name, names }));
+      assert.deepEqual([back.count, described(back)], [200, described(real)]);
+      assert.doesNotMatch(said(back), /read as missing/);
+      const { separator } = knownTableOf(real.stored).schema!;
+      assert.ok(csv.toString().startsWith(`id${separator}count`));
+      assert.ok(csv.toString().includes(`\n200${separator}`));
+    });
   }
 });
-
-for (const seed of isLong ? [1, 2] : [1]) {
-  test(`predict.py answers as predict does for table ${seed}`, { skip: noRuntime }, async (t) => {
-    const folder = await folderFor(t);
-    const data = await writeTable(folder, seed);
-    const args = ['--recipe', 'numbers', '--data', data, '--steps', '10'];
-    const ofRun = ['--run-dir', (await trainHere(t, { args })).directory];
-    await coordinator('export', ...ofRun, '--format', 'onnx', '--to', join(folder, 'onnx'));
-    const [found, wanted] = [
-      await outputOf(python, join(folder, 'onnx/predict.py'), data),
-      await coordinator('predict', ...ofRun, '--backend', 'wasm', '--data', data),
-    ].map((csv) =>
-      csv.match(/\d+([.,]\d+)?(?="?$)/gm)!.map((cell) => Number(cell.replace(',', '.'))),
-    );
-    assert.deepEqual([found!.length, new Set(wanted).size > 30], [60, true]);
-    for (const [row, answer] of wanted!.entries())
-      assert.ok(Math.abs(found![row]! / answer - 1) < 1e-4, `${found![row]} is not ${answer}`);
-  });
-
-  test(`the synthetic rows of table ${seed} hold nothing that its schema cannot read`, async (t) => {
-    const folder = await folderFor(t);
-    const data = await writeTable(folder, seed);
-    const args = ['--recipe', 'table', '--data', data, '--steps', '3', '--grid-every', '0'];
-    const ofRun = ['--run-dir', (await trainHere(t, { args })).directory, '--backend', 'wasm'];
-    await coordinator('sample', ...ofRun, '--count', '200', '--to', join(folder, 'samples'));
-    const csv = await readFile(join(folder, 'samples/samples.csv'));
-    const { real, back } = await readBack(data, csv);
-    const described = ({ fields }: typeof back) =>
-      fields.map(({ name, names }) => ({ name, names }));
-    assert.deepEqual([back.count, described(back)], [200, described(real)]);
-    assert.doesNotMatch(said(back), /read as missing/);
-    const { separator } = knownTableOf(real.stored).schema!;
-    assert.ok(csv.toString().startsWith(`id${separator}count`));
-    assert.ok(csv.toString().includes(`\n200${separator}`));
-  });
-}

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { iterate, type Tensor } from '@lockstep/shared';
 import { type AxisSizes, toOnnx } from '@lockstep/tensorflow';
 import { temporaryDirectory } from '../support/harness.ts';
@@ -87,36 +87,6 @@ const exportable: Readonly<Record<string, readonly [number, Sampler]>> = {
   ],
 };
 
-test(
-  'functions agree at sizes that were not traced, and a loop stays a loop',
-  { skip: noRuntime },
-  async (t) => {
-    const directory = await temporaryDirectory(t);
-    const cases = Object.entries(exportable);
-    const inputs = [
-      { batch: 1, length: 2 },
-      { batch: 7, length: 9 },
-    ].map((sizes) => () => inputsFor(sizes));
-    for (const [name, [, sampler]] of cases)
-      await writeModel(tf, join(directory, name), modelOf(sampler), runOf(sampler), inputs);
-    const checked = await check(cases.map(([name]) => join(directory, name)));
-    assert.deepEqual(
-      cases.map(([name], index) => [
-        name,
-        checked[index]!.problem,
-        checked[index]!.operators?.['Loop'] ?? 0,
-      ]),
-      cases.map(([name, [loops]]) => [name, '', loops]),
-    );
-  },
-);
-
-test('the size of a model does not grow with the steps of its loop', () => {
-  const sizeAt = (steps: number): number =>
-    modelOf((x) => iterate(tf, steps, x, (y) => tf.sin(y))).bytes.length;
-  assert.equal(sizeAt(100), sizeAt(2));
-});
-
 const refused: readonly (readonly [RegExp, Sampler])[] = [
   [/no translation for Atan2, Cumprod\. /, (x) => tf.cumprod(tf.atan2(x, x), 2)],
   [
@@ -164,20 +134,52 @@ const refused: readonly (readonly [RegExp, Sampler])[] = [
   ],
 ];
 
-for (const [message, sampler] of refused)
-  test(`refused: ${message.source}`, () =>
-    assert.throws(() => modelOf(sampler), { code: 'recipe-invalid', message }));
+describe('ONNX tracing', () => {
+  test(
+    'supports sizes that were not traced, and keeps loops as loops',
+    { skip: noRuntime },
+    async (t) => {
+      const directory = await temporaryDirectory(t);
+      const cases = Object.entries(exportable);
+      const inputs = [
+        { batch: 1, length: 2 },
+        { batch: 7, length: 9 },
+      ].map((sizes) => () => inputsFor(sizes));
+      for (const [name, [, sampler]] of cases)
+        await writeModel(tf, join(directory, name), modelOf(sampler), runOf(sampler), inputs);
+      const checked = await check(cases.map(([name]) => join(directory, name)));
+      assert.deepEqual(
+        cases.map(([name], index) => [
+          name,
+          checked[index]!.problem,
+          checked[index]!.operators?.['Loop'] ?? 0,
+        ]),
+        cases.map(([name, [loops]]) => [name, '', loops]),
+      );
+    },
+  );
 
-test('iterate frees the tensors of a step, and takes only a whole number of steps', () => {
-  tf.tidy(() => {
-    const made: Tensor[] = [];
-    const last = iterate(tf, 3, tf.scalar(1), (x, step) =>
-      tf.add((made[step] = tf.mul(x, 2)), step),
-    );
-    assert.deepEqual(
-      [last.arraySync(), made.map(({ isDisposed }) => isDisposed)],
-      [12, [true, true, true]],
-    );
-    assert.throws(() => iterate(tf, 2.5, last, (x) => x), /whole number of steps, not 2\.5/);
+  test('model size does not grow with the number of loop steps', () => {
+    const sizeAt = (steps: number): number =>
+      modelOf((x) => iterate(tf, steps, x, (y) => tf.sin(y))).bytes.length;
+    assert.equal(sizeAt(100), sizeAt(2));
+  });
+
+  for (const [message, sampler] of refused)
+    test(`rejects an untraceable sampler: ${message.source}`, () =>
+      assert.throws(() => modelOf(sampler), { code: 'recipe-invalid', message }));
+
+  test("iterate frees each step's tensors and requires an integer step count", () => {
+    tf.tidy(() => {
+      const made: Tensor[] = [];
+      const last = iterate(tf, 3, tf.scalar(1), (x, step) =>
+        tf.add((made[step] = tf.mul(x, 2)), step),
+      );
+      assert.deepEqual(
+        [last.arraySync(), made.map(({ isDisposed }) => isDisposed)],
+        [12, [true, true, true]],
+      );
+      assert.throws(() => iterate(tf, 2.5, last, (x) => x), /whole number of steps, not 2\.5/);
+    });
   });
 });

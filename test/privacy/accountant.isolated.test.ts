@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import {
   createAccountant,
   noiseMultiplierFor,
@@ -16,83 +16,86 @@ const { delta, samples, rows } = JSON.parse(
   rows: [batch: number, noise: number, rounds: number, opacus: number, pld: number][];
 };
 
-test("epsilon is that of dp-accounting's privacy loss distributions, and Renyi's bound is that of Opacus", (t) => {
-  assert.ok(rows.length > 30);
-  const ratios = rows.map(([batchSize, noise, rounds, opacus, pld]) => {
+describe('privacy accountant', () => {
+  test('epsilon matches dp-accounting, and the Renyi bound matches Opacus', (t) => {
+    assert.ok(rows.length > 30);
+    const ratios = rows.map(([batchSize, noise, rounds, opacus, pld]) => {
+      const epsilon = createAccountant({
+        epsilon: 50,
+        delta,
+        samples,
+        batchSize,
+        noiseMultiplier: noise,
+        rounds,
+      })();
+      const renyi = composeRenyi([{ rate: batchSize / samples, noise }])([rounds], delta);
+      const facts = JSON.stringify({ batchSize, noise, rounds, epsilon, pld, renyi, opacus });
+      assert.ok(epsilon > pld * 0.997 && epsilon < pld * 1.01 + 1e-4, facts);
+      // Small epsilons need higher orders than Opacus has.
+      assert.ok(renyi > pld && (opacus < 0.3 || Math.abs(renyi / opacus - 1) < 1e-3), facts);
+      return epsilon / pld;
+    });
+    t.diagnostic(`${Math.min(...ratios)} to ${Math.max(...ratios)} times dp-accounting's`);
+  });
+
+  test('without subsampling, epsilon tightly bounds the exact Gaussian formula', () => {
+    // Four rounds with noise 4 and statistics with noise 2 are one Gaussian with noise sqrt(2). For
+    // 0.9 of delta.
+    const exact = 2.9607899;
     const epsilon = createAccountant({
-      epsilon: 50,
+      epsilon: 3,
       delta,
       samples,
-      batchSize,
-      noiseMultiplier: noise,
-      rounds,
+      batchSize: samples,
+      noiseMultiplier: 4,
+      statisticsNoise: 2,
+      rounds: 4,
     })();
-    const renyi = composeRenyi([{ rate: batchSize / samples, noise }])([rounds], delta);
-    const facts = JSON.stringify({ batchSize, noise, rounds, epsilon, pld, renyi, opacus });
-    assert.ok(epsilon > pld * 0.997 && epsilon < pld * 1.01 + 1e-4, facts);
-    // Small epsilons need higher orders than Opacus has.
-    assert.ok(renyi > pld && (opacus < 0.3 || Math.abs(renyi / opacus - 1) < 1e-3), facts);
-    return epsilon / pld;
+    assert.ok(epsilon >= exact && epsilon < exact + 1e-4, `${epsilon}`);
   });
-  t.diagnostic(`${Math.min(...ratios)} to ${Math.max(...ratios)} times dp-accounting's`);
-});
 
-test('without sampling, epsilon is just above that of the exact formula for one Gaussian (Balle & Wang 2018)', () => {
-  // Four rounds with noise 4 and statistics with noise 2 are one Gaussian with noise sqrt(2). For
-  // 0.9 of delta.
-  const exact = 2.9607899;
-  const epsilon = createAccountant({
-    epsilon: 3,
-    delta,
-    samples,
-    batchSize: samples,
-    noiseMultiplier: 4,
-    statisticsNoise: 2,
-    rounds: 4,
-  })();
-  assert.ok(epsilon >= exact && epsilon < exact + 1e-4, `${epsilon}`);
-});
-
-test('the noise is the least of three digits that keeps the budget, and what is spent only rises', () => {
-  const budgets = [
-    { epsilon: 3, batchSize: 1024, rounds: 1757, delta },
-    { epsilon: 0.5, batchSize: 64, rounds: 1e6, delta: 1e-14 },
-  ];
-  for (const budget of budgets.map((each) => ({ ...each, samples: 60_000 }))) {
-    const noiseMultiplier = noiseMultiplierFor(budget)!;
-    assert.equal(noiseMultiplier, Number(noiseMultiplier.toPrecision(3)));
-    const spent = [0, 1, 17, 18, 19, 900, 1756, budget.rounds].map(
-      createAccountant({ ...budget, noiseMultiplier }),
+  test('picks the smallest noise within budget, and spent epsilon only rises', () => {
+    const budgets = [
+      { epsilon: 3, batchSize: 1024, rounds: 1757, delta },
+      { epsilon: 0.5, batchSize: 64, rounds: 1e6, delta: 1e-14 },
+    ];
+    for (const budget of budgets.map((each) => ({ ...each, samples: 60_000 }))) {
+      const noiseMultiplier = noiseMultiplierFor(budget)!;
+      assert.equal(noiseMultiplier, Number(noiseMultiplier.toPrecision(3)));
+      const spent = [0, 1, 17, 18, 19, 900, 1756, budget.rounds].map(
+        createAccountant({ ...budget, noiseMultiplier }),
+      );
+      assert.ok(spent.every((epsilon, index) => epsilon <= (spent[index + 1] ?? budget.epsilon)));
+      assert.ok(
+        createAccountant({ ...budget, noiseMultiplier: noiseMultiplier * 0.989 })() >
+          budget.epsilon,
+      );
+    }
+    assert.equal(
+      noiseMultiplierFor({ epsilon: 0.01, delta: 1e-15, samples: 10, batchSize: 10, rounds: 1e9 }),
+      undefined,
     );
-    assert.ok(spent.every((epsilon, index) => epsilon <= (spent[index + 1] ?? budget.epsilon)));
+  });
+
+  test('charges for data statistics, but not for phases that read no data', () => {
+    const privacy = { epsilon: 3, delta, samples, noiseMultiplier: 1, maxGradNorm: 1 };
+    const phase = (readsData: boolean, repeat: number) => ({
+      name: 'any',
+      updates: [],
+      readsData,
+      repeat,
+    });
+    const after = (more: object, step: number, ...phases: ReturnType<typeof phase>[]): number =>
+      epsilonAfter({
+        run: { batchSize: 1000, privacy: { ...privacy, ...more } },
+        phases,
+        totalSteps: step || 1,
+      })!(step);
+    assert.equal(after({}, 100, phase(true, 5), phase(false, 1)), after({}, 500, phase(true, 1)));
+    assert.equal(after({}, 0, phase(true, 1)), 0);
+    assert.ok(after({ statisticsNoise: 4 }, 0, phase(true, 1)) > 0.9);
     assert.ok(
-      createAccountant({ ...budget, noiseMultiplier: noiseMultiplier * 0.989 })() > budget.epsilon,
+      after({ statisticsNoise: 4 }, 500, phase(true, 1)) > after({}, 500, phase(true, 1)) + 0.2,
     );
-  }
-  assert.equal(
-    noiseMultiplierFor({ epsilon: 0.01, delta: 1e-15, samples: 10, batchSize: 10, rounds: 1e9 }),
-    undefined,
-  );
-});
-
-test('statistics are counted, and phases that read no data are not', () => {
-  const privacy = { epsilon: 3, delta, samples, noiseMultiplier: 1, maxGradNorm: 1 };
-  const phase = (readsData: boolean, repeat: number) => ({
-    name: 'any',
-    updates: [],
-    readsData,
-    repeat,
   });
-  const after = (more: object, step: number, ...phases: ReturnType<typeof phase>[]): number =>
-    epsilonAfter({
-      run: { batchSize: 1000, privacy: { ...privacy, ...more } },
-      phases,
-      totalSteps: step || 1,
-    })!(step);
-  assert.equal(after({}, 100, phase(true, 5), phase(false, 1)), after({}, 500, phase(true, 1)));
-  assert.equal(after({}, 0, phase(true, 1)), 0);
-  assert.ok(after({ statisticsNoise: 4 }, 0, phase(true, 1)) > 0.9);
-  assert.ok(
-    after({ statisticsNoise: 4 }, 500, phase(true, 1)) > after({}, 500, phase(true, 1)) + 0.2,
-  );
 });

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import type { Privacy } from '@lockstep/shared';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { cacheIn, trainHere } from '../support/here.ts';
@@ -81,27 +81,29 @@ function epsilonBound(members: readonly number[], others: readonly number[]): nu
   );
 }
 
-test('without privacy, the planted samples are recognised', async (t) => {
-  const { bound } = await attack(t, 'canaries.csv', []);
-  t.diagnostic(`epsilon is at least ${bound.toFixed(2)}`);
-  assert.ok(bound > 2 * epsilon);
-});
-
-for (const way of ['in one pass', 'one by one'])
-  test(`with gradients clipped ${way}, they are recognised no better than epsilon allows`, async (t) => {
-    const { members, others, bound, privacy, output } = await attack(
-      t,
-      way === 'one by one' ? 'canaries.csv' : 'canaries.mjs',
-      ['--epsilon', `${epsilon}`, '--set', `slow=${way === 'one by one'}`],
-    );
+describe('privacy audit with canaries', () => {
+  test('canaries are recognised without privacy', async (t) => {
+    const { bound } = await attack(t, 'canaries.csv', []);
     t.diagnostic(`epsilon is at least ${bound.toFixed(2)}`);
-    assert.ok(bound < epsilon, `epsilon is at least ${bound}`);
-    assert.equal(/one sample at a time/.test(output), way === 'one by one');
-    // An attack would miss a factor of two. A member is drawn in half of the steps, and each adds
-    // noise to every weight.
-    const mean = (values: number[]): number =>
-      values.reduce((sum, value) => sum + value, 0) / values.length;
-    const deviation = privacy.noiseMultiplier * Math.sqrt(steps);
-    assert.ok(Math.abs(Math.sqrt(mean(others.map((score) => score ** 2))) / deviation - 1) < 0.1);
-    assert.ok(Math.abs(mean(members) - steps / 2) < (4 * deviation) / Math.sqrt(planted));
+    assert.ok(bound > 2 * epsilon);
   });
+
+  for (const way of ['in one pass', 'one by one'])
+    test(`canaries are recognised no better than epsilon allows, with gradients clipped ${way}`, async (t) => {
+      const { members, others, bound, privacy, output } = await attack(
+        t,
+        way === 'one by one' ? 'canaries.csv' : 'canaries.mjs',
+        ['--epsilon', `${epsilon}`, '--set', `slow=${way === 'one by one'}`],
+      );
+      t.diagnostic(`epsilon is at least ${bound.toFixed(2)}`);
+      assert.ok(bound < epsilon, `epsilon is at least ${bound}`);
+      assert.equal(/one sample at a time/.test(output), way === 'one by one');
+      // An attack would miss a factor of two. A member is drawn in half of the steps, and each adds
+      // noise to every weight.
+      const mean = (values: number[]): number =>
+        values.reduce((sum, value) => sum + value, 0) / values.length;
+      const deviation = privacy.noiseMultiplier * Math.sqrt(steps);
+      assert.ok(Math.abs(Math.sqrt(mean(others.map((score) => score ** 2))) / deviation - 1) < 0.1);
+      assert.ok(Math.abs(mean(members) - steps / 2) < (4 * deviation) / Math.sqrt(planted));
+    });
+});

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { createSampleReader, knownChatsOf, loadDataset } from '@lockstep/data';
 import { dataInputs, type RecipeArguments, silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
@@ -162,223 +162,225 @@ const oddPatients = [
   patient(5),
 ];
 
-for (const [name, args] of Object.entries({
-  'a synthetic table': ['--recipe', 'table'],
-  'a table with types by hand': [
-    '--recipe',
-    'table',
-    '--columns',
-    'label=category,weight=number,grade=category,seen=date',
-  ],
-  'a predictor': ['--recipe', 'numbers'],
-}))
-  test(`${name}: one row changes neither the others nor what is published`, async (t) => {
-    const folder = await folderOf(t);
-    let count = 0;
-    await checkNeighbours(
-      patients,
-      name === 'a predictor' ? oddPatients.slice(0, 3) : oddPatients,
-      async (rows) => {
-        const data = join(folder, `${(count += 1)}.csv`);
-        await writeFile(data, [header, ...rows, ''].join('\n'));
-        return seen([
-          ...args,
-          '--data',
-          data,
-          '--epsilon',
-          '10',
-          '--hold-out',
-          '0.2',
-          '--steps',
-          '1',
-        ]);
-      },
-      { changesCount: isLong || name !== 'a predictor' },
-    );
-  });
-
-test('a column whose type one row decides is left out on both sides', async (t) => {
-  const folder = await folderOf(t);
-  const rows = Array.from(
-    { length: 601 },
-    (_, row) => `${row % 5},${row % 2 === 0 ? 7 : 'none given'}`,
-  );
-  await checkNeighbours(rows, ['0,none given'], async (all) => {
-    const data = join(folder, `${all[0]}.csv`);
-    await writeFile(data, ['rooms,mixed', ...all, ''].join('\n'));
-    return seen([
+describe('neighbouring data sets in private runs', () => {
+  for (const [name, args] of Object.entries({
+    'a synthetic table': ['--recipe', 'table'],
+    'a table with types by hand': [
       '--recipe',
       'table',
-      '--data',
-      data,
-      '--epsilon',
-      '10',
-      '--hold-out',
-      '0.2',
-      '--steps',
-      '1',
-    ]);
-  });
-});
-
-test('arrays: one sample changes neither the others nor what is published', async (t) => {
-  const folder = await folderOf(t);
-  let count = 0;
-  const points = Array.from({ length: 600 }, (_, row) => [row % 17, row % 23]);
-  await checkNeighbours(points, [[1e30, -1], [0.5, Infinity], [3, 3], []], async (rows) => {
-    // prettier-ignore
-    const data = join(folder, `${(count += 1)}`);
-    await mkdir(data);
-    await writeFile(
-      join(data, 'point.npy'),
-      npy('<f4', [rows.length, 2], Float32Array.from(rows.flat())),
-    );
-    return seen([
-      '--recipe',
-      'points',
-      '--data',
-      data,
-      '--epsilon',
-      '10',
-      '--hold-out',
-      '0.2',
-      '--steps',
-      '1',
-    ]);
-  });
-});
-
-for (const context of [[], ['--set', 'context=96']])
-  test(`chats ${context.join(' ')}: one chat changes neither the others nor what is published`, async (t) => {
-    const folder = await folderOf(t);
-    const model = await writeTinyLlama(join(folder, 'model'), {
-      config: { max_position_embeddings: 1024 },
+      '--columns',
+      'label=category,weight=number,grade=category,seen=date',
+    ],
+    'a predictor': ['--recipe', 'numbers'],
+  }))
+    test(`${name}: one row affects neither other rows nor published metadata`, async (t) => {
+      const folder = await folderOf(t);
+      let count = 0;
+      await checkNeighbours(
+        patients,
+        name === 'a predictor' ? oddPatients.slice(0, 3) : oddPatients,
+        async (rows) => {
+          const data = join(folder, `${(count += 1)}.csv`);
+          await writeFile(data, [header, ...rows, ''].join('\n'));
+          return seen([
+            ...args,
+            '--data',
+            data,
+            '--epsilon',
+            '10',
+            '--hold-out',
+            '0.2',
+            '--steps',
+            '1',
+          ]);
+        },
+        { changesCount: isLong || name !== 'a predictor' },
+      );
     });
-    const chat = (system: string, answer: string): string =>
-      JSON.stringify({
-        messages: Object.entries({ system, user: 'Well?', assistant: answer }).map(
-          ([role, content]) => ({ role, content }),
-        ),
+
+  test('a column whose type depends on one row is dropped from both', async (t) => {
+    const folder = await folderOf(t);
+    const rows = Array.from(
+      { length: 601 },
+      (_, row) => `${row % 5},${row % 2 === 0 ? 7 : 'none given'}`,
+    );
+    await checkNeighbours(rows, ['0,none given'], async (all) => {
+      const data = join(folder, `${all[0]}.csv`);
+      await writeFile(data, ['rooms,mixed', ...all, ''].join('\n'));
+      return seen([
+        '--recipe',
+        'table',
+        '--data',
+        data,
+        '--epsilon',
+        '10',
+        '--hold-out',
+        '0.2',
+        '--steps',
+        '1',
+      ]);
+    });
+  });
+
+  test('arrays: one sample affects neither other samples nor published metadata', async (t) => {
+    const folder = await folderOf(t);
+    let count = 0;
+    const points = Array.from({ length: 600 }, (_, row) => [row % 17, row % 23]);
+    await checkNeighbours(points, [[1e30, -1], [0.5, Infinity], [3, 3], []], async (rows) => {
+      // prettier-ignore
+      const data = join(folder, `${(count += 1)}`);
+      await mkdir(data);
+      await writeFile(
+        join(data, 'point.npy'),
+        npy('<f4', [rows.length, 2], Float32Array.from(rows.flat())),
+      );
+      return seen([
+        '--recipe',
+        'points',
+        '--data',
+        data,
+        '--epsilon',
+        '10',
+        '--hold-out',
+        '0.2',
+        '--steps',
+        '1',
+      ]);
+    });
+  });
+
+  for (const context of [[], ['--set', 'context=96']])
+    test(`chats ${context.join(' ')}: one chat affects neither other chats nor published metadata`, async (t) => {
+      const folder = await folderOf(t);
+      const model = await writeTinyLlama(join(folder, 'model'), {
+        config: { max_position_embeddings: 1024 },
       });
-    const chats = Array.from({ length: 60 }, (_, index) => chat('Hi.', `${index % 50}`));
+      const chat = (system: string, answer: string): string =>
+        JSON.stringify({
+          messages: Object.entries({ system, user: 'Well?', assistant: answer }).map(
+            ([role, content]) => ({ role, content }),
+          ),
+        });
+      const chats = Array.from({ length: 60 }, (_, index) => chat('Hi.', `${index % 50}`));
+      let count = 0;
+      await checkNeighbours(
+        chats,
+        [chat('Hi.', 'so '.repeat(70)), chat('Jane Roe', 'no'), chat('Hi.', '7'), ''],
+        async (all) => {
+          const data = join(folder, `${(count += 1)}.jsonl`);
+          await writeFile(data, [...all, ''].join('\n'));
+          return seen([
+            '--init-from',
+            model,
+            '--data',
+            data,
+            '--epsilon',
+            '8',
+            '--steps',
+            '1',
+            ...context,
+          ]);
+        },
+        { changesCount: true },
+      );
+    });
+
+  test('pairs: one pair affects neither other pairs nor published metadata', async (t) => {
+    const folder = await folderOf(t);
+    const model = await writeTinyLlama(join(folder, 'model'));
+    const pair = (chosen: string, rejected: string): string =>
+      JSON.stringify({ prompt: 'Well?', chosen, rejected });
+    // They differ in their rejected answers alone.
+    const pairs = Array.from({ length: 60 }, (_, index) => pair('yes', `${index % 50}`));
     let count = 0;
     await checkNeighbours(
-      chats,
-      [chat('Hi.', 'so '.repeat(70)), chat('Jane Roe', 'no'), chat('Hi.', '7'), ''],
+      pairs,
+      [pair('no', 'so '.repeat(70)), pair('yes', '7'), pair('yes', 'Jane Roe')],
       async (all) => {
         const data = join(folder, `${(count += 1)}.jsonl`);
         await writeFile(data, [...all, ''].join('\n'));
         return seen([
+          '--recipe',
+          'dpo',
           '--init-from',
           model,
           '--data',
           data,
           '--epsilon',
           '8',
+          '--group-by',
+          'none',
           '--steps',
           '1',
-          ...context,
         ]);
       },
-      { changesCount: true },
     );
   });
 
-test('pairs: one pair changes neither the others nor what is published', async (t) => {
-  const folder = await folderOf(t);
-  const model = await writeTinyLlama(join(folder, 'model'));
-  const pair = (chosen: string, rejected: string): string =>
-    JSON.stringify({ prompt: 'Well?', chosen, rejected });
-  // They differ in their rejected answers alone.
-  const pairs = Array.from({ length: 60 }, (_, index) => pair('yes', `${index % 50}`));
-  let count = 0;
-  await checkNeighbours(
-    pairs,
-    [pair('no', 'so '.repeat(70)), pair('yes', '7'), pair('yes', 'Jane Roe')],
-    async (all) => {
-      const data = join(folder, `${(count += 1)}.jsonl`);
-      await writeFile(data, [...all, ''].join('\n'));
-      return seen([
-        '--recipe',
-        'dpo',
-        '--init-from',
-        model,
-        '--data',
-        data,
-        '--epsilon',
-        '8',
-        '--group-by',
-        'none',
-        '--steps',
-        '1',
-      ]);
-    },
-  );
-});
+  test('refuses initial weights trained on the same file, even moved or through other runs', async (t) => {
+    const folder = await folderOf(t);
+    const model = await writeTinyLlama(join(folder, 'model'));
+    const [chats, moved, others] = ['chats', 'moved', 'others'].map((name) =>
+      join(folder, `${name}.jsonl`),
+    ) as [string, string, string];
+    await Promise.all([
+      writeFile(chats, tinyChats(20)),
+      writeFile(moved, tinyChats(20)),
+      writeFile(others, tinyChats(21)),
+    ]);
+    const short = ['--steps', '1', '--grid-every', '0', '--recipe', 'llama', '--batch-size', '1'];
+    const first = await trainHere(t, { args: ['--init-from', model, '--data', chats, ...short] });
+    const privately = (from: string, data: string): Promise<PreparedRun> =>
+      prepared(['--init-from', from, '--data', data, '--epsilon', '8', ...short]);
+    await assert.rejects(privately(first.directory, moved), {
+      message: /trained on the same data, without privacy/,
+    });
+    await privately(first.directory, others);
+    const second = await trainHere(t, {
+      args: ['--init-from', first.directory, '--data', others, ...short],
+    });
+    await assert.rejects(privately(second.directory, chats), {
+      message: /goes back to .*, which was trained on the same data/,
+    });
+  });
 
-test('weights that have learned the same file are refused, however it was read, wherever it lies, and through other runs', async (t) => {
-  const folder = await folderOf(t);
-  const model = await writeTinyLlama(join(folder, 'model'));
-  const [chats, moved, others] = ['chats', 'moved', 'others'].map((name) =>
-    join(folder, `${name}.jsonl`),
-  ) as [string, string, string];
-  await Promise.all([
-    writeFile(chats, tinyChats(20)),
-    writeFile(moved, tinyChats(20)),
-    writeFile(others, tinyChats(21)),
-  ]);
-  const short = ['--steps', '1', '--grid-every', '0', '--recipe', 'llama', '--batch-size', '1'];
-  const first = await trainHere(t, { args: ['--init-from', model, '--data', chats, ...short] });
-  const privately = (from: string, data: string): Promise<PreparedRun> =>
-    prepared(['--init-from', from, '--data', data, '--epsilon', '8', ...short]);
-  await assert.rejects(privately(first.directory, moved), {
-    message: /trained on the same data, without privacy/,
+  test('refuses initial weights trained on the same table, even reformatted or extended', async (t) => {
+    const folder = await folderOf(t);
+    const table = (rows: number, first = 0): string =>
+      [
+        'age,weight',
+        ...Array.from(
+          { length: rows },
+          (_, row) => `${20 + ((first + row * 7) % 60)},${50 + (row % 47)}`,
+        ),
+        '',
+      ].join('\n');
+    await writeFiles(folder, {
+      'all.csv': table(600),
+      'split/train.csv': table(600),
+      'split/test.csv': table(9),
+      'new.csv': table(600, 1),
+    });
+    const data = join(folder, 'all.csv');
+    const short = ['--recipe', 'numbers', '--steps', '1'];
+    const { directory } = await trainHere(t, {
+      args: ['--data', data, '--hold-out', '0.1', ...short],
+    });
+    const privately = (from: string, ...args: string[]): Promise<PreparedRun> =>
+      prepared(['--init-from', join(directory, from), '--epsilon', '10', ...short, ...args]);
+    const refused = (from: string, ...args: string[]) =>
+      assert.rejects(privately(from, ...args), { message: /trained on the same data/ });
+    await refused('', '--data', data);
+    await refused('', '--data', data, '--target', 'age', '--hold-out', '0.2');
+    await refused('', '--data', join(folder, 'split'));
+    await refused(
+      join('checkpoints', (await readdir(join(directory, 'checkpoints'))).at(-1)!),
+      '--data',
+      data,
+    );
+    await refused('model/predictor/model.json', '--data', data);
+    await writeFile(data, table(650));
+    await refused('', '--data', data);
+    await privately('', '--data', join(folder, 'new.csv'));
   });
-  await privately(first.directory, others);
-  const second = await trainHere(t, {
-    args: ['--init-from', first.directory, '--data', others, ...short],
-  });
-  await assert.rejects(privately(second.directory, chats), {
-    message: /goes back to .*, which was trained on the same data/,
-  });
-});
-
-test('so are weights of the same table: read in another way, in a folder, grown, or named by a checkpoint or a model', async (t) => {
-  const folder = await folderOf(t);
-  const table = (rows: number, first = 0): string =>
-    [
-      'age,weight',
-      ...Array.from(
-        { length: rows },
-        (_, row) => `${20 + ((first + row * 7) % 60)},${50 + (row % 47)}`,
-      ),
-      '',
-    ].join('\n');
-  await writeFiles(folder, {
-    'all.csv': table(600),
-    'split/train.csv': table(600),
-    'split/test.csv': table(9),
-    'new.csv': table(600, 1),
-  });
-  const data = join(folder, 'all.csv');
-  const short = ['--recipe', 'numbers', '--steps', '1'];
-  const { directory } = await trainHere(t, {
-    args: ['--data', data, '--hold-out', '0.1', ...short],
-  });
-  const privately = (from: string, ...args: string[]): Promise<PreparedRun> =>
-    prepared(['--init-from', join(directory, from), '--epsilon', '10', ...short, ...args]);
-  const refused = (from: string, ...args: string[]) =>
-    assert.rejects(privately(from, ...args), { message: /trained on the same data/ });
-  await refused('', '--data', data);
-  await refused('', '--data', data, '--target', 'age', '--hold-out', '0.2');
-  await refused('', '--data', join(folder, 'split'));
-  await refused(
-    join('checkpoints', (await readdir(join(directory, 'checkpoints'))).at(-1)!),
-    '--data',
-    data,
-  );
-  await refused('model/predictor/model.json', '--data', data);
-  await writeFile(data, table(650));
-  await refused('', '--data', data);
-  await privately('', '--data', join(folder, 'new.csv'));
 });

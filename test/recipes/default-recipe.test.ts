@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { type DeviceKind, silentLogger } from '@lockstep/shared';
 import { parseCommandLine } from '../../packages/coordinator/src/options/command-line.ts';
 import {
@@ -50,68 +50,73 @@ const small = {
 };
 const large = { ...small, batchSize: 8192, width: 32 };
 
-test('GPUs get the larger size, as far as no flag says otherwise', async () => {
-  assert.deepEqual((await plan([], 'cpu')).size, small);
-  assert.deepEqual((await plan([], 'gpu')).size, large);
-  assert.deepEqual((await plan(['--set', 'width=8'], 'gpu')).size, { ...large, width: 8 });
-  assert.deepEqual((await plan(['--batch-size', '128'], 'gpu')).size, { ...large, batchSize: 128 });
-});
-
-test('--config repeats that size anywhere, and a supervisor can resume it with the first command', async () => {
-  const { size, config } = await plan(['--set', 'depth=2'], 'gpu');
-  assert.deepEqual((await plan([], 'cpu', config)).size, size);
-  const resumed = async (setting: string) =>
-    resolveOptions(await parseCommandLine(['--resume', '--set', setting]), config).set;
-  assert.deepEqual(await resumed('depth=2'), ['width=32', 'depth=2']);
-  await assert.rejects(resumed('depth=3'), /--set cannot change/);
-});
-
 const train = (t: TestContext, ...args: string[]): Promise<Finished> =>
   trainHere(t, {
     args: [...args, '--steps', '1', '--batch-size', '8', '--shards', '2'],
     inherits: true,
   });
 
-test('weights of either default go on with their own recipe, from a run or from an exported network', async (t) => {
-  for (const recipe of ['gan', 'conv-gan']) {
-    const { directory } = await train(t, ...fewDigits, '--recipe', recipe);
-    for (const source of [
-      directory,
-      `generator=${join(directory, 'model/generator/model.json')}`,
-    ]) {
-      const next = await train(t, ...fewDigits, '--init-from', source);
-      assert.equal((await next.summary()).recipe, recipe, source);
+describe('default recipe', () => {
+  test('uses a larger model and batch on GPUs unless flags override them', async () => {
+    assert.deepEqual((await plan([], 'cpu')).size, small);
+    assert.deepEqual((await plan([], 'gpu')).size, large);
+    assert.deepEqual((await plan(['--set', 'width=8'], 'gpu')).size, { ...large, width: 8 });
+    assert.deepEqual((await plan(['--batch-size', '128'], 'gpu')).size, {
+      ...large,
+      batchSize: 128,
+    });
+  });
+
+  test('--config keeps the model size on any device, and the first command resumes it', async () => {
+    const { size, config } = await plan(['--set', 'depth=2'], 'gpu');
+    assert.deepEqual((await plan([], 'cpu', config)).size, size);
+    const resumed = async (setting: string) =>
+      resolveOptions(await parseCommandLine(['--resume', '--set', setting]), config).set;
+    assert.deepEqual(await resumed('depth=2'), ['width=32', 'depth=2']);
+    await assert.rejects(resumed('depth=3'), /--set cannot change/);
+  });
+
+  test('--init-from selects the recipe that trained the weights, gan or conv-gan', async (t) => {
+    for (const recipe of ['gan', 'conv-gan']) {
+      const { directory } = await train(t, ...fewDigits, '--recipe', recipe);
+      for (const source of [
+        directory,
+        `generator=${join(directory, 'model/generator/model.json')}`,
+      ]) {
+        const next = await train(t, ...fewDigits, '--init-from', source);
+        assert.equal((await next.summary()).recipe, recipe, source);
+      }
     }
-  }
-});
-
-test('the flags in the manual give the weights of the default of 0.9.0', async (t) => {
-  const flags = '--set depth=0 decay=false classes=false';
-  assert.ok((await readFile(join(root, 'docs/reference/upgrading.md'), 'utf8')).includes(flags));
-  const run = await trainHere(t, {
-    args: [...flags.split(' '), '--steps', '4', '--batch-size', '8', '--shards', '2'],
-    inherits: true,
   });
-  // As 0.9.0 wrote them, without --set.
-  assert.deepEqual((await run.summary()).weightsSha256, {
-    generator: 'ab9eaf6a51124747835b5b251b90cc6ad3a4347cd10cd6a7213e5b5d70ea61d3',
-    discriminator: '8484f523af17d5e0178c665cd4a3f32ed9b55ce4a79cb939253a8e6a42337480',
+
+  test("the manual's flags reproduce the weights of 0.9.0's default", async (t) => {
+    const flags = '--set depth=0 decay=false classes=false';
+    assert.ok((await readFile(join(root, 'docs/reference/upgrading.md'), 'utf8')).includes(flags));
+    const run = await trainHere(t, {
+      args: [...flags.split(' '), '--steps', '4', '--batch-size', '8', '--shards', '2'],
+      inherits: true,
+    });
+    // As 0.9.0 wrote them, without --set.
+    assert.deepEqual((await run.summary()).weightsSha256, {
+      generator: 'ab9eaf6a51124747835b5b251b90cc6ad3a4347cd10cd6a7213e5b5d70ea61d3',
+      discriminator: '8484f523af17d5e0178c665cd4a3f32ed9b55ce4a79cb939253a8e6a42337480',
+    });
   });
-});
 
-test('a private run gets gan, whose gradients are clipped fast', async (t) => {
-  const run = await train(t, '--epsilon', '3');
-  assert.equal((await run.summary()).recipe, 'gan');
-  assert.doesNotMatch(run.output(), /one sample at a time/);
-});
+  test('a private run uses gan, whose per-sample clipping is fast', async (t) => {
+    const run = await train(t, '--epsilon', '3');
+    assert.equal((await run.summary()).recipe, 'gan');
+    assert.doesNotMatch(run.output(), /one sample at a time/);
+  });
 
-test('images of 784 pixels train in any shape, and without a warning', async (t) => {
-  for (const shape of [[784], [28, 28], [14, 56], [14, 14, 4]]) {
-    const directory = await temporaryDirectory(t);
-    const pixels = Uint8Array.from({ length: 40 * 784 }, (_, index) => index % 251);
-    await writeFiles(directory, { 'image.npy': npy('|u1', [40, ...shape], pixels) });
-    const run = await train(t, '--data', directory);
-    assert.equal((await run.summary()).recipe, 'conv-gan', shape.join());
-    assert.doesNotMatch(await readFile(join(run.directory, 'coordinator.log'), 'utf8'), /WARN/);
-  }
+  test('images of 784 pixels train in any shape, and without a warning', async (t) => {
+    for (const shape of [[784], [28, 28], [14, 56], [14, 14, 4]]) {
+      const directory = await temporaryDirectory(t);
+      const pixels = Uint8Array.from({ length: 40 * 784 }, (_, index) => index % 251);
+      await writeFiles(directory, { 'image.npy': npy('|u1', [40, ...shape], pixels) });
+      const run = await train(t, '--data', directory);
+      assert.equal((await run.summary()).recipe, 'conv-gan', shape.join());
+      assert.doesNotMatch(await readFile(join(run.directory, 'coordinator.log'), 'utf8'), /WARN/);
+    }
+  });
 });

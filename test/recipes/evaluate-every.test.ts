@@ -58,7 +58,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
       return { made: await madeBy(run), run };
     })());
 
-  test('writes a line for each evaluation, also at the end; a figure that is not finite is null, and only warned of', async (t) => {
+  test('logs every evaluation, writing non-finite values as null with a warning', async (t) => {
     const { made, run } = await undisturbed(t);
     const lines = made.evaluations
       .trim()
@@ -103,15 +103,19 @@ describe('--evaluate-every', { concurrency: false }, () => {
 
   // The next test has two workers, and resumes with three.
   for (const workers of [2, 3]) {
-    test(`the same bits with ${workers} workers as with 1`, { skip: longOnly }, async (t) => {
-      const run = await trainHere(t, {
-        args: [...common, ...evaluating, '--workers', String(workers)],
-      });
-      assert.deepEqual(await madeBy(run), (await undisturbed(t)).made);
-    });
+    test(
+      `evaluations are bit-identical with ${workers} workers and with 1`,
+      { skip: longOnly },
+      async (t) => {
+        const run = await trainHere(t, {
+          args: [...common, ...evaluating, '--workers', String(workers)],
+        });
+        assert.deepEqual(await madeBy(run), (await undisturbed(t)).made);
+      },
+    );
   }
 
-  test('the same lines when a worker is killed with -9 while it evaluates, and the coordinator too, and the run is resumed', async (t) => {
+  test('logs the same evaluations after kills during evaluation and a resume', async (t) => {
     const directory = join(await temporaryDirectory(t), 'run');
     const first = await startRun(t, {
       directory,
@@ -133,7 +137,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     assert.deepEqual(await madeBy(second), (await undisturbed(t)).made);
   });
 
-  test('a run without it has the same weights and losses, and no file of evaluations', async (t) => {
+  test('does not change the weights or losses of a run', async (t) => {
     const run = await trainHere(t, { args: [...common, ...allDigits, '--workers', '1'] });
     const { weightsSha256: weights } = await run.completed();
     const { made } = await undisturbed(t);
@@ -145,7 +149,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     assert.doesNotMatch(await textOf(run, 'config.json'), /^ {2}"evaluateEvery"/m);
   });
 
-  test('--keep-best with an unknown evaluation is refused; with an unknown metric the run ends at the first one, and can be put right', async (t) => {
+  test('--keep-best fails recoverably on an unknown evaluation or metric', async (t) => {
     const directory = join(await temporaryDirectory(t), 'run');
     const args = [...common, '--steps', '3', '--evaluate-every', '1'];
     await assert.rejects(
@@ -170,7 +174,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     );
   });
 
-  test('the best model is exported beside the last one, and both are named; a resume brings it back', async (t) => {
+  test('exports the best model beside the last one, and restores it on resume', async (t) => {
     // The loss falls, so with :max the first evaluation is the best.
     const args = [
       ...common,
@@ -214,7 +218,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     assert.ok(existsSync(weights));
   });
 
-  test('once an epoch, whatever the batch', async (t) => {
+  test('can evaluate once per epoch for any batch size', async (t) => {
     const large = [
       '--recipe',
       recipe,

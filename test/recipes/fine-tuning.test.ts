@@ -18,7 +18,7 @@ const hashesOf = async (run: Finished): Promise<Line> =>
   );
 
 test(
-  'a base that was trained on other digits is taken, and stays as it is, for any number of workers',
+  'fine-tuning keeps a pretrained frozen base unchanged, for any number of workers',
   { skip: longOnly },
   async (t) => {
     const pretrained = await trainHere(t, {

@@ -37,7 +37,7 @@ const hashesOf = async (run: Finished): Promise<Line> =>
     Object.entries(await run.completed()).filter(([name]) => name.endsWith('Sha256')),
   );
 
-describe('a run from the weights of another', { concurrency: false }, () => {
+describe('--init-from', { concurrency: false }, () => {
   /**
    * Trains a short run and returns its directory; made anew for each test, since the directory goes
    * with it.
@@ -54,7 +54,7 @@ describe('a run from the weights of another', { concurrency: false }, () => {
         await trainHere(t, { args: [...common, ...steps, '--init-from', await source(t)] }),
       ))());
 
-  test('begins with its weights and state, bit for bit, and says and records so', async (t) => {
+  test("starts from the source's exact weights and buffers, and records the source", async (t) => {
     const from = await source(t);
     // A learning rate so small that no weight moves by more than that.
     const run = await trainHere(t, {
@@ -87,7 +87,7 @@ describe('a run from the weights of another', { concurrency: false }, () => {
     });
   }
 
-  test('killed before its first checkpoint, is resumed from the same weights only; after one, without them', async (t) => {
+  test('a resume needs the source weights only until the first checkpoint', async (t) => {
     const from = await source(t);
     const directory = join(await temporaryDirectory(t), 'run');
     const killed = async (
@@ -126,7 +126,7 @@ describe('a run from the weights of another', { concurrency: false }, () => {
   });
 });
 
-test('weights of another shape end the run with a sentence, and nothing is trained', async (t) => {
+test('--init-from rejects weights of another shape before training', async (t) => {
   const earlier = await trainHere(t, { args: ['--steps', '1', '--grid-every', '0'] });
   const wider = await recipeFile(t, (tiny) => {
     assert.match(tiny, /name: 'generator_hidden'[^}]*units: 24/);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { silentLogger } from '@lockstep/shared';
 import { readTrainedRun } from '../../packages/coordinator/src/commands/trained/trained-run.ts';
 import { type Finished, root, temporaryDirectory } from '../support/harness.ts';
@@ -32,115 +32,117 @@ async function recipeWith(t: TestContext, settings: string): Promise<string[]> {
 const ratesOf = async (run: Finished): Promise<number[]> =>
   (await run.losses()).map((line) => (line['learningRate'] as { classifier: number }).classifier);
 
-test('a schedule without steps spans the run as it was begun, which goes on with the same bits when it is made longer', async (t) => {
-  const recipe = await recipeWith(t, "schedule: { kind: 'linear', to: 0.1 }");
-  const short = await trainHere(t, { args: [...recipe, ...steps(3)] });
-  assert.deepEqual(await ratesOf(short), [
-    0.1,
-    0.1 * (0.1 + 0.9 * (1 - 1 / 3)),
-    0.1 * (0.1 + 0.9 * (1 - 2 / 3)),
-  ]);
-  const losses = await readFile(join(short.directory, 'losses.jsonl'), 'utf8');
-  const { weightsSha256 } = await short.completed();
+describe('learning rate schedules', () => {
+  test('a schedule keeps its original length when the run is extended', async (t) => {
+    const recipe = await recipeWith(t, "schedule: { kind: 'linear', to: 0.1 }");
+    const short = await trainHere(t, { args: [...recipe, ...steps(3)] });
+    assert.deepEqual(await ratesOf(short), [
+      0.1,
+      0.1 * (0.1 + 0.9 * (1 - 1 / 3)),
+      0.1 * (0.1 + 0.9 * (1 - 2 / 3)),
+    ]);
+    const losses = await readFile(join(short.directory, 'losses.jsonl'), 'utf8');
+    const { weightsSha256 } = await short.completed();
 
-  const longer = await trainHere(t, {
-    directory: short.directory,
-    args: ['--resume', '--steps', '5'],
+    const longer = await trainHere(t, {
+      directory: short.directory,
+      args: ['--resume', '--steps', '5'],
+    });
+    assert.ok((await readFile(join(short.directory, 'losses.jsonl'), 'utf8')).startsWith(losses));
+    assert.deepEqual((await ratesOf(longer)).slice(3), [0.1 * 0.1, 0.1 * 0.1]);
+    assert.notDeepEqual((await longer.completed()).weightsSha256, weightsSha256, 'it trains on');
+
+    // `--config` repeats the run with its schedule; with other `--steps`, a new run has a schedule of
+    // that length.
+    const config = join(short.directory, 'config.json');
+    const repeated = await trainHere(t, { args: ['--config', config] });
+    assert.deepEqual(
+      (await repeated.completed()).weightsSha256,
+      (await longer.completed()).weightsSha256,
+    );
+    const other = await trainHere(t, { args: ['--config', config, '--steps', '2'] });
+    assert.deepEqual(await ratesOf(other), [0.1, 0.1 * (0.1 + 0.9 / 2)]);
   });
-  assert.ok((await readFile(join(short.directory, 'losses.jsonl'), 'utf8')).startsWith(losses));
-  assert.deepEqual((await ratesOf(longer)).slice(3), [0.1 * 0.1, 0.1 * 0.1]);
-  assert.notDeepEqual((await longer.completed()).weightsSha256, weightsSha256, 'it trains on');
 
-  // `--config` repeats the run with its schedule; with other `--steps`, a new run has a schedule of
-  // that length.
-  const config = join(short.directory, 'config.json');
-  const repeated = await trainHere(t, { args: ['--config', config] });
-  assert.deepEqual(
-    (await repeated.completed()).weightsSha256,
-    (await longer.completed()).weightsSha256,
-  );
-  const other = await trainHere(t, { args: ['--config', config, '--steps', '2'] });
-  assert.deepEqual(await ratesOf(other), [0.1, 0.1 * (0.1 + 0.9 / 2)]);
-});
-
-test('a rate that is 0 before the end is warned of, and each place that shows a run shows its rate', async (t) => {
-  const recipe = await recipeWith(t, "schedule: { kind: 'cosine', steps: 2 }");
-  const run = await trainHere(t, { args: [...recipe, ...steps(6), '--tensorboard'] });
-  assert.match(
-    run.output(),
-    /WARN The learning rate of classifier is 0 after 2 steps, and the other 4 train nothing\. Leave schedule\.steps out/,
-  );
-  assert.match(run.output(), /learning rate 0 /);
-  assert.deepEqual((await ratesOf(run)).slice(2), [0, 0, 0, 0]);
-  const [events] = await readdir(join(run.directory, 'tensorboard'));
-  assert.match(
-    await readFile(join(run.directory, 'tensorboard', events!), 'latin1'),
-    /learningRate\/classifier/,
-  );
-});
-
-test('a rate that follows an evaluation falls at the same steps in a run that was made longer, and needs evaluations', async (t) => {
-  // The loss falls, so with :max no evaluation is better than the first.
-  const recipe = await recipeWith(
-    t,
-    "reduceOnPlateau: { metric: 'test/loss:max', patience: 1, factor: 0.5 }",
-  );
-  const evaluating = ['--evaluate-every', '2'];
-  const straight = await trainHere(t, { args: [...recipe, ...steps(8), ...evaluating] });
-  assert.deepEqual(await ratesOf(straight), [0.1, 0.1, 0.1, 0.1, 0.05, 0.05, 0.025, 0.025]);
-  assert.match(
-    straight.output(),
-    /An evaluation brought no better test\/loss:max: the learning rate of classifier is lowered to 0\.05\./,
-  );
-  // The evaluation at the end of the shorter run is not one of the longer.
-  const { directory } = await trainHere(t, { args: [...recipe, ...steps(5), ...evaluating] });
-  await assert.rejects(
-    trainHere(t, { directory, args: ['--resume', '--steps', '8', '--evaluate-every', '3'] }),
-    {
-      code: 'resume-invalid',
-      message: /its learning rates follow evaluations every 2 steps, not 3/,
-    },
-  );
-  const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '8'] });
-  assert.deepEqual(await resumed.losses(), await straight.losses());
-  assert.deepEqual(
-    (await resumed.completed()).weightsSha256,
-    (await straight.completed()).weightsSha256,
-  );
-
-  const used = await readTrainedRun(
-    { runDir: directory, step: undefined, recipe: undefined },
-    silentLogger,
-  );
-  await used.prepared.close();
-  assert.equal(used.checkpoint.cursor.step, 8, 'whoever uses the run evaluates nothing');
-
-  await assert.rejects(trainHere(t, { args: [...recipe, ...steps(2)] }), {
-    code: 'usage',
-    message: /--evaluate-every STEPS/,
+  test('warns of a rate that reaches 0 early, and reports the rate everywhere', async (t) => {
+    const recipe = await recipeWith(t, "schedule: { kind: 'cosine', steps: 2 }");
+    const run = await trainHere(t, { args: [...recipe, ...steps(6), '--tensorboard'] });
+    assert.match(
+      run.output(),
+      /WARN The learning rate of classifier is 0 after 2 steps, and the other 4 train nothing\. Leave schedule\.steps out/,
+    );
+    assert.match(run.output(), /learning rate 0 /);
+    assert.deepEqual((await ratesOf(run)).slice(2), [0, 0, 0, 0]);
+    const [events] = await readdir(join(run.directory, 'tensorboard'));
+    assert.match(
+      await readFile(join(run.directory, 'tensorboard', events!), 'latin1'),
+      /learningRate\/classifier/,
+    );
   });
-  const misspelt = await recipeWith(t, "reduceOnPlateau: { metric: 'loos:min' }");
-  await assert.rejects(trainHere(t, { args: [...misspelt, ...steps(8), ...evaluating] }), {
-    code: 'recipe-invalid',
-    message: /goes by loos:min \(reduceOnPlateau\), and no evaluation of the recipe has it/,
-  });
-});
 
-test('a resume with another seed is advised a new run from its weights and optimizers', async (t) => {
-  const recipe = await recipeWith(t, 'momentum: 0.5');
-  const { directory } = await trainHere(t, { args: [...recipe, ...steps(2)] });
-  const refused = trainHere(t, { directory, args: ['--resume', '--seed', '7'] });
-  const message = await refused.then(
-    () => '',
-    (error: Error) => error.message,
-  );
-  const command = /npx --no -- coordinator (--config .* --seed 7 .*)'\.$/m.exec(message)?.[1];
-  assert.ok(command !== undefined, message);
-  const run = await trainHere(t, { args: command.split(' ') });
-  await run.completed();
-  assert.doesNotMatch(run.output(), /weights will differ/);
-  assert.match(
-    run.output(),
-    /Starting from the weights of \S+run \(step 2\): .* Its optimizers go on/,
-  );
+  test('reduce-on-plateau requires evaluations, and drops at the same steps in an extended run', async (t) => {
+    // The loss falls, so with :max no evaluation is better than the first.
+    const recipe = await recipeWith(
+      t,
+      "reduceOnPlateau: { metric: 'test/loss:max', patience: 1, factor: 0.5 }",
+    );
+    const evaluating = ['--evaluate-every', '2'];
+    const straight = await trainHere(t, { args: [...recipe, ...steps(8), ...evaluating] });
+    assert.deepEqual(await ratesOf(straight), [0.1, 0.1, 0.1, 0.1, 0.05, 0.05, 0.025, 0.025]);
+    assert.match(
+      straight.output(),
+      /An evaluation brought no better test\/loss:max: the learning rate of classifier is lowered to 0\.05\./,
+    );
+    // The evaluation at the end of the shorter run is not one of the longer.
+    const { directory } = await trainHere(t, { args: [...recipe, ...steps(5), ...evaluating] });
+    await assert.rejects(
+      trainHere(t, { directory, args: ['--resume', '--steps', '8', '--evaluate-every', '3'] }),
+      {
+        code: 'resume-invalid',
+        message: /its learning rates follow evaluations every 2 steps, not 3/,
+      },
+    );
+    const resumed = await trainHere(t, { directory, args: ['--resume', '--steps', '8'] });
+    assert.deepEqual(await resumed.losses(), await straight.losses());
+    assert.deepEqual(
+      (await resumed.completed()).weightsSha256,
+      (await straight.completed()).weightsSha256,
+    );
+
+    const used = await readTrainedRun(
+      { runDir: directory, step: undefined, recipe: undefined },
+      silentLogger,
+    );
+    await used.prepared.close();
+    assert.equal(used.checkpoint.cursor.step, 8, 'whoever uses the run evaluates nothing');
+
+    await assert.rejects(trainHere(t, { args: [...recipe, ...steps(2)] }), {
+      code: 'usage',
+      message: /--evaluate-every STEPS/,
+    });
+    const misspelt = await recipeWith(t, "reduceOnPlateau: { metric: 'loos:min' }");
+    await assert.rejects(trainHere(t, { args: [...misspelt, ...steps(8), ...evaluating] }), {
+      code: 'recipe-invalid',
+      message: /goes by loos:min \(reduceOnPlateau\), and no evaluation of the recipe has it/,
+    });
+  });
+
+  test('a resume with another seed suggests a new run from its weights and optimizers', async (t) => {
+    const recipe = await recipeWith(t, 'momentum: 0.5');
+    const { directory } = await trainHere(t, { args: [...recipe, ...steps(2)] });
+    const refused = trainHere(t, { directory, args: ['--resume', '--seed', '7'] });
+    const message = await refused.then(
+      () => '',
+      (error: Error) => error.message,
+    );
+    const command = /npx --no -- coordinator (--config .* --seed 7 .*)'\.$/m.exec(message)?.[1];
+    assert.ok(command !== undefined, message);
+    const run = await trainHere(t, { args: command.split(' ') });
+    await run.completed();
+    assert.doesNotMatch(run.output(), /weights will differ/);
+    assert.match(
+      run.output(),
+      /Starting from the weights of \S+run \(step 2\): .* Its optimizers go on/,
+    );
+  });
 });

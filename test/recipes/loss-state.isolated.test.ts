@@ -144,7 +144,7 @@ const at = (deed: string, part: keyof typeof lines): RegExp =>
   new RegExp(`${deed.replaceAll(/[().]/g, '\\$&')} in \\S*mine\\.mjs:${lines[part]}\\b`);
 
 for (const execution of ['graph', 'eager'] as const)
-  describe(`state in a recipe in ${execution} mode`, () => {
+  describe(`mutable state in a recipe in ${execution} mode`, () => {
     for (const [what, [parts, deed, part]] of Object.entries(warned))
       it(`warns of ${what}, with its line`, async (t) => {
         if (requireBuild(t)) assert.match(await warningOf(t, execution, parts), at(deed, part));
@@ -167,8 +167,8 @@ for (const execution of ['graph', 'eager'] as const)
     });
   });
 
-describe('a loss that cannot be recorded', () => {
-  it('is refused with the line that reads a value', async (t) => {
+describe('a loss that cannot be traced', () => {
+  it('is rejected with the line that reads a tensor value', async (t) => {
     if (!requireBuild(t)) return;
     for (const loss of ['y.dataSync();', 'y.arraySync();', 'y.data();'])
       await assert.rejects(warningOf(t, 'graph', { loss }), at('The value is read', 'loss'));
@@ -178,13 +178,13 @@ describe('a loss that cannot be recorded', () => {
     );
   });
 
-  it('is told of every and from if it branches on the step', async (t) => {
+  it('suggests the phase options every and from if it branches on the step', async (t) => {
     if (!requireBuild(t)) return;
     const loss = `if (step.dataSync()[0] % 16 === 0) ${flip}`;
     await assert.rejects(warningOf(t, 'graph', { loss }), /give the phase every or from/);
   });
 
-  it('is refused with the counter that changes its operations', async (t) => {
+  it('is rejected with the name of a counter that changes its operations', async (t) => {
     if (!requireBuild(t)) return;
     const parts = { top: 'let calls = 0;', loss: `if (calls++ % 2 === 0) ${flip}` };
     await assert.rejects(warningOf(t, 'graph', parts), at("changes the variable 'calls'", 'loss'));

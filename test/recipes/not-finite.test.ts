@@ -32,7 +32,7 @@ const trainWith = (t: TestContext, recipe: string, ...args: readonly string[]): 
   trainHere(t, { args: [...quick, '--recipe', recipe, ...args] });
 
 describe('a recipe whose loss is infinite in some rounds', { concurrency: 2 }, () => {
-  test('ends its run with `diverged`, after computing the round once more', async (t) => {
+  test('ends the run as diverged after recomputing the round once', async (t) => {
     const run = await startRun(t, {
       args: [
         ...quick,
@@ -49,7 +49,7 @@ describe('a recipe whose loss is infinite in some rounds', { concurrency: 2 }, (
     assert.match(run.output(), /The loss of step \d+, phase generator is Infinity\./);
   });
 
-  test('skips them with `skip`: with any number of workers and through a resume the same rounds, weights and losses', async (t) => {
+  test('skips the same rounds with `skip`, for any workers and across a resume', async (t) => {
     const recipe = await recipeFile(t, sometimesInfinite);
     const one = await outcomeOf(await trainWith(t, recipe, ...skip, '--steps', '40'));
     const { skipped, losses } = one as {

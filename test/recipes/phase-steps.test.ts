@@ -57,8 +57,8 @@ interface Line {
 
 const linesOf = async (run: Finished): Promise<Line[]> => (await run.losses()) as unknown as Line[];
 
-describe('phases with every, from and sameBatch', () => {
-  it('run in their steps, and read the step and the shared batch', async (t) => {
+describe('phases with `every`, `from` and `sameBatch`', () => {
+  it('run only in their steps, and see the step and the shared batch', async (t) => {
     const flags = await flagsFor(t, 'from: 1,', 'from: 2, every: 3, sameBatch: true,');
     const run = await trainHere(t, { args: [...flags, '--steps', '7'] });
     const lines = await linesOf(run);
@@ -81,7 +81,7 @@ describe('phases with every, from and sameBatch', () => {
     );
   });
 
-  it('give equal bits in a star, in a mesh and across a resume', async (t) => {
+  it('are bit-identical in both topologies and across a resume', async (t) => {
     const flags = await flagsFor(t, 'from: 1, every: 2, repeat: 2,', 'from: 1, sameBatch: true,');
     const star = await trainHere(t, { args: [...flags, '--steps', '7', '--topology', 'star'] });
     const two = ['--workers', '2', '--topology', 'mesh'];
@@ -94,7 +94,7 @@ describe('phases with every, from and sameBatch', () => {
     );
   });
 
-  it('count only the batches that they take towards the epochs', async (t) => {
+  it('count only the batches that they consume towards the epochs', async (t) => {
     // 0.1 epochs are 100 samples, or 12 batches: 9 of the critic, and 3 of the penalty.
     const run = await trainHere(t, { args: await flagsFor(t, '', 'every: 4,') });
     assert.equal((await run.completed()).steps, 9);

@@ -92,7 +92,7 @@ for (const [name, args, workerArgs, length = short] of [
 
     for (const workers of counts) {
       test(
-        `the same bits with ${workers} workers as with 1`,
+        `gives the same weights with ${workers} workers as with 1`,
         { skip: !inShort.includes(name) && longOnly },
         async (t) => {
           assert.deepEqual(await train(t, workers), await undisturbed(t));
@@ -102,7 +102,7 @@ for (const [name, args, workerArgs, length = short] of [
 
     const skip = !disturbed.includes(name) && longOnly;
     test(
-      'the same bits when a worker is killed with -9, and the coordinator too, and the run is resumed',
+      'gives the same weights after killing a worker and the coordinator, and resuming',
       { skip },
       async (t) => {
         const directory = join(await temporaryDirectory(t), 'run');
@@ -128,7 +128,7 @@ for (const [name, args, workerArgs, length = short] of [
   });
 }
 
-test('losses are named by phase: two phases of one network, and metrics of the same name, keep apart', async (t) => {
+test('losses and metrics are named by phase, so equal names do not collide', async (t) => {
   const run = await trainHere(t, { args: ['--recipe', file, '--steps', '2'] });
   const line = (await run.losses())[1]!;
   assert.deepEqual(Object.keys(line['loss'] as object), ['first', 'second', 'generator']);

@@ -13,7 +13,7 @@ for (const [name, bin] of Object.entries({
   worker: 'worker.js',
   tensorflow: 'lockstep-native.js',
 }))
-  test(`${bin} looks for a file that the build writes`, () => {
+  test(`the launcher ${bin} points to a file that the build writes`, () => {
     const folder = join(root, 'packages', name, 'bin');
     const [, program] =
       /new URL\('(\.\.\/dist\/[^']+)'/.exec(readFileSync(join(folder, bin), 'utf8')) ?? [];

@@ -13,17 +13,19 @@ import * as units from '@grafana/grafana-foundation-sdk/units';
 import { dashboards, drawn, rules, selectors, shown, syntaxErrors } from '../monitoring/sources.ts';
 import { unanswered } from '../monitoring/watched-run.ts';
 
-test('the committed dashboards are those of the source; if not: npm run dashboards', () => {
-  assert.deepEqual(dashboards.map(({ file }) => file).toSorted(), [
-    'fleet.json',
-    'runbook.json',
-    'training.json',
-  ]);
-  for (const { path, text } of generated()) assert.equal(readFileSync(path, 'utf8'), text, path);
+describe('Grafana dashboards', () => {
+  test('the committed dashboards are up to date (npm run dashboards)', () => {
+    assert.deepEqual(dashboards.map(({ file }) => file).toSorted(), [
+      'fleet.json',
+      'runbook.json',
+      'training.json',
+    ]);
+    for (const { path, text } of generated()) assert.equal(readFileSync(path, 'utf8'), text, path);
+  });
 });
 
 describe("the rules of Grafana's dashboard linter", () => {
-  test('dashboards have a stable uid, no id, cannot be edited, and lead to each other', () => {
+  test('dashboards have a stable uid, no id, are read-only and link to each other', () => {
     const uids = dashboards.map(({ uid }) => uid);
     assert.deepEqual(uids.toSorted(), ['lockstep-fleet', 'lockstep-runbook', 'lockstep-training']);
     for (const { id, uid, editable, links } of dashboards) {
@@ -53,7 +55,7 @@ describe("the rules of Grafana's dashboard linter", () => {
     }
   });
 
-  test('a panel that is repeated has a row to itself, and selects by a variable that has all its values at first', () => {
+  test('a repeated panel has its own row, and its variable defaults to all values', () => {
     for (const { panels, templating } of dashboards)
       for (const { title, repeat, gridPos, targets = [] } of panels.filter(
         (panel) => panel.repeat !== undefined,
@@ -72,7 +74,7 @@ describe("the rules of Grafana's dashboard linter", () => {
       }
   });
 
-  test('every panel has a title, a description and a unit, and asks the data source that was chosen', () => {
+  test('every panel has a title, description and unit, and uses the selected data source', () => {
     const known = new Set(Object.values(units).map(String));
     assert.ok(drawn.length > 20);
     for (const { where, title, description = '', datasource, fieldConfig, targets = [] } of drawn) {
@@ -112,14 +114,14 @@ describe("the rules of Grafana's dashboard linter", () => {
     }
   });
 
-  test('rates are taken over an interval that Grafana fits to the scrapes', () => {
+  test("rates use Grafana's interval variables, not fixed windows", () => {
     for (const { where, expr } of shown) {
       for (const [, interval] of expr.matchAll(/\[([^\]]*)\]/g))
         assert.match(interval!, /^\$__(rate_interval|range)$/, where);
     }
   });
 
-  test('what breaks these rules would be found', () => {
+  test('the lint helpers detect invalid PromQL and missing selectors', () => {
     assert.notDeepEqual(syntaxErrors('sum by (le (rate(x[$__rate_interval]))'), []);
     assert.deepEqual(
       selectors('rate(a_total{job=~"$job"}[$__rate_interval]) / on (run_id) group_left () b'),
@@ -131,37 +133,39 @@ describe("the rules of Grafana's dashboard linter", () => {
   });
 });
 
-test("no panel leaves its colours to Grafana's defaults, which have red", () => {
-  for (const { where, type, fieldConfig, options } of drawn) {
-    const { color, thresholds } = fieldConfig!.defaults;
-    if (type === 'heatmap') assert.equal(options?.color?.scheme, 'Blues', where);
-    else if (type !== 'table')
-      assert.match(color?.mode ?? '', /^(fixed|shades|thresholds)$/, where);
-    if (JSON.stringify(fieldConfig).includes('"mode":"thresholds"'))
-      assert.ok(thresholds !== undefined, where);
-  }
-});
-
-test('variables for which panels are repeated come from queries, whose results no browser keeps', () => {
-  for (const { panels, templating } of dashboards)
-    for (const { title, repeat } of panels.filter((panel) => panel.repeat !== undefined)) {
-      const { definition } = templating.list!.find(({ name }) => name === repeat)!;
-      assert.match(definition!, /^query_result\(/, title);
+describe('Grafana dashboards', () => {
+  test("no panel uses Grafana's default colours, which include red", () => {
+    for (const { where, type, fieldConfig, options } of drawn) {
+      const { color, thresholds } = fieldConfig!.defaults;
+      if (type === 'heatmap') assert.equal(options?.color?.scheme, 'Blues', where);
+      else if (type !== 'table')
+        assert.match(color?.mode ?? '', /^(fixed|shades|thresholds)$/, where);
+      if (JSON.stringify(fieldConfig).includes('"mode":"thresholds"'))
+        assert.ok(thresholds !== undefined, where);
     }
+  });
+
+  test('variables of repeated panels come from queries, which browsers do not cache', () => {
+    for (const { panels, templating } of dashboards)
+      for (const { title, repeat } of panels.filter((panel) => panel.repeat !== undefined)) {
+        const { definition } = templating.list!.find(({ name }) => name === repeat)!;
+        assert.match(definition!, /^query_result\(/, title);
+      }
+  });
+
+  test('panels that only some runs fill explain why they are empty', () => {
+    const optional = drawn.filter(({ where }) => unanswered.test(where));
+    assert.ok(optional.length > 5);
+    for (const { where, fieldConfig } of optional) assert.ok(fieldConfig?.defaults.noValue, where);
+  });
+
+  test('the shown run is kept out of the URL, so a reload resets it', () => {
+    const variables = dashboards.flatMap(({ templating }) => templating.list ?? []);
+    assert.equal(variables.find(({ name }) => name === 'shown_run')?.skipUrlSync, true);
+  });
 });
 
-test('panels that only some runs can fill say why they are empty', () => {
-  const optional = drawn.filter(({ where }) => unanswered.test(where));
-  assert.ok(optional.length > 5);
-  for (const { where, fieldConfig } of optional) assert.ok(fieldConfig?.defaults.noValue, where);
-});
-
-test("the run that is shown is not in the page's address, where it would outlive a reload", () => {
-  const variables = dashboards.flatMap(({ templating }) => templating.list ?? []);
-  assert.equal(variables.find(({ name }) => name === 'shown_run')?.skipUrlSync, true);
-});
-
-describe('metrics', () => {
+describe('dashboard metrics', () => {
   /**
    * Metrics that are not in our tables: Prometheus makes some itself; process metrics come from
    * prom-client, under fixed names.

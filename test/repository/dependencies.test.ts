@@ -12,7 +12,7 @@ type Manifest = Readonly<Record<string, Readonly<Record<string, unknown>> | stri
 const read = (folder: string): Manifest =>
   JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8')) as Manifest;
 
-test('the package of all needs what its parts need, and has their version', () => {
+test('the root package has the dependencies and the version of its workspaces', () => {
   const whole = read('.');
   const parts = ['shared', 'data', 'models', 'tensorflow', 'outputs', 'coordinator', 'worker'].map(
     (name) => read(`packages/${name}`),

@@ -48,7 +48,7 @@ function shardsOf(command: string): number {
   );
 }
 
-test('every documented command has work for all of its workers', () => {
+test('every documented command has enough shards for all of its workers', () => {
   const commands = files.flatMap((file) =>
     readFileSync(join(root, file), 'utf8')
       .split('\n')

@@ -10,7 +10,7 @@ import { root } from '../support/harness.ts';
 
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-test('--data in a command names what exists, or a placeholder in capitals', () => {
+test('--data in documented commands names an existing path or a placeholder', () => {
   const made = [...read('examples/data.mjs').matchAll(/ path: '(.+?)',\s+make: /g)].map(
     (match) => match[1]!,
   );

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { builtInRecipe, defaultRecipes } from '@lockstep/models';
 import { root } from '../support/harness.ts';
 import { findTables, readPage, type Table } from './markdown.ts';
@@ -52,100 +52,104 @@ function checkConclusion(page: string, text: string, holds: boolean): void {
   assert.ok(holds, `${page} says '${text}', which the measurements contradict`);
 }
 
-test("the README's images per second are those of the benchmark", () => {
-  const [rates] = readResults('main-job');
-  const readRow = (row: RegExp): string[] =>
-    ['1 worker', '2 workers', '4 workers'].flatMap((column) => readFigures(rates, row, column));
-  checkQuote('README.md', '`tensorflow` | # | # | # |', readRow(/^Lockstep tensorflow$/));
-  checkQuote('README.md', 'over Gloo | # | # | # |', readRow(/^PyTorch DDP$/));
-});
+describe('figures in the docs', () => {
+  test("the README's images per second match the benchmark", () => {
+    const [rates] = readResults('main-job');
+    const readRow = (row: RegExp): string[] =>
+      ['1 worker', '2 workers', '4 workers'].flatMap((column) => readFigures(rates, row, column));
+    checkQuote('README.md', '`tensorflow` | # | # | # |', readRow(/^Lockstep tensorflow$/));
+    checkQuote('README.md', 'over Gloo | # | # | # |', readRow(/^PyTorch DDP$/));
+  });
 
-test('the ratios to PyTorch are those of the benchmarks', () => {
-  const lockstep = /^Lockstep tensorflow$/;
-  const readRatios = (benchmark: string): string[] =>
-    ['1 worker', '2 workers'].flatMap((column) =>
-      readFigures(readResults(benchmark)[1], lockstep, column),
+  test('the ratios to PyTorch match the benchmarks', () => {
+    const lockstep = /^Lockstep tensorflow$/;
+    const readRatios = (benchmark: string): string[] =>
+      ['1 worker', '2 workers'].flatMap((column) =>
+        readFigures(readResults(benchmark)[1], lockstep, column),
+      );
+    const [gan, privacy, otherGans, diffusion] = [
+      readRatios('main-job'),
+      readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
+      ['training-dcgan', 'training-stylegan'].flatMap(readRatios),
+      readRatios('training-pictures-32'),
+    ].map((ratios) => Math.min(...ratios.map(Number)));
+    checkConclusion('README.md', 'the default GAN trains faster', gan! > 1);
+    checkConclusion(benchmarks, 'about as fast as Opacus', privacy! >= 0.9);
+    checkConclusion('README.md', 'So do [DCGAN and StyleGAN]', otherGans! > 1);
+    checkConclusion('README.md', 'up to a fifth slower', diffusion! >= 0.8 && diffusion! < 1);
+    const areLevel = ['main-job', 'training-dcgan', 'training-stylegan']
+      .map((benchmark) => readNumber(readResults(benchmark)[1], /all cores$/, '1 worker'))
+      .every((ratio) => Math.abs(ratio - 1) < 0.15);
+    checkConclusion('README.md', 'the GANs are about level', areLevel);
+  });
+
+  test('the GPU predictions match the benchmarks', () => {
+    const [, gan] = readResults('gpu-conv-gan');
+    const speedUps = [/4 GPUs, star$/, /4 GPUs$/].flatMap((row) =>
+      readFigures(gan, row, 'speed-up'),
     );
-  const [gan, privacy, otherGans, diffusion] = [
-    readRatios('main-job'),
-    readFigures(readResults('privacy')[0], lockstep, "times the faster Opacus's"),
-    ['training-dcgan', 'training-stylegan'].flatMap(readRatios),
-    readRatios('training-pictures-32'),
-  ].map((ratios) => Math.min(...ratios.map(Number)));
-  checkConclusion('README.md', 'the default GAN trains faster', gan! > 1);
-  checkConclusion(benchmarks, 'about as fast as Opacus', privacy! >= 0.9);
-  checkConclusion('README.md', 'So do [DCGAN and StyleGAN]', otherGans! > 1);
-  checkConclusion('README.md', 'up to a fifth slower', diffusion! >= 0.8 && diffusion! < 1);
-  const areLevel = ['main-job', 'training-dcgan', 'training-stylegan']
-    .map((benchmark) => readNumber(readResults(benchmark)[1], /all cores$/, '1 worker'))
-    .every((ratio) => Math.abs(ratio - 1) < 0.15);
-  checkConclusion('README.md', 'the GANs are about level', areLevel);
-});
+    checkQuote('README.md', 'at # times one, or # with `--topology mesh`', speedUps);
 
-test('the predictions for GPUs are those of the benchmarks', () => {
-  const [, gan] = readResults('gpu-conv-gan');
-  const speedUps = [/4 GPUs, star$/, /4 GPUs$/].flatMap((row) => readFigures(gan, row, 'speed-up'));
-  checkQuote('README.md', 'at # times one, or # with `--topology mesh`', speedUps);
+    const { batchSize, epochs } = builtInRecipe(defaultRecipes.mnist).onGpu!;
+    const runMs = ((epochs! * 60_000) / batchSize) * readNumber(gan, /1 GPU$/, 'a step, ms');
+    checkConclusion('README.md', 'three minutes on one A100', Math.round(runMs / 60_000) === 3);
 
-  const { batchSize, epochs } = builtInRecipe(defaultRecipes.mnist).onGpu!;
-  const runMs = ((epochs! * 60_000) / batchSize) * readNumber(gan, /1 GPU$/, 'a step, ms');
-  checkConclusion('README.md', 'three minutes on one A100', Math.round(runMs / 60_000) === 3);
-
-  const [, others] = readResults('gpu');
-  checkConclusion(
-    benchmarks,
-    'GPT-2 gains more than a diffusion model',
-    readNumber(others, /^gpt2.*4 GPUs$/, 'speed-up') >
-      readNumber(others, /^pictures.*4 GPUs$/, 'speed-up'),
-  );
-  const dense = readFigures(others, /^gan,.*4 GPUs/, 'speed-up').map(Number);
-  checkConclusion(benchmarks, '`gan` is slower on four than on one', Math.max(...dense) < 1);
-
-  const [, llama] = readResults('gpu-llama');
-  for (const size of ['1b', '8b']) {
-    const graph = new RegExp(`^${size},`);
-    const xla = new RegExp(`^${size}-xla,`);
-    const stepMs = readNumber(llama, graph, 'a step, ms');
+    const [, others] = readResults('gpu');
     checkConclusion(
       benchmarks,
-      'less time than PEFT, and less again with `--execution xla`',
-      stepMs < readNumber(llama, graph, 'PyTorch, ms') &&
-        readNumber(llama, xla, 'a step, ms') < stepMs,
+      'GPT-2 gains more than a diffusion model',
+      readNumber(others, /^gpt2.*4 GPUs$/, 'speed-up') >
+        readNumber(others, /^pictures.*4 GPUs$/, 'speed-up'),
     );
-  }
-});
+    const dense = readFigures(others, /^gan,.*4 GPUs/, 'speed-up').map(Number);
+    checkConclusion(benchmarks, '`gan` is slower on four than on one', Math.max(...dense) < 1);
 
-test('the conclusions about links, slow workers and large networks hold', () => {
-  const [steps] = readResults('links-steps-100');
-  const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
-    readNumber(steps, row, '2 workers'),
-  );
-  checkQuote('README.md', 'float32 takes # times as long', [(own! / peer!).toFixed(2)]);
+    const [, llama] = readResults('gpu-llama');
+    for (const size of ['1b', '8b']) {
+      const graph = new RegExp(`^${size},`);
+      const xla = new RegExp(`^${size}-xla,`);
+      const stepMs = readNumber(llama, graph, 'a step, ms');
+      checkConclusion(
+        benchmarks,
+        'less time than PEFT, and less again with `--execution xla`',
+        stepMs < readNumber(llama, graph, 'PyTorch, ms') &&
+          readNumber(llama, xla, 'a step, ms') < stepMs,
+      );
+    }
+  });
 
-  // Without one of four workers, a step takes 4 / 3 as long.
-  const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
-  checkConclusion(benchmarks, 'little more than its own share', Math.max(...slowed) < 1.55);
+  test('claims about links, slow workers and large networks match the benchmarks', () => {
+    const [steps] = readResults('links-steps-100');
+    const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
+      readNumber(steps, row, '2 workers'),
+    );
+    checkQuote('README.md', 'float32 takes # times as long', [(own! / peer!).toFixed(2)]);
 
-  const [rounds] = readResults('large');
-  for (const size of ['100 MB', '1 GB']) {
-    const readRound = (row: string): number =>
-      readNumber(rounds, new RegExp(`^${size}, ${row}$`), 'a round');
+    // Without one of four workers, a step takes 4 / 3 as long.
+    const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
+    checkConclusion(benchmarks, 'little more than its own share', Math.max(...slowed) < 1.55);
+
+    const [rounds] = readResults('large');
+    for (const size of ['100 MB', '1 GB']) {
+      const readRound = (row: string): number =>
+        readNumber(rounds, new RegExp(`^${size}, ${row}$`), 'a round');
+      checkConclusion(
+        benchmarks,
+        'faster in a star than by DDP',
+        readRound('shm, star') < readRound('PyTorch DDP over Gloo'),
+      );
+    }
+  });
+
+  test('the default recipe has the best score on digits', () => {
+    const [scores] = readResults('quality');
+    const distances = readFigures(scores, /./, 'Frechet distance').map(Number);
+    // The first row is that of real digits.
+    const [best] = scores!.rows[distances.indexOf(Math.min(...distances.slice(1)), 1)]!;
     checkConclusion(
       benchmarks,
-      'faster in a star than by DDP',
-      readRound('shm, star') < readRound('PyTorch DDP over Gloo'),
+      `\`${best}\`, the default, comes closest`,
+      best === defaultRecipes.mnist,
     );
-  }
-});
-
-test('the default recipe has the best score on digits', () => {
-  const [scores] = readResults('quality');
-  const distances = readFigures(scores, /./, 'Frechet distance').map(Number);
-  // The first row is that of real digits.
-  const [best] = scores!.rows[distances.indexOf(Math.min(...distances.slice(1)), 1)]!;
-  checkConclusion(
-    benchmarks,
-    `\`${best}\`, the default, comes closest`,
-    best === defaultRecipes.mnist,
-  );
+  });
 });

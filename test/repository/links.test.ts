@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { portablePath } from '@lockstep/shared';
 
@@ -18,71 +18,73 @@ const listed = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z
 });
 const documents = listed.split('\0').filter((path) => path !== '' && existsSync(join(root, path)));
 
-test('links of documents lead to files, and anchors to headings', () => {
-  const broken = documents.flatMap((document) =>
-    linksIn(read(document))
-      .filter((link) => !leadsSomewhere(document, link))
-      .map((link) => `${document}: ${link}`),
-  );
-  assert.deepEqual(broken, []);
-});
+describe('links in the docs', () => {
+  test('links lead to existing files and headings', () => {
+    const broken = documents.flatMap((document) =>
+      linksIn(read(document))
+        .filter((link) => !leadsSomewhere(document, link))
+        .map((link) => `${document}: ${link}`),
+    );
+    assert.deepEqual(broken, []);
+  });
 
-test('paths of the project in backticks exist', () => {
-  const missing = documents.flatMap((document) =>
-    pathsIn(read(document))
-      .filter((path) => !existsSync(join(root, path)))
-      .map((path) => `${document}: ${path}`),
-  );
-  assert.deepEqual(missing, []);
-});
+  test('project paths in backticks exist', () => {
+    const missing = documents.flatMap((document) =>
+      pathsIn(read(document))
+        .filter((path) => !existsSync(join(root, path)))
+        .map((path) => `${document}: ${path}`),
+    );
+    assert.deepEqual(missing, []);
+  });
 
-test('files that comments of the sources name exist', () => {
-  const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z'], {
-    cwd: root,
-    encoding: 'utf8',
-  }).split('\0');
-  const sources = files.filter(
-    (file) =>
-      /^(packages|test|bench|scripts|deploy)\/.*\.m?ts$/.test(file) && existsSync(join(root, file)),
-  );
-  const missing = sources.flatMap((source) =>
-    filesIn(read(source))
-      .filter(
-        (name) =>
-          !files.some((file) => `/${file}`.endsWith(`/${name}`) && existsSync(join(root, file))),
-      )
-      .map((name) => `${source}: ${name}`),
-  );
-  assert.deepEqual(missing, []);
-});
+  test('files named in source comments exist', () => {
+    const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard', '-z'], {
+      cwd: root,
+      encoding: 'utf8',
+    }).split('\0');
+    const sources = files.filter(
+      (file) =>
+        /^(packages|test|bench|scripts|deploy)\/.*\.m?ts$/.test(file) &&
+        existsSync(join(root, file)),
+    );
+    const missing = sources.flatMap((source) =>
+      filesIn(read(source))
+        .filter(
+          (name) =>
+            !files.some((file) => `/${file}`.endsWith(`/${name}`) && existsSync(join(root, file))),
+        )
+        .map((name) => `${source}: ${name}`),
+    );
+    assert.deepEqual(missing, []);
+  });
 
-test('the index of decisions lists every page, once', () => {
-  const pages = readdirSync(join(root, 'docs/decisions')).filter((name) => name !== 'README.md');
-  const index = linksIn(read('docs/decisions/README.md')).filter((link) => !link.includes('/'));
-  assert.deepEqual(index.toSorted(), pages.toSorted());
-});
+  test('the index of decisions lists every page, once', () => {
+    const pages = readdirSync(join(root, 'docs/decisions')).filter((name) => name !== 'README.md');
+    const index = linksIn(read('docs/decisions/README.md')).filter((link) => !link.includes('/'));
+    assert.deepEqual(index.toSorted(), pages.toSorted());
+  });
 
-test('nothing is left that was to be filled in', () => {
-  assert.deepEqual(
-    documents.filter((document) => /^[A-Z]+(_[A-Z]+)+$|\bTODO\b/m.test(prose(read(document)))),
-    [],
-  );
-});
+  test('no placeholder or TODO is left', () => {
+    assert.deepEqual(
+      documents.filter((document) => /^[A-Z]+(_[A-Z]+)+$|\bTODO\b/m.test(prose(read(document)))),
+      [],
+    );
+  });
 
-test('broken links, anchors and paths are found', () => {
-  assert.deepEqual(
-    linksIn('[a](b.md) ![c](d.png) [`e`](https://x) [f](g.md#h "title")\n\n    [code](i)\n'),
-    ['b.md', 'd.png', 'g.md#h'],
-  );
-  assert.equal(leadsSomewhere('docs/start/install.md', '../../README.md#speed'), true);
-  for (const link of ['../../README.md#no-such-heading', 'no-such-file.md', '#no-such-heading']) {
-    assert.equal(leadsSomewhere('docs/start/install.md', link), false, link);
-  }
-  assert.deepEqual(pathsIn('`test/x.ts` `node scripts/y.mjs --flag` `src/z.ts` `data/src/media`'), [
-    'test/x.ts',
-    'scripts/y.mjs',
-    'packages/data/src/media',
-  ]);
+  test('the checker detects broken links, anchors and paths', () => {
+    assert.deepEqual(
+      linksIn('[a](b.md) ![c](d.png) [`e`](https://x) [f](g.md#h "title")\n\n    [code](i)\n'),
+      ['b.md', 'd.png', 'g.md#h'],
+    );
+    assert.equal(leadsSomewhere('docs/start/install.md', '../../README.md#speed'), true);
+    for (const link of ['../../README.md#no-such-heading', 'no-such-file.md', '#no-such-heading']) {
+      assert.equal(leadsSomewhere('docs/start/install.md', link), false, link);
+    }
+    assert.deepEqual(
+      pathsIn('`test/x.ts` `node scripts/y.mjs --flag` `src/z.ts` `data/src/media`'),
+      ['test/x.ts', 'scripts/y.mjs', 'packages/data/src/media'],
+    );
+  });
 });
 
 function read(document: string): string {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import * as coordinator from '@lockstep/coordinator';
 import { builtInRecipe, recipeNames, defaultRecipes } from '@lockstep/models';
 import { flagOf, type OptionSpec } from '@lockstep/shared';
@@ -34,66 +34,68 @@ function assertSameNames(listed: readonly string[], actual: readonly string[]): 
   assert.deepEqual(listed.toSorted(), actual.toSorted());
 }
 
-test(`${recipes} lists every built-in recipe, and marks the default`, () => {
-  const table = readTable(recipes, 'Built-in recipes');
-  assertSameNames(listNames(table), recipeNames);
-  const rows = table.rows.filter(([first]) => first?.includes('the default'));
-  assertSameNames(listNames({ ...table, rows }), [defaultRecipes.mnist]);
-});
+describe('lists in the docs', () => {
+  test(`${recipes} lists every built-in recipe, and marks the default`, () => {
+    const table = readTable(recipes, 'Built-in recipes');
+    assertSameNames(listNames(table), recipeNames);
+    const rows = table.rows.filter(([first]) => first?.includes('the default'));
+    assertSameNames(listNames({ ...table, rows }), [defaultRecipes.mnist]);
+  });
 
-test(`${recipes} lists every optimizer`, () => {
-  assertSameNames(
-    listNames(readTable(recipes, 'Optimizers')),
-    optimizer.options.map(({ shape }) => shape.kind.value),
-  );
-});
-
-test('docs/guides/gpus.md gives the batch sizes of the recipes', () => {
-  // The batch of `llama` follows from its base and its data.
-  const rows = readTable('docs/guides/gpus.md', 'Defaults on GPUs').rows.filter(
-    ([first]) => !first?.includes('`llama`'),
-  );
-  assert.ok(rows.length > 5);
-  for (const [names = '', ...cells] of rows) {
-    const listed = cells.slice(0, 2).map((cell) => Number.parseInt(cell.replace(',', ''), 10));
-    for (const name of findCodeSpans(names)) {
-      const { batchSize, onGpu } = builtInRecipe(name);
-      assert.deepEqual(listed, [batchSize, onGpu?.batchSize], name);
-    }
-  }
-});
-
-test('docs/guides/failures.md lists every option that a resume cannot change', () => {
-  const lines = readSection('docs/guides/failures.md', 'What may change').match(/^- .*/gm) ?? [];
-  const isShown = (name: keyof typeof optionTable): boolean =>
-    (optionTable[name] as OptionSpec).isHidden !== true;
-  assertSameNames(lines.flatMap(findCodeSpans), fixedOptions.filter(isShown).map(flagOf));
-});
-
-test('docs/reference/upgrading.md lists every export', () => {
-  const table = readTable('docs/reference/upgrading.md', 'What stays the same');
-  assertSameNames(listNamesInRow(table, 'exports of'), Object.keys(coordinator));
-});
-
-test('docs/guides/own-model.md offers only imports that a recipe gets', () => {
-  const table = readTable('docs/guides/own-model.md', 'The file');
-  const listed = listNamesInRow(table, 'import from `lockstep`');
-  assert.deepEqual(
-    listed.filter((name) => !(name in authoring)),
-    ['tf'],
-  );
-});
-
-test("each package's README describes all of its folders", () => {
-  for (const name of readdirSync(join(root, 'packages'))) {
-    const files = readdirSync(join(root, 'packages', name, 'src'), {
-      recursive: true,
-      encoding: 'utf8',
-    });
-    const folders = files.flatMap((file) => /^([^/\\]+)[/\\].*\.ts$/.exec(file)?.[1] ?? []);
+  test(`${recipes} lists every optimizer`, () => {
     assertSameNames(
-      listNames(readTable(`packages/${name}/README.md`, 'Source folders')),
-      [...new Set(folders)].map((folder) => `${folder}/`),
+      listNames(readTable(recipes, 'Optimizers')),
+      optimizer.options.map(({ shape }) => shape.kind.value),
     );
-  }
+  });
+
+  test('docs/guides/gpus.md gives the batch sizes of the recipes', () => {
+    // The batch of `llama` follows from its base and its data.
+    const rows = readTable('docs/guides/gpus.md', 'Defaults on GPUs').rows.filter(
+      ([first]) => !first?.includes('`llama`'),
+    );
+    assert.ok(rows.length > 5);
+    for (const [names = '', ...cells] of rows) {
+      const listed = cells.slice(0, 2).map((cell) => Number.parseInt(cell.replace(',', ''), 10));
+      for (const name of findCodeSpans(names)) {
+        const { batchSize, onGpu } = builtInRecipe(name);
+        assert.deepEqual(listed, [batchSize, onGpu?.batchSize], name);
+      }
+    }
+  });
+
+  test('docs/guides/failures.md lists every option that a resume cannot change', () => {
+    const lines = readSection('docs/guides/failures.md', 'What may change').match(/^- .*/gm) ?? [];
+    const isShown = (name: keyof typeof optionTable): boolean =>
+      (optionTable[name] as OptionSpec).isHidden !== true;
+    assertSameNames(lines.flatMap(findCodeSpans), fixedOptions.filter(isShown).map(flagOf));
+  });
+
+  test('docs/reference/upgrading.md lists every export', () => {
+    const table = readTable('docs/reference/upgrading.md', 'What stays the same');
+    assertSameNames(listNamesInRow(table, 'exports of'), Object.keys(coordinator));
+  });
+
+  test('docs/guides/own-model.md offers only imports that a recipe gets', () => {
+    const table = readTable('docs/guides/own-model.md', 'The file');
+    const listed = listNamesInRow(table, 'import from `lockstep`');
+    assert.deepEqual(
+      listed.filter((name) => !(name in authoring)),
+      ['tf'],
+    );
+  });
+
+  test("each package's README describes all of its folders", () => {
+    for (const name of readdirSync(join(root, 'packages'))) {
+      const files = readdirSync(join(root, 'packages', name, 'src'), {
+        recursive: true,
+        encoding: 'utf8',
+      });
+      const folders = files.flatMap((file) => /^([^/\\]+)[/\\].*\.ts$/.exec(file)?.[1] ?? []);
+      assertSameNames(
+        listNames(readTable(`packages/${name}/README.md`, 'Source folders')),
+        [...new Set(folders)].map((folder) => `${folder}/`),
+      );
+    }
+  });
 });

@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { MetricDeclaration } from '@lockstep/shared';
 import { documentMetrics, tables } from './metrics-document.ts';
 
@@ -12,37 +12,39 @@ const declarations: readonly MetricDeclaration[] = Object.values(tables).flatMap
   Object.values(table),
 );
 
-test('docs/reference/metrics.md is what the tables say (UPDATE_GOLDEN=1 rewrites it)', () => {
-  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(file, documentMetrics());
-  assert.equal(readFileSync(file, 'utf8'), documentMetrics());
-});
+describe('Prometheus metrics', () => {
+  test('docs/reference/metrics.md is up to date (UPDATE_GOLDEN=1 rewrites it)', () => {
+    if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(file, documentMetrics());
+    assert.equal(readFileSync(file, 'utf8'), documentMetrics());
+  });
 
-test('the rules of names hold', () => {
-  for (const { type, name, help, buckets } of declarations) {
-    assert.match(name, /^lockstep_[a-z]+(_[a-z]+)*$/);
-    assert.equal(name.endsWith('_total'), type === 'counter', `${name}: _total is for counters`);
-    assert.equal(
-      type === 'histogram',
-      buckets !== undefined,
-      `${name}: buckets are for histograms`,
-    );
-    assert.doesNotMatch(
-      name,
-      /milliseconds|_ms\b|kilobytes|megabytes|percent/,
-      `${name}: base units`,
-    );
-    if (type === 'histogram') assert.match(name, /_seconds$/);
-    assert.match(help, /^[A-Z].*\.$/, `${name}: help is a sentence`);
-  }
-  assert.equal(new Set(declarations.map(({ name }) => name)).size, declarations.length);
-});
+  test('names follow the Prometheus naming conventions', () => {
+    for (const { type, name, help, buckets } of declarations) {
+      assert.match(name, /^lockstep_[a-z]+(_[a-z]+)*$/);
+      assert.equal(name.endsWith('_total'), type === 'counter', `${name}: _total is for counters`);
+      assert.equal(
+        type === 'histogram',
+        buckets !== undefined,
+        `${name}: buckets are for histograms`,
+      );
+      assert.doesNotMatch(
+        name,
+        /milliseconds|_ms\b|kilobytes|megabytes|percent/,
+        `${name}: base units`,
+      );
+      if (type === 'histogram') assert.match(name, /_seconds$/);
+      assert.match(help, /^[A-Z].*\.$/, `${name}: help is a sentence`);
+    }
+    assert.equal(new Set(declarations.map(({ name }) => name)).size, declarations.length);
+  });
 
-test('buckets ascend', () => {
-  for (const { name, buckets = [] } of declarations) {
-    assert.deepEqual(
-      [...buckets],
-      [...new Set(buckets)].sort((a, b) => a - b),
-      name,
-    );
-  }
+  test('histogram buckets are in ascending order', () => {
+    for (const { name, buckets = [] } of declarations) {
+      assert.deepEqual(
+        [...buckets],
+        [...new Set(buckets)].sort((a, b) => a - b),
+        name,
+      );
+    }
+  });
 });

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { root, temporaryDirectory } from '../support/harness.ts';
 import { until } from '../support/processes.ts';
 
@@ -29,16 +29,18 @@ function relayed(done: string) {
   return { output: child.stdout, exited: once(child, 'exit') };
 }
 
-test('a reader that begins after the command has ended gets all output, and its status', async (t) => {
-  const done = join(await temporaryDirectory(t), 'done');
-  const { output, exited } = relayed(done);
-  await until('the end of the command', async () => existsSync(done));
-  assert.equal((await text(output)).length, length + 1);
-  assert.deepEqual(await exited, [7, null]);
-});
+describe('CI output relay', () => {
+  test('a late reader gets all output and the exit status', async (t) => {
+    const done = join(await temporaryDirectory(t), 'done');
+    const { output, exited } = relayed(done);
+    await until('the end of the command', async () => existsSync(done));
+    assert.equal((await text(output)).length, length + 1);
+    assert.deepEqual(await exited, [7, null]);
+  });
 
-test('a reader that has gone does not change the status', async (t) => {
-  const { output, exited } = relayed(join(await temporaryDirectory(t), 'done'));
-  output.destroy();
-  assert.deepEqual(await exited, [7, null]);
+  test('a reader that exits early does not change the exit status', async (t) => {
+    const { output, exited } = relayed(join(await temporaryDirectory(t), 'done'));
+    output.destroy();
+    assert.deepEqual(await exited, [7, null]);
+  });
 });

@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { portablePath } from '@lockstep/shared';
 
@@ -101,43 +101,6 @@ function upward(floors: readonly string[], imports: readonly Import[]): Import[]
 const shown = (imports: readonly Import[]): string =>
   imports.map(({ from, to }) => `${from} imports ${to}`).join('; ');
 
-for (const [name, floors] of Object.entries(rooms)) {
-  test(`${name}: every room imports only from those below it`, () => {
-    const imports = importsOf(name).filter(({ to }) => !to.startsWith('..'));
-    assert.ok(imports.length > 20, 'imports were found');
-    const found = [
-      ...new Set(
-        sourcesOf(name)
-          .filter((file) => !isEntry(file))
-          .map(roomOf),
-      ),
-    ];
-    assert.deepEqual(found.toSorted(), floors.toSorted(), 'rooms');
-    const between = imports.filter(({ from }) => !isEntry(from));
-    assert.equal(shown(upward(floors, between)), '');
-  });
-}
-
-test('no stage of planning/ imports another', () => {
-  const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'planning');
-  const ofStages = imports.filter(({ to }) => to.startsWith('planning/stages/'));
-  assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['planning/plan-run.ts']);
-});
-
-test('training loads no code that exports or predicts', () => {
-  const isForTrained = (file: string): boolean => ['export', 'predict'].includes(roomOf(file));
-  const fromEntries = importsOf('outputs').filter(({ from }) => isEntry(from));
-  assert.equal(shown(fromEntries.filter(({ to }) => isForTrained(to))), '');
-  const importers = programs.flatMap((name) =>
-    sourcesOf(name)
-      .filter((file) =>
-        readFileSync(join(packages, name, 'src', file), 'utf8').includes("'@lockstep/outputs/"),
-      )
-      .map((file) => `${name}/${roomOf(file)}`),
-  );
-  assert.deepEqual(new Set(importers), new Set(['coordinator/commands', 'coordinator/index.ts']));
-});
-
 const isGuess = (file: string): boolean => /(^|\/)infer-[^/]+$/.test(file);
 const isLegacy = (file: string): boolean => roomOf(file) === 'legacy';
 
@@ -152,54 +115,96 @@ const guessesReached = (imports: readonly Import[]): Import[] =>
     return isLegacy(to) || (isGuess(to) && !mayGuess);
   });
 
-test("no reader of data imports a guess or a former release's rule", () => {
-  const imports = importsOf('data');
-  assert.ok(imports.filter(({ to }) => isGuess(to)).length > 20, 'guesses were found');
-  assert.equal(shown(guessesReached(imports)), '');
-  const wrong = [
-    { from: 'layouts/layout.ts', to: 'layouts/infer-labels.ts' },
-    { from: 'layouts/infer-labels.ts', to: 'legacy/stored-data.ts' },
-  ];
-  assert.deepEqual(guessesReached(wrong), wrong);
-});
+describe('import layering', () => {
+  for (const [name, floors] of Object.entries(rooms)) {
+    test(`${name}: every folder imports only from lower layers`, () => {
+      const imports = importsOf(name).filter(({ to }) => !to.startsWith('..'));
+      assert.ok(imports.length > 20, 'imports were found');
+      const found = [
+        ...new Set(
+          sourcesOf(name)
+            .filter((file) => !isEntry(file))
+            .map(roomOf),
+        ),
+      ];
+      assert.deepEqual(found.toSorted(), floors.toSorted(), 'rooms');
+      const between = imports.filter(({ from }) => !isEntry(from));
+      assert.equal(shown(upward(floors, between)), '');
+    });
+  }
 
-test('an import that runs upwards is found, and named', () => {
-  const imports = [
-    { from: 'a/x.ts', to: 'b/x.ts' },
-    { from: 'a/x.ts', to: 'a/deep/y.ts' },
-    { from: 'b/x.ts', to: 'a/x.ts' },
-    { from: 'b/x.ts', to: 'main.ts' },
-  ];
-  assert.equal(shown(upward(['a', 'b'], imports)), 'b/x.ts imports a/x.ts; b/x.ts imports main.ts');
-});
+  test('no stage of planning/ imports another', () => {
+    const imports = importsOf('coordinator').filter(({ from }) => roomOf(from) === 'planning');
+    const ofStages = imports.filter(({ to }) => to.startsWith('planning/stages/'));
+    assert.deepEqual([...new Set(ofStages.map(({ from }) => from))], ['planning/plan-run.ts']);
+  });
 
-test('what a module finds in the folder of its package is where bundles expect it: those modules lie one folder deep', () => {
-  for (const name of Object.keys(rooms).filter((each) => each !== 'tensorflow')) {
-    const finding = sourcesOf(name).filter((file) =>
-      /new URL\(['`]\.\.\/[^)]*import\.meta/.test(
+  test('training loads no code that exports or predicts', () => {
+    const isForTrained = (file: string): boolean => ['export', 'predict'].includes(roomOf(file));
+    const fromEntries = importsOf('outputs').filter(({ from }) => isEntry(from));
+    assert.equal(shown(fromEntries.filter(({ to }) => isForTrained(to))), '');
+    const importers = programs.flatMap((name) =>
+      sourcesOf(name)
+        .filter((file) =>
+          readFileSync(join(packages, name, 'src', file), 'utf8').includes("'@lockstep/outputs/"),
+        )
+        .map((file) => `${name}/${roomOf(file)}`),
+    );
+    assert.deepEqual(new Set(importers), new Set(['coordinator/commands', 'coordinator/index.ts']));
+  });
+
+  test('data readers import neither inference nor legacy code', () => {
+    const imports = importsOf('data');
+    assert.ok(imports.filter(({ to }) => isGuess(to)).length > 20, 'guesses were found');
+    assert.equal(shown(guessesReached(imports)), '');
+    const wrong = [
+      { from: 'layouts/layout.ts', to: 'layouts/infer-labels.ts' },
+      { from: 'layouts/infer-labels.ts', to: 'legacy/stored-data.ts' },
+    ];
+    assert.deepEqual(guessesReached(wrong), wrong);
+  });
+
+  test('the checker reports an import from a higher layer', () => {
+    const imports = [
+      { from: 'a/x.ts', to: 'b/x.ts' },
+      { from: 'a/x.ts', to: 'a/deep/y.ts' },
+      { from: 'b/x.ts', to: 'a/x.ts' },
+      { from: 'b/x.ts', to: 'main.ts' },
+    ];
+    assert.equal(
+      shown(upward(['a', 'b'], imports)),
+      'b/x.ts imports a/x.ts; b/x.ts imports main.ts',
+    );
+  });
+
+  test('modules that locate package files lie one folder deep, as bundles do', () => {
+    for (const name of Object.keys(rooms).filter((each) => each !== 'tensorflow')) {
+      const finding = sourcesOf(name).filter((file) =>
+        /new URL\(['`]\.\.\/[^)]*import\.meta/.test(
+          readFileSync(join(packages, name, 'src', file), 'utf8'),
+        ),
+      );
+      assert.deepEqual(
+        finding.filter((file) => file.split('/').length !== 2),
+        [],
+        name,
+      );
+    }
+  });
+
+  test('every helper program that a module starts is bundled with its package', () => {
+    const build = readFileSync(join(packages, '../scripts/build.mjs'), 'utf8');
+    for (const name of ['shared', 'models', ...programs]) {
+      const bundled = new RegExp(`^  ${name}: \\{([^}]*)\\}`, 'm').exec(build)![1]!;
+      const texts = sourcesOf(name).map((file) =>
         readFileSync(join(packages, name, 'src', file), 'utf8'),
-      ),
-    );
-    assert.deepEqual(
-      finding.filter((file) => file.split('/').length !== 2),
-      [],
-      name,
-    );
-  }
-});
-
-test('a program that a module starts beside itself is in the bundle of its package', () => {
-  const build = readFileSync(join(packages, '../scripts/build.mjs'), 'utf8');
-  for (const name of ['shared', 'models', ...programs]) {
-    const bundled = new RegExp(`^  ${name}: \\{([^}]*)\\}`, 'm').exec(build)![1]!;
-    const texts = sourcesOf(name).map((file) =>
-      readFileSync(join(packages, name, 'src', file), 'utf8'),
-    );
-    const started = texts.flatMap((text) =>
-      [...text.matchAll(/new URL\(\s*`([\w-]+)\$\{/g)].map((match) => match[1]!),
-    );
-    assert.ok(started.length > 0, name);
-    for (const program of started)
-      assert.match(bundled, new RegExp(`\\b${program}'?: `), `${program} of ${name}`);
-  }
+      );
+      const started = texts.flatMap((text) =>
+        [...text.matchAll(/new URL\(\s*`([\w-]+)\$\{/g)].map((match) => match[1]!),
+      );
+      assert.ok(started.length > 0, name);
+      for (const program of started)
+        assert.match(bundled, new RegExp(`\\b${program}'?: `), `${program} of ${name}`);
+    }
+  });
 });

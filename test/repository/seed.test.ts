@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 
-test('a property runs with the seed of the tests', () => {
+test('fast-check uses the seed in LOCKSTEP_FUZZ_SEED', () => {
   const { seed } = fc.check(fc.property(fc.nat(), () => true));
   assert.equal(seed, Number(process.env['LOCKSTEP_FUZZ_SEED'] ?? 1));
 });

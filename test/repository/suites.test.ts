@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import {
   findGroup,
   findSuite,
@@ -19,55 +19,59 @@ import { findTables, readSection } from './markdown.ts';
 const files = (await projectFiles()).filter((file) => /\.(test|spec)\.\w+$/.test(file));
 const suites = new Set(files.map(findSuite));
 
-test('every test file has a place and an ending by which the runner finds it', () => {
-  assert.deepEqual(
-    files.filter((file) => !testRoots.includes(file.split('/')[0]!) || !file.endsWith('.test.ts')),
-    [],
-  );
-});
+describe('test suites', () => {
+  test('the runner finds every test file by its folder and suffix', () => {
+    assert.deepEqual(
+      files.filter(
+        (file) => !testRoots.includes(file.split('/')[0]!) || !file.endsWith('.test.ts'),
+      ),
+      [],
+    );
+  });
 
-test('every suite and file that test/suites.ts names exists', () => {
-  assert.deepEqual(
-    [...quickSuites, ...sharingSuites].filter((name) => !suites.has(name)),
-    [],
-  );
-  assert.deepEqual(
-    [...Object.keys(slowFiles), ...sideFeatures].filter(
-      (path) => !files.some((file) => file.startsWith(path)),
-    ),
-    [],
-  );
-});
+  test('every suite and file that test/suites.ts names exists', () => {
+    assert.deepEqual(
+      [...quickSuites, ...sharingSuites].filter((name) => !suites.has(name)),
+      [],
+    );
+    assert.deepEqual(
+      [...Object.keys(slowFiles), ...sideFeatures].filter(
+        (path) => !files.some((file) => file.startsWith(path)),
+      ),
+      [],
+    );
+  });
 
-test('the ending of a test file decides which files share its process', () => {
-  const sharesWithFirst = (...paths: string[]) =>
-    paths.slice(1).map((path) => findGroup(path) === findGroup(paths[0]!));
-  const inData = (name: string) => `packages/data/src/${name}.test.ts`;
-  assert.deepEqual(sharesWithFirst(...['a', 'text/b', 'c.wasm', 'd.isolated'].map(inData)), [
-    true,
-    false,
-    false,
-  ]);
-  assert.deepEqual(sharesWithFirst(...['a.wasm', 'b.wasm'].map(inData)), [true]);
-  assert.deepEqual(sharesWithFirst(...['a.isolated', 'b.isolated'].map(inData)), [false]);
-  assert.deepEqual(sharesWithFirst(inData('a'), 'packages/worker/src/a.test.ts'), [false]);
-  assert.deepEqual(sharesWithFirst('test/faults/a.test.ts', 'test/faults/b.test.ts'), [false]);
-});
+  test("a test file's suffix decides which files share its process", () => {
+    const sharesWithFirst = (...paths: string[]) =>
+      paths.slice(1).map((path) => findGroup(path) === findGroup(paths[0]!));
+    const inData = (name: string) => `packages/data/src/${name}.test.ts`;
+    assert.deepEqual(sharesWithFirst(...['a', 'text/b', 'c.wasm', 'd.isolated'].map(inData)), [
+      true,
+      false,
+      false,
+    ]);
+    assert.deepEqual(sharesWithFirst(...['a.wasm', 'b.wasm'].map(inData)), [true]);
+    assert.deepEqual(sharesWithFirst(...['a.isolated', 'b.isolated'].map(inData)), [false]);
+    assert.deepEqual(sharesWithFirst(inData('a'), 'packages/worker/src/a.test.ts'), [false]);
+    assert.deepEqual(sharesWithFirst('test/faults/a.test.ts', 'test/faults/b.test.ts'), [false]);
+  });
 
-test('a file that shares its process leaves the tests of other files alone', () => {
-  const advise = (file: string): string[] => {
-    const source = readFileSync(join(root, file), 'utf8');
-    if (/^(before|beforeEach|afterEach)\(|^import .*support\/tensorflow\.ts/m.test(source))
-      return [`${file} has a top-level hook or loads TensorFlow: name it *.isolated.test.ts`];
-    if (/\bloadWasm\(/.test(source) && !file.endsWith('.wasm.test.ts'))
-      return [`${file} loads wasm: name it *.wasm.test.ts`];
-    return [];
-  };
-  assert.deepEqual(files.filter((file) => findGroup(file) !== file).flatMap(advise), []);
-});
+  test("a file that shares a process cannot affect other files' tests", () => {
+    const advise = (file: string): string[] => {
+      const source = readFileSync(join(root, file), 'utf8');
+      if (/^(before|beforeEach|afterEach)\(|^import .*support\/tensorflow\.ts/m.test(source))
+        return [`${file} has a top-level hook or loads TensorFlow: name it *.isolated.test.ts`];
+      if (/\bloadWasm\(/.test(source) && !file.endsWith('.wasm.test.ts'))
+        return [`${file} loads wasm: name it *.wasm.test.ts`];
+      return [];
+    };
+    assert.deepEqual(files.filter((file) => findGroup(file) !== file).flatMap(advise), []);
+  });
 
-test('CONTRIBUTING.md describes every suite', () => {
-  const [table] = findTables(readSection('CONTRIBUTING.md', 'Where the tests are'));
-  const described = table!.rows.map(([folder]) => findSuite(folder!.replaceAll('`', '')));
-  assert.deepEqual(new Set(described), suites);
+  test('CONTRIBUTING.md describes every suite', () => {
+    const [table] = findTables(readSection('CONTRIBUTING.md', 'Where the tests are'));
+    const described = table!.rows.map(([folder]) => findSuite(folder!.replaceAll('`', '')));
+    assert.deepEqual(new Set(described), suites);
+  });
 });

@@ -58,8 +58,8 @@ function readMetric(metrics: string, name: string, label = ''): number {
   return Number(found[1]);
 }
 
-describe('the main job', () => {
-  test('four workers train the stored weights, and the metrics match the files', async (t) => {
+describe('the default GAN on four workers', () => {
+  test('trains to the stored weight hashes, and its metrics match its files', async (t) => {
     const run = await startRun(t, { args: flags.split(' '), timeoutMs: 240_000 });
     const scrape = await connectScraper(run);
     await scrape();

@@ -54,7 +54,7 @@ async function assertAllWorked(run: Finished, workers: number, carrier: string):
   return Object.values(committed).reduce((sum, count) => sum + count, 0);
 }
 
-describe('same bits', { concurrency: false }, () => {
+describe('bit-identical training', { concurrency: false }, () => {
   let reference: Promise<Outcome> | undefined;
   /** Weights and losses of a run with one worker that nothing disturbs; computed once. */
   const undisturbed = (t: TestContext): Promise<Outcome> =>
@@ -62,7 +62,7 @@ describe('same bits', { concurrency: false }, () => {
 
   // Where there are signals, the resumed run of the last test shows the same.
   test(
-    'with 3 workers over tcp, tensors in messages, as with 1',
+    '3 workers over tcp give the same weights as 1',
     { skip: !needsSignals && longOnly },
     async (t) => {
       const run = await startRun(t, { args: [...training, ...threeInMessages] });
@@ -71,7 +71,7 @@ describe('same bits', { concurrency: false }, () => {
     },
   );
 
-  test('with 6 workers, 6 shards and a batch of 20 (shards of two sizes) as with 1', async (t) => {
+  test('6 workers with unequal shards give the same weights as 1', async (t) => {
     const args = [...short, '--shards', '6', '--batch-size', '20', '--steps', '2'];
     const six = await trainHere(t, { args: [...args, '--workers', '6'] });
     assert.deepEqual(await outcomeOf(six), await outcomeOf(await trainHere(t, { args })));
@@ -91,7 +91,7 @@ describe('same bits', { concurrency: false }, () => {
   });
 
   test(
-    'when the run is stopped and resumed with another number of workers: 2 over ipc, then 3 over tcp with tensors in messages',
+    'a resume with another worker count and transport gives the same weights',
     { skip: needsSignals },
     async (t) => {
       const scratch = await temporaryDirectory(t);

@@ -18,7 +18,7 @@ async function hashesOn(t: TestContext, system: PlayedSystem): Promise<string[]>
 
 for (const [name, system] of Object.entries({ Windows: windows, arm64 }))
   test(
-    `on ${name}, media have the bits that they have here`,
+    `on ${name}, media files decode to the same bits as on this system`,
     { skip: system.skip || longOnly },
     async (t) => {
       const expected = await hashesOn(t, real);

@@ -30,7 +30,7 @@ for (const [killed, form] of [
 ] as const) {
   const skip = form || windows.skip || arm64.skip;
   test(
-    `workers on Windows and arm64 give the reference hashes, and that on ${killed} is killed`,
+    `Windows and arm64 workers give the reference hashes when the one on ${killed} is killed`,
     { skip },
     async (t) => {
       const patient = [

@@ -26,7 +26,7 @@ const free = ['--bind', 'tcp://127.0.0.1:0', '--metrics-port', '0'];
 
 for (const [name, system] of Object.entries(systems)) {
   test(
-    `on ${name}, TensorFlow is installed, and a run on it resumes with the same bits and is sampled`,
+    `on ${name}, TensorFlow installs, trains, resumes bit-identically and samples`,
     { skip: longOnly || system.skip },
     async (t) => {
       const cwd = join(await temporaryDirectory(t), 'mon café');

@@ -3,7 +3,7 @@
  * device of its own.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { LockstepError, type Tf } from '@lockstep/shared';
 import { webgpu } from './adapter.ts';
 
@@ -31,28 +31,30 @@ const spoilings: Record<string, { spoil: (device: RawDevice) => void; sentence: 
   },
 };
 
-for (const [name, { spoil, sentence }] of Object.entries(spoilings)) {
-  test(`${name} fails the current read and everything after it`, async (t) => {
+describe('WebGPU failures', () => {
+  for (const [name, { spoil, sentence }] of Object.entries(spoilings)) {
+    test(`${name} fails the current read and everything after it`, async (t) => {
+      const backend = await webgpu(t);
+      if (backend === undefined) return;
+      await product(backend.tf);
+      const reading = product(backend.tf);
+      spoil(deviceOf(backend.tf));
+      await assert.rejects(reading, failed(sentence));
+      const phase = backend.compile(() => assert.fail('runs on a device that has failed'));
+      assert.throws(() => phase({ weights: {}, inputs: {} }), failed(sentence));
+    });
+  }
+
+  test('a synchronous tensor read is reported as a recipe error', async (t) => {
     const backend = await webgpu(t);
     if (backend === undefined) return;
-    await product(backend.tf);
-    const reading = product(backend.tf);
-    spoil(deviceOf(backend.tf));
-    await assert.rejects(reading, failed(sentence));
-    const phase = backend.compile(() => assert.fail('runs on a device that has failed'));
-    assert.throws(() => phase({ weights: {}, inputs: {} }), failed(sentence));
+    const { tf } = backend;
+    assert.throws(
+      () => tf.tidy(() => tf.add(tf.ones([2]), 1).dataSync()),
+      (error) =>
+        error instanceof LockstepError &&
+        error.code === 'recipe-invalid' &&
+        error.message.includes('dataSync'),
+    );
   });
-}
-
-test('reading synchronously is an error of the recipe', async (t) => {
-  const backend = await webgpu(t);
-  if (backend === undefined) return;
-  const { tf } = backend;
-  assert.throws(
-    () => tf.tidy(() => tf.add(tf.ones([2]), 1).dataSync()),
-    (error) =>
-      error instanceof LockstepError &&
-      error.code === 'recipe-invalid' &&
-      error.message.includes('dataSync'),
-  );
 });

@@ -8,7 +8,7 @@ import { root } from '../support/harness.ts';
 import { busyWeights, randomPixels, seed } from '../support/numerics.ts';
 import { webgpu } from './adapter.ts';
 
-test('tensors and the bytes of the GPU are constant over four steps on webgpu, and return to where they were', async (t) => {
+test('four training steps on WebGPU leak no tensors or GPU memory', async (t) => {
   const backend = await webgpu(t);
   if (backend === undefined) return;
   const { tf } = backend;

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { errorTable } from '@lockstep/shared';
 import { refusal, temporaryDirectory } from '../support/harness.ts';
 import { webgpu } from './adapter.ts';
@@ -23,31 +23,36 @@ async function refused(
   return { code, text: output.trimEnd().split('\n').at(-1)! };
 }
 
-test(
-  'without a driver it says what to install',
-  { skip: process.platform !== 'linux' },
-  async (t) => {
-    const none = join(await temporaryDirectory(t), 'none.json');
-    const { code, text } = await refused(t, [], { VK_DRIVER_FILES: none, VK_ICD_FILENAMES: none });
-    assert.equal(code, errorTable['backend-unavailable'].exitCode);
-    assert.match(
-      text,
-      /^worker: Backend webgpu: Dawn found no GPU\. Install the Vulkan loader .*, or choose --backend wasm\. 'npx --no -- coordinator doctor'/,
-    );
-  },
-);
-
-test('an adapter that does not exist, or is not a GPU, is refused by name', async (t) => {
-  const backend = await webgpu(t);
-  if (backend === undefined) return;
-  const missing = await refused(t, ['--gpu', '999'], {});
-  assert.equal(missing.code, errorTable['gpu-unavailable'].exitCode);
-  assert.match(
-    missing.text,
-    /^worker: --gpu 999: there is no such WebGPU adapter\. Available: 0 \(.+\)/,
+describe('WebGPU startup errors', () => {
+  test(
+    'a missing driver is reported with what to install',
+    { skip: process.platform !== 'linux' },
+    async (t) => {
+      const none = join(await temporaryDirectory(t), 'none.json');
+      const { code, text } = await refused(t, [], {
+        VK_DRIVER_FILES: none,
+        VK_ICD_FILENAMES: none,
+      });
+      assert.equal(code, errorTable['backend-unavailable'].exitCode);
+      assert.match(
+        text,
+        /^worker: Backend webgpu: Dawn found no GPU\. Install the Vulkan loader .*, or choose --backend wasm\. 'npx --no -- coordinator doctor'/,
+      );
+    },
   );
-  if (!backend.device.includes('software')) return;
-  const software = await refused(t, [], { LOCKSTEP_WEBGPU_SOFTWARE: '' });
-  assert.equal(software.code, errorTable['gpu-unavailable'].exitCode);
-  assert.match(software.text, /^worker: Backend webgpu: adapter 0 \(.+\) computes on the CPU\./);
+
+  test('an adapter that does not exist, or is not a GPU, is refused by name', async (t) => {
+    const backend = await webgpu(t);
+    if (backend === undefined) return;
+    const missing = await refused(t, ['--gpu', '999'], {});
+    assert.equal(missing.code, errorTable['gpu-unavailable'].exitCode);
+    assert.match(
+      missing.text,
+      /^worker: --gpu 999: there is no such WebGPU adapter\. Available: 0 \(.+\)/,
+    );
+    if (!backend.device.includes('software')) return;
+    const software = await refused(t, [], { LOCKSTEP_WEBGPU_SOFTWARE: '' });
+    assert.equal(software.code, errorTable['gpu-unavailable'].exitCode);
+    assert.match(software.text, /^worker: Backend webgpu: adapter 0 \(.+\) computes on the CPU\./);
+  });
 });

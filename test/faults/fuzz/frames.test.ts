@@ -198,7 +198,7 @@ async function forEach(what: (by: Chance, index: number) => void): Promise<void>
 }
 
 describe('hostile frames', () => {
-  test('a coordinator refuses or drops each once, keeps its memory, and trains on', async () => {
+  test('a coordinator rejects or drops them with bounded memory and keeps training', async () => {
     const coordinator = createCoordinator();
     let refused = 0;
     let before = 0;
@@ -232,7 +232,7 @@ describe('hostile frames', () => {
     coordinator.close();
   });
 
-  test('a worker ignores each, answers it or ends with a sentence, and keeps its memory', async () => {
+  test('a worker ignores, answers or exits cleanly on them, with bounded memory', async () => {
     const sharing = createSharing();
     const answers = createAnswers({
       sharing,
@@ -298,7 +298,7 @@ describe('hostile frames', () => {
     sharing.close();
   });
 
-  test('a worker of a mesh keeps a bounded number of messages, and hears its honest members', async () => {
+  test('a mesh worker buffers a bounded number and still hears its real peers', async () => {
     let events!: ServerEvents;
     const inbox = createInbox({ serve: (served) => void (events = served) });
     const fence = (peer: string): Fence => ({ runId, term: 1, peer, round: 0 });

@@ -74,7 +74,7 @@ const residentBytes = async (run: Run): Promise<number> => {
 };
 
 describe('hostile frames and real processes', { concurrency: false }, () => {
-  test('a run that is sent nonsense from all sides trains on, with the same bits', async (t) => {
+  test('a run flooded with garbage trains to the same weights', async (t) => {
     const run = await startRun(t, {
       args: [...quick, ...spawnTwo, '--carrier', 'inline', ...endless],
     });
@@ -93,7 +93,7 @@ describe('hostile frames and real processes', { concurrency: false }, () => {
     await assertUndisturbedSteps(t, run);
   });
 
-  test('a worker that is told nonsense goes on, or ends with a sentence and an exit code of the table', async (t) => {
+  test('a worker sent garbage continues, or exits with a documented code', async (t) => {
     const codes: ReadonlySet<number | null> = new Set([
       0,
       ...Object.values(errorTable).map(({ exitCode }) => exitCode),

@@ -17,7 +17,7 @@ const images = join(root, 'docs/images');
 /** The picture shows the run shortly before its end, while all workers still train. */
 const secondsBeforeEnd = 10;
 
-test('the pictures of the main job', async (t) => {
+test("draws the manual's dashboard image of the default GAN", async (t) => {
   const args = ['--recipe', defaultRecipes.mnist, '--workers', '4'];
   const run = await startRun(t, { args, timeoutMs: 1_200_000 });
   const prometheus = await startPrometheus(t, `${await run.metricsUrl()}/sd`);

@@ -23,7 +23,7 @@ const slowTo = 650;
 const killAt = 900;
 const end = 1200;
 
-test('images', async (t) => {
+test("draws the manual's images of all dashboards", async (t) => {
   const settings = [
     '--recipe',
     'gan',

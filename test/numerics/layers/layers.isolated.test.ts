@@ -164,7 +164,7 @@ function writtenOnWasm(document: string, name: string): string | undefined {
     : undefined;
 }
 
-describe('layers', () => {
+describe('TF.js layer support', () => {
   let rows: Row[] = [];
   let forgotten: readonly string[] = [];
 
@@ -197,14 +197,14 @@ describe('layers', () => {
 
   test('every layer of TF.js is tried', () => assert.deepEqual(forgotten, []));
 
-  test('docs/reference/layers.md is what came out (UPDATE_GOLDEN=1 rewrites it)', () => {
+  test('docs/reference/layers.md is up to date (UPDATE_GOLDEN=1 rewrites it)', () => {
     if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(file, documentLayers(rows));
     const document = readFileSync(file, 'utf8');
     if (hasNative) assert.equal(document, documentLayers(rows));
     for (const { name, cells } of rows) assert.equal(writtenOnWasm(document, name), cells[0], name);
   });
 
-  test('nothing gives wrong numbers', () => {
+  test('no layer silently gives wrong numbers', () => {
     const wrong = rows.filter(({ cells }) => cells.some((cell) => cell.startsWith('WRONG')));
     assert.deepEqual(wrong, []);
   });
