@@ -170,7 +170,7 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
         const request = await readRequest(await parseCommandLine(words(line)));
         const program = { log: silentLogger, stop: new Promise<never>(() => {}) };
         const planned = (await planTraining(request, program, cleanups))!;
-        const { run, gpuBatchSize } = planned.prepared.plan;
+        const { run, gpuBatchSize } = planned.plan;
         const finding = findWaitingGpus({ ...run, workers: 4, gpuBatchSize }, share);
         return (
           finding &&

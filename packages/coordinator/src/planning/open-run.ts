@@ -38,7 +38,7 @@ import { readRunMetadata } from './run-metadata.ts';
 import { hadCheckpoint } from '../storage/run/line-files.ts';
 import type { Origin } from './origin.ts';
 import { checkCheckpoint } from './check-resume.ts';
-import type { PreparedRun } from './plan.ts';
+import type { PlanContext, PreparedRun } from './plan.ts';
 import {
   claimRunDirectory,
   createRunDirectory,
@@ -67,29 +67,27 @@ interface OpenedDirectory {
 
 export type OpenRun = Awaited<ReturnType<typeof openLocked>>;
 
+/** What opening a run needs of the result of planning. */
+type PlannedRun = RunRequest & PreparedRun & { readonly context: Pick<PlanContext, 'source'> };
+
 interface OpenRunOptions extends Pick<Origin, 'resumes' | 'step' | 'base'> {
   readonly options: Options;
   readonly source: InitSource | undefined;
-  readonly prepared: PreparedRun;
-  readonly request: RunRequest;
+  readonly planned: PlannedRun;
   readonly log: Logger;
   /** Whether the weights of `--init-from` stay unread, and are taken to be as they were. */
   readonly skipsWeights?: boolean;
 }
 
-function toOpening(
-  request: RunRequest,
-  source: InitSource | undefined,
-  prepared: PreparedRun,
-  log: Logger,
-): OpenRunOptions {
+function toOpening(planned: PlannedRun, log: Logger): OpenRunOptions {
   const {
     origin: { resumes, step, base },
     options: asked,
-  } = request;
+    context: { source },
+  } = planned;
   const recorded = resumes === undefined ? undefined : (base!.file.initFrom as string | undefined);
   const options = { ...asked, initFrom: source?.canonical ?? recorded };
-  return { resumes, base, step, options, source, prepared, request, log };
+  return { resumes, base, step, options, source, planned, log };
 }
 
 /**
@@ -97,45 +95,39 @@ function toOpening(
  * nothing, and downloads no weights.
  */
 export async function previewRun(
-  request: RunRequest,
-  source: InitSource | undefined,
-  prepared: PreparedRun,
+  planned: PlannedRun,
   log: Logger,
 ): Promise<Partial<Pick<OpenRun, 'checkpoint' | 'initialWeights'>>> {
+  const { source } = planned.context;
   const skipsWeights = source?.kind === 'published' && isRemote(source.nameOrPath);
-  const opening = { ...toOpening(request, source, prepared, log), skipsWeights };
+  const opening = { ...toOpening(planned, log), skipsWeights };
   const { resumes, options } = opening;
   if (resumes !== undefined) return readResumedStart(resumes, opening);
   const initialWeights = await readNewStart(opening);
   if (options.runDir !== undefined)
-    await checkVacant(resolve(options.runDir), request.commandLine, prepared);
+    await checkVacant(resolve(options.runDir), planned.commandLine, planned);
   return { initialWeights };
 }
 
 /** Reads the weights of `--init-from`, and warns of sources that differ from those of `--config`. */
 async function readNewStart(opening: OpenRunOptions): Promise<InitialWeights | undefined> {
-  const { base, source, prepared, skipsWeights, log } = opening;
+  const { base, source, planned, skipsWeights, log } = opening;
   const initialWeights = skipsWeights ? undefined : await weightsOf(opening);
   if (base !== undefined) {
     // Another --init-from than the file's was chosen, so it needs no warning.
     const isChosen = source !== undefined && source.text !== base.file.initFrom;
     const start =
       isChosen || skipsWeights ? readRunMetadata(base.file).initialSha256 : initialWeights?.sha256;
-    for (const sentence of changedSources(base, prepared, start)) log.warn(sentence);
+    for (const sentence of changedSources(base, planned, start)) log.warn(sentence);
   }
   return initialWeights;
 }
 
-export async function openRun(
-  request: RunRequest,
-  source: InitSource | undefined,
-  prepared: PreparedRun,
-  log: Logger,
-): Promise<OpenRun> {
-  const { commandLine } = request;
+export async function openRun(planned: PlannedRun, log: Logger): Promise<OpenRun> {
+  const { commandLine } = planned;
   // The code that this run trains with may be opened again from its copy.
-  if (prepared.code !== undefined) await trustCode(prepared.code.hash);
-  const opening = toOpening(request, source, prepared, log);
+  if (planned.code !== undefined) await trustCode(planned.code.hash);
+  const opening = toOpening(planned, log);
   const { resumes, base, options } = opening;
   if (resumes !== undefined) {
     const { initialSha256 } = readRunMetadata(base!.file);
@@ -144,11 +136,11 @@ export async function openRun(
   const initialWeights = await readNewStart(opening);
   const claimed =
     options.runDir === undefined
-      ? await claimRunDirectory(prepared.plan.recipeFile ?? prepared.recipe.name, new Date())
+      ? await claimRunDirectory(planned.plan.recipeFile ?? planned.recipe.name, new Date())
       : undefined;
   const path = claimed?.path ?? resolve(options.runDir!);
   return openLocked(path, opening, initialWeights?.sha256, async (firstMade) => {
-    if (await checkVacant(path, commandLine, prepared)) {
+    if (await checkVacant(path, commandLine, planned)) {
       log.info(`The run in ${path} has not trained a step, so this one replaces it.`);
       await removeUntrained(path);
     }
@@ -162,7 +154,7 @@ export async function openRun(
  */
 async function openLocked(
   path: string,
-  { resumes, base, options, prepared: first, log }: OpenRunOptions,
+  { resumes, base, options, planned: first, log }: OpenRunOptions,
   initialSha256: string | undefined,
   open: (firstMade: string | undefined) => Promise<OpenedDirectory>,
 ) {
@@ -181,7 +173,7 @@ async function openLocked(
       directory,
       steering: { changes },
     } = run;
-    let prepared = first;
+    let planned: PreparedRun = first;
     let hasBegun = false;
     let noting: Promise<void> | undefined;
     return {
@@ -201,9 +193,9 @@ async function openLocked(
       },
       /** Gives a run that has not trained yet the defaults of another kind of device. */
       async replan(other: PreparedRun): Promise<void> {
-        prepared = other;
+        planned = other;
         await directory.writeConfig(
-          buildConfigFile(options, prepared, { runId, initialSha256, changes }),
+          buildConfigFile(options, planned, { runId, initialSha256, changes }),
         );
       },
       /**
@@ -213,7 +205,7 @@ async function openLocked(
       computesWith(numerics: Numerics): void {
         const before = resumes === undefined ? undefined : readRunMetadata(base!.file);
         if (
-          prepared.plan.run.privacy !== undefined &&
+          planned.plan.run.privacy !== undefined &&
           (before?.fingerprint ?? numerics.fingerprint) !== numerics.fingerprint
         )
           throw new LockstepError(
@@ -223,11 +215,11 @@ async function openLocked(
         const change =
           base === undefined
             ? undefined
-            : changedNumerics(base, options, prepared, { ...numerics, initialSha256 });
+            : changedNumerics(base, options, planned, { ...numerics, initialSha256 });
         if (change !== undefined) log.warn(change);
         noting ??= directory
           .writeConfig(
-            buildConfigFile(options, prepared, { runId, initialSha256, changes, ...numerics }),
+            buildConfigFile(options, planned, { runId, initialSha256, changes, ...numerics }),
           )
           .catch((error: Error) => {
             log.error(
@@ -255,19 +247,19 @@ async function openLocked(
 async function openNew(
   path: string,
   firstMade: string | undefined,
-  { options, prepared, request, log }: OpenRunOptions,
+  { options, planned, log }: OpenRunOptions,
   initialWeights: InitialWeights | undefined,
 ): Promise<OpenedDirectory> {
-  const runId = `${prepared.recipe.name}-${randomBytes(4).toString('hex')}`;
-  const steering = planChanges(request, undefined);
-  const config = buildConfigFile(options, prepared, {
+  const runId = `${planned.recipe.name}-${randomBytes(4).toString('hex')}`;
+  const steering = planChanges(planned, undefined);
+  const config = buildConfigFile(options, planned, {
     runId,
     changes: steering.changes,
     initialSha256: initialWeights?.sha256,
   });
   const directory = await createRunDirectory(path, config, {
     firstMade,
-    ...directoryOptions(prepared, log),
+    ...directoryOptions(planned, log),
   });
   const store = await openStore(path, options);
   return { runId, directory, store, checkpoint: undefined, initialWeights, steering };
@@ -279,10 +271,10 @@ function openStore(path: string, { keep, keepOlder }: Options): Promise<Checkpoi
 
 /** Finds the checkpoint or the initial weights from which a run is resumed, and checks them. */
 async function readResumedStart(path: string, opening: OpenRunOptions) {
-  const { step, options, prepared, skipsWeights, log } = opening;
+  const { step, options, planned, skipsWeights, log } = opening;
   const { file, path: configPath } = opening.base!;
   const { initialSha256, ...about } = readRunMetadata(file);
-  if (about.recipeHash !== undefined && about.recipeHash === prepared.plan.formerRecipe.ownHash)
+  if (about.recipeHash !== undefined && about.recipeHash === planned.plan.formerRecipe.ownHash)
     log.warn(
       'This run began with a Lockstep that did not note the files that a recipe imports: if they have changed, its weights differ.',
     );
@@ -292,7 +284,7 @@ async function readResumedStart(path: string, opening: OpenRunOptions) {
       ? await latestCheckpoint(folder)
       : { latest: await checkpointOfStep(folder, step), skipped: [] };
   for (const reason of skipped) log.warn(reason);
-  if (latest !== undefined) checkCheckpoint(latest.checkpoint, latest.path, prepared);
+  if (latest !== undefined) checkCheckpoint(latest.checkpoint, latest.path, planned);
   else if (skipped.length > 0) {
     throw new LockstepError(
       'resume-invalid',
@@ -336,16 +328,16 @@ async function readResumedStart(path: string, opening: OpenRunOptions) {
 }
 
 async function openResumed(path: string, opening: OpenRunOptions): Promise<OpenedDirectory> {
-  const { step, options, prepared, log } = opening;
+  const { step, options, planned, log } = opening;
   const { initialSha256, ...about } = readRunMetadata(opening.base!.file);
   const store = await openStore(path, options);
   const { latest, checkpoint, initialWeights, runId } = await readResumedStart(path, opening);
   let noteGoneBack!: () => void;
   const goneBack = new Promise<void>((resolve) => (noteGoneBack = resolve));
-  const steering = planChanges(opening.request, checkpoint);
+  const steering = planChanges(opening.planned, checkpoint);
   const writeConfig = (changes: Steering['changes']): Promise<void> =>
     directory.writeConfig(
-      buildConfigFile(options, prepared, {
+      buildConfigFile(options, planned, {
         ...(checkpoint ?? about),
         runId,
         initialSha256,
@@ -368,7 +360,7 @@ async function openResumed(path: string, opening: OpenRunOptions): Promise<Opene
     noteGoneBack();
   };
   const directory = await resumeRunDirectory(path, checkpoint?.cursor.step ?? 0, {
-    ...directoryOptions(prepared, log),
+    ...directoryOptions(planned, log),
     removeLater: step === undefined ? undefined : removeLater,
   });
   const write: CheckpointStore['write'] = async (next, taking) => {
@@ -409,25 +401,25 @@ function directoryOptions(
 async function weightsOf({
   options: { initOptimizer },
   source,
-  prepared,
+  planned,
   log,
 }: OpenRunOptions): Promise<InitialWeights | undefined> {
   if (
     source === undefined ||
-    baseNamedBy({ ...prepared.plan, recipe: prepared.recipe, source }) !== undefined
+    baseNamedBy({ ...planned.plan, recipe: planned.recipe, source }) !== undefined
   )
     return undefined;
-  const basePaths = Object.values(prepared.plan.run.bases ?? {}).flatMap(({ files }) =>
+  const basePaths = Object.values(planned.plan.run.bases ?? {}).flatMap(({ files }) =>
     files.map(({ path }) => path),
   );
   const weights = await readWeights(
     source,
-    Object.keys(prepared.recipe.networks),
+    Object.keys(planned.recipe.networks),
     log,
     initOptimizer,
     basePaths,
   );
-  return { ...weights, axes: await axesOf(source, prepared) };
+  return { ...weights, axes: await axesOf(source, planned) };
 }
 
 /**

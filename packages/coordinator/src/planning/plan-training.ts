@@ -30,11 +30,13 @@ export interface PlanningProgram {
   readonly confirm?: Confirm | undefined;
 }
 
-/** Its `options` include those that it inherits from the run of `--init-from`. */
-export interface PlannedTraining extends RunRequest {
+/**
+ * The result of planning: what was asked for, the plan, its recipe and its open data. Its `options`
+ * include those that it inherits from the run of `--init-from`.
+ */
+export interface PlannedTraining extends RunRequest, PreparedRun {
   readonly context: PlanContext;
   readonly expected: ExpectedDevices;
-  readonly prepared: PreparedRun;
 }
 
 /**
@@ -85,7 +87,7 @@ export async function planTraining(
   if (downloads && (await unlessStopped(localPath(source, log).then(() => {}))) === 'stopped')
     return undefined;
   await offer.before({ ...prepared.plan, dataset: prepared.dataset });
-  return { commandLine, origin, options, context, expected, prepared };
+  return { commandLine, origin, options, context, expected, ...prepared };
 }
 
 /** Plans a run, and refuses a plan that cannot be trained, or is not that of the resumed run. */
@@ -116,12 +118,12 @@ export async function replanTraining(
   const context = { ...planned.context, devices: kind, log: silentLogger };
   const prepared = await planRun(planned.options, context);
   cleanups.defer(prepared.close);
-  return { ...planned, context, prepared, expected: { kind, isGuess: false } };
+  return { ...planned, ...prepared, context, expected: { kind, isGuess: false } };
 }
 
 /** Decides on the workers of a training, by its plan and by the weights that it starts with. */
 export async function placeTraining(
-  { options, origin, expected, prepared: { plan } }: PlannedTraining,
+  { options, origin, expected, plan }: PlannedTraining,
   { checkpoint, initialWeights }: Partial<Pick<OpenRun, 'checkpoint' | 'initialWeights'>>,
   log: Logger,
   cleanups: Cleanups,

@@ -19,14 +19,13 @@ import type { PlannedTraining } from './plan-training.ts';
 import { unreachedPhases, unsuitableSchedules } from './warnings.ts';
 
 export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
-  const { commandLine, origin, options, expected, prepared } = planned;
-  const { recipe, plan } = prepared;
+  const { commandLine, origin, options, expected, recipe, plan } = planned;
   if (options.epsilon !== undefined) {
-    const { guarantee, gaps } = describePrivacy(prepared, options);
+    const { guarantee, gaps } = describePrivacy(planned, options);
     log.info(guarantee);
     log.warn(gaps);
   }
-  const scores = describeScores(options, prepared, origin.resumes !== undefined);
+  const scores = describeScores(options, planned, origin.resumes !== undefined);
   if (scores !== undefined) log.info(scores);
   const shared = sharingNote(placement.options, placement.devices);
   if (shared !== undefined) log.warn(shared);
@@ -44,7 +43,7 @@ export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: 
   for (const warning of unreachedPhases(plan)) log.warn(warning);
   const spent = findSpentSchedule(recipe, plan, commandLine, origin);
   if (spent !== undefined)
-    return log.warn(advise(spent, { commandLine, base: origin.base, prepared }));
+    return log.warn(advise(spent, { commandLine, base: origin.base, prepared: planned }));
   const isTrial = options.steps !== undefined && plan.recipeFile === undefined;
   for (const warning of unsuitableSchedules(
     { ...plan, recipe },
@@ -56,18 +55,18 @@ export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: 
 
 /** Logs what does no harm, but may surprise: cores that stay idle, and scores that are off. */
 export function remarkOnPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
-  const { notes } = findProblems(planned, placement, planned.options, planned.prepared.plan);
+  const { notes } = findProblems(planned, placement, planned.options, planned.plan);
   for (const finding of notes) log.info(advise(finding, situationOf(planned, placement)));
 }
 
 /** The situation in which advice must cure its problem, and bring no new warning. */
 export function situationOf(planned: PlannedTraining, placement: Placement): Situation {
-  const { commandLine, origin, prepared } = planned;
-  const present = findProblems(planned, placement, planned.options, prepared.plan).warnings;
+  const { commandLine, origin } = planned;
+  const present = findProblems(planned, placement, planned.options, planned.plan).warnings;
   return {
     commandLine,
     base: origin.base,
-    prepared,
+    prepared: planned,
     isCured(topic, options, plan) {
       const { warnings, notes } = findProblems(planned, placement, options, plan);
       const remains = [...warnings, ...notes].some(
@@ -82,13 +81,12 @@ export function situationOf(planned: PlannedTraining, placement: Placement): Sit
 
 /** The problems of the run's own plan, or of the one that advice would give on the same machine. */
 function findProblems(
-  { origin, expected, prepared }: PlannedTraining,
+  { origin, expected, recipe, dataset }: PlannedTraining,
   { devices, cores }: Placement,
   options: Options,
   plan: RunPlan,
 ): Record<'warnings' | 'notes', Finding[]> {
   const { batchSize, shardCount } = plan.run;
-  const { recipe } = prepared;
   const isResumed = origin.resumes !== undefined;
   const defaultWorkers =
     cores === undefined
@@ -113,7 +111,7 @@ function findProblems(
   const notes = [
     findUnevenShards(sharing),
     cores && findIdleCores(sharing, cores),
-    !isResumed && findNoScores(options, plan, prepared),
+    !isResumed && findNoScores(options, plan, { recipe, dataset }),
   ];
   const isFound = (each: Finding | false | undefined): each is Finding => typeof each === 'object';
   return { warnings: warnings.filter(isFound), notes: notes.filter(isFound) };

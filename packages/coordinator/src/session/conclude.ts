@@ -12,7 +12,7 @@ import {
 import { announceChanges } from '../reporting/announce.ts';
 import { formatDuration } from '../reporting/progress-line.ts';
 import type { OpenRun } from '../planning/open-run.ts';
-import type { PreparedRun } from '../planning/plan.ts';
+import type { PlannedTraining } from '../planning/plan-training.ts';
 import { checkpointNames } from '../storage/checkpoint/read.ts';
 import {
   areExported,
@@ -33,7 +33,7 @@ import { type Placement, resumeCommand } from '../planning/place-workers.ts';
 import type { Session } from './session.ts';
 
 interface EndedRun {
-  readonly prepared: PreparedRun;
+  readonly planned: PlannedTraining;
   readonly run: OpenRun;
   readonly callbacks: readonly Callback[];
   /** Absent if the run needed no workers. */
@@ -50,7 +50,7 @@ export async function conclude(
   session: Session,
   ending: Ending,
 ): Promise<Summary | undefined> {
-  const { prepared, callbacks, log } = ended;
+  const { planned, callbacks, log } = ended;
   const { directory } = ended.run;
   const { runtime } = session;
   const { roster, checkpoints } = session.recording!;
@@ -61,7 +61,7 @@ export async function conclude(
   );
   const reason =
     ending.code === 'diverged'
-      ? `${ending.reason} ${divergenceAdvice(prepared.dataset.flaw())}${await skipAdvice(ended)}`
+      ? `${ending.reason} ${divergenceAdvice(planned.dataset.flaw())}${await skipAdvice(ended)}`
       : ending.reason;
   directory.appendEvent({
     event: 'coordinator-ended',
@@ -110,16 +110,16 @@ function divergenceAdvice(flaw: string | undefined): string {
 }
 
 /** The command that goes on without the round that was not finite, for a run that can. */
-async function skipAdvice({ prepared, run: { directory }, placement }: EndedRun): Promise<string> {
+async function skipAdvice({ planned, run: { directory }, placement }: EndedRun): Promise<string> {
   const hasCheckpoint = (await checkpointNames(directory.checkpointsPath)).length > 0;
-  return hasCheckpoint && prepared.plan.run.privacy === undefined
+  return hasCheckpoint && planned.plan.run.privacy === undefined
     ? ` To go on from the last checkpoint and skip such batches: ${resumeCommand(directory.path, placement)} --on-nonfinite skip`
     : '';
 }
 
 async function complete(ended: EndedRun, { runtime, recording }: Session): Promise<Summary> {
   const { callbacks, log } = ended;
-  const { recipe } = ended.prepared;
+  const { recipe } = ended.planned;
   const { directory } = ended.run;
   const { throughput, roster } = recording!;
   // --patience may have ended the run earlier than was planned.
@@ -157,7 +157,7 @@ async function complete(ended: EndedRun, { runtime, recording }: Session): Promi
 export async function finishRun(ended: EndedRun): Promise<Summary> {
   const { run, callbacks, log } = ended;
   const { runId, directory } = run;
-  const { totalSteps } = ended.prepared.plan;
+  const { totalSteps } = ended.planned.plan;
   const { cursor, backend } = run.checkpoint!;
   announceChanges(run.steering, log);
   await run.begun();
@@ -194,7 +194,7 @@ export async function finishRun(ended: EndedRun): Promise<Summary> {
 
 /** Returns the content of summary.json and the networks to export, with those of the callbacks. */
 async function collectResults(
-  { prepared: { recipe, plan }, run, callbacks }: EndedRun,
+  { planned: { recipe, plan }, run, callbacks }: EndedRun,
   steps: number,
   networks: readonly TrainedNetwork[],
   measured: Pick<Summary, 'seconds' | 'imagesPerSecond' | 'backend' | 'workers'>,

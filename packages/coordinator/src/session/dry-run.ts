@@ -9,7 +9,6 @@ import { formatPlan } from '../reporting/plan-table.ts';
 import { checkSecret } from '../planning/check-resume.ts';
 import { previewRun } from '../planning/open-run.ts';
 import { derived, type PlanValues } from '../planning/plan-values.ts';
-import type { PreparedRun } from '../planning/plan.ts';
 import type { RunRequest } from '../planning/request.ts';
 import { readRunMetadata } from '../planning/run-metadata.ts';
 import { withCleanups } from '../machine/cleanups.ts';
@@ -26,14 +25,14 @@ export function dryRun(
   return withCleanups(async (cleanups) => {
     // Nothing has to be saved, so a signal may simply end the process.
     const planned = (await planTraining(request, { log, stop: new Promise(() => {}) }, cleanups))!;
-    const { context, options, prepared } = planned;
+    const { options } = planned;
     await readAccess(options, log);
-    const start = await previewRun(planned, context.source, withStoredBases(planned), log);
-    checkSecret(prepared, options, start.checkpoint?.cursor.step ?? 0);
+    const start = await previewRun(withStoredBases(planned), log);
+    checkSecret(planned, options, start.checkpoint?.cursor.step ?? 0);
     const placement = await placeTraining(planned, start, log, cleanups);
     const workers = explainWorkers(planned, placement);
     print(
-      formatPlan({ ...prepared.plan.values, ...explainPrecision(planned, placement), ...workers }),
+      formatPlan({ ...planned.plan.values, ...explainPrecision(planned, placement), ...workers }),
     );
     announceChanges(planChanges(planned, start.checkpoint), log);
     warnOfPlan(planned, placement, log);
@@ -42,15 +41,16 @@ export function dryRun(
 }
 
 /** A dry run downloads no bases, so it takes them to be those of the stored run. */
-function withStoredBases({ origin: { base }, prepared }: PlannedTraining): PreparedRun {
+function withStoredBases(planned: PlannedTraining): PlannedTraining {
+  const { base } = planned.origin;
   const bases = base && readRunMetadata(base.file).bases;
-  if (bases === undefined || prepared.recipe.bases === undefined) return prepared;
-  return { ...prepared, plan: { ...prepared.plan, run: { ...prepared.plan.run, bases } } };
+  if (bases === undefined || planned.recipe.bases === undefined) return planned;
+  return { ...planned, plan: { ...planned.plan, run: { ...planned.plan.run, bases } } };
 }
 
 /** Corrects the row of the precision where `tf32` means float32. */
 function explainPrecision(
-  { expected, prepared: { plan } }: PlannedTraining,
+  { expected, plan }: PlannedTraining,
   { options, devices }: Placement,
 ): PlanValues {
   if (plan.values['precision']?.value !== 'tf32') return {};

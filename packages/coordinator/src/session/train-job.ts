@@ -23,20 +23,19 @@ export function createTrainJob(
   placement: Placement,
   { isOneJob = false, log }: TrainingProgram,
 ): Job {
-  const { prepared } = planned;
   const { options } = placement;
-  const { recipe, dataset, heldOut } = prepared;
+  const { recipe, dataset, heldOut } = planned;
   const {
     run: settings,
     resolvedFlags: { learningRate },
     qualityImages,
-  } = prepared.plan;
+  } = planned.plan;
   const { runId, directory, store, checkpoint, computesWith } = run;
   return {
     recipe,
     async open(endpoint) {
       const previewer = await findOutputKind(recipe)?.createPreviewer(
-        describeRun(prepared, directory.path),
+        describeRun(planned, directory.path),
         log,
       );
       const step = checkpoint?.cursor.step ?? 0;
@@ -57,7 +56,7 @@ export function createTrainJob(
       const scoresStart = options.initFrom !== undefined && qualityImages > 0;
       const initialEvaluation = scoresStart ? qualityIndex(recipe) : undefined;
       const start = await findStart(plan, checkpoint, hasPreview, directory, initialEvaluation);
-      const batches = dataset.batches(plan, prepared.key?.sampler);
+      const batches = dataset.batches(plan, planned.key?.sampler);
       await Promise.all([
         batches.until(start.cursor),
         start.evaluation && heldOut!.until(start.evaluation),
@@ -75,7 +74,7 @@ export function createTrainJob(
       return { plan, start, batches, heldOut, files };
     },
     async begin(addresses) {
-      announce({ addresses, options, prepared, run, log });
+      announce({ addresses, options, prepared: planned, run, log });
       announceChanges(run.steering, log);
       await run.begun();
     },
@@ -86,7 +85,7 @@ export function createTrainJob(
 
 /** Translates a run's plan and options into the facts that the state machine needs. */
 function planCore(
-  { prepared: { plan, recipe, dataset, heldOut }, expected }: PlannedTraining,
+  { plan, recipe, dataset, heldOut, expected }: PlannedTraining,
   { options, devices, recipeFile }: Placement,
   endpoint: string,
   previewer: Previewer | undefined,

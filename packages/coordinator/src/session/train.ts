@@ -49,12 +49,11 @@ export function runTraining(
     for (;;) {
       const callbacks = await listCallbacks(planned.options, program, { planned, run, mirror });
       if (callbacks.some((each) => each.hasEnded?.(step))) planned = endingAt(planned, step);
-      const { prepared } = planned;
-      const isEvaluated = (prepared.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
-      if (step === prepared.plan.totalSteps && isEvaluated)
-        return finish(await finishRun({ prepared, run, callbacks, log }));
+      const isEvaluated = (planned.heldOut?.counts.length ?? 0) <= directory.evaluated.length;
+      if (step === planned.plan.totalSteps && isEvaluated)
+        return finish(await finishRun({ planned, run, callbacks, log }));
 
-      checkSecret(prepared, planned.options, step);
+      checkSecret(planned, planned.options, step);
       const placement = await placeTraining(planned, run, log, cleanups);
       for (const each of callbacks) each.onPlan?.(placement);
 
@@ -72,7 +71,7 @@ export function runTraining(
       ]).finally(stopWatching);
       if (ending.replanFor === undefined) {
         const summary = await conclude(
-          { prepared, run, callbacks, placement, log },
+          { planned, run, callbacks, placement, log },
           session,
           ending,
         );
@@ -87,7 +86,7 @@ export function runTraining(
       planned = { ...planned, options: { ...planned.options, bind, metricsPort } };
       await program.earlyHealth?.openAt(planned.options);
       planned = await replanTraining(planned, ending.replanFor, cleanups);
-      await run.replan(planned.prepared);
+      await run.replan(planned);
       access = await readAccess(planned.options, log);
     }
   });
@@ -104,14 +103,14 @@ async function openFiles(
   { log, logFile }: TrainingProgram,
   cleanups: Cleanups,
 ): Promise<RunFiles> {
-  const { options, context, prepared } = planned;
-  const run = await openRun(planned, context.source, prepared, log);
+  const { options, context } = planned;
+  const run = await openRun(planned, log);
   cleanups.defer(run.close);
   const { path, logPath } = run.directory;
   logFile.openAt(logPath);
   await context.secret?.save(path);
   if (options.mirrorTo === undefined) return { run, mirror: undefined };
-  const mirror = await openMirror(options.mirrorTo, run, log, prepared.plan.run.bases);
+  const mirror = await openMirror(options.mirrorTo, run, log, planned.plan.run.bases);
   // The bucket belongs to the coordinator that has taken the run over.
   void run.lost.then(mirror.close);
   // A run that has failed comes here with its mirror unfinished, and keeps its own error.
@@ -123,6 +122,5 @@ async function openFiles(
 }
 
 function endingAt(planned: PlannedTraining, totalSteps: number): PlannedTraining {
-  const { prepared } = planned;
-  return { ...planned, prepared: { ...prepared, plan: { ...prepared.plan, totalSteps } } };
+  return { ...planned, plan: { ...planned.plan, totalSteps } };
 }

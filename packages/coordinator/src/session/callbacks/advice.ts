@@ -24,7 +24,7 @@ export function adviseOnGpus(
   training: Pick<Watched, 'planned'> | undefined,
   log: Logger,
 ): Callback {
-  const gpuBatchSize = training?.planned.prepared.plan.gpuBatchSize;
+  const gpuBatchSize = training?.planned.plan.gpuBatchSize;
   let plan: Plan;
   let situation = withoutPlanner;
   return {

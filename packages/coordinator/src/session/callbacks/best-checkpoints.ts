@@ -42,14 +42,11 @@ export function keepBestCheckpoints(
 }
 
 /** Creates the judges of a run, and shows them the steps that it has trained already. */
-export function openJudges(
-  { planned: { options, prepared }, run }: Watched,
-  log: Logger,
-): RunJudges {
-  const { qualityImages, totalSteps } = prepared.plan;
-  const scores = qualityImages > 0 ? 'on' : canScoreQuality(prepared.recipe) ? 'off' : 'never';
+export function openJudges({ planned, run }: Watched, log: Logger): RunJudges {
+  const { qualityImages, totalSteps } = planned.plan;
+  const scores = qualityImages > 0 ? 'on' : canScoreQuality(planned.recipe) ? 'off' : 'never';
   return {
-    best: openBest(options, prepared, run, log),
+    best: openBest(planned.options, planned, run, log),
     watch: createCollapseWatch({ scores, totalSteps }, run.directory.history.past()),
   };
 }

@@ -99,18 +99,18 @@ function adviseGoingBack(
 ): string {
   const [best] = findBestCheckpoints(judges, names);
   // A private run cannot change its rate.
-  if (best?.isSound !== true || training.planned.prepared.plan.run.privacy !== undefined)
+  if (best?.isSound !== true || training.planned.plan.run.privacy !== undefined)
     return 'train with a lower --learning-rate.';
   return `stop it, and go back at a lower rate: ${resume} --step ${best.step} --learning-rate ${findLowerRate(training)}`;
 }
 
-function findLowerRate({ planned: { prepared }, run }: Watched): number {
+function findLowerRate({ planned, run }: Watched): number {
   // The flag sets the rate of all networks, and is to raise none.
-  const rates = Object.values(prepared.recipe.optimizers).map(({ learningRate }) => learningRate);
+  const rates = Object.values(planned.recipe.optimizers).map(({ learningRate }) => learningRate);
   const ownRate = Math.min(...rates.filter((each) => each > 0));
   const present =
     valueAfter(run.steering.changes, 'learningRate', Infinity) ??
-    prepared.plan.resolvedFlags.learningRate ??
+    planned.plan.resolvedFlags.learningRate ??
     ownRate;
   // Half of a rate that is far too high would collapse again.
   return Number(Math.min(ownRate, present / 2).toPrecision(3));
@@ -128,7 +128,7 @@ async function adviseAfterCollapse(
   const {
     recipe,
     plan: { run },
-  } = training.planned.prepared;
+  } = training.planned;
   const { path, checkpointsPath } = training.run.directory;
   const collapse = findLastingCollapse(judges.watch);
   if (collapse === undefined || run.privacy !== undefined) return;

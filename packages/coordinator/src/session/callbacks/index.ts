@@ -35,7 +35,7 @@ export async function listCallbacks(
     training?.mirror && reportMirror(training.mirror),
     options.trace && writeTrace(log),
     options.tensorboard && writeTensorBoard(log),
-    training && onStep && feedSteps(training.planned.prepared.dataset.count, onStep),
+    training && onStep && feedSteps(training.planned.dataset.count, onStep),
     training && warnOfOverfitting(training, log),
     training && suggestNextCommands(training, log),
     judges && (await watchCollapse(judges, training, log)),

@@ -10,7 +10,7 @@ export function suggestNextCommands(
   { planned, run: { directory } }: Watched,
   log: Logger,
 ): Callback {
-  const { recipe, plan } = planned.prepared;
+  const { recipe, plan } = planned;
   return {
     async onEnd(completed) {
       if (completed === undefined) return;

@@ -112,7 +112,7 @@ export function warnOfOverfitting(training: Watched, log: Logger): Callback {
       if (completed === undefined || completed.wasComplete) return;
       // The last checkpoint has followed the history to the end of the run.
       const course = courseOf(history.past().evaluations);
-      const ignored = occasionalPhases(planned.prepared.plan.phases);
+      const ignored = occasionalPhases(planned.plan.phases);
       const verdict =
         course &&
         (await verdictOn(course, (first, last) => readLosses(path, first, last, ignored)));

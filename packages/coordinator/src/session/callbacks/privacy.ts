@@ -4,9 +4,9 @@ import { epsilonAfter } from '../../training/privacy/spent.ts';
 import type { Callback } from '../../reporting/callback.ts';
 import type { Watched } from './watched.ts';
 
-export function reportPrivacy({ planned: { prepared } }: Watched, log: Logger): Callback {
-  const privacy = prepared.plan.run.privacy!;
-  const spentAfter = epsilonAfter(prepared.plan)!;
+export function reportPrivacy({ planned: { plan } }: Watched, log: Logger): Callback {
+  const privacy = plan.run.privacy!;
+  const spentAfter = epsilonAfter(plan)!;
   return {
     onStart({ metrics, step }) {
       metrics.instruments.privacyEpsilon.set({ kind: 'budget' }, privacy.epsilon);
