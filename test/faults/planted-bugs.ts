@@ -291,7 +291,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: 'start < size',
     shownBy: unit(
       'coordinator/src/storage/mirror/mirror',
-      'joins pieces up to the first missing one',
+      'joins pieces up to the first gap, ignoring superseded ones',
     ),
   },
   {
@@ -299,14 +299,20 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/training/arithmetic/evaluation.ts',
     find: 'weight = size }',
     replace: 'weight = Math.sign(size) }',
-    shownBy: unit('coordinator/src/training/arithmetic/evaluation', 'the mean over any split'),
+    shownBy: unit(
+      'coordinator/src/training/arithmetic/evaluation',
+      'are correct for any split size, batch size and sharding',
+    ),
   },
   {
     name: 'a worker confirms its own answer',
     file: 'packages/coordinator/src/training/core/verdicts.ts',
     find: 'other !== name && hashes.includes(hash)',
     replace: 'hashes.includes(hash)',
-    shownBy: unit('coordinator/src/training/core/audit', 'nobody confirms itself'),
+    shownBy: unit(
+      'coordinator/src/training/core/audit',
+      'end the run with a checkpoint and a dedicated code if two workers keep disagreeing',
+    ),
   },
   {
     name: 'a coordinator that starts again has forgotten which workers an audit found wrong',
@@ -315,7 +321,7 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     replace: 'this.wrong = new Set();',
     shownBy: unit(
       'coordinator/src/training/core/audit',
-      'a worker that was found wrong in an earlier life',
+      'refuse a worker banned before the coordinator restarted',
     ),
   },
   {
@@ -323,6 +329,9 @@ export const plantedBugs: readonly PlantedProcessBug[] = [
     file: 'packages/coordinator/src/training/core/loan-end.ts',
     find: 'const isWaiting = awaitsChecksums(state, loan);',
     replace: 'const isWaiting = false;',
-    shownBy: unit('coordinator/src/training/core/loan', 'is written off if checksums differ'),
+    shownBy: unit(
+      'coordinator/src/training/core/loan',
+      'rolls back if checksums differ, and refuses a worker that the majority contradicts',
+    ),
   },
 ];

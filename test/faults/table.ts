@@ -192,7 +192,7 @@ export const faults: readonly Fault[] = [
       inSuite('lifecycle/leftovers', 'a spawned worker is restarted with backoff after kill -9'),
       beside(
         'coordinator/src/machine/local-workers/processes',
-        'a worker whose work never counts is given up after six restarts',
+        'gives up after six restarts of a worker that never contributes',
       ),
     ],
   },
@@ -250,7 +250,7 @@ export const faults: readonly Fault[] = [
       ),
       beside(
         'coordinator/src/training/core/late-shards',
-        'a late WORK is copied whole to an idle worker',
+        'late work is duplicated to an idle worker, and the first result wins',
       ),
     ],
   },
@@ -358,7 +358,7 @@ export const faults: readonly Fault[] = [
       beside('coordinator/src/training/core/answers', 'drops and counts a result of ${what}'),
       beside(
         'coordinator/src/training/wire/inbound',
-        'an answer that does not count is dropped, not refused',
+        'drops a stale result without penalty, even if its memory was reused',
       ),
     ],
   },
@@ -389,7 +389,12 @@ export const faults: readonly Fault[] = [
         shows: [lost('b', 'timeout')],
       },
     },
-    tests: [beside('worker/src/core/step', 'an order that comes again is not computed again')],
+    tests: [
+      beside(
+        'worker/src/core/step',
+        'does not recompute a duplicate WORK, whose result may still be read',
+      ),
+    ],
   },
   {
     id: 20,
@@ -512,7 +517,7 @@ export const faults: readonly Fault[] = [
       ),
       beside(
         'coordinator/src/storage/disk/lease',
-        'has one holder, of many processes that see another expire',
+        'goes to exactly one of many processes that see it expire',
       ),
     ],
   },
@@ -572,7 +577,7 @@ export const faults: readonly Fault[] = [
       own('checkpoints', 'a truncated or bit-flipped checkpoint falls back to the previous one'),
       beside(
         'coordinator/src/storage/checkpoint/store',
-        'is passed over for a flipped bit in any file',
+        'is skipped if any file has a flipped bit',
       ),
     ],
   },
@@ -709,7 +714,7 @@ export const faults: readonly Fault[] = [
     tests: [
       beside(
         'worker/src/compute/recipe/refusals',
-        'a backend that fails while training says in which phase',
+        'a backend failure during training names the phase',
       ),
     ],
     untested: 'On a GPU itself.',
@@ -789,7 +794,10 @@ export const faults: readonly Fault[] = [
         'monitoring/http',
         'training continues under a flood of scrapes, and /sd lists a spawned worker',
       ),
-      beside('coordinator/src/reporting/http/server', 'clients that are slow to ask are cut off'),
+      beside(
+        'coordinator/src/reporting/http/server',
+        'disconnects clients that send their request too slowly',
+      ),
     ],
   },
   {
@@ -848,7 +856,7 @@ export const faults: readonly Fault[] = [
     tests: [
       beside(
         'coordinator/src/training/core/loan',
-        'gives way to the star among workers that cannot reach each other, although each can train alone',
+        'falls back to the parameter server if workers cannot reach each other',
       ),
     ],
   },
@@ -858,7 +866,12 @@ export const faults: readonly Fault[] = [
     expected:
       'Their checksums differ. The steps of the loan are computed again, and leave no trace in losses or checkpoints.',
     simulated: true,
-    tests: [beside('coordinator/src/training/core/loan', 'is written off if checksums differ')],
+    tests: [
+      beside(
+        'coordinator/src/training/core/loan',
+        'rolls back if checksums differ, and refuses a worker that the majority contradicts',
+      ),
+    ],
   },
   {
     id: 51,
@@ -868,7 +881,7 @@ export const faults: readonly Fault[] = [
     tests: [
       beside(
         'coordinator/src/training/core/loan',
-        'hands out no round before every member has the model',
+        'schedules no round until every worker has the model',
       ),
     ],
   },

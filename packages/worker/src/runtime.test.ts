@@ -58,7 +58,7 @@ function computeOnes(length: number, note: (what: string) => void): Compute {
   };
 }
 
-test('a WORK of long tensors is read, and its answer made, in parts: others get their turn, and what comes meanwhile is handled afterwards', async () => {
+test('a worker processes long tensors in chunks, yielding and queueing other messages', async () => {
   for (const [length, isLong] of [
     [4, false],
     [4 * partLength + 1, true],

@@ -9,7 +9,7 @@ function settled(stepMs: number, returnMs: number): number {
   return length.steps;
 }
 
-test('a request takes two seconds, or one step, or fifty times the return of a large model', () => {
+test('fit sizes its step requests to about two seconds, longer for large models', () => {
   assert.equal(settled(2, 1), 1000);
   assert.equal(settled(30_000, 1), 1);
   assert.equal(settled(100, 1000), 500);

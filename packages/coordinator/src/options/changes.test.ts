@@ -16,7 +16,7 @@ const steer = (given: Partial<Resumption>) =>
   });
 
 describe('steerRun', () => {
-  test('adds a new value after the resumed step', () => {
+  test('applies a changed option from the resumed step on', () => {
     const made = [{ afterStep: 2000, learningRate: 0.001 }];
     assert.deepEqual(steer({ typed: { learningRate: 0.001 } }), {
       changes: [...halved, ...made],
@@ -32,12 +32,12 @@ describe('steerRun', () => {
     assert.deepEqual(steer({ typed: { learningRate: 0.005 } }).warnings, []);
   });
 
-  test('takes an earlier value again with --step', () => {
+  test('allows returning to an earlier value with --step', () => {
     const { changes } = steer({ typed: { learningRate: 0.01 }, goesBack: true });
     assert.deepEqual(changes, [...halved, { afterStep: 2000, learningRate: 0.01 }]);
   });
 
-  test('keeps changes that are still to come, unless a flag replaces them', () => {
+  test('keeps pending changes unless a flag replaces them', () => {
     const back = { step: 500, trained: [], goesBack: true };
     assert.deepEqual(steer(back).changes, halved);
     assert.deepEqual(steer({ ...back, typed: { learningRate: 0.01 } }).changes, []);
@@ -47,7 +47,7 @@ describe('steerRun', () => {
     ]);
   });
 
-  test('within a step, changes the rate after it and skips at once', () => {
+  test('mid-step, applies a new learning rate next step and --on-nonfinite at once', () => {
     const { made } = steer({ isWithinStep: true, typed: { learningRate: 1, onNonfinite: 'skip' } });
     assert.deepEqual(made, [
       { afterStep: 2001, learningRate: 1 },

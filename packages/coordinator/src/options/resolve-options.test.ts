@@ -28,13 +28,13 @@ const refused = (line: string, code: string, pattern: RegExp, file?: ConfigFile)
   });
 
 describe('coordinator options', () => {
-  test('defaults are the documented ones', async () => {
+  test('defaults match the documentation', async () => {
     const options = await parse('');
     for (const name of optionNames)
       assert.equal(options[name], defaultsOf(optionTable)[name], name);
   });
 
-  test('flags are understood', async () => {
+  test('parses flags into options', async () => {
     const options = await parse(
       '--workers 4 --spawn --shards 8 --seed 7 --learning-rate 0.001 --epochs 0.5 --bind ipc:///tmp/x.sock --backend wasm',
     );
@@ -100,7 +100,7 @@ describe('coordinator options', () => {
     ],
     ['--workers 2 4', /Unknown argument: 4/],
   ] as const) {
-    test(`refuses '${line}' by name`, () => refused(line, 'usage', pattern));
+    test(`rejects '${line}', naming the option`, () => refused(line, 'usage', pattern));
   }
 
   for (const [line, expected, present] of [
@@ -125,7 +125,7 @@ describe('coordinator options', () => {
       ['--compile is now --execution graph', '--xla is now --execution xla'],
     ],
   ] as const) {
-    test(`takes the former names in '${line}', and names the present ones`, async () => {
+    test(`accepts the deprecated names in '${line}' and suggests the current ones`, async () => {
       const { gridEvery, execution } = await parse(line);
       assert.deepEqual({ gridEvery, execution }, expected);
       const { warnings } = await parseCommandLine(line.split(' '));
@@ -139,7 +139,7 @@ describe('coordinator options', () => {
     });
   }
 
-  test('the interval of checkpoints is a number of steps or a time, and a config file holds what it takes', async () => {
+  test('the checkpoint interval is a step count or a duration, also in a config file', async () => {
     for (const [typed, value] of [
       ['200', 200],
       ['0', 0],
@@ -159,7 +159,7 @@ describe('coordinator options', () => {
     });
   });
 
-  test('a resume with another recipe is refused, and one with a file that has moved is not', async () => {
+  test('a resume rejects another recipe, but accepts a moved file', async () => {
     for (const [own, typed] of [
       ['gan', 'conv-gan'],
       ['gan', './gan.ts'],
@@ -189,7 +189,7 @@ describe('coordinator options', () => {
     );
   });
 
-  test('the file of a run that does not say its shards means four, as all runs had; any other file leaves them to the batch', async () => {
+  test('a stored run without a shard count defaults to four shards', async () => {
     assert.equal((await parse('--resume', { batchSize: 1024 })).shards, 4);
     assert.equal((await parse('', { batchSize: 1024, about: {} })).shards, 4);
     assert.equal((await parse('--resume', { shards: 8 })).shards, 8);
@@ -197,7 +197,7 @@ describe('coordinator options', () => {
     await refused('--resume --shards 16', 'resume-invalid', /the run has 4/, { batchSize: 1024 });
   });
 
-  test('a number of workers that follows from the GPUs is checked once it is known', async () => {
+  test('validates a worker count derived from the GPUs once it is known', async () => {
     const options = await parse('--spawn --min-workers 2 --audit 0.5');
     assert.equal(options.workers, undefined);
     checkWorkers(options, 2);
@@ -205,7 +205,7 @@ describe('coordinator options', () => {
     await refused('--min-workers 2', 'usage', /--min-workers 2 is more than --workers 1/);
   });
 
-  test('a config file is checked like flags, by key', async () => {
+  test('validates a config file like flags, naming the key', async () => {
     await refused('', 'config-invalid', /config\.json: 'shrads' is not an option/, {
       shrads: 8,
     } as ConfigFile);
@@ -216,7 +216,7 @@ describe('coordinator options', () => {
     await refused('', 'config-invalid', /config\.json: 'spawn' is on or off/, { spawn: 'yes' });
   });
 
-  test('a resumed run may change totals, workers, addresses, log and intervals, and nothing else', async () => {
+  test('a resume may change only totals, workers, addresses, logging and intervals', async () => {
     const run: ConfigFile = { seed: 3, steps: 10 };
     const options = await parse(
       '--resume --steps 20 --workers 3 --metrics-port 0 --log-level warn --checkpoint-every 7 --audit 0.5 --seed 3',
@@ -247,7 +247,7 @@ describe('coordinator options', () => {
     );
   });
 
-  test('a resumed run keeps its first learning rate, and a private one refuses another', async () => {
+  test('a resume keeps the initial learning rate, and a private run rejects a change', async () => {
     const line = '--resume --learning-rate 1 --on-nonfinite skip';
     const { learningRate, onNonfinite } = await parse(line, { learningRate: 2 });
     assert.deepEqual([learningRate, onNonfinite], [2, 'stop']);
@@ -256,7 +256,7 @@ describe('coordinator options', () => {
     });
   });
 
-  test('--keep and --checkpoint-every turn off further checkpoints', async () => {
+  test('--keep and --checkpoint-every disable the additional default checkpoints', async () => {
     const further = async (line: string, file?: ConfigFile) => {
       const { keepOlder, checkpointWithin } = await parse(line, file);
       return [keepOlder, checkpointWithin];
@@ -268,7 +268,7 @@ describe('coordinator options', () => {
     assert.deepEqual(await further('--resume', { keep: 3, keepOlder: 20 }), [20, 600]);
   });
 
-  test('--set adds to the settings of a file, and a resume may repeat them in any order', async () => {
+  test("--set merges with a file's settings, and a resume accepts any order", async () => {
     const base = {
       path: 'config.json',
       file: { recipe: 'conv-gan', set: ['width=32', 'depth=2'] },
@@ -284,7 +284,7 @@ describe('coordinator options', () => {
     assert.deepEqual(await set('--recipe pictures --set width=8'), ['width=8']);
   });
 
-  test('a run keeps its arithmetic, and one whose file names none began with the first; a file that a person wrote is no run', async () => {
+  test('a stored run keeps its arithmetic version, defaulting to the first', async () => {
     const arithmeticOf = async (file: ConfigFile): Promise<number> =>
       (await parse('', file)).arithmetic;
     assert.deepEqual(
@@ -297,7 +297,7 @@ describe('coordinator options', () => {
     );
   });
 
-  test('a run goes on with the order that its best metric had; a new one has to say it where the name does not', async () => {
+  test("--keep-best keeps a resumed run's direction, and demands one for unknown metrics", async () => {
     const bestOf = async (line: string, keepBest: string): Promise<string | undefined> =>
       (await parse(line, { evaluateEvery: 5, keepBest, about: {} })).keepBest;
     assert.equal(await bestOf('--resume', 'reconstruction'), 'reconstruction:max');
@@ -321,7 +321,7 @@ describe('coordinator options', () => {
     });
   });
 
-  test('a recipe and data may have moved when a run is resumed, and a run that was never begun has no options yet', async () => {
+  test('a resume accepts a moved recipe and data, and an unstarted run has no stored options', async () => {
     const { recipe, data } = await parse('--resume --recipe ./r.mjs --data d', {
       recipe: '/old/r.mjs',
       data: '/old/d',
@@ -336,12 +336,12 @@ describe('coordinator options', () => {
     for (const name of optionNames) assert.ok(optionTable[name].describe.length > 3, name);
   });
 
-  test('a shard needs a sample', () => {
+  test('rejects more shards than samples in a batch', () => {
     assert.throws(() => checkBatch(4, 8), /--shards 8 is more than --batch-size 4/);
     checkBatch(8, 8);
   });
 
-  test('workers of a mesh need an address that all of them know', async () => {
+  test('a mesh requires an address that all workers can reach', async () => {
     const everywhere = '--topology mesh --bind tcp://0.0.0.0:1 --insecure';
     await refused(
       `${everywhere} --spawn`,
@@ -351,7 +351,7 @@ describe('coordinator options', () => {
     assert.equal((await parse(everywhere)).topology, 'mesh');
   });
 
-  test('other hosts can connect only with keys, or where --insecure says so', async () => {
+  test('a public address requires keys or --insecure', async () => {
     await refused('--bind tcp://0.0.0.0:1', 'usage', /coordinator keys.*--keys keys.*--insecure/);
     await refused('--keys k --insecure', 'usage', /--insecure contradicts --keys/);
     assert.equal((await parse('--bind tcp://0.0.0.0:1 --keys k')).keys, 'k');

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { builtInRecipe } from '@lockstep/models';
 import { checkBatchMemory } from './batch.ts';
 
-test('a batch that memory cannot hold twice is refused, with the options that decide it', () => {
+test('planning rejects a batch that does not fit in memory twice, naming the options', () => {
   const recipe = builtInRecipe('dcgan');
   const batch = 1000 * 784;
   checkBatchMemory(recipe, 1000, { pictureSize: undefined }, 2 * batch);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Options } from '../options/option-table.ts';
 import { type ConfigFile, resolveOptions } from '../options/resolve-options.ts';
 import { changedNumerics, changedSources } from './config-file.ts';
@@ -16,46 +16,51 @@ const optionsOf = (base: Base, typed: Partial<Options> = {}): Options =>
 const about = { recipeHash: 'r', datasetSha256: 'd', backend: 'tensorflow', fingerprint: 'a' };
 const other = { backend: 'wasm', fingerprint: 'b' };
 
-test('different last bits are reported, but only for a run that is otherwise the same', () => {
-  const base = baseOf({ seed: 3, about });
-  const sentence = (typed: Partial<Options>, numerics = other): string | undefined =>
-    changedNumerics(base, optionsOf(base, typed), prepared, numerics);
-  assert.match(
-    sentence({})!,
-    /last bits .*config\.json: it used --backend tensorflow, and this one uses wasm\.$/,
-  );
-  assert.match(
-    sentence({ steps: 9, runDir: 'x', seed: 3 })!,
-    /last bits/,
-    'none of these options changes a number',
-  );
-  assert.equal(sentence({ shards: 2 }), undefined);
-  assert.equal(sentence({}, { backend: 'wasm', fingerprint: 'a' }), undefined);
-});
+describe('repeating a run with --config', () => {
+  test('warns of different numerics only if the run is otherwise the same', () => {
+    const base = baseOf({ seed: 3, about });
+    const sentence = (typed: Partial<Options>, numerics = other): string | undefined =>
+      changedNumerics(base, optionsOf(base, typed), prepared, numerics);
+    assert.match(
+      sentence({})!,
+      /last bits .*config\.json: it used --backend tensorflow, and this one uses wasm\.$/,
+    );
+    assert.match(
+      sentence({ steps: 9, runDir: 'x', seed: 3 })!,
+      /last bits/,
+      'none of these options changes a number',
+    );
+    assert.equal(sentence({ shards: 2 }), undefined);
+    assert.equal(sentence({}, { backend: 'wasm', fingerprint: 'a' }), undefined);
+  });
 
-test('a file whose options are valid only together with those of the command line is understood', () => {
-  const base = baseOf({ minWorkers: 4, about });
-  assert.match(
-    changedNumerics(base, optionsOf(base, { workers: 4 }), prepared, other)!,
-    /last bits/,
-  );
-});
+  test('accepts a file that is valid only together with the command line', () => {
+    const base = baseOf({ minWorkers: 4, about });
+    assert.match(
+      changedNumerics(base, optionsOf(base, { workers: 4 }), prepared, other)!,
+      /last bits/,
+    );
+  });
 
-test('different bytes are reported, and a file that says nothing is not compared', () => {
-  assert.deepEqual(changedSources(baseOf({ about }), prepared), []);
-  assert.deepEqual(changedSources(baseOf({}), prepared), []);
-  const logged = changedSources(
-    baseOf({ about: { ...about, recipeHash: 'x', datasetSha256: 'y' } }),
-    prepared,
-  );
-  assert.deepEqual(
-    logged.map((sentence) => /^The (.*) is not/.exec(sentence)?.[1]),
-    ['recipe', 'data set'],
-  );
-  const started = baseOf({ about: { ...about, initialSha256: 'w' } });
-  assert.deepEqual(changedSources(started, prepared, 'w'), []);
-  for (const other of [undefined, 'v'])
-    assert.match(changedSources(started, prepared, other)[0]!, /^The start \(--init-from\) is not/);
-  const old = baseOf({ about: { recipeHash: 'r', datasetSha256: 'd' } });
-  assert.equal(changedNumerics(old, optionsOf(old), prepared, other), undefined);
+  test('warns of a changed recipe or data, unless the file has no hashes', () => {
+    assert.deepEqual(changedSources(baseOf({ about }), prepared), []);
+    assert.deepEqual(changedSources(baseOf({}), prepared), []);
+    const logged = changedSources(
+      baseOf({ about: { ...about, recipeHash: 'x', datasetSha256: 'y' } }),
+      prepared,
+    );
+    assert.deepEqual(
+      logged.map((sentence) => /^The (.*) is not/.exec(sentence)?.[1]),
+      ['recipe', 'data set'],
+    );
+    const started = baseOf({ about: { ...about, initialSha256: 'w' } });
+    assert.deepEqual(changedSources(started, prepared, 'w'), []);
+    for (const other of [undefined, 'v'])
+      assert.match(
+        changedSources(started, prepared, other)[0]!,
+        /^The start \(--init-from\) is not/,
+      );
+    const old = baseOf({ about: { recipeHash: 'r', datasetSha256: 'd' } });
+    assert.equal(changedNumerics(old, optionsOf(old), prepared, other), undefined);
+  });
 });

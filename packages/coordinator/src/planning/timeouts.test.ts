@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { timeoutsOf } from './timeouts.ts';
 
-test('workers with a large base, in however many files, get ten times as long', () => {
+test('worker timeouts are ten times longer with a large base model', () => {
   const file = { name: '', sha256: '', path: '', bytes: 3e8 };
   const of = (files: (typeof file)[]) =>
     timeoutsOf(

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { createLogger } from '@lockstep/shared';
 import { type Announcement, announce } from './announce.ts';
 
@@ -59,50 +59,52 @@ function linesOf(
     .map((line) => line.replace(/^\S+ /, ''));
 }
 
-test('a run with everything as usual begins with what is trained, and where to see it', () => {
-  assert.deepEqual(linesOf({}), [
-    'INFO Recipe digits: 937 steps of batch 64 in 4 shards, 60000 samples, seed 1.',
-    'INFO Plan: batch size 64 (typed), epochs 1 (recipe), steps 937 (from epochs and batch size), learning rate 0.001 (recipe). --dry-run shows all of it.',
-    'INFO Live page at http://127.0.0.1:9464/',
-  ]);
-});
+describe('startup log', () => {
+  test('names what is trained and where to watch it', () => {
+    assert.deepEqual(linesOf({}), [
+      'INFO Recipe digits: 937 steps of batch 64 in 4 shards, 60000 samples, seed 1.',
+      'INFO Plan: batch size 64 (typed), epochs 1 (recipe), steps 937 (from epochs and batch size), learning rate 0.001 (recipe). --dry-run shows all of it.',
+      'INFO Live page at http://127.0.0.1:9464/',
+    ]);
+  });
 
-test('a learning rate that replaces those of the recipe is shown', () => {
-  assert.match(
-    linesOf({ learningRate: 1.41e-4 })[0]!,
-    /60000 samples, learning rate 0\.000141, seed 1\.$/,
-  );
-});
-
-test('settings are shown, since some may be those for GPUs, which nobody has typed', () => {
-  assert.match(
-    linesOf({}, {}, ['width=32', 'depth=1'])[0]!,
-    /60000 samples, --set width=32 depth=1, seed 1\.$/,
-  );
-});
-
-test('what is not as usual has its line', () => {
-  const listening =
-    'INFO Listening at tcp://127.0.0.1:5555. Metrics at http://127.0.0.1:9464/metrics';
-  for (const [options, line] of [
-    [{ spawn: false }, listening],
-    [{ metricsPort: 0 }, listening],
-    [{ bind: 'tcp://127.0.0.1:0' }, listening],
-    [{ data: 'pictures' }, 'INFO Data: MNIST: image 28 x 28'],
-  ] as const)
-    assert.equal(linesOf(options)[2], line);
-  assert.match(linesOf({}, { isOpenToRead: true }).at(-1)!, /^WARN .*--metrics-token/);
-});
-
-test('a name in --bind that leads to loopback is warned of, and only that', () => {
-  const warningsOf = (bind: string, endpoint: string): string[] =>
-    linesOf({ bind }, { endpoint, hasKeys: true }).filter((line) => line.startsWith('WARN'));
-  for (const endpoint of ['tcp://127.0.1.1:5555', 'tcp://[::1]:5555'])
+  test("shows a learning rate that overrides the recipe's", () => {
     assert.match(
-      warningsOf('tcp://trainer:5555', endpoint).join(),
-      /other hosts cannot reach\. .* --bind tcp:\/\/0\.0\.0\.0:5555,/,
+      linesOf({ learningRate: 1.41e-4 })[0]!,
+      /60000 samples, learning rate 0\.000141, seed 1\.$/,
     );
-  assert.deepEqual(warningsOf('tcp://trainer:5555', 'tcp://10.0.0.7:5555'), []);
-  assert.deepEqual(warningsOf('tcp://localhost:5555', 'tcp://127.0.0.1:5555'), []);
-  assert.deepEqual(warningsOf('ipc:///tmp/run', 'ipc:///tmp/run'), []);
+  });
+
+  test("shows the recipe's settings, including GPU defaults", () => {
+    assert.match(
+      linesOf({}, {}, ['width=32', 'depth=1'])[0]!,
+      /60000 samples, --set width=32 depth=1, seed 1\.$/,
+    );
+  });
+
+  test('adds a line for non-default addresses and data', () => {
+    const listening =
+      'INFO Listening at tcp://127.0.0.1:5555. Metrics at http://127.0.0.1:9464/metrics';
+    for (const [options, line] of [
+      [{ spawn: false }, listening],
+      [{ metricsPort: 0 }, listening],
+      [{ bind: 'tcp://127.0.0.1:0' }, listening],
+      [{ data: 'pictures' }, 'INFO Data: MNIST: image 28 x 28'],
+    ] as const)
+      assert.equal(linesOf(options)[2], line);
+    assert.match(linesOf({}, { isOpenToRead: true }).at(-1)!, /^WARN .*--metrics-token/);
+  });
+
+  test('warns only if a host name in --bind resolves to loopback', () => {
+    const warningsOf = (bind: string, endpoint: string): string[] =>
+      linesOf({ bind }, { endpoint, hasKeys: true }).filter((line) => line.startsWith('WARN'));
+    for (const endpoint of ['tcp://127.0.1.1:5555', 'tcp://[::1]:5555'])
+      assert.match(
+        warningsOf('tcp://trainer:5555', endpoint).join(),
+        /other hosts cannot reach\. .* --bind tcp:\/\/0\.0\.0\.0:5555,/,
+      );
+    assert.deepEqual(warningsOf('tcp://trainer:5555', 'tcp://10.0.0.7:5555'), []);
+    assert.deepEqual(warningsOf('tcp://localhost:5555', 'tcp://127.0.0.1:5555'), []);
+    assert.deepEqual(warningsOf('ipc:///tmp/run', 'ipc:///tmp/run'), []);
+  });
 });

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { advise, withoutPlanner } from '../planning/advice/advise.ts';
 import { findWaitingGpus } from '../planning/advice/workers.ts';
 import type { RunEvent } from './run-events.ts';
@@ -33,18 +33,20 @@ function adviceFor(backend: string, workerCount: number, compute: number) {
   return lines;
 }
 
-test('GPUs that mostly wait are named once, with the batch at which they would compute two thirds of the time', () => {
-  const [line, ...others] = adviceFor('cuda', 4, 1);
-  assert.match(
-    line!,
-    /4 GPUs: they compute 25 % of the time, and are at most 1\.8 times as fast as one.*--batch-size 8192 --shards 4/,
-  );
-  assert.deepEqual(others, []);
-});
+describe('GPU utilization advice', () => {
+  test('suggests a larger batch once if the GPUs mostly wait', () => {
+    const [line, ...others] = adviceFor('cuda', 4, 1);
+    assert.match(
+      line!,
+      /4 GPUs: they compute 25 % of the time, and are at most 1\.8 times as fast as one.*--batch-size 8192 --shards 4/,
+    );
+    assert.deepEqual(others, []);
+  });
 
-test('busy GPUs, a single one, and CPUs get no advice', () => {
-  assert.deepEqual(
-    [adviceFor('cuda', 4, 7), adviceFor('cuda', 1, 1), adviceFor('tensorflow', 4, 1)],
-    [[], [], []],
-  );
+  test('is silent for busy GPUs, a single GPU and CPUs', () => {
+    assert.deepEqual(
+      [adviceFor('cuda', 4, 7), adviceFor('cuda', 1, 1), adviceFor('tensorflow', 4, 1)],
+      [[], [], []],
+    );
+  });
 });

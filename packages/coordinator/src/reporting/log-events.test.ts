@@ -3,7 +3,7 @@ import test from 'node:test';
 import type { Logger } from '@lockstep/shared';
 import { logEvents } from './log-events.ts';
 
-test('warns of a phase that learns nothing, in the first step alone', () => {
+test('the log warns of a phase that learns nothing, only in the first step', () => {
   const warnings: string[] = [];
   const { onEvent } = logEvents({
     warn: (sentence: string) => warnings.push(sentence),

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { LossLine } from '../storage/run/line-files.ts';
 import { createLossLines } from './loss-lines.ts';
 
@@ -17,23 +17,25 @@ function afterLoan() {
   return { ...lines, add, calls };
 }
 
-test('steps that are computed again to the same losses leave the file alone', () => {
-  const { add, confirm, calls } = afterLoan();
-  assert.equal(add(1, 1), false);
-  confirm();
-  assert.deepEqual([add(2, 2, false), add(3, 3), add(4, 4)], [false, false, true]);
-  assert.deepEqual(calls, ['add 4']);
-});
+describe('losses.jsonl', () => {
+  test('is unchanged when repeated steps give the same losses', () => {
+    const { add, confirm, calls } = afterLoan();
+    assert.equal(add(1, 1), false);
+    confirm();
+    assert.deepEqual([add(2, 2, false), add(3, 3), add(4, 4)], [false, false, true]);
+    assert.deepEqual(calls, ['add 4']);
+  });
 
-test('a loss that comes out differently replaces its line and all later ones', () => {
-  const { add, calls } = afterLoan();
-  assert.deepEqual([add(1, 1), add(2, 9), add(3, 3)], [false, true, true]);
-  assert.deepEqual(calls, ['cut after 1', 'add 2', 'add 3']);
-});
+  test('replaces a changed loss and all later lines', () => {
+    const { add, calls } = afterLoan();
+    assert.deepEqual([add(1, 1), add(2, 9), add(3, 3)], [false, true, true]);
+    assert.deepEqual(calls, ['cut after 1', 'add 2', 'add 3']);
+  });
 
-test('the lines of replicas that differed are removed at once', () => {
-  const { add, retractAfter, calls } = afterLoan();
-  retractAfter(1);
-  assert.equal(add(2, 2), true);
-  assert.deepEqual(calls, ['cut after 1', 'add 2']);
+  test('drops the lines of diverged replicas at once', () => {
+    const { add, retractAfter, calls } = afterLoan();
+    retractAfter(1);
+    assert.equal(add(2, 2), true);
+    assert.deepEqual(calls, ['cut after 1', 'add 2']);
+  });
 });

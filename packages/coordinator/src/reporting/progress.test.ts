@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { ProgressView } from './progress-line.ts';
 import { createProgress, isInteractive, type ProgressStream } from './progress.ts';
 
@@ -108,113 +108,115 @@ function interactive(columns: number) {
   };
 }
 
-test('on a terminal one line is redrawn in place, at most ten times a second', () => {
-  const { terminal, progress } = interactive(100);
-  for (let nowMs = 0; nowMs < 1000; nowMs += 1) progress.update(at(nowMs), nowMs);
-  assert.equal(terminal.writes(), 10);
-  assert.deepEqual(terminal.screen(), [
-    'step 900/1000  epoch 0.0/2  90%  500 img/s  d 0.700 g 0.800  workers 4/4  ETA 1m00s',
-  ]);
-});
+describe('progress display', () => {
+  test('redraws one terminal line in place, at most ten times a second', () => {
+    const { terminal, progress } = interactive(100);
+    for (let nowMs = 0; nowMs < 1000; nowMs += 1) progress.update(at(nowMs), nowMs);
+    assert.equal(terminal.writes(), 10);
+    assert.deepEqual(terminal.screen(), [
+      'step 900/1000  epoch 0.0/2  90%  500 img/s  d 0.700 g 0.800  workers 4/4  ETA 1m00s',
+    ]);
+  });
 
-test('log lines appear above the line, each once and whole', () => {
-  const { terminal, progress } = interactive(60);
-  const write = progress.wrap((text) => terminal.stream.write(text));
-  write('before the first\n');
-  progress.update(at(1), 0);
-  write('first\nsecond\n');
-  progress.update(at(2), 50);
-  write('a line that is longer than the terminal is wide, so that it takes up two rows\n');
-  progress.update(at(3), 100);
-  progress.update(at(4), 101);
-  progress.stop();
-  write('after the end\n');
-  assert.deepEqual(terminal.screen(), [
-    'before the first',
-    'first',
-    'second',
-    'a line that is longer than the terminal is wide, so that it ',
-    'takes up two rows',
-    '4/1000 0% 500 img/s w 4/4 ETA 1m00s',
-    'after the end',
-    '',
-  ]);
-});
+  test('prints log lines above the progress line, each once and whole', () => {
+    const { terminal, progress } = interactive(60);
+    const write = progress.wrap((text) => terminal.stream.write(text));
+    write('before the first\n');
+    progress.update(at(1), 0);
+    write('first\nsecond\n');
+    progress.update(at(2), 50);
+    write('a line that is longer than the terminal is wide, so that it takes up two rows\n');
+    progress.update(at(3), 100);
+    progress.update(at(4), 101);
+    progress.stop();
+    write('after the end\n');
+    assert.deepEqual(terminal.screen(), [
+      'before the first',
+      'first',
+      'second',
+      'a line that is longer than the terminal is wide, so that it ',
+      'takes up two rows',
+      '4/1000 0% 500 img/s w 4/4 ETA 1m00s',
+      'after the end',
+      '',
+    ]);
+  });
 
-test('a resize leaves one line, clipped to the new width, and nothing of the old one', () => {
-  const { terminal, progress } = interactive(120);
-  terminal.stream.write('logged\n');
-  progress.update(at(500), 0);
-  for (const columns of [119, 30, 12, 11, 5, 80, 200]) {
-    terminal.resize(columns);
-    const screen = terminal.screen();
-    assert.deepEqual(screen.slice(0, -1).join(''), 'logged', `${columns} columns`);
-    assert.match(screen.at(-1)!, /500|step/, `${columns} columns`);
-    assert.ok(screen.at(-1)!.length < columns);
-  }
-  progress.stop();
-  assert.equal(terminal.listeners(), 0);
-});
+  test('redraws cleanly at the new width after a resize', () => {
+    const { terminal, progress } = interactive(120);
+    terminal.stream.write('logged\n');
+    progress.update(at(500), 0);
+    for (const columns of [119, 30, 12, 11, 5, 80, 200]) {
+      terminal.resize(columns);
+      const screen = terminal.screen();
+      assert.deepEqual(screen.slice(0, -1).join(''), 'logged', `${columns} columns`);
+      assert.match(screen.at(-1)!, /500|step/, `${columns} columns`);
+      assert.ok(screen.at(-1)!.length < columns);
+    }
+    progress.stop();
+    assert.equal(terminal.listeners(), 0);
+  });
 
-test('a width that is unknown counts as 80 columns', () => {
-  const terminal = createTerminal(80);
-  const stream: ProgressStream = {
-    isTTY: true,
-    write: terminal.stream.write,
-    on: terminal.stream.on,
-    off: terminal.stream.off,
-  };
-  createProgress({ terminal: stream, log: () => {}, start }).update(at(10), 0);
-  const line = ['step 10/1000 epoch 0.0 1% 500 img/s d 0.700 g 0.800 w 4/4 ETA 1m00s'];
-  assert.deepEqual(terminal.screen(), line);
-  const other = createTerminal(80);
-  createProgress({ terminal: { ...other.stream, columns: 0 }, log: () => {}, start }).update(
-    at(10),
-    0,
-  );
-  assert.deepEqual(other.screen(), line);
-});
+  test('assumes 80 columns if the width is unknown', () => {
+    const terminal = createTerminal(80);
+    const stream: ProgressStream = {
+      isTTY: true,
+      write: terminal.stream.write,
+      on: terminal.stream.on,
+      off: terminal.stream.off,
+    };
+    createProgress({ terminal: stream, log: () => {}, start }).update(at(10), 0);
+    const line = ['step 10/1000 epoch 0.0 1% 500 img/s d 0.700 g 0.800 w 4/4 ETA 1m00s'];
+    assert.deepEqual(terminal.screen(), line);
+    const other = createTerminal(80);
+    createProgress({ terminal: { ...other.stream, columns: 0 }, log: () => {}, start }).update(
+      at(10),
+      0,
+    );
+    assert.deepEqual(other.screen(), line);
+  });
 
-test('stopping shows the last state on a line of its own, once; later updates show nothing', () => {
-  const { terminal, progress } = interactive(60);
-  progress.update(at(1), 0);
-  progress.update(at(2), 1);
-  progress.stop();
-  progress.stop();
-  progress.update(at(4), 1000);
-  terminal.resize(50);
-  assert.deepEqual(terminal.screen(), ['2/1000 0% 500 img/s w 4/4 ETA 1m00s', '']);
-});
-
-test('stopping before anything was shown writes nothing', () => {
-  const { terminal, progress } = interactive(60);
-  progress.stop();
-  assert.equal(terminal.writes(), 0);
-});
-
-test('log lines are written, beside a terminal too: early, then now and then, and the end', () => {
-  for (const terminal of [undefined, createTerminal(80).stream]) {
-    const lines: string[] = [];
-    const progress = createProgress({ terminal, log: (line) => lines.push(line), start });
-    for (let step = 1; step <= 1000; step += 1) progress.update(at(step), step * 100);
+  test('prints the final state once on stop, and ignores later updates', () => {
+    const { terminal, progress } = interactive(60);
+    progress.update(at(1), 0);
+    progress.update(at(2), 1);
     progress.stop();
     progress.stop();
-    const logged = lines.map((line) => Number(/^step (\d+)/.exec(line)?.[1]));
-    assert.deepEqual(logged, [5, 105, 205, 305, 405, 505, 605, 705, 805, 905, 1000]);
-    assert.match(lines[0]!, /  ETA 1 min 00 s$/);
-  }
-});
+    progress.update(at(4), 1000);
+    terminal.resize(50);
+    assert.deepEqual(terminal.screen(), ['2/1000 0% 500 img/s w 4/4 ETA 1m00s', '']);
+  });
 
-test('a wrapped writer passes text on where there is no terminal', () => {
-  const written: string[] = [];
-  const progress = createProgress({ terminal: undefined, log: assert.fail, start });
-  progress.wrap((text) => written.push(text))('line\n');
-  assert.deepEqual(written, ['line\n']);
-});
+  test('stopping before anything was shown writes nothing', () => {
+    const { terminal, progress } = interactive(60);
+    progress.stop();
+    assert.equal(terminal.writes(), 0);
+  });
 
-test('a dumb terminal and a pipe are not interactive', () => {
-  const { stream } = createTerminal(80);
-  assert.equal(isInteractive(stream, { TERM: 'xterm' }), true);
-  assert.equal(isInteractive(stream, { TERM: 'dumb' }), false);
-  assert.equal(isInteractive({ ...stream, isTTY: false }, { TERM: 'xterm' }), false);
+  test('logs progress early, periodically and at the end, with or without a terminal', () => {
+    for (const terminal of [undefined, createTerminal(80).stream]) {
+      const lines: string[] = [];
+      const progress = createProgress({ terminal, log: (line) => lines.push(line), start });
+      for (let step = 1; step <= 1000; step += 1) progress.update(at(step), step * 100);
+      progress.stop();
+      progress.stop();
+      const logged = lines.map((line) => Number(/^step (\d+)/.exec(line)?.[1]));
+      assert.deepEqual(logged, [5, 105, 205, 305, 405, 505, 605, 705, 805, 905, 1000]);
+      assert.match(lines[0]!, /  ETA 1 min 00 s$/);
+    }
+  });
+
+  test('passes text through unchanged without a terminal', () => {
+    const written: string[] = [];
+    const progress = createProgress({ terminal: undefined, log: assert.fail, start });
+    progress.wrap((text) => written.push(text))('line\n');
+    assert.deepEqual(written, ['line\n']);
+  });
+
+  test('a dumb terminal and a pipe are not interactive', () => {
+    const { stream } = createTerminal(80);
+    assert.equal(isInteractive(stream, { TERM: 'xterm' }), true);
+    assert.equal(isInteractive(stream, { TERM: 'dumb' }), false);
+    assert.equal(isInteractive({ ...stream, isTTY: false }, { TERM: 'xterm' }), false);
+  });
 });

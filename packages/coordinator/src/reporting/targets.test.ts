@@ -1,7 +1,7 @@
 /** What Prometheus is told to scrape, by the address that it asked. */
 import assert from 'node:assert/strict';
 import { hostname } from 'node:os';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { create, hello, ready } from '../training/core/testing.ts';
 import { step } from '../training/core/step.ts';
 import { targetsOf } from './targets.ts';
@@ -19,18 +19,20 @@ function listed(host: string, asked?: string): readonly string[] {
   );
 }
 
-test('a coordinator that listens everywhere is listed as it was asked, and so are the workers of its host', () => {
-  const others = ['node7:7002', '10.0.0.7:7003'];
-  assert.deepEqual(listed('0.0.0.0', 'host.docker.internal:9464'), [
-    'host.docker.internal:9464',
-    'host.docker.internal:7001',
-    ...others,
-  ]);
-  // Its port is published under another number.
-  assert.deepEqual(listed('::', '[fd00::1]:80').slice(0, 2), ['[fd00::1]:80', '[fd00::1]:7001']);
-  assert.deepEqual(listed('0.0.0.0'), [`${hostname()}:9464`, workers.near, ...others]);
-});
+describe('Prometheus service discovery', () => {
+  test('lists a wildcard-bound coordinator and its local workers under the requested host', () => {
+    const others = ['node7:7002', '10.0.0.7:7003'];
+    assert.deepEqual(listed('0.0.0.0', 'host.docker.internal:9464'), [
+      'host.docker.internal:9464',
+      'host.docker.internal:7001',
+      ...others,
+    ]);
+    // Its port is published under another number.
+    assert.deepEqual(listed('::', '[fd00::1]:80').slice(0, 2), ['[fd00::1]:80', '[fd00::1]:7001']);
+    assert.deepEqual(listed('0.0.0.0'), [`${hostname()}:9464`, workers.near, ...others]);
+  });
 
-test('one that listens at an address is listed by that', () => {
-  assert.equal(listed('10.77.0.1', 'host.docker.internal:9464')[0], '10.77.0.1:9464');
+  test('lists a coordinator bound to one address under that address', () => {
+    assert.equal(listed('10.77.0.1', 'host.docker.internal:9464')[0], '10.77.0.1:9464');
+  });
 });

@@ -16,7 +16,7 @@ const evaluated = (step: number, evaluation: string): RunEvent => ({
   line: { step, evaluation, split: 'test', samples: 9, metrics: { accuracy: 0.5 } },
 });
 
-test('each step comes once, with its evaluations, the epoch that it ended, and a checkpoint written since the one before', async () => {
+test('each training step is reported once, with its evaluations, epoch and checkpoint', async () => {
   const logged: TrainingStep[] = [];
   const evaluate = {
     everySteps: 2,

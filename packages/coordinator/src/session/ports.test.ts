@@ -18,22 +18,22 @@ async function countChoices(flags: string, file?: ConfigFile): Promise<number[]>
 }
 
 describe('listPortChoices', () => {
-  test('default ports move only with --spawn', async () => {
+  test('offers alternatives to default ports only with --spawn', async () => {
     assert.deepEqual(await countChoices('--spawn'), [8, 8]);
     assert.deepEqual(await countChoices('--workers 2'), [1, 1]);
   });
 
-  test('a typed port stays, even if it is the default', async () => {
+  test('keeps an explicit port, even if it equals the default', async () => {
     assert.deepEqual(await countChoices('--spawn --metrics-port 9464'), [8, 1]);
     assert.deepEqual(await countChoices('--spawn --bind tcp://127.0.0.1:5555'), [1, 8]);
     assert.deepEqual(await countChoices('--spawn', { metricsPort: 9464 }), [8, 1]);
   });
 
-  test('the port behind a reverse proxy stays', async () => {
+  test('keeps the port behind a reverse proxy', async () => {
     assert.deepEqual(await countChoices('--spawn --metrics-url https://hub.example/a/'), [8, 1]);
   });
 
-  test("a stored run's default ports move, and its others stay", async () => {
+  test("offers alternatives only for a stored run's default ports", async () => {
     const file = { about: {}, bind: 'tcp://127.0.0.1:5555', metricsPort: 9470 };
     assert.deepEqual(await countChoices('--spawn', file), [8, 1]);
   });
@@ -47,12 +47,12 @@ describe('openFirstFree', () => {
     return port;
   }
 
-  test('passes over taken addresses, but not over other errors', async () => {
+  test('skips addresses in use, but fails on other errors', async () => {
     assert.equal(await openFirstFree([1, 2, 3, 4], open, advise), 3);
     await assert.rejects(openFirstFree([1, -1, 3], open, advise), { code: 'address-invalid' });
   });
 
-  test('names the first address and the advice if all are taken', () =>
+  test('reports the first address with advice if all are in use', () =>
     assert.rejects(openFirstFree([1, 2], open, advise), {
       code: 'address-in-use',
       message: '1 is taken. Use 9.',

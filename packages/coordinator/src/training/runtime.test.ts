@@ -3,7 +3,7 @@
  * and a onEvent that takes notes.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   atOnce,
@@ -140,71 +140,6 @@ async function played(
   return runtime.ended;
 }
 
-test('a step is recorded before its checkpoint, which is begun before the next WORK; without one, that WORK leaves first; the end comes last', async () => {
-  const notes: string[] = [];
-  const copies: { step: number; networks: readonly SavedNetwork[] }[] = [];
-  const onEvent = (event: RunEvent): void => {
-    if (event.do === 'write-checkpoint')
-      copies.push({
-        step: event.checkpoint.cursor.step,
-        networks: structuredClone(event.networks),
-      });
-    if (['apply-round', 'complete-step', 'write-checkpoint'].includes(event.do))
-      notes.push(event.do);
-  };
-  assert.equal((await played(onEvent, (type) => notes.push(type))).outcome, 'completed');
-
-  const round = ['work', 'apply-round', 'complete-step'];
-  const saved = 'write-checkpoint';
-  const expected = [
-    'welcome',
-    ...round,
-    saved,
-    ...round,
-    saved,
-    // The WORK that follows the last round draws a grid.
-    'work',
-    ...round,
-    saved,
-    'bye',
-    'closed',
-  ];
-  assert.deepEqual(notes, expected);
-  // Each gradient of ones takes one from weights that began at one.
-  assert.deepEqual(
-    copies.map(({ step, networks }) => [step, networks[0]!.weights[0]]),
-    [
-      [1, 0],
-      [2, -1],
-      [3, -2],
-    ],
-  );
-});
-
-test('a large network gives others their turn within its effects, and what comes meanwhile is handled after them', async () => {
-  for (const [size, isLarge] of [
-    [length, false],
-    [partLength * 2 + 1, true],
-  ] as const) {
-    const notes: string[] = [];
-    const onEvent = ({ do: kind }: RunEvent): void =>
-      void (kind === 'apply-round' && notes.push(kind));
-    const answered = (stop: (reason: string) => void): void => {
-      if (notes.includes('answered')) return;
-      notes.push('answered');
-      // In the middle of the commit of a large network: that commit counts.
-      stop('asked to');
-      setImmediate(() => notes.push('turn'));
-    };
-    const { outcome } = await played(onEvent, () => {}, undefined, { size, answered });
-    assert.equal(outcome, 'stopped');
-    assert.deepEqual(
-      notes,
-      isLarge ? ['answered', 'turn', 'apply-round'] : ['apply-round', 'answered'],
-    );
-  }
-});
-
 /** The second commit finds that something is wrong. */
 async function playedWith(error: Error) {
   const notes: string[] = [];
@@ -217,91 +152,159 @@ async function playedWith(error: Error) {
   return { ending, notes };
 }
 
-test('an effect that fails ends the run in order, with its own code and sentence', async () => {
-  const { ending, notes } = await playedWith(new LockstepError('compute-failed', 'No memory.'));
-  assert.deepEqual(ending, { outcome: 'failed', code: 'compute-failed', reason: 'No memory.' });
-  assert.deepEqual(notes, [
-    'welcome',
-    'work',
-    'apply-round',
-    'work',
-    'apply-round',
-    'bye',
-    'closed',
-  ]);
-});
+describe('coordinator runtime', () => {
+  test('records a step, then starts its checkpoint, then sends the next work', async () => {
+    const notes: string[] = [];
+    const copies: { step: number; networks: readonly SavedNetwork[] }[] = [];
+    const onEvent = (event: RunEvent): void => {
+      if (event.do === 'write-checkpoint')
+        copies.push({
+          step: event.checkpoint.cursor.step,
+          networks: structuredClone(event.networks),
+        });
+      if (['apply-round', 'complete-step', 'write-checkpoint'].includes(event.do))
+        notes.push(event.do);
+    };
+    assert.equal((await played(onEvent, (type) => notes.push(type))).outcome, 'completed');
 
-test('memory that the machine does not give has a code; what else is thrown is a bug, told as such after the orderly end', async () => {
-  const { ending } = await playedWith(new RangeError('Array buffer allocation failed'));
-  assert.equal(ending.code, 'compute-failed');
-  assert.match(
-    ending.reason,
-    /^This machine does not give the memory that is needed \(Array buffer allocation failed\)\. Free/,
-  );
-  const bug = new TypeError('x is not a function');
-  const second = await playedWith(bug);
-  assert.deepEqual(second.ending, { outcome: 'failed', reason: 'x is not a function', bug });
-  assert.deepEqual(second.notes.slice(-2), ['bye', 'closed']);
-});
+    const round = ['work', 'apply-round', 'complete-step'];
+    const saved = 'write-checkpoint';
+    const expected = [
+      'welcome',
+      ...round,
+      saved,
+      ...round,
+      saved,
+      // The WORK that follows the last round draws a grid.
+      'work',
+      ...round,
+      saved,
+      'bye',
+      'closed',
+    ];
+    assert.deepEqual(notes, expected);
+    // Each gradient of ones takes one from weights that began at one.
+    assert.deepEqual(
+      copies.map(({ step, networks }) => [step, networks[0]!.weights[0]]),
+      [
+        [1, 0],
+        [2, -1],
+        [3, -2],
+      ],
+    );
+  });
 
-test('an effect that fails while the run ends does not keep it from ending', async () => {
-  const error = new LockstepError('compute-failed', 'No memory.');
-  const notes: string[] = [];
-  let checkpoints = 0;
-  const ending = await played(
-    (event) => {
-      if (event.do === 'write-checkpoint' && (checkpoints += 1) === 3) throw error;
-    },
-    (type) => notes.push(type),
-  );
-  assert.deepEqual(ending, { outcome: 'failed', code: 'compute-failed', reason: 'No memory.' });
-  assert.deepEqual(notes.slice(-2), ['bye', 'closed']);
-});
+  test("yields during a large network's update, and queues events until it is done", async () => {
+    for (const [size, isLarge] of [
+      [length, false],
+      [partLength * 2 + 1, true],
+    ] as const) {
+      const notes: string[] = [];
+      const onEvent = ({ do: kind }: RunEvent): void =>
+        void (kind === 'apply-round' && notes.push(kind));
+      const answered = (stop: (reason: string) => void): void => {
+        if (notes.includes('answered')) return;
+        notes.push('answered');
+        // In the middle of the commit of a large network: that commit counts.
+        stop('asked to');
+        setImmediate(() => notes.push('turn'));
+      };
+      const { outcome } = await played(onEvent, () => {}, undefined, { size, answered });
+      assert.equal(outcome, 'stopped');
+      assert.deepEqual(
+        notes,
+        isLarge ? ['answered', 'turn', 'apply-round'] : ['apply-round', 'answered'],
+      );
+    }
+  });
 
-test('a committed round waits for the samples of the next, and so does all that happens meanwhile; the wait is data time', async () => {
-  const notes: string[] = [];
-  let arrive = (): void => {};
-  let waits = 0;
-  const until = (): Promise<void> | undefined => {
-    if ((waits += 1) !== 1) return undefined;
-    notes.push('waiting');
-    // Whatever does not wait gets ahead in these turns.
-    void turns(20).then(() => {
-      notes.push('there');
-      arrive();
-    });
-    return new Promise((resolve) => (arrive = resolve));
-  };
-  const onEvent = (event: RunEvent): void => {
-    const isWait = event.do === 'spend-time' && event.part === 'data' && notes.at(-1) === 'there';
-    if (event.do === 'apply-round' || event.do === 'complete-step' || isWait) notes.push(event.do);
-  };
-  assert.equal((await played(onEvent, (type) => notes.push(type), until)).outcome, 'completed');
-  assert.deepEqual(notes.slice(0, 8), [
-    'welcome',
-    'work',
-    'waiting',
-    'apply-round',
-    'there',
-    'spend-time',
-    'complete-step',
-    'work',
-  ]);
-});
+  test('shuts down cleanly with the code and message of a failed effect', async () => {
+    const { ending, notes } = await playedWith(new LockstepError('compute-failed', 'No memory.'));
+    assert.deepEqual(ending, { outcome: 'failed', code: 'compute-failed', reason: 'No memory.' });
+    assert.deepEqual(notes, [
+      'welcome',
+      'work',
+      'apply-round',
+      'work',
+      'apply-round',
+      'bye',
+      'closed',
+    ]);
+  });
 
-test('samples that cannot be read end the run, with their sentence, and the round is not counted as committed', async () => {
-  const notes: string[] = [];
-  const error = new LockstepError(
-    'data-invalid',
-    'images.bin: the disk reports an input/output error.',
-  );
-  const ending = await played(
-    (event) => void (event.do === 'complete-step' && notes.push(event.do)),
-    (type) => notes.push(type),
-    () => Promise.reject(error),
-  );
-  assert.deepEqual(ending, { outcome: 'failed', code: 'data-invalid', reason: error.message });
-  assert.deepEqual(notes, ['welcome', 'work', 'bye', 'closed']);
+  test('reports out-of-memory with its own code, and other exceptions as bugs', async () => {
+    const { ending } = await playedWith(new RangeError('Array buffer allocation failed'));
+    assert.equal(ending.code, 'compute-failed');
+    assert.match(
+      ending.reason,
+      /^This machine does not give the memory that is needed \(Array buffer allocation failed\)\. Free/,
+    );
+    const bug = new TypeError('x is not a function');
+    const second = await playedWith(bug);
+    assert.deepEqual(second.ending, { outcome: 'failed', reason: 'x is not a function', bug });
+    assert.deepEqual(second.notes.slice(-2), ['bye', 'closed']);
+  });
+
+  test('completes the shutdown even if an effect fails during it', async () => {
+    const error = new LockstepError('compute-failed', 'No memory.');
+    const notes: string[] = [];
+    let checkpoints = 0;
+    const ending = await played(
+      (event) => {
+        if (event.do === 'write-checkpoint' && (checkpoints += 1) === 3) throw error;
+      },
+      (type) => notes.push(type),
+    );
+    assert.deepEqual(ending, { outcome: 'failed', code: 'compute-failed', reason: 'No memory.' });
+    assert.deepEqual(notes.slice(-2), ['bye', 'closed']);
+  });
+
+  test('waits for the next batch after a commit, and counts that as data time', async () => {
+    const notes: string[] = [];
+    let arrive = (): void => {};
+    let waits = 0;
+    const until = (): Promise<void> | undefined => {
+      if ((waits += 1) !== 1) return undefined;
+      notes.push('waiting');
+      // Whatever does not wait gets ahead in these turns.
+      void turns(20).then(() => {
+        notes.push('there');
+        arrive();
+      });
+      return new Promise((resolve) => (arrive = resolve));
+    };
+    const onEvent = (event: RunEvent): void => {
+      const isWait = event.do === 'spend-time' && event.part === 'data' && notes.at(-1) === 'there';
+      if (event.do === 'apply-round' || event.do === 'complete-step' || isWait)
+        notes.push(event.do);
+    };
+    assert.equal((await played(onEvent, (type) => notes.push(type), until)).outcome, 'completed');
+    assert.deepEqual(notes.slice(0, 8), [
+      'welcome',
+      'work',
+      'waiting',
+      'apply-round',
+      'there',
+      'spend-time',
+      'complete-step',
+      'work',
+    ]);
+  });
+
+  test('ends the run on unreadable samples without counting the round as committed', async () => {
+    const notes: string[] = [];
+    const error = new LockstepError(
+      'data-invalid',
+      'images.bin: the disk reports an input/output error.',
+    );
+    const ending = await played(
+      (event) => void (event.do === 'complete-step' && notes.push(event.do)),
+      (type) => notes.push(type),
+      () => Promise.reject(error),
+    );
+    assert.deepEqual(ending, { outcome: 'failed', code: 'data-invalid', reason: error.message });
+    assert.deepEqual(notes, ['welcome', 'work', 'bye', 'closed']);
+  });
 });
 
 /** Turns of the event loop. */

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { newestArithmetic } from '@lockstep/shared';
 import { chooseThreads, type ThreadedWorker } from './choose-threads.ts';
 
@@ -15,34 +15,36 @@ function choose(worker: Partial<ThreadedWorker>, run: object, environment = {}) 
   return [threads, ...warnings];
 }
 
-test("a worker takes its share of the machine's cores and memory, unless it has --threads", () => {
-  assert.deepEqual(choose({}, { workers: { count: 1 } }), [16]);
-  assert.deepEqual(choose({}, { workers: { count: 4 } }), [4]);
-  assert.deepEqual(choose({}, { workers: { count: 40 } }), [1]);
-  assert.deepEqual(choose({ processes: 4 }, { workers: { count: 2 } }), [2]);
-  assert.deepEqual(choose({}, { workers: { count: 1, bytesEach: 16e9 } }), [1]);
-  assert.deepEqual(choose({ threads: 12 }, { workers: { count: 4 } }), [12]);
-});
+describe('worker thread count', () => {
+  test("defaults to the worker's share of cores and memory", () => {
+    assert.deepEqual(choose({}, { workers: { count: 1 } }), [16]);
+    assert.deepEqual(choose({}, { workers: { count: 4 } }), [4]);
+    assert.deepEqual(choose({}, { workers: { count: 40 } }), [1]);
+    assert.deepEqual(choose({ processes: 4 }, { workers: { count: 2 } }), [2]);
+    assert.deepEqual(choose({}, { workers: { count: 1, bytesEach: 16e9 } }), [1]);
+    assert.deepEqual(choose({ threads: 12 }, { workers: { count: 4 } }), [12]);
+  });
 
-test('a task of Slurm shares cores only with the tasks of its node', () => {
-  const run = { workers: { count: 32 } };
-  const step = { SLURM_STEP_NUM_TASKS: '32', SLURM_STEP_TASKS_PER_NODE: '1,4(x7),3' };
-  assert.deepEqual(choose({}, run, { ...step, SLURM_NODEID: '0' }), [16]);
-  const among4 = { ...step, SLURM_NODEID: '1' };
-  assert.deepEqual(choose({}, run, among4), [4]);
-  assert.deepEqual(choose({}, run, { ...among4, SLURM_CPUS_PER_TASK: '2' }), [2]);
-  // Slurm has bound each task to 16 of the node's 64 cores.
-  assert.deepEqual(choose({}, run, { ...among4, SLURM_CPUS_ON_NODE: '64' }), [16]);
-});
+  test('a Slurm task shares cores only with the tasks of its node', () => {
+    const run = { workers: { count: 32 } };
+    const step = { SLURM_STEP_NUM_TASKS: '32', SLURM_STEP_TASKS_PER_NODE: '1,4(x7),3' };
+    assert.deepEqual(choose({}, run, { ...step, SLURM_NODEID: '0' }), [16]);
+    const among4 = { ...step, SLURM_NODEID: '1' };
+    assert.deepEqual(choose({}, run, among4), [4]);
+    assert.deepEqual(choose({}, run, { ...among4, SLURM_CPUS_PER_TASK: '2' }), [2]);
+    // Slurm has bound each task to 16 of the node's 64 cores.
+    assert.deepEqual(choose({}, run, { ...among4, SLURM_CPUS_ON_NODE: '64' }), [16]);
+  });
 
-test('workers in a shell of Slurm leave room for one another', () => {
-  const shell = { SLURM_STEP_NUM_TASKS: '1', SLURM_STEP_TASKS_PER_NODE: '1', SLURM_NODEID: '0' };
-  assert.deepEqual(choose({}, { workers: { count: 4 } }, shell), [4]);
-});
+  test('workers started in a Slurm shell leave cores for one another', () => {
+    const shell = { SLURM_STEP_NUM_TASKS: '1', SLURM_STEP_TASKS_PER_NODE: '1', SLURM_NODEID: '0' };
+    assert.deepEqual(choose({}, { workers: { count: 4 } }, shell), [4]);
+  });
 
-test('where threads are impossible, --threads gets a warning with the reason', () => {
-  assert.deepEqual(choose({}, { arithmetic: 8 }), [1]);
-  assert.match(choose({ threads: 2 }, { arithmetic: 8 }).join(), /^1,.*no effect.*arithmetic 8/);
-  assert.match(choose({ threads: 2 }, { execution: 'xla' }).join(), /^1,.*no effect.*xla/);
-  assert.match(choose({ threads: 2, hasThreads: false }, {}).join(), /^1,.*lockstep-native/);
+  test('--threads warns with the reason if threads are unavailable', () => {
+    assert.deepEqual(choose({}, { arithmetic: 8 }), [1]);
+    assert.match(choose({ threads: 2 }, { arithmetic: 8 }).join(), /^1,.*no effect.*arithmetic 8/);
+    assert.match(choose({ threads: 2 }, { execution: 'xla' }).join(), /^1,.*no effect.*xla/);
+    assert.match(choose({ threads: 2, hasThreads: false }, {}).join(), /^1,.*lockstep-native/);
+  });
 });

@@ -48,8 +48,8 @@ const kinds = (effects: Effect[]): string[] =>
 const give = (state: State, ...events: Event[]): string[][] =>
   events.map((event) => kinds(step(state, event, 0)));
 
-describe('worker core', () => {
-  test('says HELLO, prepares, is READY, computes and answers', () => {
+describe('worker state machine', () => {
+  test('sends HELLO, prepares, sends READY, computes and answers', () => {
     const state = create();
     const work = fence();
     assert.deepEqual(
@@ -65,7 +65,7 @@ describe('worker core', () => {
     );
   });
 
-  test('a START begins the next round that was handed out, whose answer goes into the mailbox', () => {
+  test('starts a prescheduled round on START, and answers through shared memory', () => {
     const state = create();
     const ahead = [
       { step: 0, phase: 1 },
@@ -96,7 +96,7 @@ describe('worker core', () => {
     assert.deepEqual(give(state, start(2), start(3)), [[], ['need']]);
   });
 
-  test('leaves a run with a setting that it does not know, and tells the coordinator which', () => {
+  test('leaves a run with an unknown setting, and names it to the coordinator', () => {
     const state = create();
     step(state, { type: 'up' }, 0);
     const effects = step(
@@ -113,7 +113,7 @@ describe('worker core', () => {
     assert.equal((effects[1] as { code?: string }).code, 'version-mismatch');
   });
 
-  test('an order that comes again is not computed again: the answer would replace one in shared memory that may still be read', () => {
+  test('does not recompute a duplicate WORK, whose result may still be read', () => {
     const state = create();
     const work = (workId: number, term = 1): Event => ({ ...order, ...fence(term), workId });
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
@@ -130,7 +130,7 @@ describe('worker core', () => {
     assert.deepEqual(give(state, work(1, 2)), [['compute']]);
   });
 
-  test('passes on what the runtime gave it: the networks with READY, the answer with RESULT', () => {
+  test('forwards the built networks with READY, and the result with RESULT', () => {
     const state = create();
     step(state, { type: 'up' }, 0);
     step(state, { type: 'welcome', ...fence(), run }, 0);
@@ -143,7 +143,7 @@ describe('worker core', () => {
     ]);
   });
 
-  test('networks of another run than that of the last WELCOME do not make it READY', () => {
+  test('does not send READY for networks built for a previous run', () => {
     const state = create();
     const other = { ...run, seed: 2 };
     give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run });
@@ -154,7 +154,7 @@ describe('worker core', () => {
     ]);
   });
 
-  test('a run that was replaced while its networks were built does no harm if they fail, and answers for nobody else', () => {
+  test('ignores a build failure of a run that has been replaced', () => {
     const state = create();
     const other = { ...run, seed: 2 };
     give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run });
@@ -175,7 +175,7 @@ describe('worker core', () => {
     );
   });
 
-  test('asked to stop while it computes, it answers first and leaves then; not without a coordinator, nor for longer than --stop-timeout', () => {
+  test('finishes its current work before stopping, within --stop-timeout', () => {
     const working = (): State => {
       const state = create();
       give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared, order);
@@ -198,7 +198,7 @@ describe('worker core', () => {
     });
   });
 
-  test('gives up after --reconnect-timeout, and says where it looked', () => {
+  test('gives up after --reconnect-timeout, naming the address', () => {
     const state = create();
     assert.equal(nextDeadlineMs(state), 1000);
     assert.deepEqual(step(state, { type: 'tick' }, 999), []);
@@ -210,7 +210,7 @@ describe('worker core', () => {
     assert.deepEqual(step(state, { type: 'up' }, 1001), []);
   });
 
-  test('looks for a lost coordinator again; the time counts from the first loss', () => {
+  test('reconnects to a lost coordinator, timing from the first loss', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
     step(state, { type: 'down' }, 5000);
@@ -218,7 +218,7 @@ describe('worker core', () => {
     assert.equal(nextDeadlineMs(state), 6000);
   });
 
-  describe('a connection that breaks over and over', () => {
+  describe('a connection that keeps breaking', () => {
     const timeoutMs = 1000;
     /**
      * Joins, gets one order, loses the connection, as often as it takes until something else than a
@@ -240,7 +240,7 @@ describe('worker core', () => {
       return [];
     };
 
-    test('before an answer got through is given up after --reconnect-timeout, without a LEAVE that could not arrive', () => {
+    test('is given up after --reconnect-timeout if no result gets through', () => {
       const effects = loseAgainAndAgain(create(), timeoutMs / 2, () => {});
       assert.deepEqual(kinds(effects), ['exit']);
       assert.match(
@@ -249,7 +249,7 @@ describe('worker core', () => {
       );
     });
 
-    test('is looked for again as long as answers get through', () => {
+    test('is retried as long as results get through', () => {
       const state = create();
       const answer = (count: number): void => {
         const workId = 10 * count;
@@ -259,13 +259,13 @@ describe('worker core', () => {
       assert.deepEqual(loseAgainAndAgain(state, timeoutMs / 2, answer), []);
     });
 
-    test('counts an answer only once the coordinator asks for more', () => {
+    test('counts a result as delivered only once more work arrives', () => {
       const state = create();
       const answer = (count: number): void => void give(state, answerTo(10 * count));
       assert.deepEqual(kinds(loseAgainAndAgain(state, timeoutMs / 2, answer)), ['exit']);
     });
 
-    test('is looked for again if it held for long, or the coordinator was started anew', () => {
+    test('is retried if it held for long, or the coordinator restarted', () => {
       assert.deepEqual(
         loseAgainAndAgain(create(), timeoutMs, () => {}),
         [],
@@ -277,7 +277,7 @@ describe('worker core', () => {
     });
   });
 
-  test('after a reconnect to the same run it is READY at once, without building again', () => {
+  test('sends READY at once after reconnecting to the same run, without rebuilding', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run }, prepared, { type: 'down' });
     assert.deepEqual(give(state, { type: 'up' }, { type: 'welcome', ...fence(2), run }), [
@@ -289,7 +289,7 @@ describe('worker core', () => {
     ]);
   });
 
-  test('a result from before the reconnect is not sent', () => {
+  test('discards a result computed before a reconnect', () => {
     const state = create();
     const work = fence(1);
     give(state, { type: 'up' }, { type: 'welcome', ...fence(1), run }, prepared, {
@@ -308,7 +308,7 @@ describe('worker core', () => {
     );
   });
 
-  test('never computes with weights it lacks: it asks for them', () => {
+  test('requests missing weights instead of computing without them', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
     // The weights that came with it are not kept either.
@@ -325,7 +325,7 @@ describe('worker core', () => {
     );
   });
 
-  test('asks again for an order whose tensors were damaged, and keeps none of its weights', () => {
+  test('requests a WORK with corrupted tensors again, and discards its weights', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
     const lost = {
@@ -339,7 +339,7 @@ describe('worker core', () => {
     assert.deepEqual(give(state, { ...order, sends: [] }), [['need']]);
   });
 
-  test('ignores WORK of another term of the coordinator', () => {
+  test('ignores WORK from an earlier coordinator term', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(2), run }, prepared);
     assert.deepEqual(give(state, { ...order, ...fence(1) }), [[]]);
@@ -353,7 +353,7 @@ describe('worker core', () => {
     ]);
   });
 
-  test('looks for the next coordinator, for as long as for a lost one, when this one ends and the run goes on', () => {
+  test('waits for the next coordinator if this one exits and the run continues', () => {
     const state = create();
     give(state, { type: 'up' }, { type: 'welcome', ...fence(), run }, prepared);
     const [first, ...others] = step(
@@ -373,7 +373,7 @@ describe('worker core', () => {
     ]);
   });
 
-  test('ends with success when told to stop, with a code when it failed, and says LEAVE to the coordinator', () => {
+  test('sends LEAVE and exits with success on stop, or with a code on failure', () => {
     for (const [event, expected] of [
       [
         { type: 'stop', reason: 'SIGINT' },
@@ -407,7 +407,7 @@ describe('a persistent worker', () => {
     return state;
   }
 
-  test('is silent until it has a new connection, and then joins the next run', () => {
+  test('stays silent until reconnected, and then joins the next run', () => {
     const next: Event = { type: 'welcome', ...fence(), runId: 'next', run: { ...run, seed: 2 } };
     assert.deepEqual(give(afterRun(), bye, { type: 'down' }, { type: 'up' }, next), [
       [],

@@ -5,7 +5,7 @@ import { createKeyPair, systemClock } from '@lockstep/shared';
 import { createLinks } from './links.ts';
 import { openListener } from './listener.ts';
 
-test('a member that connects with its key before the other has heard of the loan is let in once that has', async (t) => {
+test('a mesh peer that connects too early is admitted once its key is known', async (t) => {
   const key = { ...createKeyPair(), serverKey: createKeyPair().publicKey };
   const early = await openListener('ipc://x', 'early', key);
   const late = await openListener('ipc://x', 'late', key);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { createPeerClocks } from './peer-clocks.ts';
 
-test('the time on a link is found whatever the clocks show, and however late the sender began', () => {
+test('link time between peers is measured despite clock offsets and late senders', () => {
   const ms = fc.integer({ min: 0, max: 10_000 });
   fc.assert(
     fc.property(fc.integer(), ms, ms, ms, (offset, latency, lateness, transfer) => {

@@ -5,7 +5,7 @@ import type { Group } from './group.ts';
 import { createSlicing } from './slicing.ts';
 import type { Sums } from './sums.ts';
 
-test('no two slices share a buffer, also if a model is too small to fill them', () => {
+test('all-reduce slices never share a buffer, even for a tiny model', () => {
   const group = { size: 2, segmentBytes: 2 ** 20 } as Group;
   const { segments, boundsOf, sliceAt } = createSlicing(
     group,

@@ -14,7 +14,7 @@ const cases = [
 ] as const;
 
 for (const [flags, hasGpu, ...expected] of cases)
-  test(`the metrics port of ${flags} on a ${hasGpu ? 'GPU' : 'CPU'}`, async () => {
+  test(`a worker picks its metrics port for ${flags} on a ${hasGpu ? 'GPU' : 'CPU'}`, async () => {
     const warnings: string[] = [];
     const warn = (sentence: string): void => void warnings.push(sentence);
     const port = choosePort(await resolveOptions(flags.split(' '), warn), hasGpu, warn);

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { createMetrics, gpusEveryMs, type Metrics } from './metrics.ts';
 import { serveMetrics } from './server.ts';
 import { loopParts } from './table.ts';
@@ -24,37 +24,6 @@ async function scrape({ registry }: Metrics): Promise<Map<string, number>> {
     ]),
   );
 }
-
-test('what a worker does is told, and the parts of its time add up', async () => {
-  const metrics = create();
-  metrics.connected(true);
-  for (let job = 0; job < 10; job += 1) {
-    for (const [part, ms] of [
-      ['load', 10],
-      ['compute', 50],
-      ['serialise', 5],
-      ['send', 1],
-    ] as const) {
-      clock.nowMs += ms;
-      metrics.spent(part, ms / 1000);
-    }
-    metrics.answered('gradient');
-    metrics.copied({ toDevice: 300, fromDevice: 200 });
-    clock.nowMs += 34;
-  }
-  const samples = await scrape(metrics);
-  const seconds = (part: string): number =>
-    samples.get(`lockstep_loop_seconds_total{part="${part}"}`)!;
-  assert.ok(Math.abs(seconds('compute') - 0.5) < 1e-9);
-  assert.ok(Math.abs(seconds('idle') - 9 * 0.034) < 1e-9);
-  const sum = loopParts.reduce((total, part) => total + seconds(part), 0);
-  assert.ok(Math.abs(sum - (10 * 0.066 + 9 * 0.034)) < 1e-9);
-  assert.equal(samples.get('lockstep_connected'), 1);
-  assert.equal(samples.get('lockstep_device_copied_bytes_total{direction="to"}'), 3000);
-  assert.equal(samples.get('lockstep_device_copied_bytes_total{direction="from"}'), 2000);
-  assert.equal(samples.get('lockstep_results_total{task="gradient"}'), 10);
-  assert.equal(samples.get('lockstep_results_total{task="generate"}'), 0);
-});
 
 async function standIn(t: {
   after(hook: () => Promise<void>): void;
@@ -80,68 +49,99 @@ async function eventually<T>(probe: () => Promise<T | undefined>): Promise<T> {
   }
 }
 
-test(
-  'GPUs are asked when somebody scrapes, every five seconds at most; stats that cannot be had are absent',
-  { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi', timeout: 30_000 },
-  async (t) => {
-    const { directory, setScript } = await standIn(t);
-    await setScript("echo '0, GPU-a, NVIDIA H100, 50, 100, 1000, 60'");
-    const metrics = create({ PATH: `${directory}:/usr/bin:/bin` });
-    const used = 'lockstep_gpu_memory_used_bytes{gpu="GPU-a"}';
-    assert.equal(await eventually(async () => (await scrape(metrics)).get(used)), 100 * 2 ** 20);
-    const samples = await scrape(metrics);
-    assert.equal(samples.get('lockstep_gpu_info{gpu="GPU-a",name="NVIDIA H100"}'), 1);
-    assert.equal(samples.get('lockstep_gpu_utilization_ratio{gpu="GPU-a"}'), 0.5);
-    assert.equal(samples.get('lockstep_gpu_temperature_celsius{gpu="GPU-a"}'), 60);
-    const asked = (): number =>
-      spawnSync('wc', ['-l', join(directory, 'asked')], { encoding: 'utf8' })
-        .stdout.split(' ')
-        .map(Number)[0]!;
-    for (let n = 0; n < 50; n += 1) await scrape(metrics);
-    assert.equal(asked(), 1);
-    await setScript('exit 9');
-    clock.nowMs += gpusEveryMs;
-    await eventually(async () => ((await scrape(metrics)).has(used) ? undefined : true));
-    // The failed query, and the list of GPUs to ask one by one.
-    assert.equal(asked(), 3);
-  },
-);
-
-test('no GPU series where the backend uses none, and at most 150 series in all', async () => {
-  const metrics = create();
-  await scrape(metrics); // the second one has the delay of the event loop as well
-  const samples = await scrape(metrics);
-  assert.equal([...samples.keys()].filter((series) => series.includes('gpu')).length, 0);
-  assert.ok(samples.size > 30 && samples.size <= 140, `${samples.size} series; a GPU adds five`);
-});
-
 const local = { host: '127.0.0.1', port: 0, nowMs: () => clock.nowMs };
 
-test('with a token, they are served to who shows it', { timeout: 30_000 }, async (t) => {
-  const token = 'a-token-of-some-length';
-  const server = await serveMetrics({ ...local, token, registry: create().registry });
-  t.after(() => server.close());
-  const codeWith = async (authorization?: string): Promise<number> =>
-    (
-      await fetch(`http://${server.address}/metrics`, {
-        headers: authorization === undefined ? {} : { authorization },
-      })
-    ).status;
-  assert.deepEqual(
-    [
-      await codeWith(),
-      await codeWith('Bearer wrong'),
-      await codeWith(token),
-      await codeWith(`Bearer ${token}`),
-    ],
-    [401, 401, 401, 200],
-  );
-});
+const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;
 
-test(
-  'they are served at /metrics alone, to who does not ask too often',
-  { timeout: 30_000 },
-  async (t) => {
+describe('worker metrics', () => {
+  test("report the worker's activity, with time components that add up", async () => {
+    const metrics = create();
+    metrics.connected(true);
+    for (let job = 0; job < 10; job += 1) {
+      for (const [part, ms] of [
+        ['load', 10],
+        ['compute', 50],
+        ['serialise', 5],
+        ['send', 1],
+      ] as const) {
+        clock.nowMs += ms;
+        metrics.spent(part, ms / 1000);
+      }
+      metrics.answered('gradient');
+      metrics.copied({ toDevice: 300, fromDevice: 200 });
+      clock.nowMs += 34;
+    }
+    const samples = await scrape(metrics);
+    const seconds = (part: string): number =>
+      samples.get(`lockstep_loop_seconds_total{part="${part}"}`)!;
+    assert.ok(Math.abs(seconds('compute') - 0.5) < 1e-9);
+    assert.ok(Math.abs(seconds('idle') - 9 * 0.034) < 1e-9);
+    const sum = loopParts.reduce((total, part) => total + seconds(part), 0);
+    assert.ok(Math.abs(sum - (10 * 0.066 + 9 * 0.034)) < 1e-9);
+    assert.equal(samples.get('lockstep_connected'), 1);
+    assert.equal(samples.get('lockstep_device_copied_bytes_total{direction="to"}'), 3000);
+    assert.equal(samples.get('lockstep_device_copied_bytes_total{direction="from"}'), 2000);
+    assert.equal(samples.get('lockstep_results_total{task="gradient"}'), 10);
+    assert.equal(samples.get('lockstep_results_total{task="generate"}'), 0);
+  });
+
+  test(
+    'query GPUs on a scrape at most every five seconds, omitting missing values',
+    { skip: process.platform === 'win32' && 'needs sh, for a fake nvidia-smi', timeout: 30_000 },
+    async (t) => {
+      const { directory, setScript } = await standIn(t);
+      await setScript("echo '0, GPU-a, NVIDIA H100, 50, 100, 1000, 60'");
+      const metrics = create({ PATH: `${directory}:/usr/bin:/bin` });
+      const used = 'lockstep_gpu_memory_used_bytes{gpu="GPU-a"}';
+      assert.equal(await eventually(async () => (await scrape(metrics)).get(used)), 100 * 2 ** 20);
+      const samples = await scrape(metrics);
+      assert.equal(samples.get('lockstep_gpu_info{gpu="GPU-a",name="NVIDIA H100"}'), 1);
+      assert.equal(samples.get('lockstep_gpu_utilization_ratio{gpu="GPU-a"}'), 0.5);
+      assert.equal(samples.get('lockstep_gpu_temperature_celsius{gpu="GPU-a"}'), 60);
+      const asked = (): number =>
+        spawnSync('wc', ['-l', join(directory, 'asked')], { encoding: 'utf8' })
+          .stdout.split(' ')
+          .map(Number)[0]!;
+      for (let n = 0; n < 50; n += 1) await scrape(metrics);
+      assert.equal(asked(), 1);
+      await setScript('exit 9');
+      clock.nowMs += gpusEveryMs;
+      await eventually(async () => ((await scrape(metrics)).has(used) ? undefined : true));
+      // The failed query, and the list of GPUs to ask one by one.
+      assert.equal(asked(), 3);
+    },
+  );
+
+  test('have no GPU series on a CPU backend, and at most 150 series', async () => {
+    const metrics = create();
+    await scrape(metrics); // the second one has the delay of the event loop as well
+    const samples = await scrape(metrics);
+    assert.equal([...samples.keys()].filter((series) => series.includes('gpu')).length, 0);
+    assert.ok(samples.size > 30 && samples.size <= 140, `${samples.size} series; a GPU adds five`);
+  });
+
+  test('require the token if one is set', { timeout: 30_000 }, async (t) => {
+    const token = 'a-token-of-some-length';
+    const server = await serveMetrics({ ...local, token, registry: create().registry });
+    t.after(() => server.close());
+    const codeWith = async (authorization?: string): Promise<number> =>
+      (
+        await fetch(`http://${server.address}/metrics`, {
+          headers: authorization === undefined ? {} : { authorization },
+        })
+      ).status;
+    assert.deepEqual(
+      [
+        await codeWith(),
+        await codeWith('Bearer wrong'),
+        await codeWith(token),
+        await codeWith(`Bearer ${token}`),
+      ],
+      [401, 401, 401, 200],
+    );
+  });
+
+  test('are served only at /metrics, with a rate limit', { timeout: 30_000 }, async (t) => {
     const metrics = create();
     const server = await serveMetrics({ ...local, token: undefined, registry: metrics.registry });
     t.after(() => server.close());
@@ -159,24 +159,22 @@ test(
     assert.equal(codes.filter((code) => code === 429).length, 6);
     clock.nowMs += 1000;
     assert.equal(await codeOf('/metrics'), 200);
-  },
-);
-
-const hasPromtool = spawnSync('promtool', ['--version']).error === undefined;
-test(
-  'promtool check metrics has nothing to say',
-  {
-    skip:
-      hasPromtool || process.env['LOCKSTEP_REQUIRE_PROMTOOL'] === '1'
-        ? false
-        : 'promtool is not on PATH (Debian: prometheus)',
-  },
-  async () => {
-    const input = await create().registry.metrics();
-    const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], {
-      input,
-      encoding: 'utf8',
-    });
-    assert.deepEqual({ status, said: stdout + stderr }, { status: 0, said: '' });
-  },
-);
+  });
+  test(
+    'pass promtool check metrics',
+    {
+      skip:
+        hasPromtool || process.env['LOCKSTEP_REQUIRE_PROMTOOL'] === '1'
+          ? false
+          : 'promtool is not on PATH (Debian: prometheus)',
+    },
+    async () => {
+      const input = await create().registry.metrics();
+      const { status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], {
+        input,
+        encoding: 'utf8',
+      });
+      assert.deepEqual({ status, said: stdout + stderr }, { status: 0, said: '' });
+    },
+  );
+});

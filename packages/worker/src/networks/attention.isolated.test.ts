@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { causalAttention, composeAttention } from '@lockstep/models';
 import {
@@ -35,28 +35,30 @@ const attentionOf = (
   };
 };
 
-test("attention by kernels is the layer's own, with its gradient", async () => {
-  const wanted = [];
-  for (const each of cases) wanted.push(await evaluate(tf, attentionOf(each, false)));
-  await loadWasm();
-  for (const [index, each] of cases.entries()) {
-    const difference = outcomeDifference(
-      await evaluate(tf, attentionOf(each, true)),
-      wanted[index]!,
-    );
-    assert.ok(difference < 1e-5, `[${each.join()}]: ${difference}`);
-  }
-});
+describe('fused attention', () => {
+  test("matches the attention layer's output and gradient", async () => {
+    const wanted = [];
+    for (const each of cases) wanted.push(await evaluate(tf, attentionOf(each, false)));
+    await loadWasm();
+    for (const [index, each] of cases.entries()) {
+      const difference = outcomeDifference(
+        await evaluate(tf, attentionOf(each, true)),
+        wanted[index]!,
+      );
+      assert.ok(difference < 1e-5, `[${each.join()}]: ${difference}`);
+    }
+  });
 
-test('attention by kernels leaves nothing behind, and is not differentiated twice', () => {
-  const layer = causalAttention(tf, { heads: 1 });
-  composeAttention(tf, layer);
-  const tensors = tf.memory().numTensors;
-  const x = normal(tf, [1, 3, 24], 0);
-  const slope = (at: Tensor): Tensor =>
-    tf.sum(tf.grad((input) => tf.sum(layer.apply(input) as Tensor))(at));
-  tf.tidy(() => void slope(x));
-  assert.throws(() => tf.grad(slope)(x), /cannot be differentiated twice/);
-  x.dispose();
-  assert.equal(tf.memory().numTensors, tensors);
+  test('leaks no tensors, and has no second derivative', () => {
+    const layer = causalAttention(tf, { heads: 1 });
+    composeAttention(tf, layer);
+    const tensors = tf.memory().numTensors;
+    const x = normal(tf, [1, 3, 24], 0);
+    const slope = (at: Tensor): Tensor =>
+      tf.sum(tf.grad((input) => tf.sum(layer.apply(input) as Tensor))(at));
+    tf.tidy(() => void slope(x));
+    assert.throws(() => tf.grad(slope)(x), /cannot be differentiated twice/);
+    x.dispose();
+    assert.equal(tf.memory().numTensors, tensors);
+  });
 });

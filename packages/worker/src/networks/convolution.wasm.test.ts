@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { defineRecipe, initialFlat, type Tensor } from '@lockstep/shared';
 import { loadWasm } from '../../../tensorflow/src/backends/wasm.ts';
 import { buildNetworks } from './networks.ts';
@@ -49,22 +49,27 @@ async function kernelsFor(of: 'weights' | 'images'): Promise<Record<string, numb
   return counted;
 }
 
-test('no gradient of a convolution is computed that nobody asks for', async () => {
-  // Of the images, none; of the weights, none but these.
-  const ofWeights = await kernelsFor('weights');
-  assert.deepEqual([ofWeights['Conv2DBackpropInput'], ofWeights['Conv2DBackpropFilter']], [1, 2]);
-  const ofImages = await kernelsFor('images');
-  assert.deepEqual(
-    [ofImages['Conv2DBackpropInput'], ofImages['Conv2DBackpropFilter']],
-    [2, undefined],
-  );
-});
+describe('convolution layers', () => {
+  test('compute no unneeded gradients', async () => {
+    // Of the images, none; of the weights, none but these.
+    const ofWeights = await kernelsFor('weights');
+    assert.deepEqual([ofWeights['Conv2DBackpropInput'], ofWeights['Conv2DBackpropFilter']], [1, 2]);
+    const ofImages = await kernelsFor('images');
+    assert.deepEqual(
+      [ofImages['Conv2DBackpropInput'], ofImages['Conv2DBackpropFilter']],
+      [2, undefined],
+    );
+  });
 
-test('a convolution is that of TF.js', () => {
-  const [kernel, bias, other] = weights as [Tensor, Tensor, Tensor];
-  const image = images as ReturnType<typeof tf.tensor4d>;
-  const hidden = tf.add(tf.conv2d(image, kernel as typeof image, 1, 'valid'), bias) as typeof image;
-  const wanted = tf.tanh(tf.conv2d(hidden, other as typeof image, 2, 'same'));
-  const found: Tensor = net!.withWeights(weights)(images);
-  assert.deepEqual([...found.dataSync()], [...wanted.dataSync()]);
+  test('match TF.js', () => {
+    const [kernel, bias, other] = weights as [Tensor, Tensor, Tensor];
+    const image = images as ReturnType<typeof tf.tensor4d>;
+    const hidden = tf.add(
+      tf.conv2d(image, kernel as typeof image, 1, 'valid'),
+      bias,
+    ) as typeof image;
+    const wanted = tf.tanh(tf.conv2d(hidden, other as typeof image, 2, 'same'));
+    const found: Tensor = net!.withWeights(weights)(images);
+    assert.deepEqual([...found.dataSync()], [...wanted.dataSync()]);
+  });
 });

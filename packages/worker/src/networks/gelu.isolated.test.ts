@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { Tensor } from '@lockstep/shared';
 import { composeGelu } from '@lockstep/models';
 import {
@@ -20,18 +20,21 @@ const through = (layer: typeof plain) => ({
   compute: (_: object, x: Tensor) => layer.apply(tf.mul(x, 4)) as Tensor,
 });
 
-test("GELU is TF.js's, with its gradient", async () => {
-  const wanted = await evaluate(tf, through(plain));
-  assert.ok(outcomeDifference(await evaluate(tf, through(ours)), wanted) < 1e-5);
-  await loadWasm();
-  assert.ok(outcomeDifference(await evaluate(tf, through(ours)), wanted) < 1e-5);
-});
+describe('GELU', () => {
+  test('matches TF.js in value and gradient', async () => {
+    const wanted = await evaluate(tf, through(plain));
+    assert.ok(outcomeDifference(await evaluate(tf, through(ours)), wanted) < 1e-5);
+    await loadWasm();
+    assert.ok(outcomeDifference(await evaluate(tf, through(ours)), wanted) < 1e-5);
+  });
 
-test('GELU can be differentiated twice', () => {
-  const slopeAt = (x: Tensor): Tensor => tf.grad((input) => tf.sum(ours.apply(input) as Tensor))(x);
-  const [second] = tf
-    .grad((x) => tf.sum(slopeAt(x)))(tf.tensor1d([0.5]))
-    .dataSync();
-  const [above, below] = slopeAt(tf.tensor1d([0.51, 0.49])).dataSync();
-  assert.ok(Math.abs(second! - (above! - below!) / 0.02) < 1e-3);
+  test('can be differentiated twice', () => {
+    const slopeAt = (x: Tensor): Tensor =>
+      tf.grad((input) => tf.sum(ours.apply(input) as Tensor))(x);
+    const [second] = tf
+      .grad((x) => tf.sum(slopeAt(x)))(tf.tensor1d([0.5]))
+      .dataSync();
+    const [above, below] = slopeAt(tf.tensor1d([0.51, 0.49])).dataSync();
+    assert.ok(Math.abs(second! - (above! - below!) / 0.02) < 1e-3);
+  });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import type { LayersModel, Recipe, Tensor, Tf } from '@lockstep/shared';
 import { builtInRecipe } from '@lockstep/models';
 import { LockstepError } from '@lockstep/shared';
@@ -17,166 +17,6 @@ function withNetwork(build: (tf: Tf) => unknown): Recipe {
 function dense(options: object): ReturnType<Tf['layers']['dense']> {
   return tf.layers.dense({ units: 2, name: 'only', inputShape: [3], ...options });
 }
-
-test('the manifest of gan lists every parameter back to back, in layer order', async () => {
-  const networks = await buildNetworks(tf, builtInRecipe('gan'));
-  const { generator, discriminator } = manifestsOf(networks);
-  assert.deepEqual(
-    generator!.parameters.map(({ name, shape }) => [name, ...shape].join(' ')),
-    [
-      'hidden1/kernel 100 128',
-      'hidden1/bias 128',
-      'hidden2/kernel 128 256',
-      'hidden2/bias 256',
-      'hidden3/kernel 256 512',
-      'hidden3/bias 512',
-      'output/kernel 512 784',
-      'output/bias 784',
-    ],
-  );
-  let offset = 0;
-  for (const parameter of discriminator!.parameters) {
-    assert.equal(parameter.offset, offset);
-    offset += parameter.shape.reduce((product, dimension) => product * dimension, 1);
-  }
-  assert.equal(discriminator!.length, offset);
-  assert.equal(generator!.length + discriminator!.length, 1_146_001);
-  assert.deepEqual(discriminator!.parameters[1]!.initializer, { kind: 'constant', value: 0 });
-  for (const network of Object.values(networks)) network.dispose();
-});
-
-test('a manifest does not depend on what the process has built before', async () => {
-  const unnamed = withNetwork((library) => {
-    const input = library.input({ shape: [3] });
-    const hidden = library.layers
-      .leakyReLU()
-      .apply(library.layers.dense({ units: 2, name: 'first' }).apply(input));
-    return library.model({
-      inputs: input,
-      outputs: library.layers.dense({ units: 1, name: 'last' }).apply(hidden) as never,
-    });
-  });
-  const first = manifestsOf(await buildNetworks(tf, unnamed));
-  await buildNetworks(tf, builtInRecipe('gan'));
-  assert.deepEqual(manifestsOf(await buildNetworks(tf, unnamed)), first);
-  assert.match(JSON.stringify(first), /leaky_re_lu_LeakyReLU1/);
-});
-
-test('names that look as if TF.js had made them are taken if the recipe gives them, in a layer or a topology', async () => {
-  const named = (library: Tf): LayersModel =>
-    library.sequential({
-      layers: [
-        library.layers.dense({ units: 2, name: 'dense_Dense7', inputShape: [3] }),
-        library.layers.dense({ units: 1, name: 'dense_Dense3' }),
-      ],
-    });
-  const json = JSON.parse(named(tf).toJSON() as unknown as string) as object;
-  for (const build of [
-    named,
-    (library: Tf) => library.models.modelFromJSON({ modelTopology: json } as never),
-  ]) {
-    const { parameters, topology } = manifestsOf(await buildNetworks(tf, withNetwork(build)))[
-      'net'
-    ]!;
-    const names = parameters.map(({ name }) => name);
-    assert.deepEqual(names, [
-      'dense_Dense7/kernel',
-      'dense_Dense7/bias',
-      'dense_Dense3/kernel',
-      'dense_Dense3/bias',
-    ]);
-    assert.match(JSON.stringify(topology), /dense_Dense7.*dense_Dense3/);
-  }
-});
-
-test('the topology is what tf.loadLayersModel reads', async () => {
-  const { discriminator } = await buildNetworks(tf, builtInRecipe('gan'));
-  const { topology, parameters, length } = discriminator!.manifest;
-  const flat = new Float32Array(length).fill(0.01);
-  const weightSpecs = parameters.map(({ name, shape }) => ({
-    name,
-    shape: [...shape],
-    dtype: 'float32' as const,
-  }));
-  const loaded = await tf.loadLayersModel(
-    tf.io.fromMemory({ modelTopology: topology, weightSpecs, weightData: flat.buffer }),
-  );
-  const input = tf.linspace(-1, 1, 784).reshape([1, 784]);
-  const ours = discriminator!.withWeights(discriminator!.split(flat))(input);
-  assert.deepEqual((loaded.predict(input) as typeof ours).dataSync(), ours.dataSync());
-});
-
-test('a network is a pure function of the tensors it is given, and gradients reach them', async () => {
-  const { net } = await buildNetworks(
-    tf,
-    withNetwork(() => tf.sequential({ layers: [dense({})] })),
-  );
-  const one = net!.split(new Float32Array(8).fill(1));
-  const two = net!.split(new Float32Array(8).fill(2));
-  const input = tf.ones([1, 3]);
-  assert.deepEqual([...net!.withWeights(one)(input).dataSync()], [4, 4]);
-  assert.deepEqual([...net!.withWeights(two)(input).dataSync()], [8, 8]);
-  assert.deepEqual(
-    [...net!.withWeights(one)(input).dataSync()],
-    [4, 4],
-    'the first weights are unchanged',
-  );
-  const grads = tf.grads((...weights) => net!.withWeights(weights)(input).sum())(one);
-  assert.deepEqual(
-    grads.map((grad) => [...grad.dataSync()]),
-    [Array(6).fill(1), [1, 1]],
-  );
-});
-
-test('a network restores itself when a call fails', async () => {
-  const { net } = await buildNetworks(
-    tf,
-    withNetwork(() => tf.sequential({ layers: [dense({})] })),
-  );
-  const weights = net!.split(new Float32Array(8).fill(1));
-  assert.throws(() => net!.withWeights(weights)(tf.ones([1, 5])));
-  weights.forEach((tensor) => tensor.dispose());
-  assert.deepEqual(
-    [
-      ...net!
-        .withWeights(net!.split(new Float32Array(8)))(tf.ones([1, 3]))
-        .dataSync(),
-    ],
-    [0, 0],
-  );
-  assert.throws(() => net!.split(new Float32Array(7)), /7 elements does not fit a manifest of 8/);
-});
-
-test('a builder may be async, as tf.models.modelFromJSON is, also beside others at the same time', async () => {
-  const topology = {
-    modelTopology: JSON.parse(
-      tf.sequential({ layers: [dense({})] }).toJSON() as unknown as string,
-    ) as never,
-  };
-  const recipes = [1, 2].map(() =>
-    withNetwork((library) => library.models.modelFromJSON(topology)),
-  );
-  for (const { net } of await Promise.all(recipes.map((recipe) => buildNetworks(tf, recipe)))) {
-    const weights = net!.split(new Float32Array(8).fill(1));
-    assert.deepEqual(
-      [
-        ...net!
-          .withWeights(weights)(tf.ones([1, 3]))
-          .dataSync(),
-      ],
-      [4, 4],
-    );
-    assert.equal(net!.manifest.parameters[0]!.initializer.kind, 'truncated-normal');
-  }
-});
-
-test('dispose leaves no tensor', async () => {
-  const before = tf.memory().numTensors;
-  const networks = await buildNetworks(tf, builtInRecipe('gan-seed'));
-  assert.ok(tf.memory().numTensors > before);
-  for (const network of Object.values(networks)) network.dispose();
-  assert.equal(tf.memory().numTensors, before);
-});
 
 const { layers } = tf;
 type Layer = Parameters<LayersModel['layers']['push']>[0];
@@ -278,35 +118,6 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
   },
 };
 
-test('constraints of layers are in the manifest', async () => {
-  const build = (): LayersModel =>
-    tf.sequential({
-      layers: [
-        dense({
-          kernelConstraint: tf.constraints.maxNorm({ maxValue: 3, axis: -1 }),
-          biasConstraint: 'nonNeg',
-        }),
-      ],
-    });
-  const { net } = await buildNetworks(tf, withNetwork(build));
-  assert.deepEqual(
-    net!.manifest.parameters.map(({ constraint }) => constraint),
-    [{ kind: 'norm', min: 0, max: 3, rate: 1, axis: 1 }, { kind: 'non-negative' }],
-  );
-});
-
-for (const [what, { build, says }] of Object.entries(refused)) {
-  test(`refuses ${what} in one sentence`, async () => {
-    await assert.rejects(buildNetworks(tf, withNetwork(build)), (error) => {
-      assert.ok(error instanceof LockstepError, String(error));
-      assert.equal(error.code, 'recipe-invalid');
-      assert.match(error.message, /^Recipe 'test', network 'net'/);
-      assert.match(error.message, says);
-      return true;
-    });
-  });
-}
-
 const freezing: Record<string, (build: (options: object) => LayersModel) => LayersModel> = {
   'trainable: false of a layer': (build) => build({ trainable: false }),
   'trainable = false, after it is built': (build) => {
@@ -321,149 +132,340 @@ const freezing: Record<string, (build: (options: object) => LayersModel) => Laye
   },
 };
 
-for (const [how, freeze] of Object.entries(freezing)) {
-  test(`${how} moves weights from the parameters to the state`, async () => {
-    const build = (options: object): LayersModel =>
-      tf.sequential({
-        layers: [
-          tf.sequential({ layers: [dense(options)] }),
-          layers.dense({ units: 1, name: 'head' }),
-        ],
-      });
-    const { net } = await buildNetworks(
-      tf,
-      withNetwork(() => freeze(build)),
-    );
-    const { parameters, state } = net!.manifest;
+describe('building networks', () => {
+  test("gan's manifest lists every parameter contiguously, in layer order", async () => {
+    const networks = await buildNetworks(tf, builtInRecipe('gan'));
+    const { generator, discriminator } = manifestsOf(networks);
     assert.deepEqual(
-      parameters.map(({ name }) => name),
-      ['head/kernel', 'head/bias'],
-    );
-    assert.deepEqual(
-      state!.parameters.map(({ name, offset, frozen }) => [name, offset, frozen]),
+      generator!.parameters.map(({ name, shape }) => [name, ...shape].join(' ')),
       [
-        ['only/kernel', 0, true],
-        ['only/bias', 6, true],
+        'hidden1/kernel 100 128',
+        'hidden1/bias 128',
+        'hidden2/kernel 128 256',
+        'hidden2/bias 256',
+        'hidden3/kernel 256 512',
+        'hidden3/bias 512',
+        'output/kernel 512 784',
+        'output/bias 784',
       ],
     );
+    let offset = 0;
+    for (const parameter of discriminator!.parameters) {
+      assert.equal(parameter.offset, offset);
+      offset += parameter.shape.reduce((product, dimension) => product * dimension, 1);
+    }
+    assert.equal(discriminator!.length, offset);
+    assert.equal(generator!.length + discriminator!.length, 1_146_001);
+    assert.deepEqual(discriminator!.parameters[1]!.initializer, { kind: 'constant', value: 0 });
+    for (const network of Object.values(networks)) network.dispose();
   });
-}
 
-test('refuses a model that is built once and handed out twice', async () => {
-  const model = tf.sequential({ layers: [dense({})] });
-  await assert.rejects(
-    buildNetworks(
+  test('a manifest does not depend on what the process has built before', async () => {
+    const unnamed = withNetwork((library) => {
+      const input = library.input({ shape: [3] });
+      const hidden = library.layers
+        .leakyReLU()
+        .apply(library.layers.dense({ units: 2, name: 'first' }).apply(input));
+      return library.model({
+        inputs: input,
+        outputs: library.layers.dense({ units: 1, name: 'last' }).apply(hidden) as never,
+      });
+    });
+    const first = manifestsOf(await buildNetworks(tf, unnamed));
+    await buildNetworks(tf, builtInRecipe('gan'));
+    assert.deepEqual(manifestsOf(await buildNetworks(tf, unnamed)), first);
+    assert.match(JSON.stringify(first), /leaky_re_lu_LeakyReLU1/);
+  });
+
+  test('keeps explicit layer names that look auto-generated', async () => {
+    const named = (library: Tf): LayersModel =>
+      library.sequential({
+        layers: [
+          library.layers.dense({ units: 2, name: 'dense_Dense7', inputShape: [3] }),
+          library.layers.dense({ units: 1, name: 'dense_Dense3' }),
+        ],
+      });
+    const json = JSON.parse(named(tf).toJSON() as unknown as string) as object;
+    for (const build of [
+      named,
+      (library: Tf) => library.models.modelFromJSON({ modelTopology: json } as never),
+    ]) {
+      const { parameters, topology } = manifestsOf(await buildNetworks(tf, withNetwork(build)))[
+        'net'
+      ]!;
+      const names = parameters.map(({ name }) => name);
+      assert.deepEqual(names, [
+        'dense_Dense7/kernel',
+        'dense_Dense7/bias',
+        'dense_Dense3/kernel',
+        'dense_Dense3/bias',
+      ]);
+      assert.match(JSON.stringify(topology), /dense_Dense7.*dense_Dense3/);
+    }
+  });
+
+  test('the topology loads with tf.loadLayersModel', async () => {
+    const { discriminator } = await buildNetworks(tf, builtInRecipe('gan'));
+    const { topology, parameters, length } = discriminator!.manifest;
+    const flat = new Float32Array(length).fill(0.01);
+    const weightSpecs = parameters.map(({ name, shape }) => ({
+      name,
+      shape: [...shape],
+      dtype: 'float32' as const,
+    }));
+    const loaded = await tf.loadLayersModel(
+      tf.io.fromMemory({ modelTopology: topology, weightSpecs, weightData: flat.buffer }),
+    );
+    const input = tf.linspace(-1, 1, 784).reshape([1, 784]);
+    const ours = discriminator!.withWeights(discriminator!.split(flat))(input);
+    assert.deepEqual((loaded.predict(input) as typeof ours).dataSync(), ours.dataSync());
+  });
+
+  test('a network is a pure, differentiable function of its weight tensors', async () => {
+    const { net } = await buildNetworks(
       tf,
-      withNetwork(() => model),
-    ),
-    /parameter 'only\/kernel' from elsewhere: .* build a new model/,
-  );
-});
+      withNetwork(() => tf.sequential({ layers: [dense({})] })),
+    );
+    const one = net!.split(new Float32Array(8).fill(1));
+    const two = net!.split(new Float32Array(8).fill(2));
+    const input = tf.ones([1, 3]);
+    assert.deepEqual([...net!.withWeights(one)(input).dataSync()], [4, 4]);
+    assert.deepEqual([...net!.withWeights(two)(input).dataSync()], [8, 8]);
+    assert.deepEqual(
+      [...net!.withWeights(one)(input).dataSync()],
+      [4, 4],
+      'the first weights are unchanged',
+    );
+    const grads = tf.grads((...weights) => net!.withWeights(weights)(input).sum())(one);
+    assert.deepEqual(
+      grads.map((grad) => [...grad.dataSync()]),
+      [Array(6).fill(1), [1, 1]],
+    );
+  });
 
-test('a network takes and returns several tensors, and refuses another number of them', async () => {
-  const { net } = await buildNetworks(
-    tf,
-    withNetwork(() => {
-      const inputs = [
-        tf.input({ shape: [1], name: 'first' }),
-        tf.input({ shape: [3], name: 'second' }),
-      ];
-      const both = layers.concatenate().apply(inputs) as ReturnType<Tf['input']>;
-      const outputs = [2, 1].map((units) =>
-        layers.dense({ name: `units${units}`, units, kernelInitializer: 'ones' }).apply(both),
+  test('a network restores its weights when a call throws', async () => {
+    const { net } = await buildNetworks(
+      tf,
+      withNetwork(() => tf.sequential({ layers: [dense({})] })),
+    );
+    const weights = net!.split(new Float32Array(8).fill(1));
+    assert.throws(() => net!.withWeights(weights)(tf.ones([1, 5])));
+    weights.forEach((tensor) => tensor.dispose());
+    assert.deepEqual(
+      [
+        ...net!
+          .withWeights(net!.split(new Float32Array(8)))(tf.ones([1, 3]))
+          .dataSync(),
+      ],
+      [0, 0],
+    );
+    assert.throws(() => net!.split(new Float32Array(7)), /7 elements does not fit a manifest of 8/);
+  });
+
+  test('supports async builders, also concurrently', async () => {
+    const topology = {
+      modelTopology: JSON.parse(
+        tf.sequential({ layers: [dense({})] }).toJSON() as unknown as string,
+      ) as never,
+    };
+    const recipes = [1, 2].map(() =>
+      withNetwork((library) => library.models.modelFromJSON(topology)),
+    );
+    for (const { net } of await Promise.all(recipes.map((recipe) => buildNetworks(tf, recipe)))) {
+      const weights = net!.split(new Float32Array(8).fill(1));
+      assert.deepEqual(
+        [
+          ...net!
+            .withWeights(weights)(tf.ones([1, 3]))
+            .dataSync(),
+        ],
+        [4, 4],
       );
-      return tf.model({ inputs, outputs: outputs as never });
-    }),
-  );
-  const apply = net!.withWeights(net!.split(new Float32Array(net!.manifest.length).fill(1)));
-  const [two, one] = apply<[Tensor, Tensor]>(tf.ones([5, 1]), tf.ones([5, 3]));
-  assert.deepEqual(
-    [two.shape, one.shape],
-    [
-      [5, 2],
-      [5, 1],
-    ],
-  );
-  assert.equal(one.dataSync()[0], 5);
-  assert.throws(
-    () => apply(tf.ones([5, 4])),
-    /network 'net' takes 2 tensors \(first \[n, 1\], second \[n, 3\]\), not 1/,
-  );
-  assert.throws(
-    () => apply([tf.ones([5, 1]), tf.ones([5, 3])] as never),
-    /not a list or options: call it as networks\.net\(tensor, tensor\)/,
-  );
-  assert.throws(
-    () => apply(tf.ones([5]), tf.ones([5, 3])),
-    /\. Network 'net' takes first \[n, 1\], second \[n, 3\], and was given \[5\], \[5, 3\]$/,
-  );
-});
+      assert.equal(net!.manifest.parameters[0]!.initializer.kind, 'truncated-normal');
+    }
+  });
 
-test('weights are visible by name, and are those that gradients reach', async () => {
-  const { net } = await buildNetworks(
-    tf,
-    withNetwork(() => tf.sequential({ layers: [dense({})] })),
-  );
-  const weights = net!.split(new Float32Array(8).fill(3));
-  const apply = net!.withWeights(weights);
-  assert.deepEqual(Object.keys(apply.weights), ['only/kernel', 'only/bias']);
-  assert.equal(apply.weights['only/kernel'], weights[0]);
-  const grads = tf.grads((...inputs) =>
-    tf.sum(tf.square(net!.withWeights(inputs).weights['only/kernel']!)),
-  )(weights.slice(0, 1));
-  assert.deepEqual([...grads[0]!.dataSync()], Array(6).fill(6));
-});
+  test('dispose leaves no tensor', async () => {
+    const before = tf.memory().numTensors;
+    const networks = await buildNetworks(tf, builtInRecipe('gan-seed'));
+    assert.ok(tf.memory().numTensors > before);
+    for (const network of Object.values(networks)) network.dispose();
+    assert.equal(tf.memory().numTensors, before);
+  });
 
-test("a network's penalty is the sum of its layers' regularizers", async () => {
-  const { net, ...others } = await buildNetworks(tf, {
-    name: 'test',
-    networks: {
-      net: () =>
+  test('constraints of layers are in the manifest', async () => {
+    const build = (): LayersModel =>
+      tf.sequential({
+        layers: [
+          dense({
+            kernelConstraint: tf.constraints.maxNorm({ maxValue: 3, axis: -1 }),
+            biasConstraint: 'nonNeg',
+          }),
+        ],
+      });
+    const { net } = await buildNetworks(tf, withNetwork(build));
+    assert.deepEqual(
+      net!.manifest.parameters.map(({ constraint }) => constraint),
+      [{ kind: 'norm', min: 0, max: 3, rate: 1, axis: 1 }, { kind: 'non-negative' }],
+    );
+  });
+
+  for (const [what, { build, says }] of Object.entries(refused)) {
+    test(`refuses ${what} in one sentence`, async () => {
+      await assert.rejects(buildNetworks(tf, withNetwork(build)), (error) => {
+        assert.ok(error instanceof LockstepError, String(error));
+        assert.equal(error.code, 'recipe-invalid');
+        assert.match(error.message, /^Recipe 'test', network 'net'/);
+        assert.match(error.message, says);
+        return true;
+      });
+    });
+  }
+
+  for (const [how, freeze] of Object.entries(freezing)) {
+    test(`${how} moves weights from the parameters to the state`, async () => {
+      const build = (options: object): LayersModel =>
         tf.sequential({
           layers: [
-            dense({
-              kernelRegularizer: tf.regularizers.l1l2({ l1: 0.5, l2: 0.25 }),
-              biasRegularizer: tf.regularizers.l2({ l2: 2 }),
-            }),
+            tf.sequential({ layers: [dense(options)] }),
+            layers.dense({ units: 1, name: 'head' }),
           ],
-        }),
-      plain: () => tf.sequential({ layers: [dense({})] }),
-    },
-  } as unknown as Recipe);
-  const penalty = net!.penalty(net!.split(Float32Array.of(1, -1, 1, -1, 2, -2, 3, 0)));
-  assert.equal(penalty!.dataSync()[0], 0.5 * 8 + 0.25 * 12 + 2 * 9);
-  assert.equal(others['plain']!.penalty(others['plain']!.split(new Float32Array(8))), undefined);
-});
-
-test('an embedding looks rows up, as TF.js does; of an index that there is not, earlier runs get zeros, and new ones hear', async () => {
-  const build = (): LayersModel =>
-    tf.sequential({
-      layers: [layers.embedding({ name: 'words', inputDim: 4, outputDim: 2, inputLength: 3 })],
+        });
+      const { net } = await buildNetworks(
+        tf,
+        withNetwork(() => freeze(build)),
+      );
+      const { parameters, state } = net!.manifest;
+      assert.deepEqual(
+        parameters.map(({ name }) => name),
+        ['head/kernel', 'head/bias'],
+      );
+      assert.deepEqual(
+        state!.parameters.map(({ name, offset, frozen }) => [name, offset, frozen]),
+        [
+          ['only/kernel', 0, true],
+          ['only/bias', 6, true],
+        ],
+      );
     });
-  const { net } = await buildNetworks(tf, withNetwork(build));
-  const stock = build();
-  const table = tf.tensor2d([0, 1, 2, 3, 4, 5, 6, 7], [4, 2]);
-  stock.setWeights([table]);
-  const indices = tf.tensor2d(
-    [
-      [3, 0, 3],
-      [1, 2, 0],
-    ],
-    [2, 3],
-    'int32',
-  );
-  const ours = net!.withWeights([table]);
-  assert.deepEqual(ours(indices).arraySync(), (stock.predict(indices) as Tensor).arraySync());
-  const others = tf.tensor2d([[9, -1, 1]], [1, 3], 'int32');
-  assert.throws(() => ours(others), /the index value 9 is not in \[0, 3\]/);
-  const { net: earlier } = await buildNetworks(tf, withNetwork(build), 2);
-  assert.deepEqual(earlier!.withWeights([table])(others).arraySync(), [
-    [
-      [0, 0],
-      [0, 0],
+  }
+
+  test('refuses a model that is built once and handed out twice', async () => {
+    const model = tf.sequential({ layers: [dense({})] });
+    await assert.rejects(
+      buildNetworks(
+        tf,
+        withNetwork(() => model),
+      ),
+      /parameter 'only\/kernel' from elsewhere: .* build a new model/,
+    );
+  });
+
+  test('a network takes and returns several tensors, and checks their count', async () => {
+    const { net } = await buildNetworks(
+      tf,
+      withNetwork(() => {
+        const inputs = [
+          tf.input({ shape: [1], name: 'first' }),
+          tf.input({ shape: [3], name: 'second' }),
+        ];
+        const both = layers.concatenate().apply(inputs) as ReturnType<Tf['input']>;
+        const outputs = [2, 1].map((units) =>
+          layers.dense({ name: `units${units}`, units, kernelInitializer: 'ones' }).apply(both),
+        );
+        return tf.model({ inputs, outputs: outputs as never });
+      }),
+    );
+    const apply = net!.withWeights(net!.split(new Float32Array(net!.manifest.length).fill(1)));
+    const [two, one] = apply<[Tensor, Tensor]>(tf.ones([5, 1]), tf.ones([5, 3]));
+    assert.deepEqual(
+      [two.shape, one.shape],
+      [
+        [5, 2],
+        [5, 1],
+      ],
+    );
+    assert.equal(one.dataSync()[0], 5);
+    assert.throws(
+      () => apply(tf.ones([5, 4])),
+      /network 'net' takes 2 tensors \(first \[n, 1\], second \[n, 3\]\), not 1/,
+    );
+    assert.throws(
+      () => apply([tf.ones([5, 1]), tf.ones([5, 3])] as never),
+      /not a list or options: call it as networks\.net\(tensor, tensor\)/,
+    );
+    assert.throws(
+      () => apply(tf.ones([5]), tf.ones([5, 3])),
+      /\. Network 'net' takes first \[n, 1\], second \[n, 3\], and was given \[5\], \[5, 3\]$/,
+    );
+  });
+
+  test('exposes by name the weight tensors that receive gradients', async () => {
+    const { net } = await buildNetworks(
+      tf,
+      withNetwork(() => tf.sequential({ layers: [dense({})] })),
+    );
+    const weights = net!.split(new Float32Array(8).fill(3));
+    const apply = net!.withWeights(weights);
+    assert.deepEqual(Object.keys(apply.weights), ['only/kernel', 'only/bias']);
+    assert.equal(apply.weights['only/kernel'], weights[0]);
+    const grads = tf.grads((...inputs) =>
+      tf.sum(tf.square(net!.withWeights(inputs).weights['only/kernel']!)),
+    )(weights.slice(0, 1));
+    assert.deepEqual([...grads[0]!.dataSync()], Array(6).fill(6));
+  });
+
+  test("a network's penalty is the sum of its layers' regularizers", async () => {
+    const { net, ...others } = await buildNetworks(tf, {
+      name: 'test',
+      networks: {
+        net: () =>
+          tf.sequential({
+            layers: [
+              dense({
+                kernelRegularizer: tf.regularizers.l1l2({ l1: 0.5, l2: 0.25 }),
+                biasRegularizer: tf.regularizers.l2({ l2: 2 }),
+              }),
+            ],
+          }),
+        plain: () => tf.sequential({ layers: [dense({})] }),
+      },
+    } as unknown as Recipe);
+    const penalty = net!.penalty(net!.split(Float32Array.of(1, -1, 1, -1, 2, -2, 3, 0)));
+    assert.equal(penalty!.dataSync()[0], 0.5 * 8 + 0.25 * 12 + 2 * 9);
+    assert.equal(others['plain']!.penalty(others['plain']!.split(new Float32Array(8))), undefined);
+  });
+
+  test('an embedding matches TF.js; an invalid index fails in new runs and gives zeros in older ones', async () => {
+    const build = (): LayersModel =>
+      tf.sequential({
+        layers: [layers.embedding({ name: 'words', inputDim: 4, outputDim: 2, inputLength: 3 })],
+      });
+    const { net } = await buildNetworks(tf, withNetwork(build));
+    const stock = build();
+    const table = tf.tensor2d([0, 1, 2, 3, 4, 5, 6, 7], [4, 2]);
+    stock.setWeights([table]);
+    const indices = tf.tensor2d(
+      [
+        [3, 0, 3],
+        [1, 2, 0],
+      ],
       [2, 3],
-    ],
-  ]);
-  const grad = tf.grad((weights) => net!.withWeights([weights])(indices).sum())(table);
-  assert.deepEqual([...grad.dataSync()], [2, 2, 1, 1, 1, 1, 2, 2]);
+      'int32',
+    );
+    const ours = net!.withWeights([table]);
+    assert.deepEqual(ours(indices).arraySync(), (stock.predict(indices) as Tensor).arraySync());
+    const others = tf.tensor2d([[9, -1, 1]], [1, 3], 'int32');
+    assert.throws(() => ours(others), /the index value 9 is not in \[0, 3\]/);
+    const { net: earlier } = await buildNetworks(tf, withNetwork(build), 2);
+    assert.deepEqual(earlier!.withWeights([table])(others).arraySync(), [
+      [
+        [0, 0],
+        [0, 0],
+        [2, 3],
+      ],
+    ]);
+    const grad = tf.grad((weights) => net!.withWeights([weights])(indices).sum())(table);
+    assert.deepEqual([...grad.dataSync()], [2, 2, 1, 1, 1, 1, 2, 2]);
+  });
 });

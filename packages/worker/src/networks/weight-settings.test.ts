@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import type { Parameter, Recipe, Tf } from '@lockstep/shared';
 import { initialFlat } from '@lockstep/shared';
 import { buildNetworks } from './networks.ts';
@@ -32,91 +32,93 @@ const initializers: Record<string, unknown> = {
   leCunUniform: tf.initializers.leCunUniform({ seed: 1 }),
 };
 
-for (const [name, initializer] of Object.entries(initializers)) {
-  test(`${name} draws from the distribution that TF.js draws from`, () => {
-    for (const shape of shapes) {
-      const known = initializerFor(initializer as LayerSetting, shape);
-      assert.ok(known !== undefined);
-      const theirs = (initializer as { apply(shape: number[]): { dataSync(): Float32Array } })
-        .apply(shape)
-        .dataSync();
-      const manifest = {
-        parameters: [{ name, shape, offset: 0, initializer: known }],
-        length: theirs.length,
-        topology: {},
-      };
-      const ours = initialFlat(manifest, 1, 0);
-      const their = moments(theirs);
-      const our = moments(ours);
-      // Five standard errors of a mean or deviation of this many draws; draws have fixed seeds, so
-      // this either always or never passes.
-      const tolerance = (5 * Math.max(their.deviation, our.deviation)) / Math.sqrt(theirs.length);
-      assert.ok(
-        Math.abs(their.mean - our.mean) <= tolerance + 1e-7,
-        `${shape.join('x')}: means ${their.mean}, ${our.mean}`,
-      );
-      assert.ok(
-        Math.abs(their.deviation - our.deviation) <= tolerance + 1e-7,
-        `${shape.join('x')}: deviations ${their.deviation}, ${our.deviation}`,
-      );
-    }
-  });
-}
+describe('layer initializers', () => {
+  for (const [name, initializer] of Object.entries(initializers)) {
+    test(`${name} draws from the same distribution as in TF.js`, () => {
+      for (const shape of shapes) {
+        const known = initializerFor(initializer as LayerSetting, shape);
+        assert.ok(known !== undefined);
+        const theirs = (initializer as { apply(shape: number[]): { dataSync(): Float32Array } })
+          .apply(shape)
+          .dataSync();
+        const manifest = {
+          parameters: [{ name, shape, offset: 0, initializer: known }],
+          length: theirs.length,
+          topology: {},
+        };
+        const ours = initialFlat(manifest, 1, 0);
+        const their = moments(theirs);
+        const our = moments(ours);
+        // Five standard errors of a mean or deviation of this many draws; draws have fixed seeds, so
+        // this either always or never passes.
+        const tolerance = (5 * Math.max(their.deviation, our.deviation)) / Math.sqrt(theirs.length);
+        assert.ok(
+          Math.abs(their.mean - our.mean) <= tolerance + 1e-7,
+          `${shape.join('x')}: means ${their.mean}, ${our.mean}`,
+        );
+        assert.ok(
+          Math.abs(their.deviation - our.deviation) <= tolerance + 1e-7,
+          `${shape.join('x')}: deviations ${their.deviation}, ${our.deviation}`,
+        );
+      }
+    });
+  }
 
-test('fans are those of tfjs-layers, to the last digit', () => {
-  const glorot = tf.initializers.glorotUniform({}) as unknown as LayerSetting;
-  assert.deepEqual(initializerFor(glorot, [100, 128]), {
-    kind: 'uniform',
-    min: -Math.sqrt(3 / 114),
-    max: Math.sqrt(3 / 114),
+  test('fan-in and fan-out match tfjs-layers exactly', () => {
+    const glorot = tf.initializers.glorotUniform({}) as unknown as LayerSetting;
+    assert.deepEqual(initializerFor(glorot, [100, 128]), {
+      kind: 'uniform',
+      min: -Math.sqrt(3 / 114),
+      max: Math.sqrt(3 / 114),
+    });
+    const he = tf.initializers.heNormal({}) as unknown as LayerSetting;
+    assert.deepEqual(initializerFor(he, [5, 5, 16, 32]), {
+      kind: 'truncated-normal',
+      mean: 0,
+      deviation: Math.sqrt(2 / 400),
+    });
   });
-  const he = tf.initializers.heNormal({}) as unknown as LayerSetting;
-  assert.deepEqual(initializerFor(he, [5, 5, 16, 32]), {
-    kind: 'truncated-normal',
-    mean: 0,
-    deviation: Math.sqrt(2 / 400),
+
+  test('an unsupported initializer is not replaced by a guess', () => {
+    const asInitializer = (initializer: unknown): LayerSetting => initializer as LayerSetting;
+    const orthogonal = asInitializer(tf.initializers.orthogonal({ gain: 2 }));
+    assert.deepEqual(initializerFor(orthogonal, [3, 5]), { kind: 'orthogonal', gain: 2 });
+    assert.equal(initializerFor(orthogonal, [3]), undefined, 'a vector is no matrix');
+    assert.equal(initializerFor(orthogonal, [4096, 16_384]), undefined, 'that would take minutes');
+    const identity = asInitializer(tf.initializers.identity({ gain: 2 }));
+    assert.deepEqual(initializerFor(identity, [3, 3]), { kind: 'identity', gain: 2 });
+    assert.equal(initializerFor(identity, [3, 4]), undefined);
+    const mine: LayerSetting = { getClassName: () => 'Mine', getConfig: () => ({}) };
+    assert.equal(initializerFor(mine, [3]), undefined);
   });
-});
 
-test('an initializer that cannot be drawn is not guessed', () => {
-  const asInitializer = (initializer: unknown): LayerSetting => initializer as LayerSetting;
-  const orthogonal = asInitializer(tf.initializers.orthogonal({ gain: 2 }));
-  assert.deepEqual(initializerFor(orthogonal, [3, 5]), { kind: 'orthogonal', gain: 2 });
-  assert.equal(initializerFor(orthogonal, [3]), undefined, 'a vector is no matrix');
-  assert.equal(initializerFor(orthogonal, [4096, 16_384]), undefined, 'that would take minutes');
-  const identity = asInitializer(tf.initializers.identity({ gain: 2 }));
-  assert.deepEqual(initializerFor(identity, [3, 3]), { kind: 'identity', gain: 2 });
-  assert.equal(initializerFor(identity, [3, 4]), undefined);
-  const mine: LayerSetting = { getClassName: () => 'Mine', getConfig: () => ({}) };
-  assert.equal(initializerFor(mine, [3]), undefined);
-});
-
-test('the bias of an LSTM with unitForgetBias has ones for its forget gate, and its own initializer elsewhere', async () => {
-  const [, , bias] = await parametersOf(
-    tf.layers.lstm({
-      name: 'loop',
-      units: 2,
-      inputShape: [3, 1],
-      biasInitializer: 'glorotUniform',
-      unitForgetBias: true,
-    }),
-  );
-  const glorot = tf.initializers.glorotUniform({}) as unknown as LayerSetting;
-  const part = (length: number): unknown => ({
-    length,
-    initializer: initializerFor(glorot, [length]),
+  test("unitForgetBias sets only an LSTM's forget gate bias to one", async () => {
+    const [, , bias] = await parametersOf(
+      tf.layers.lstm({
+        name: 'loop',
+        units: 2,
+        inputShape: [3, 1],
+        biasInitializer: 'glorotUniform',
+        unitForgetBias: true,
+      }),
+    );
+    const glorot = tf.initializers.glorotUniform({}) as unknown as LayerSetting;
+    const part = (length: number): unknown => ({
+      length,
+      initializer: initializerFor(glorot, [length]),
+    });
+    const ones = { length: 2, initializer: { kind: 'constant', value: 1 } };
+    assert.deepEqual(bias!.initializer, { kind: 'parts', parts: [part(2), ones, part(4)] });
   });
-  const ones = { length: 2, initializer: { kind: 'constant', value: 1 } };
-  assert.deepEqual(bias!.initializer, { kind: 'parts', parts: [part(2), ones, part(4)] });
-});
 
-test('recurrent layers are built with the initializers that they have by default', async () => {
-  for (const layer of [
-    tf.layers.lstm({ name: 'loop', units: 2, inputShape: [3, 1] }),
-    tf.layers.gru({ name: 'loop', units: 2, inputShape: [3, 1] }),
-    tf.layers.simpleRNN({ name: 'loop', units: 2, inputShape: [3, 1] }),
-  ])
-    assert.equal((await parametersOf(layer))[1]!.initializer.kind, 'orthogonal');
+  test('recurrent layers build with their default initializers', async () => {
+    for (const layer of [
+      tf.layers.lstm({ name: 'loop', units: 2, inputShape: [3, 1] }),
+      tf.layers.gru({ name: 'loop', units: 2, inputShape: [3, 1] }),
+      tf.layers.simpleRNN({ name: 'loop', units: 2, inputShape: [3, 1] }),
+    ])
+      assert.equal((await parametersOf(layer))[1]!.initializer.kind, 'orthogonal');
+  });
 });
 
 async function parametersOf(

@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { test } from 'node:test';
 import { defaultName } from './resolve-options.ts';
 
-test('a worker that nobody named says where it is, and differs from one of the same host and process number', () => {
+test("a worker's default name has its host, its pid or GPU, and a unique suffix", () => {
   assert.equal(
     defaultName({ gpu: undefined }, '0123456789abcdef'),
     `${hostname()}-${process.pid}-012345`,

@@ -19,7 +19,7 @@ async function checksumOfTeam(...checksums: (number | undefined)[]): Promise<num
   return replica.checksum!([]);
 }
 
-test('a team has a checksum only if all of its living processes agree', async () => {
+test('a multi-process worker reports a checksum only if all live processes agree', async () => {
   assert.equal(await checksumOfTeam(7, undefined, 7), 7);
   assert.equal(await checksumOfTeam(undefined, undefined), undefined);
   await assert.rejects(checksumOfTeam(7, 7, 8), ReplicasDiffer);

@@ -103,8 +103,8 @@ function withWeights(compute: Compute): Compute {
 
 const alone = withWeights(await createCompute({ backend, recipe, run }));
 
-describe('a team', () => {
-  test('gives the nodes, the bits and the outcomes of one process, whatever the number and whoever ends', async () => {
+describe('a multi-process worker', () => {
+  test('is bit-identical to one process, for any process count and crashes', async () => {
     const generated = await alone.generate({ count: 3, sampleSeed: 2 });
     await fc.assert(
       fc.asyncProperty(
@@ -131,7 +131,7 @@ describe('a team', () => {
     );
   });
 
-  test('gives up a process that comes to nothing three times, and says why none can compute', async () => {
+  test('gives up on a process after three failures, and reports why none can compute', async () => {
     const failure = new LockstepError('compute-failed', 'The GPU has no memory left.');
     const { open, logged } = play(({ ask }) => (ask === 'compute' ? failure : undefined));
     const team = withWeights(await (await open(2)).createCompute(run));
@@ -147,7 +147,7 @@ describe('a team', () => {
     assert.equal(logged.filter((sentence) => sentence.endsWith('is not started again.')).length, 2);
   });
 
-  test('ends at once if a process cannot load or prepare, and says so without a stack', async () => {
+  test('exits at once without a stack trace if a process cannot load or prepare', async () => {
     await assert.rejects(play(({ ask }) => (ask === 'load' ? 'end' : undefined)).open(2), {
       code: 'compute-failed',
       message: 'Process 0 of this worker has ended: SIGKILL.',
@@ -159,7 +159,7 @@ describe('a team', () => {
     );
   });
 
-  test('refuses processes that compute different bits', async () => {
+  test('refuses processes whose numerics differ', async () => {
     const { open } = play(
       () => undefined,
       (answer, index) =>
@@ -171,7 +171,7 @@ describe('a team', () => {
     });
   });
 
-  test('kills a process that hangs, and the others compute its shards', async () => {
+  test('kills a hung process, and the others take over its shards', async () => {
     const timeoutsMs: number[] = [];
     const clock: Clock = {
       nowMs: () => 0,

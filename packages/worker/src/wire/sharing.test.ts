@@ -1,16 +1,14 @@
 import assert from 'node:assert/strict';
 import { closeSync, openSync } from 'node:fs';
 import { devNull } from 'node:os';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import { atOnce, createCarriers } from '@lockstep/shared';
 import { createSharing } from './sharing.ts';
 
 const skip = process.platform === 'darwin' && 'macOS shares no memory';
 
-test(
-  'a gradient that is made in shared memory is read there, until its memory is offered again',
-  { skip },
-  (t) => {
+describe("a worker's shared memory", () => {
+  test('a gradient is read in place until its buffer is reused', { skip }, (t) => {
     const sharing = createSharing();
     const coordinator = createCarriers('auto');
     t.after(() => [sharing, coordinator].forEach((each) => each.close()));
@@ -30,28 +28,28 @@ test(
       assert.equal(read![0], 9);
       before = payload;
     }
-  },
-);
+  });
 
-test(
-  'a worker that says HELLO twice reaches the mailbox of the first WELCOME',
-  { skip: process.platform !== 'linux' && 'needs Linux' },
-  async (t) => {
-    const sharing = createSharing();
-    const coordinator = createCarriers('auto');
-    // A doorbell does not keep a process alive.
-    const alive = setInterval(() => {}, 1000);
-    t.after(() => (clearInterval(alive), sharing.close(), coordinator.close()));
-    sharing.listen(() => {});
-    // Descriptors that become free between the two would be taken by a second mailbox.
-    const earlier = [0, 1, 2, 3].map(() => openSync(devNull, 'r'));
-    const first = coordinator.greet('worker', sharing.offer);
-    earlier.forEach((descriptor) => closeSync(descriptor));
-    coordinator.greet('worker', sharing.offer);
-    sharing.open(first);
-    assert.ok(sharing.hasMailbox());
-    const received = new Promise((resolve) => coordinator.listen(resolve));
-    assert.ok(sharing.post([Uint8Array.of(1)]));
-    assert.equal(await received, 'worker');
-  },
-);
+  test(
+    "a worker that sends HELLO twice can still use the first WELCOME's mailbox",
+    { skip: process.platform !== 'linux' && 'needs Linux' },
+    async (t) => {
+      const sharing = createSharing();
+      const coordinator = createCarriers('auto');
+      // A doorbell does not keep a process alive.
+      const alive = setInterval(() => {}, 1000);
+      t.after(() => (clearInterval(alive), sharing.close(), coordinator.close()));
+      sharing.listen(() => {});
+      // Descriptors that become free between the two would be taken by a second mailbox.
+      const earlier = [0, 1, 2, 3].map(() => openSync(devNull, 'r'));
+      const first = coordinator.greet('worker', sharing.offer);
+      earlier.forEach((descriptor) => closeSync(descriptor));
+      coordinator.greet('worker', sharing.offer);
+      sharing.open(first);
+      assert.ok(sharing.hasMailbox());
+      const received = new Promise((resolve) => coordinator.listen(resolve));
+      assert.ok(sharing.post([Uint8Array.of(1)]));
+      assert.equal(await received, 'worker');
+    },
+  );
+});

@@ -72,8 +72,8 @@ const build: NativeBuild = {
 const linesOf = async (environment: NodeJS.ProcessEnv, cuda?: NativeBuild): Promise<string[]> =>
   (await examineGpus(environment, cuda)).findings.map(describeFinding);
 
-describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
-  test('one, and eight, that all is well with', async () => {
+describe("doctor's GPU checks", { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
+  test('report one and eight healthy GPUs as fine', async () => {
     assert.deepEqual(await linesOf(await machine([l4]), build), [
       'fine   GPU 0                NVIDIA L4, 85.5 GB, compute capability 8.9.',
       'fine   NVIDIA driver        575.57.08.',
@@ -86,7 +86,7 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
     );
   });
 
-  test('an instance of one that is cut by MIG; and one in MIG mode without any', async () => {
+  test('accept a MIG instance, and flag MIG mode without instances', async () => {
     const h100 = { name: 'NVIDIA H100', computeCapability: '9.0' };
     const [line] = await linesOf(await machine([{ ...h100, instances: 1 }]), build);
     assert.equal(
@@ -99,14 +99,14 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
     );
   });
 
-  test('an old driver, which cannot say everything', async () => {
+  test('flag an old driver that cannot report the compute capability', async () => {
     assert.deepEqual(await linesOf(await machine([l4], '470.82.01'), build), [
       'fine   GPU 0                NVIDIA L4, 85.5 GB, compute capability unknown.',
       'TO DO  NVIDIA driver        470.82.01. It is too old for NVIDIA L4 with CUDA 12: install 525.60 or newer.',
     ]);
   });
 
-  test('a driver that is new enough for the older one of two GPUs', async () => {
+  test('flag a driver that is too old for the newer of two GPUs', async () => {
     const lines = await linesOf(
       await machine([l4, { name: 'NVIDIA H100', computeCapability: '9.0' }], '535.161.08'),
       build,
@@ -118,7 +118,7 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
     assert.match((await linesOf(await machine([l4], '535.161.08'), build)).at(-1)!, /^fine /);
   });
 
-  test('one that cuDNN, or TensorFlow, has no code for', async () => {
+  test('flag a GPU that cuDNN or TensorFlow does not support', async () => {
     const v100 = await machine([{ name: 'Tesla V100', computeCapability: '7.0' }]);
     assert.match(
       (await linesOf(v100, build))[0]!,
@@ -131,7 +131,7 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
     );
   });
 
-  test('none, a driver that is broken, and hidden ones', async () => {
+  test('distinguish no GPU, hidden GPUs and a broken driver', async () => {
     if (!(await hasLibcuda({})))
       assert.deepEqual(await linesOf({ PATH: '/nowhere' }), [
         'fine   NVIDIA GPUs          None: nvidia-smi is not on the PATH.',
@@ -148,7 +148,7 @@ describe('GPUs', { skip: process.platform !== 'linux' && 'needs Linux' }, () => 
   });
 });
 
-describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
+describe("doctor's backend checks", { skip: process.platform !== 'linux' && 'needs Linux' }, () => {
   /** `cuda` answers for each GPU. */
   const linesWith = async (cards: readonly Card[], cuda: (gpu: number) => BackendFinding) => {
     const environment = await machine(cards);
@@ -170,7 +170,7 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
     return { working: found.working, lines: found.findings.map(describeFinding), logged };
   };
 
-  test('without GPUs: those of the processor', async () => {
+  test('try only CPU backends without a GPU', async () => {
     const { working, lines } = await linesWith([], () => assert.fail('there is no GPU'));
     assert.deepEqual(working, ['wasm']);
     assert.deepEqual(lines, [
@@ -181,7 +181,7 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
     ]);
   });
 
-  test('GPUs that compute the same bits, and one that does not', async () => {
+  test('report whether the GPUs agree bit for bit', async () => {
     const three = [l4, l4, l4];
     const equal = await linesWith(three, () => ({ device: 'L4', fingerprint: 'a' }));
     assert.deepEqual(equal.lines.slice(0, 2), [
@@ -204,7 +204,7 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
     );
   });
 
-  test('GPUs that fail, all or one', async () => {
+  test('report a failure of all GPUs or of a single one', async () => {
     const all = await linesWith([l4, l4], () => ({ reason: 'Backend cuda: no.' }));
     assert.deepEqual(all.working, ['wasm']);
     assert.match(
@@ -218,7 +218,7 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
     assert.match(one.lines[1]!, /^TO DO  GPU 1 +It fell off the bus\.$/);
   });
 
-  test('says that a GPU without machine code takes long', async () => {
+  test('warn of slow JIT compilation on a GPU without native code', async () => {
     const { logged } = await linesWith([{ name: 'B200', computeCapability: '10.0' }], () => ({
       device: 'B200',
       fingerprint: 'a',
@@ -227,7 +227,7 @@ describe('backends', { skip: process.platform !== 'linux' && 'needs Linux' }, ()
   });
 });
 
-test('cores, memory, shared memory, ports and versions have a line each', async () => {
+test('doctor prints one line each for cores, memory, shared memory, ports and versions', async () => {
   const subjects = (await examineMachine()).map(({ subject }) => subject);
   assert.deepEqual(subjects, [
     'versions',

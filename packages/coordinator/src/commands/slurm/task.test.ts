@@ -27,8 +27,8 @@ const options = {
 const isUsage = (pattern: RegExp) => (error: unknown) =>
   error instanceof LockstepError && error.code === 'usage' && pattern.test(error.message);
 
-describe('a task of a Slurm step', () => {
-  test('is refused outside of a step, with the name of what is missing', () => {
+describe('Slurm task', () => {
+  test('fails outside a job step, naming the missing variable', () => {
     for (const name of Object.keys(variables).filter((each) => each !== 'SLURM_JOB_NODELIST'))
       assert.throws(
         () => taskOf({ ...variables, [name]: undefined }, undefined),
@@ -36,7 +36,7 @@ describe('a task of a Slurm step', () => {
       );
   });
 
-  test('is a worker, and the first is the coordinator as well, unless the step has one role', () => {
+  test('every task is a worker and the first also the coordinator, unless a role is set', () => {
     const roleOf = (
       environment: NodeJS.ProcessEnv,
       role?: 'coordinator' | 'worker',
@@ -50,19 +50,19 @@ describe('a task of a Slurm step', () => {
     assert.deepEqual(roleOf(first, 'worker'), [false, true]);
   });
 
-  test('knows the nodes: those of its step, or of the job where another step has the coordinator', () => {
+  test('takes the node list from its step, or from the job for a separate coordinator', () => {
     assert.equal(taskOf(variables, undefined).nodes, 'n[2-3]');
     assert.equal(taskOf(variables, 'worker').nodes, 'n[1-3]');
   });
 });
 
-test('a coordinator waits for all tasks of a step that has no roles, at a port of the job', () => {
+test('a Slurm coordinator waits for all tasks of its step, on a job-specific port', () => {
   const bind = ['--bind', 'tcp://0.0.0.0:24567', '--metrics-port', '0'];
   assert.deepEqual(coordinatorDefaults(taskOf(first, undefined)), ['--workers', '8', ...bind]);
   assert.deepEqual(coordinatorDefaults(taskOf(first, 'coordinator')), bind);
 });
 
-test('a task has all GPUs that it sees, or its part of those that all tasks of its node see', () => {
+test("a Slurm task uses its visible GPUs, or its share of the node's", () => {
   const eight = [0, 1, 2, 3, 4, 5, 6, 7];
   const gpusFor = (
     layout: string,
@@ -88,12 +88,12 @@ test('a task has all GPUs that it sees, or its part of those that all tasks of i
   });
 });
 
-describe('the arguments of a worker', () => {
+describe('arguments of a Slurm worker', () => {
   const task = taskOf(variables, undefined);
   const place = { host: '10.0.0.2', gpus: 0 };
   const common = ['--connect', 'tcp://10.0.0.2:24567', '--name', 'task-5', '--log-level', 'info'];
 
-  test('lead to the first node, under a name that stays the same', () => {
+  test('connect to the first node, under a stable name', () => {
     assert.deepEqual(workerArguments(task, options, place), [...common, '--backend', 'auto']);
     assert.equal(
       workerArguments(task, options, { ...place, host: 'fe80::1' })[1],
@@ -115,7 +115,7 @@ describe('the arguments of a worker', () => {
     assert.deepEqual(args.slice(-2), ['--threads', '6']);
   });
 
-  test('take all of its GPUs', () => {
+  test('select all GPUs of the task', () => {
     const gpuOf = (gpus: number): string[] =>
       workerArguments(task, { ...options, backend: 'cuda' }, { ...place, gpus }).slice(6);
     assert.deepEqual(gpuOf(1), ['--backend', 'cuda', '--gpu', '0']);
@@ -124,7 +124,7 @@ describe('the arguments of a worker', () => {
   });
 
   test(
-    "hold what is the run's, as far as a worker needs it",
+    "pass on the run's key, recipe and metrics options",
     { skip: process.platform !== 'linux' && 'needs Linux' },
     () => {
       const variables = {

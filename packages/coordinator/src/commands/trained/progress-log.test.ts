@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { printed } from '@lockstep/shared';
 import { createProgressLog } from './progress-log.ts';
 
-test('progress is logged every five seconds, with the time that is left', () => {
+test('sampling progress is logged every five seconds with the remaining time', () => {
   const lines: string[] = [];
   let nowMs = 0;
   const take = createProgressLog(

@@ -8,7 +8,7 @@ function choose(held: string, added: string, megabytes: number): number | undefi
   return chooseEvicted(held.split('').map(size), size(added));
 }
 
-test('sixteen small variants are kept, and of large ones four models with one shape each', () => {
+test('the worker pool caches sixteen small model variants, or four large models', () => {
   assert.equal(choose('a'.repeat(15), 'a', 1), undefined);
   assert.equal(choose('ab'.repeat(8), 'b', 1), 0);
   assert.equal(choose('ab', 'b', 500), 1);

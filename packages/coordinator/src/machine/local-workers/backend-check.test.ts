@@ -15,15 +15,15 @@ async function withFault(code: string): Promise<NodeJS.ProcessEnv> {
   return { PATH: folder, NODE_OPTIONS: `--require ${file}` };
 }
 
-describe('the check of a backend', () => {
-  test("repeats the worker's own sentence", async () => {
+describe('backend check', () => {
+  test("reports the worker's own error message", async () => {
     assert.match(
       (await whyNot('cuda', { PATH: folder, CUDA_VISIBLE_DEVICES: '-1' })) ?? '',
       /^--gpu: there is no visible GPU '0'\./,
     );
   });
 
-  test('says nothing about one that works', async () => {
+  test('reports nothing for a working backend', async () => {
     assert.equal(await whyNot('wasm', process.env), undefined);
   });
 
@@ -38,7 +38,7 @@ describe('the check of a backend', () => {
     },
   );
 
-  test('does not wait for ever for a library that hangs', async () => {
+  test('times out on a library that hangs', async () => {
     const hangs = await withFault('Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);');
     assert.match(
       (await whyNot('cuda', hangs, 200)) ?? '',

@@ -8,7 +8,7 @@ import { boundLog } from './worker-process.ts';
 
 const limits = { maximumBytes: 4096, keptBytes: 100 };
 
-test('a log that is too long is cut to a sentence and its last lines, while its worker goes on writing', async (t) => {
+test('an oversized worker log is truncated to its last lines while being written', async (t) => {
   const path = join(scratchDirectory(t), 'local-0.log');
   // As a worker has it (`worker-process.ts`).
   const log = openSync(path, 'a');

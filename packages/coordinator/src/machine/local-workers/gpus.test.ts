@@ -45,7 +45,7 @@ describe(
         assert.deepEqual(await gpusOf(two, 'auto', workers), { count: 2, said: [] });
     });
 
-    test('auto says once why it takes the CPU, and everything that would change that', async () => {
+    test('auto explains once why it uses the CPU, and how to change that', async () => {
       const few =
         'warn: Workers run on the CPU: there are 2 GPUs for 4 workers (--workers 2 would use them).';
       assert.deepEqual(await gpusOf(two, 'auto', 4), { count: 0, said: [few] });
@@ -63,7 +63,7 @@ describe(
       });
     });
 
-    test('auto says that a driver is broken, and says nothing if there is no GPU', async () => {
+    test('auto reports a broken driver, but not a missing GPU', async () => {
       const broken = await gpusOf('echo "No devices were found"; exit 6', 'auto', 4);
       assert.equal(broken.count, 0);
       assert.match(
@@ -78,7 +78,7 @@ describe(
       await assert.rejects(gpusOf('exit 6', 'cuda', 4), LockstepError);
     });
 
-    test('the card for the screen stays idle, although it is the first', async () => {
+    test('a weaker display card stays idle, even at index 0', async () => {
       const script = `#!/bin/sh
         if [ "$1" = -L ]; then echo 'GPU 0: T400 (UUID: GPU-0a)'; echo 'GPU 1: L4 (UUID: GPU-0b)'
         else echo 'GPU-0a, T400, 575.57, 2048, [N/A], 7.5'; echo 'GPU-0b, L4, 575.57, 23034, [N/A], 8.9'; fi`;
@@ -101,7 +101,7 @@ describe(
       );
     });
 
-    test('other backends do not ask the driver', async () => {
+    test('other backends do not query the NVIDIA driver', async () => {
       for (const backend of ['wasm', 'webgpu'] as const)
         assert.deepEqual(await gpusOf('exit 6', backend, 4), { count: 0, said: [] });
     });

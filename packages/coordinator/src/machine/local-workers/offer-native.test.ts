@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import type { NativeKind } from '@lockstep/tensorflow';
 import { printed } from '@lockstep/shared';
 import { createNativeOffer } from './offer-native.ts';
@@ -68,60 +68,62 @@ async function happenings(
   return seen.join(', ');
 }
 
-test('a long run on wasm offers TensorFlow in a terminal, and names the command elsewhere', async () => {
-  assert.equal(await happenings(long, { answer: true }), '|, ask 274 MB, install tensorflow');
-  assert.equal(
-    await happenings(long, { answer: true, fails: true }),
-    '|, ask 274 MB, install tensorflow, warn',
-  );
-  assert.equal(await happenings(long, { answer: false }), '|, ask 274 MB, lockstep-native');
-  assert.equal(await happenings(long, {}), '|, lockstep-native');
-  assert.equal(await happenings(work(1000, [128], 'int32'), {}), '|, lockstep-native');
-});
-
-test('a GPU, a pretrained model and a named backend are seen before the data is read, and nothing is offered twice', async () => {
-  assert.equal(
-    await happenings(long, { answer: true, hasGpu: true }),
-    'ask 900 MB, install cuda, |',
-  );
-  assert.equal(
-    await happenings(short, { answer: false, hasGpu: true }),
-    'ask 900 MB, lockstep-native --cuda, |',
-  );
-  assert.equal(
-    await happenings(long, { answer: false, options: { initFrom: 'hf:a/b' } }),
-    'ask 274 MB, lockstep-native, |',
-  );
-  assert.equal(
-    await happenings(short, { answer: true, options: { backend: 'tensorflow' } }),
-    'ask 274 MB, install tensorflow, |',
-  );
-});
-
-test('nothing is said to who would gain nothing, or has chosen', async () => {
-  assert.equal(
-    await happenings(short, { answer: true, options: { initFrom: 'hf:a/b', steps: 3 } }),
-    '|',
-  );
-  for (const situation of [
-    { installed: ['tensorflow'] },
-    { installed: ['cuda'], hasGpu: true },
-    { isNew: false, hasGpu: true },
-    { options: { spawn: false }, hasGpu: true },
-    { options: { backend: 'wasm' }, hasGpu: true },
-  ] satisfies Situation[])
+describe('offer to install native TensorFlow', () => {
+  test('prompts in a terminal for a long wasm run, and prints the command elsewhere', async () => {
+    assert.equal(await happenings(long, { answer: true }), '|, ask 274 MB, install tensorflow');
     assert.equal(
-      await happenings(long, { answer: true, ...situation }),
-      '|',
-      JSON.stringify(situation),
+      await happenings(long, { answer: true, fails: true }),
+      '|, ask 274 MB, install tensorflow, warn',
     );
-});
+    assert.equal(await happenings(long, { answer: false }), '|, ask 274 MB, lockstep-native');
+    assert.equal(await happenings(long, {}), '|, lockstep-native');
+    assert.equal(await happenings(work(1000, [128], 'int32'), {}), '|, lockstep-native');
+  });
 
-test('CUDA is offered beside an addon of tfjs-node-gpu, unless that works', async () => {
-  const machine: Situation = { answer: true, hasGpu: true, installed: ['cuda'] };
-  assert.equal(await happenings(short, machine), '|');
-  assert.equal(
-    await happenings(short, { ...machine, hasFailingAddon: true }),
-    'ask 900 MB, install cuda, |',
-  );
+  test('is made once, before reading data, for a GPU, pretrained model or named backend', async () => {
+    assert.equal(
+      await happenings(long, { answer: true, hasGpu: true }),
+      'ask 900 MB, install cuda, |',
+    );
+    assert.equal(
+      await happenings(short, { answer: false, hasGpu: true }),
+      'ask 900 MB, lockstep-native --cuda, |',
+    );
+    assert.equal(
+      await happenings(long, { answer: false, options: { initFrom: 'hf:a/b' } }),
+      'ask 274 MB, lockstep-native, |',
+    );
+    assert.equal(
+      await happenings(short, { answer: true, options: { backend: 'tensorflow' } }),
+      'ask 274 MB, install tensorflow, |',
+    );
+  });
+
+  test('is skipped if it would not help or the user chose a backend', async () => {
+    assert.equal(
+      await happenings(short, { answer: true, options: { initFrom: 'hf:a/b', steps: 3 } }),
+      '|',
+    );
+    for (const situation of [
+      { installed: ['tensorflow'] },
+      { installed: ['cuda'], hasGpu: true },
+      { isNew: false, hasGpu: true },
+      { options: { spawn: false }, hasGpu: true },
+      { options: { backend: 'wasm' }, hasGpu: true },
+    ] satisfies Situation[])
+      assert.equal(
+        await happenings(long, { answer: true, ...situation }),
+        '|',
+        JSON.stringify(situation),
+      );
+  });
+
+  test("proposes CUDA only if tfjs-node-gpu's own addon does not work", async () => {
+    const machine: Situation = { answer: true, hasGpu: true, installed: ['cuda'] };
+    assert.equal(await happenings(short, machine), '|');
+    assert.equal(
+      await happenings(short, { ...machine, hasFailingAddon: true }),
+      'ask 900 MB, install cuda, |',
+    );
+  });
 });

@@ -20,7 +20,7 @@ const options: LocalWorkerOptions = {
 };
 
 describe('local workers', () => {
-  test('each gets a GPU of its own', () => {
+  test('each worker gets its own GPU', () => {
     const planned = planLocalWorkers(options, { workers: 2, gpus, cores: [] });
     assert.deepEqual(
       planned.map(({ args, environment }) => [args.slice(-4), environment]),
@@ -40,7 +40,7 @@ describe('local workers', () => {
     );
   });
 
-  test('without GPUs to assign, no worker takes one by itself', () => {
+  test('no worker takes a GPU if none are assigned', () => {
     for (const { args, environment } of planLocalWorkers(options, {
       workers: 2,
       gpus: [],
@@ -60,7 +60,7 @@ describe('local workers', () => {
     );
   });
 
-  test('without --workers each core gets one, as far as there are shards and memory', () => {
+  test('default to one per core, limited by shards and memory', () => {
     const gibibyte = 2 ** 30;
     const count = ({
       cores = 8,
@@ -89,7 +89,7 @@ describe('local workers', () => {
     assert.equal(count({ cores: 2, minWorkers: 3 }), 3);
   });
 
-  test('threads take the cores that workers leave, as far as there is memory', async () => {
+  test('use the spare cores for threads, limited by memory', async () => {
     const plan = async (
       { cores = 16, workerBytes = 1e9, arithmetic = newestArithmetic },
       flags = {},
@@ -123,7 +123,7 @@ describe('local workers', () => {
     assert.deepEqual(await plan({}, { backend: 'wasm' }), [1, 1, 1, 1]);
   });
 
-  test('with webgpu all share one GPU, so there is one', () => {
+  test('default to a single worker with webgpu', () => {
     const machine = { cores: 8, memoryBytes: 2 ** 36 };
     const options = { backend: 'webgpu', minWorkers: 1, audit: 0 } as const;
     assert.equal(workersOnCpu(options, { shards: 16, weightBytes: 0 }, machine), 1);

@@ -72,7 +72,7 @@ function supervised(count = 1) {
 }
 
 describe('supervision of local workers', () => {
-  test('a worker whose work never counts is given up after six restarts, however long it lives', () => {
+  test('gives up after six restarts of a worker that never contributes', () => {
     const { logged, failures, lives, end, pass, takesPart } = supervised();
     for (let life = 0; life < 7; life += 1) {
       takesPart();
@@ -88,7 +88,7 @@ describe('supervision of local workers', () => {
     assert.equal(logged.length, 6);
   });
 
-  test('one that somebody has stopped is not started again, and the run does not wait for it', () => {
+  test('does not restart or wait for a deliberately stopped worker', () => {
     const { failures, lives, takesPart } = supervised();
     takesPart(1);
     lives[0]!.end({ code: 21, how: 'exit code 21', failure: undefined });
@@ -99,7 +99,7 @@ describe('supervision of local workers', () => {
     assert.equal(lives.length, 1);
   });
 
-  test('the run hears of each one that will not come back, also after Ctrl-C', () => {
+  test('notifies the run of each worker that will not return, also after Ctrl-C', () => {
     const { failures, givenUp, lives } = supervised(3);
     const failure = { code: 'address-in-use', reason: 'The port is taken.' } as const;
     lives[0]!.end({ code: 6, how: 'exit code 6', failure });
@@ -111,7 +111,7 @@ describe('supervision of local workers', () => {
     assert.deepEqual(failures, []);
   });
 
-  test('one that lacks memory is named with advice, and started again only if it had computed', () => {
+  test('reports an out-of-memory worker, and restarts it only if it had computed', () => {
     const { logged, givenUp, lives, pass, takesPart } = supervised(2);
     takesPart(1);
     const killed = { ...crash, how: 'killed for lack of memory', lackedMemory: true };
@@ -127,7 +127,7 @@ describe('supervision of local workers', () => {
       );
   });
 
-  test('one whose work counts is started again for ever, later and later while it ends often', () => {
+  test('restarts a contributing worker indefinitely, with exponential backoff', () => {
     const { logged, failures, lives, end, pass, takesPart } = supervised();
     for (let life = 0; life < 20; life += 1) {
       takesPart(1);
@@ -145,7 +145,7 @@ describe('supervision of local workers', () => {
     assert.match(logged.at(-1)!, / in 0\.25 s\.$/);
   });
 
-  test('one that was let go and does not come back is killed and started again', () => {
+  test('kills and restarts a dropped worker that does not reconnect', () => {
     const { logged, lives, pass, takesPart, isAway } = supervised();
     takesPart();
     pass(1_000_000);
@@ -163,7 +163,7 @@ describe('supervision of local workers', () => {
     assert.equal(lives.length, 2);
   });
 
-  test('one that loses its connection while it prepares has as long as one that has not connected yet', () => {
+  test('grants the startup timeout to a worker that disconnects while preparing', () => {
     const { logged, pass, takesPart, isAway } = supervised();
     takesPart(0, false);
     isAway();
@@ -173,7 +173,7 @@ describe('supervision of local workers', () => {
     assert.match(logged[0]!, /^Worker local-0 has not said anything for 120 s; killing it\.$/);
   });
 
-  test('one that never says HELLO is killed too', () => {
+  test('kills a worker that never sends HELLO', () => {
     const { logged, pass } = supervised();
     pass(119_000);
     assert.deepEqual(logged, []);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { type End, startWorkerProcess } from './worker-process.ts';
 
-test('a worker that cannot start is quoted with its own cause, and no stack trace', async (t) => {
+test('a worker that cannot start is reported with its own error and no stack trace', async (t) => {
   const folder = await mkdtemp(join(tmpdir(), 'lockstep-worker-'));
   t.after(() => rm(folder, { recursive: true }));
   const preload = join(folder, 'preload.cjs');

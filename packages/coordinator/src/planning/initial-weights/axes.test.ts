@@ -2,7 +2,7 @@
  * Weights for classes and words go where these are in the recipe, whatever was added to the data.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { type Axis, copyByNames, placementOf } from './axes.ts';
 
 function moved(
@@ -30,53 +30,59 @@ function moved(
   return [...target];
 }
 
-test('a class keeps its weights when others come before it, and new ones keep what was drawn', () => {
-  const classes: Axis = {
-    kind: 'condition',
-    there: ['cats', 'dogs'],
-    here: ['birds', 'cats', 'dogs'],
-  };
-  assert.deepEqual(
-    moved('heard/kernel', [3, 2], [4, 2], classes),
-    [0, 1, -1, -1, 2, 3, 4, 5],
-    'after another input',
-  );
-  assert.deepEqual(
-    moved('logits/kernel', [2, 2], [2, 3], classes),
-    [-1, 0, 1, -1, 2, 3],
-    'as outputs',
-  );
-  assert.equal(moved('hidden/kernel', [3, 2], [3, 2], classes), undefined);
-  assert.equal(moved('hidden/kernel', [3, 2], [5, 2], classes), undefined);
-});
+describe('remapping initial weights', () => {
+  test("keeps a class's weights when its index shifts, and new classes stay random", () => {
+    const classes: Axis = {
+      kind: 'condition',
+      there: ['cats', 'dogs'],
+      here: ['birds', 'cats', 'dogs'],
+    };
+    assert.deepEqual(
+      moved('heard/kernel', [3, 2], [4, 2], classes),
+      [0, 1, -1, -1, 2, 3, 4, 5],
+      'after another input',
+    );
+    assert.deepEqual(
+      moved('logits/kernel', [2, 2], [2, 3], classes),
+      [-1, 0, 1, -1, 2, 3],
+      'as outputs',
+    );
+    assert.equal(moved('hidden/kernel', [3, 2], [3, 2], classes), undefined);
+    assert.equal(moved('hidden/kernel', [3, 2], [5, 2], classes), undefined);
+  });
 
-test('words whose order has changed are found again', () => {
-  const classes: Axis = { kind: 'condition', there: ['', 'red', 'car'], here: ['', 'car', 'red'] };
-  assert.deepEqual(moved('words/embeddings', [3, 1], [3, 1], classes), [0, 2, 1]);
-  assert.equal(moved('hidden/kernel', [3, 1], [3, 1], classes), undefined);
-  assert.deepEqual(
-    moved('words/embeddings', [3, 1], [2, 1], { ...classes, here: ['', 'car'] }),
-    [0, 2],
-  );
-});
+  test('follows vocabulary words whose order has changed', () => {
+    const classes: Axis = {
+      kind: 'condition',
+      there: ['', 'red', 'car'],
+      here: ['', 'car', 'red'],
+    };
+    assert.deepEqual(moved('words/embeddings', [3, 1], [3, 1], classes), [0, 2, 1]);
+    assert.equal(moved('hidden/kernel', [3, 1], [3, 1], classes), undefined);
+    assert.deepEqual(
+      moved('words/embeddings', [3, 1], [2, 1], { ...classes, here: ['', 'car'] }),
+      [0, 2],
+    );
+  });
 
-test('features follow their names in the first layer, new ones are zero, and classes may grow in the same weight', () => {
-  const features: Axis = {
-    kind: 'features',
-    there: ['town=A', 'area'],
-    here: ['town=A', 'town=B', 'area'],
-  };
-  const classes: Axis = {
-    kind: 'classes',
-    there: ['low', 'high'],
-    here: ['low', 'high', 'middle'],
-  };
-  assert.deepEqual(
-    moved('first/kernel', [2, 2], [3, 3], features, classes),
-    [0, 1, -1, 0, 0, 0, 2, 3, -1],
-  );
-  assert.deepEqual(moved('logits/bias', [2], [3], features, classes), [0, 1, -1]);
-  const swapped: Axis = { ...features, here: ['area', 'rooms'] };
-  assert.deepEqual(moved('first/kernel', [2, 2], [2, 2], swapped), [2, 3, 0, 0]);
-  assert.equal(moved('hidden/kernel', [2, 2], [2, 2], swapped), undefined);
+  test('matches input features by name, and zero-initializes new ones', () => {
+    const features: Axis = {
+      kind: 'features',
+      there: ['town=A', 'area'],
+      here: ['town=A', 'town=B', 'area'],
+    };
+    const classes: Axis = {
+      kind: 'classes',
+      there: ['low', 'high'],
+      here: ['low', 'high', 'middle'],
+    };
+    assert.deepEqual(
+      moved('first/kernel', [2, 2], [3, 3], features, classes),
+      [0, 1, -1, 0, 0, 0, 2, 3, -1],
+    );
+    assert.deepEqual(moved('logits/bias', [2], [3], features, classes), [0, 1, -1]);
+    const swapped: Axis = { ...features, here: ['area', 'rooms'] };
+    assert.deepEqual(moved('first/kernel', [2, 2], [2, 2], swapped), [2, 3, 0, 0]);
+    assert.equal(moved('hidden/kernel', [2, 2], [2, 2], swapped), undefined);
+  });
 });

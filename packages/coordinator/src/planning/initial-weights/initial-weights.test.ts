@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { atOnce, createOptimizer, type Manifest, type Parameter } from '@lockstep/shared';
 import type { NamedWeight } from '@lockstep/models';
 import { type InitialWeights, takeWeights } from './initial-weights.ts';
@@ -41,99 +41,101 @@ const initialWeightsOf = (
   networks: new Map(Object.entries(networks)),
 });
 
-test('weights and state are taken by name, from whichever flat they were in, and the rest stays as it was drawn', () => {
-  const manifests = {
-    base: manifest(
-      [
-        ['a', 1],
-        ['new', 2],
-        ['b', 2],
-      ],
-      [
-        ['mean', 1],
-        ['frozen', 1],
-      ],
-    ),
-    head: manifest([['a', 1]]),
-  };
-  const source = initialWeightsOf({
-    base: [
-      weight('b', 3, 4),
-      weight('frozen', 5),
-      weight('gone', 9),
-      weight('mean', 6),
-      weight('a', 1),
-    ],
-    other: [],
-  });
-  const { sentence, isWhole, fill } = takeWeights(source, manifests);
-  const weights = Float32Array.of(-1, -2, -3, -4, -5);
-  const state = Float32Array.of(-6, -7);
-  const head = Float32Array.of(-8);
-  fill('base', weights, state);
-  fill('head', head, undefined);
-  assert.deepEqual([...weights], [1, -2, -3, 3, 4]);
-  assert.deepEqual([...state], [6, 5]);
-  assert.deepEqual([...head], [-8]);
-  assert.equal(
-    sentence,
-    'Starting from the weights of old: base takes 4 of 5 (missing, so newly initialized: new; not used: gone); head takes 0 of 1. Not used: other.',
-  );
-  assert.equal(isWhole, false);
-  assert.equal(
-    takeWeights(initialWeightsOf({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole,
-    true,
-  );
-});
-
-test('another shape is refused, with file, network, weight and both shapes', () => {
-  assert.throws(
-    () =>
-      takeWeights(initialWeightsOf({ base: [weight('a', 1), weight('b', 1, 2)] }), {
-        base: manifest([
+describe('initial weights from a source', () => {
+  test('are matched by name, and unmatched weights keep their random values', () => {
+    const manifests = {
+      base: manifest(
+        [
           ['a', 1],
-          ['b', 3],
-        ]),
-      }),
-    {
+          ['new', 2],
+          ['b', 2],
+        ],
+        [
+          ['mean', 1],
+          ['frozen', 1],
+        ],
+      ),
+      head: manifest([['a', 1]]),
+    };
+    const source = initialWeightsOf({
+      base: [
+        weight('b', 3, 4),
+        weight('frozen', 5),
+        weight('gone', 9),
+        weight('mean', 6),
+        weight('a', 1),
+      ],
+      other: [],
+    });
+    const { sentence, isWhole, fill } = takeWeights(source, manifests);
+    const weights = Float32Array.of(-1, -2, -3, -4, -5);
+    const state = Float32Array.of(-6, -7);
+    const head = Float32Array.of(-8);
+    fill('base', weights, state);
+    fill('head', head, undefined);
+    assert.deepEqual([...weights], [1, -2, -3, 3, 4]);
+    assert.deepEqual([...state], [6, 5]);
+    assert.deepEqual([...head], [-8]);
+    assert.equal(
+      sentence,
+      'Starting from the weights of old: base takes 4 of 5 (missing, so newly initialized: new; not used: gone); head takes 0 of 1. Not used: other.',
+    );
+    assert.equal(isWhole, false);
+    assert.equal(
+      takeWeights(initialWeightsOf({ head: [weight('a', 1)] }), { head: manifests.head }).isWhole,
+      true,
+    );
+  });
+
+  test('a shape mismatch is rejected with file, network, weight and both shapes', () => {
+    assert.throws(
+      () =>
+        takeWeights(initialWeightsOf({ base: [weight('a', 1), weight('b', 1, 2)] }), {
+          base: manifest([
+            ['a', 1],
+            ['b', 3],
+          ]),
+        }),
+      {
+        code: 'init-invalid',
+        message:
+          /^--init-from old: network 'base', weight 'b' has the shape \[2\] there and \[3\] in the recipe\. Give its layer another name/,
+      },
+    );
+  });
+
+  test("a source without matching names is rejected, listing both sides' names", () => {
+    const many = Array.from({ length: 27 }, (_, index) => weight(`w${index}`, 0));
+    assert.throws(
+      () => takeWeights(initialWeightsOf({ old: many }), { base: manifest([['a', 1]]) }),
+      {
+        code: 'init-invalid',
+        message:
+          /none of its weights \(old: w0, .*old: w23 and 3 more\) has the name of one in the recipe \(base: a\)/,
+      },
+    );
+  });
+
+  test('optimizer state follows its weights, and another optimizer type is rejected', () => {
+    const remembered = [weight('old', 4, 5), weight('a/cell/b', 6)];
+    const source = {
+      ...initialWeightsOf({ net: [weight('old', 1, 2), weight('a/cell/b', 3)] }),
+      optimizers: new Map([['net', { kind: 'sgd', slots: { velocity: remembered }, scalars: {} }]]),
+    };
+    const layout: [string, number][] = [
+      ['new', 2],
+      ['a/b', 1],
+    ];
+    const taken = takeWeights(source, { net: manifest(layout) });
+    const optimizerOf = (spec: Parameters<typeof createOptimizer>[0]) =>
+      atOnce(createOptimizer(spec, new Float32Array(3)));
+    const optimizer = optimizerOf({ kind: 'sgd', learningRate: 1, momentum: 0.5 });
+    taken.restore('net', optimizer);
+    assert.deepEqual([...optimizer.state().slots['velocity']!], [0, 0, 6]);
+    assert.throws(() => taken.restore('net', optimizerOf({ kind: 'adam', learningRate: 1 })), {
       code: 'init-invalid',
       message:
-        /^--init-from old: network 'base', weight 'b' has the shape \[2\] there and \[3\] in the recipe\. Give its layer another name/,
-    },
-  );
-});
-
-test('a source that gives nothing is refused, with the names on both sides', () => {
-  const many = Array.from({ length: 27 }, (_, index) => weight(`w${index}`, 0));
-  assert.throws(
-    () => takeWeights(initialWeightsOf({ old: many }), { base: manifest([['a', 1]]) }),
-    {
-      code: 'init-invalid',
-      message:
-        /none of its weights \(old: w0, .*old: w23 and 3 more\) has the name of one in the recipe \(base: a\)/,
-    },
-  );
-});
-
-test('what an optimizer remembers goes where its weights go, and another kind of optimizer is refused', () => {
-  const remembered = [weight('old', 4, 5), weight('a/cell/b', 6)];
-  const source = {
-    ...initialWeightsOf({ net: [weight('old', 1, 2), weight('a/cell/b', 3)] }),
-    optimizers: new Map([['net', { kind: 'sgd', slots: { velocity: remembered }, scalars: {} }]]),
-  };
-  const layout: [string, number][] = [
-    ['new', 2],
-    ['a/b', 1],
-  ];
-  const taken = takeWeights(source, { net: manifest(layout) });
-  const optimizerOf = (spec: Parameters<typeof createOptimizer>[0]) =>
-    atOnce(createOptimizer(spec, new Float32Array(3)));
-  const optimizer = optimizerOf({ kind: 'sgd', learningRate: 1, momentum: 0.5 });
-  taken.restore('net', optimizer);
-  assert.deepEqual([...optimizer.state().slots['velocity']!], [0, 0, 6]);
-  assert.throws(() => taken.restore('net', optimizerOf({ kind: 'adam', learningRate: 1 })), {
-    code: 'init-invalid',
-    message:
-      /network 'net' was trained by sgd .*and the recipe has adam \(m, v\): use the same optimizer, or drop --init-optimizer/,
+        /network 'net' was trained by sgd .*and the recipe has adam \(m, v\): use the same optimizer, or drop --init-optimizer/,
+    });
   });
 });

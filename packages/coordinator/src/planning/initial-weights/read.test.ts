@@ -38,93 +38,95 @@ async function save(directory: string, model: tf.LayersModel, cutAt: number): Pr
   return join(directory, 'model.json');
 }
 
-test('a model that TF.js saved, in several files, gives every weight by name', async (t) => {
-  await tf.setBackend('cpu');
-  const model = tf.sequential({
-    layers: [
-      tf.layers.dense({ name: 'hidden', inputShape: [3], units: 2, biasInitializer: 'ones' }),
-    ],
+describe('reading initial weights', () => {
+  test('reads every weight by name from a sharded TF.js model', async (t) => {
+    await tf.setBackend('cpu');
+    const model = tf.sequential({
+      layers: [
+        tf.layers.dense({ name: 'hidden', inputShape: [3], units: 2, biasInitializer: 'ones' }),
+      ],
+    });
+    const path = await save(scratchDirectory(t), model, 10);
+    for (const source of [path, join(path, '..'), `only=${path}`]) {
+      const { networks } = await readWeights(source, ['only']);
+      const [kernel, bias] = networks.get('only')!;
+      assert.deepEqual(
+        [kernel!.name, kernel!.shape, [...kernel!.values]],
+        ['hidden/kernel', [3, 2], [...model.weights[0]!.read().dataSync()]],
+      );
+      assert.deepEqual([bias!.name, bias!.shape, [...bias!.values]], ['hidden/bias', [2], [1, 1]]);
+    }
   });
-  const path = await save(scratchDirectory(t), model, 10);
-  for (const source of [path, join(path, '..'), `only=${path}`]) {
-    const { networks } = await readWeights(source, ['only']);
-    const [kernel, bias] = networks.get('only')!;
+
+  test('reads weights and buffers from a Lockstep export, and hashes their values', async (t) => {
+    const initializer = { kind: 'constant', value: 0 } as const;
+    const parameters = [{ name: 'a/kernel', shape: [2], offset: 0, initializer }];
+    const state = {
+      parameters: [{ name: 'a/moving_mean', shape: [1], offset: 0, initializer, momentum: 0.9 }],
+      length: 1,
+    };
+    const write = async (name: string, value: number): Promise<string> => {
+      const directory = join(scratchDirectory(t), name);
+      await exportNetwork(
+        directory,
+        { parameters, length: 2, state, topology: {} },
+        Float32Array.of(1, value),
+        Float32Array.of(3),
+      );
+      return directory;
+    };
+    const [one, same, other] = await Promise.all(
+      [write('one', 2), write('same', 2), write('other', 4)].map(async (path) =>
+        readWeights(await path, ['net']),
+      ),
+    );
     assert.deepEqual(
-      [kernel!.name, kernel!.shape, [...kernel!.values]],
-      ['hidden/kernel', [3, 2], [...model.weights[0]!.read().dataSync()]],
+      one!.networks.get('net')!.map(({ name, values }) => [name, ...values]),
+      [
+        ['a/kernel', 1, 2],
+        ['a/moving_mean', 3],
+      ],
     );
-    assert.deepEqual([bias!.name, bias!.shape, [...bias!.values]], ['hidden/bias', [2], [1, 1]]);
-  }
-});
+    assert.equal(one!.sha256, same!.sha256);
+    assert.notEqual(one!.sha256, other!.sha256);
+  });
 
-test('an export of Lockstep gives weights and state; its hash is that of the numbers', async (t) => {
-  const initializer = { kind: 'constant', value: 0 } as const;
-  const parameters = [{ name: 'a/kernel', shape: [2], offset: 0, initializer }];
-  const state = {
-    parameters: [{ name: 'a/moving_mean', shape: [1], offset: 0, initializer, momentum: 0.9 }],
-    length: 1,
-  };
-  const write = async (name: string, value: number): Promise<string> => {
-    const directory = join(scratchDirectory(t), name);
-    await exportNetwork(
-      directory,
-      { parameters, length: 2, state, topology: {} },
-      Float32Array.of(1, value),
-      Float32Array.of(3),
+  test('reads quantized weights and optimizer state as TF.js does', async (t) => {
+    const directory = scratchDirectory(t);
+    const weights = [
+      {
+        name: 'a/kernel',
+        shape: [3],
+        dtype: 'float32',
+        quantization: { dtype: 'uint8', min: -1, scale: 0.5 },
+      },
+      { name: 'a/bias', shape: [1], dtype: 'float32', quantization: { dtype: 'float16' } },
+      { name: 'a/count', shape: [], dtype: 'int32' },
+      { name: 'iter', shape: [], dtype: 'int32', group: 'optimizer' },
+      { name: 'b/kernel', shape: [1], dtype: 'float32' },
+    ];
+    const model = `\uFEFF${JSON.stringify({ format: 'layers-model', weightsManifest: [{ paths: ['w.bin'], weights }] })}`;
+    writeFileSync(join(directory, 'model.json'), model);
+    const oneAndAHalf = [0x00, 0x3e];
+    const numbers = [
+      ...new Uint8Array(Int32Array.of(7, 9).buffer),
+      ...new Uint8Array(Float32Array.of(2.5).buffer),
+    ];
+    writeFileSync(join(directory, 'w.bin'), Uint8Array.of(0, 2, 255, ...oneAndAHalf, ...numbers));
+    const { networks } = await readWeights(directory, ['net']);
+    assert.deepEqual(
+      networks.get('net')!.map(({ name, values }) => [name, ...values]),
+      [
+        ['a/kernel', -1, 0, 126.5],
+        ['a/bias', 1.5],
+        ['a/count', 7],
+        ['b/kernel', 2.5],
+      ],
     );
-    return directory;
-  };
-  const [one, same, other] = await Promise.all(
-    [write('one', 2), write('same', 2), write('other', 4)].map(async (path) =>
-      readWeights(await path, ['net']),
-    ),
-  );
-  assert.deepEqual(
-    one!.networks.get('net')!.map(({ name, values }) => [name, ...values]),
-    [
-      ['a/kernel', 1, 2],
-      ['a/moving_mean', 3],
-    ],
-  );
-  assert.equal(one!.sha256, same!.sha256);
-  assert.notEqual(one!.sha256, other!.sha256);
+  });
 });
 
-test('weights that the converter made smaller, and what an optimizer remembers, are read as TF.js reads them', async (t) => {
-  const directory = scratchDirectory(t);
-  const weights = [
-    {
-      name: 'a/kernel',
-      shape: [3],
-      dtype: 'float32',
-      quantization: { dtype: 'uint8', min: -1, scale: 0.5 },
-    },
-    { name: 'a/bias', shape: [1], dtype: 'float32', quantization: { dtype: 'float16' } },
-    { name: 'a/count', shape: [], dtype: 'int32' },
-    { name: 'iter', shape: [], dtype: 'int32', group: 'optimizer' },
-    { name: 'b/kernel', shape: [1], dtype: 'float32' },
-  ];
-  const model = `\uFEFF${JSON.stringify({ format: 'layers-model', weightsManifest: [{ paths: ['w.bin'], weights }] })}`;
-  writeFileSync(join(directory, 'model.json'), model);
-  const oneAndAHalf = [0x00, 0x3e];
-  const numbers = [
-    ...new Uint8Array(Int32Array.of(7, 9).buffer),
-    ...new Uint8Array(Float32Array.of(2.5).buffer),
-  ];
-  writeFileSync(join(directory, 'w.bin'), Uint8Array.of(0, 2, 255, ...oneAndAHalf, ...numbers));
-  const { networks } = await readWeights(directory, ['net']);
-  assert.deepEqual(
-    networks.get('net')!.map(({ name, values }) => [name, ...values]),
-    [
-      ['a/kernel', -1, 0, 126.5],
-      ['a/bias', 1.5],
-      ['a/count', 7],
-      ['b/kernel', 2.5],
-    ],
-  );
-});
-
-describe('refused, with the file and what to do:', () => {
+describe('invalid sources of initial weights', () => {
   const one = (weights: object[], paths = ['w.bin']): object => ({
     weightsManifest: [{ paths, weights }],
   });
@@ -175,7 +177,7 @@ describe('refused, with the file and what to do:', () => {
     });
   }
 
-  test('a name of no network', async (t) => {
+  test('rejects an unknown network name', async (t) => {
     const path = await save(
       scratchDirectory(t),
       tf.sequential({ layers: [tf.layers.dense({ inputShape: [1], units: 1 })] }),
@@ -196,8 +198,10 @@ describe('refused, with the file and what to do:', () => {
   });
 });
 
-test('the name of a model without hf: is not fetched, and gets a hint', async () => {
-  await assert.rejects(readWeights('someone/tiny', ['net']), {
-    message: /For the model of this name at huggingface\.co, write hf:someone\/tiny\.$/,
+describe('reading initial weights', () => {
+  test('a model name without hf: is not downloaded, and gets a hint', async () => {
+    await assert.rejects(readWeights('someone/tiny', ['net']), {
+      message: /For the model of this name at huggingface\.co, write hf:someone\/tiny\.$/,
+    });
   });
 });

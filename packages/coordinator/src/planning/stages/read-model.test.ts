@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { loadRecipe } from '@lockstep/models';
 import { readModel } from './read-model.ts';
 
-test('a recipe file with settings that the run lacks is refused before it is made', async (t) => {
+test('a resume rejects a recipe file with new settings before calling it', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'lockstep-test-'));
   t.after(() => rm(directory, { recursive: true }));
   const recipe = join(directory, 'other.mjs');

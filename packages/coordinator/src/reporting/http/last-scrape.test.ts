@@ -1,34 +1,36 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createLastScrape } from './last-scrape.ts';
 
 const neverMs = 2 ** 31 - 1;
 
-test('a run that nobody has scraped does not wait', () => createLastScrape(neverMs).wait());
+describe('waiting for the final scrape', () => {
+  test('does not wait if the run was never scraped', () => createLastScrape(neverMs).wait());
 
-test('a run waits until each server has had one more answer', async () => {
-  const lastScrape = createLastScrape(neverMs);
-  for (const server of ['fast', 'slow']) assert.equal(lastScrape.begin(server), undefined);
-  const waiting = lastScrape.wait().then(() => 'ended');
-  for (const server of ['fast', 'fast', 'new']) lastScrape.begin(server)!();
-  const sent = lastScrape.begin('slow')!;
-  assert.equal(await Promise.race([waiting, nextTurn('waits')]), 'waits');
-  sent();
-  assert.equal(await waiting, 'ended');
-});
+  test('waits for one more scrape from each Prometheus server', async () => {
+    const lastScrape = createLastScrape(neverMs);
+    for (const server of ['fast', 'slow']) assert.equal(lastScrape.begin(server), undefined);
+    const waiting = lastScrape.wait().then(() => 'ended');
+    for (const server of ['fast', 'fast', 'new']) lastScrape.begin(server)!();
+    const sent = lastScrape.begin('slow')!;
+    assert.equal(await Promise.race([waiting, nextTurn('waits')]), 'waits');
+    sent();
+    assert.equal(await waiting, 'ended');
+  });
 
-test('a run does not wait for a server that stopped scraping long ago', async () => {
-  const lastScrape = createLastScrape(neverMs);
-  lastScrape.begin('gone');
-  for (let scrape = 0; scrape < 32; scrape += 1) lastScrape.begin('present');
-  const waiting = lastScrape.wait().then(() => 'ended');
-  lastScrape.begin('present')!();
-  assert.equal(await Promise.race([waiting, nextTurn('waits')]), 'ended');
-});
+  test('does not wait for a server that stopped scraping long ago', async () => {
+    const lastScrape = createLastScrape(neverMs);
+    lastScrape.begin('gone');
+    for (let scrape = 0; scrape < 32; scrape += 1) lastScrape.begin('present');
+    const waiting = lastScrape.wait().then(() => 'ended');
+    lastScrape.begin('present')!();
+    assert.equal(await Promise.race([waiting, nextTurn('waits')]), 'ended');
+  });
 
-test('a run ends without the last scrape if Prometheus is gone', async () => {
-  const lastScrape = createLastScrape(1);
-  lastScrape.begin('gone');
-  await lastScrape.wait();
+  test('gives up if Prometheus is gone', async () => {
+    const lastScrape = createLastScrape(1);
+    lastScrape.begin('gone');
+    await lastScrape.wait();
+  });
 });

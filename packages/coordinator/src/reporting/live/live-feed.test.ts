@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { PassThrough } from 'node:stream';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import { startHttpServer } from '../http/server.ts';
 import { createLiveFeed, type LiveFeed } from './live-feed.ts';
 import type { RunMessage } from './messages.ts';
@@ -58,10 +58,8 @@ async function listenTo(t: TestContext, url: string) {
   return { response, messages, next, close: () => abort.abort() };
 }
 
-test(
-  'a page hears everything of every run, then what is new, then how it ended',
-  timeLimit,
-  async (t) => {
+describe('live page feed', () => {
+  test("sends each run's history, then updates, then the outcome", timeLimit, async (t) => {
     const one = await writtenRun(t);
     const two = await writtenRun(t);
     await one.losses(1, 3);
@@ -85,13 +83,9 @@ test(
     );
     await ended;
     for await (const { run } of page.messages) assert.notEqual(run, undefined);
-  },
-);
+  });
 
-test(
-  'the end waits for a page that fetches the last images, until it leaves',
-  timeLimit,
-  async (t) => {
+  test('delays shutdown while a page fetches the last images', timeLimit, async (t) => {
     const run = await writtenRun(t);
     const { url, feed } = await serve(t, [createRunView(run.path)]);
     const page = await listenTo(t, url);
@@ -106,13 +100,9 @@ test(
     page.close();
     await ended;
     assert.deepEqual(order, ['fetched', 'end']);
-  },
-);
+  });
 
-test(
-  'pages beyond the bound are refused, and there is room again when one closes',
-  timeLimit,
-  async (t) => {
+  test('refuses pages above the connection limit until one closes', timeLimit, async (t) => {
     const run = await writtenRun(t);
     const { url } = await serve(t, [createRunView(run.path)]);
     const pages = [];
@@ -128,122 +118,123 @@ test(
       ({ status } = await fetch(`${url}/events`, { signal: abort.signal }));
       abort.abort();
     }
-  },
-);
+  });
 
-test('a page that does not take what it is told is cut off', timeLimit, async (t) => {
-  stayAlive(t);
-  const events = Array.from({ length: 50_000 }, (_, index) => ({
-    time: 't',
-    event: 'e',
-    text: `${index}`.repeat(20),
-  }));
-  const view: RunView = {
-    path: '/',
-    refresh: async () => {},
-    all: () => ({ events }) as never,
-    news: () => ({ events }),
-  };
-  const unread = new PassThrough({ highWaterMark: 1 });
-  assert.ok(createLiveFeed([view], assert.fail).connect(unread as never));
-  await once(unread, 'close');
-});
+  test('disconnects a page that stops reading', timeLimit, async (t) => {
+    stayAlive(t);
+    const events = Array.from({ length: 50_000 }, (_, index) => ({
+      time: 't',
+      event: 'e',
+      text: `${index}`.repeat(20),
+    }));
+    const view: RunView = {
+      path: '/',
+      refresh: async () => {},
+      all: () => ({ events }) as never,
+      news: () => ({ events }),
+    };
+    const unread = new PassThrough({ highWaterMark: 1 });
+    assert.ok(createLiveFeed([view], assert.fail).connect(unread as never));
+    await once(unread, 'close');
+  });
 
-test('the end does not wait for such a page for ever', timeLimit, async (t) => {
-  stayAlive(t);
-  const view: RunView = {
-    path: '/',
-    refresh: async () => {},
-    all: () => ({ events: [] }) as never,
-    news: () => ({}),
-  };
-  const feed = createLiveFeed([view], assert.fail);
-  const unread = new PassThrough({ highWaterMark: 1 });
-  feed.connect(unread as never);
-  await feed.end();
-  unread.destroy();
-  await once(unread, 'close');
-});
+  test('does not delay shutdown indefinitely for a stalled page', timeLimit, async (t) => {
+    stayAlive(t);
+    const view: RunView = {
+      path: '/',
+      refresh: async () => {},
+      all: () => ({ events: [] }) as never,
+      news: () => ({}),
+    };
+    const feed = createLiveFeed([view], assert.fail);
+    const unread = new PassThrough({ highWaterMark: 1 });
+    feed.connect(unread as never);
+    await feed.end();
+    unread.destroy();
+    await once(unread, 'close');
+  });
 
-test('a directory that cannot be read is told once, and heals', timeLimit, async (t) => {
-  const warnings: string[] = [];
-  let fails = true;
-  const run = await writtenRun(t);
-  const view = createRunView(run.path);
-  const refresh = (): Promise<void> => (fails ? Promise.reject(new Error('EIO')) : view.refresh());
-  const { url } = await serve(t, [{ ...view, refresh }], warnings);
-  const page = listenTo(t, url);
-  while (warnings.length === 0) await new Promise((resolve) => setImmediate(resolve));
-  fails = false;
-  const again = await listenTo(t, url);
-  await again.next(({ head }) => head !== undefined);
-  void page.catch(() => {});
-  assert.deepEqual(warnings, ['the live page cannot read the run: EIO']);
-});
-
-test('images and texts are served by run and step, and nothing else is', timeLimit, async (t) => {
-  const run = await writtenRun(t);
-  await run.grid(250, 'png bytes');
-  await run.text(250, '<b>Grüße');
-  const { url, port } = await serve(t, [createRunView(run.path)]);
-  const text = await fetch(`${url}/texts/0/step-000250.txt`);
-  assert.deepEqual(
-    [text.headers.get('content-type'), await text.text()],
-    ['text/plain; charset=utf-8', '<b>Grüße'],
-  );
-  const found = await fetch(`${url}/grids/0/step-000250.png?gan-1`);
-  assert.deepEqual(
-    [found.status, found.headers.get('content-type'), await found.text()],
-    [200, 'image/png', 'png bytes'],
-  );
-  const raw = async (path: string): Promise<string> => {
-    const socket = connect(port, '127.0.0.1').setEncoding('utf8');
-    socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`);
-    let text = '';
-    for await (const chunk of socket) text += chunk as string;
-    return text;
-  };
-  for (const path of [
-    '/grids/0/step-000251.png',
-    '/grids/1/step-000250.png',
-    '/grids/0/step-000250.txt',
-    '/texts/0/step-000250.png',
-    '/texts/0/../config.json',
-    '/grids/0/../config.json',
-    '/grids/0/..%2fconfig.json',
-    '/grids/0/step-000250.png/',
-    '/grids/../config.json',
-    '/grids/',
-  ])
-    assert.match(await raw(path), /^HTTP\/1\.1 404 /, path);
-});
-
-test(
-  'the page comes with its program and style, and a policy that lets in nothing else',
-  timeLimit,
-  async (t) => {
+  test('reports an unreadable run directory once, and recovers', timeLimit, async (t) => {
+    const warnings: string[] = [];
+    let fails = true;
     const run = await writtenRun(t);
-    const { url } = await serve(t, [createRunView(run.path)]);
-    const page = await fetch(`${url}/`);
-    const html = await page.text();
-    assert.equal(page.status, 200, html);
-    const policy = page.headers.get('content-security-policy')!;
-    for (const part of [
-      "default-src 'none'",
-      "script-src 'self'",
-      "style-src 'self'",
-      "img-src 'self'",
-      "connect-src 'self'",
+    const view = createRunView(run.path);
+    const refresh = (): Promise<void> =>
+      fails ? Promise.reject(new Error('EIO')) : view.refresh();
+    const { url } = await serve(t, [{ ...view, refresh }], warnings);
+    const page = listenTo(t, url);
+    while (warnings.length === 0) await new Promise((resolve) => setImmediate(resolve));
+    fails = false;
+    const again = await listenTo(t, url);
+    await again.next(({ head }) => head !== undefined);
+    void page.catch(() => {});
+    assert.deepEqual(warnings, ['the live page cannot read the run: EIO']);
+  });
+
+  test('serves only images and texts, by run and step', timeLimit, async (t) => {
+    const run = await writtenRun(t);
+    await run.grid(250, 'png bytes');
+    await run.text(250, '<b>Grüße');
+    const { url, port } = await serve(t, [createRunView(run.path)]);
+    const text = await fetch(`${url}/texts/0/step-000250.txt`);
+    assert.deepEqual(
+      [text.headers.get('content-type'), await text.text()],
+      ['text/plain; charset=utf-8', '<b>Grüße'],
+    );
+    const found = await fetch(`${url}/grids/0/step-000250.png?gan-1`);
+    assert.deepEqual(
+      [found.status, found.headers.get('content-type'), await found.text()],
+      [200, 'image/png', 'png bytes'],
+    );
+    const raw = async (path: string): Promise<string> => {
+      const socket = connect(port, '127.0.0.1').setEncoding('utf8');
+      socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`);
+      let text = '';
+      for await (const chunk of socket) text += chunk as string;
+      return text;
+    };
+    for (const path of [
+      '/grids/0/step-000251.png',
+      '/grids/1/step-000250.png',
+      '/grids/0/step-000250.txt',
+      '/texts/0/step-000250.png',
+      '/texts/0/../config.json',
+      '/grids/0/../config.json',
+      '/grids/0/..%2fconfig.json',
+      '/grids/0/step-000250.png/',
+      '/grids/../config.json',
+      '/grids/',
     ])
-      assert.ok(policy.includes(part), part);
-    assert.doesNotMatch(policy, /unsafe|https?:|data:/);
-    assert.doesNotMatch(html, /<style|style=|<script(?! src)|https?:/);
-    for (const name of ['page.js', 'page.css']) {
-      const address = new RegExp(`${name.replace('.', '\\.')}\\?[0-9a-f]{16}`).exec(html)![0];
-      const asset = await fetch(`${url}/${address}`);
-      assert.equal(asset.status, 200);
-      assert.match(asset.headers.get('cache-control')!, /immutable/);
-      assert.ok((await asset.text()).length < 80_000);
-    }
-  },
-);
+      assert.match(await raw(path), /^HTTP\/1\.1 404 /, path);
+  });
+
+  test(
+    'serves the page with its script, style and a strict content security policy',
+    timeLimit,
+    async (t) => {
+      const run = await writtenRun(t);
+      const { url } = await serve(t, [createRunView(run.path)]);
+      const page = await fetch(`${url}/`);
+      const html = await page.text();
+      assert.equal(page.status, 200, html);
+      const policy = page.headers.get('content-security-policy')!;
+      for (const part of [
+        "default-src 'none'",
+        "script-src 'self'",
+        "style-src 'self'",
+        "img-src 'self'",
+        "connect-src 'self'",
+      ])
+        assert.ok(policy.includes(part), part);
+      assert.doesNotMatch(policy, /unsafe|https?:|data:/);
+      assert.doesNotMatch(html, /<style|style=|<script(?! src)|https?:/);
+      for (const name of ['page.js', 'page.css']) {
+        const address = new RegExp(`${name.replace('.', '\\.')}\\?[0-9a-f]{16}`).exec(html)![0];
+        const asset = await fetch(`${url}/${address}`);
+        assert.equal(asset.status, 200);
+        assert.match(asset.headers.get('cache-control')!, /immutable/);
+        assert.ok((await asset.text()).length < 80_000);
+      }
+    },
+  );
+});

@@ -10,7 +10,7 @@ const browser = {
   isPrometheus: false,
 };
 
-test('the page asks for nothing at the top of its host, since a proxy may serve it below a path', async () => {
+test('the live page uses only relative URLs, so it works below a proxy path', async () => {
   const routes = pageRoutes([], { connect: () => true } as unknown as LiveFeed);
   const textOf = async (path: string): Promise<string> =>
     String((await routes[path]!.answer!(path, browser)).body);

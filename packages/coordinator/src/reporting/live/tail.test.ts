@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { appendFile, mkdtemp, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { describe, type TestContext, test } from 'node:test';
 import { createTail } from './tail.ts';
 
 async function begin(t: TestContext) {
@@ -18,61 +18,63 @@ async function begin(t: TestContext) {
   return { path, read };
 }
 
-test('whole lines are handed over once, as the file grows', async (t) => {
-  const { path, read } = await begin(t);
-  assert.deepEqual(await read(), { lines: [], isSame: true });
-  await writeFile(path, 'one\ntwo\nthr');
-  assert.deepEqual((await read()).lines, ['one', 'two']);
-  assert.deepEqual((await read()).lines, []);
-  await appendFile(path, 'ee\n');
-  assert.deepEqual((await read()).lines, ['three']);
-});
-
-test('lines longer than a chunk, and letters cut by its edge, arrive whole', async (t) => {
-  const { path, read } = await begin(t);
-  const long = 'ü'.repeat(200_001);
-  await writeFile(path, `a\n${long}\nb\n`);
-  assert.deepEqual((await read()).lines, ['a', long, 'b']);
-});
-
-test('a file that was cut, or replaced, is told, and read from its start', async (t) => {
-  const { path, read } = await begin(t);
-  await writeFile(path, 'one\ntwo\nthree\n');
-  await read();
-  await truncate(path, 4);
-  assert.deepEqual(await read(), { lines: [], isSame: false });
-  assert.deepEqual(await read(), { lines: ['one'], isSame: true });
-  await rm(path);
-  await writeFile(path, 'uno\ndos\n');
-  assert.deepEqual(await read(), { lines: [], isSame: false });
-  assert.deepEqual((await read()).lines, ['uno', 'dos']);
-});
-
-// Written in place, a file keeps its inode, as does a new file to which the file system gives the
-// inode of a deleted one.
-for (const [kind, before, after] of [
-  ['longer', 'one\ntwo\n', 'one\ndos\ntres\n'],
-  ['as long', 'one\ntwo\n', 'one\ndos\n'],
-  ['cut within an unfinished line', 'one\ntw', 'one\ndos\n'],
-  ['longer than a chunk', `${'x'.repeat(300_000)}\ntwo\n`, `${'x'.repeat(300_000)}\ndos\ntres\n`],
-] as const)
-  test(`a file that was cut and has grown again between two reads is read from its start: ${kind}`, async (t) => {
+describe('file tailing', () => {
+  test('delivers each complete line once as the file grows', async (t) => {
     const { path, read } = await begin(t);
-    await writeFile(path, before);
-    await read();
-    await writeFile(path, after);
-    assert.deepEqual(await read(), { lines: [], isSame: false });
-    assert.deepEqual(await read(), { lines: after.trimEnd().split('\n'), isSame: true });
     assert.deepEqual(await read(), { lines: [], isSame: true });
+    await writeFile(path, 'one\ntwo\nthr');
+    assert.deepEqual((await read()).lines, ['one', 'two']);
+    assert.deepEqual((await read()).lines, []);
+    await appendFile(path, 'ee\n');
+    assert.deepEqual((await read()).lines, ['three']);
   });
 
-test('another file that ends as this one did is read from its start', async (t) => {
-  const { path, read } = await begin(t);
-  const long = 'x'.repeat(300_000);
-  await writeFile(path, `one\n${long}\n`);
-  await read();
-  await writeFile(`${path}-other`, `uno\n${long}\n`);
-  await rename(`${path}-other`, path);
-  assert.deepEqual(await read(), { lines: [], isSame: false });
-  assert.deepEqual((await read()).lines, ['uno', long]);
+  test('reassembles lines and characters split across chunks', async (t) => {
+    const { path, read } = await begin(t);
+    const long = 'ü'.repeat(200_001);
+    await writeFile(path, `a\n${long}\nb\n`);
+    assert.deepEqual((await read()).lines, ['a', long, 'b']);
+  });
+
+  test('reports a truncated or replaced file and rereads it from the start', async (t) => {
+    const { path, read } = await begin(t);
+    await writeFile(path, 'one\ntwo\nthree\n');
+    await read();
+    await truncate(path, 4);
+    assert.deepEqual(await read(), { lines: [], isSame: false });
+    assert.deepEqual(await read(), { lines: ['one'], isSame: true });
+    await rm(path);
+    await writeFile(path, 'uno\ndos\n');
+    assert.deepEqual(await read(), { lines: [], isSame: false });
+    assert.deepEqual((await read()).lines, ['uno', 'dos']);
+  });
+
+  // Written in place, a file keeps its inode, as does a new file to which the file system gives the
+  // inode of a deleted one.
+  for (const [kind, before, after] of [
+    ['longer', 'one\ntwo\n', 'one\ndos\ntres\n'],
+    ['as long', 'one\ntwo\n', 'one\ndos\n'],
+    ['cut within an unfinished line', 'one\ntw', 'one\ndos\n'],
+    ['longer than a chunk', `${'x'.repeat(300_000)}\ntwo\n`, `${'x'.repeat(300_000)}\ndos\ntres\n`],
+  ] as const)
+    test(`rereads a file that was truncated and regrew between reads: ${kind}`, async (t) => {
+      const { path, read } = await begin(t);
+      await writeFile(path, before);
+      await read();
+      await writeFile(path, after);
+      assert.deepEqual(await read(), { lines: [], isSame: false });
+      assert.deepEqual(await read(), { lines: after.trimEnd().split('\n'), isSame: true });
+      assert.deepEqual(await read(), { lines: [], isSame: true });
+    });
+
+  test('rereads a replaced file even if it ends with the same bytes', async (t) => {
+    const { path, read } = await begin(t);
+    const long = 'x'.repeat(300_000);
+    await writeFile(path, `one\n${long}\n`);
+    await read();
+    await writeFile(`${path}-other`, `uno\n${long}\n`);
+    await rename(`${path}-other`, path);
+    assert.deepEqual(await read(), { lines: [], isSame: false });
+    assert.deepEqual((await read()).lines, ['uno', long]);
+  });
 });

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { Gauge, Registry } from 'prom-client';
 import { addLabels } from './add-labels.ts';
 
-test("added labels are prom-client's default labels, whatever their values hold", async () => {
+test("addLabels matches prom-client's default labels for any label value", async () => {
   for (const text of ['gan', '', 'a b} 1', '",role="x', 'back\\', 'two\nlines\r', '$& é\u2028']) {
     const registry = new Registry();
     const common = { help: 'Test 1', registers: [registry] };

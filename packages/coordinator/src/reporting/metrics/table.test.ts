@@ -5,7 +5,7 @@ import { metricTable } from './table.ts';
 
 const declarations: readonly MetricDeclaration[] = Object.values(metricTable);
 
-test('names, types and labels are an interface: dashboards and alerts hold on to them', () => {
+test('metric names, types and labels stay stable for dashboards and alerts', () => {
   const pinned = declarations.map(
     ({ type, name, labels }) => `${type} ${name}{${Object.keys(labels).join(',')}}`,
   );

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { courseOf, verdictOn } from './overfitting.ts';
 
 const linesOf = (metric: string, values: readonly number[], more = {}, split = 'test') =>
@@ -19,22 +19,24 @@ const verdictOf = async (lines: ReturnType<typeof linesOf>, slope = -0.15): Prom
   return (course && (await verdictOn(course, lossesOf(slope)))) ?? '';
 };
 
-test('a held-out metric that has clearly declined names its best step', async () => {
-  const lines = [...linesOf('loss', [3, 2, 1], {}, 'train'), ...linesOf('loss', [1, 0.5, 0.7])];
-  assert.match(await verdictOf(lines), /overfits: .* after step 20, with 0\.5, and ends at 0\.7/);
-  assert.match(await verdictOf(lines, 0.1), /has become worse: .* --learning-rate/);
-  assert.match(await verdictOf(linesOf('accuracy', [0.9, 0.8, 0.7])), /best after step 10/);
-  assert.match(await verdictOf(linesOf('loss', [-1, -2, NaN, -1.5])), /best after step 20/);
-  for (const values of [[], [1], [1, 0.5, 0.51], [1, 0.001, 0.002], [1, 2, 0.5]])
-    assert.equal(await verdictOf(linesOf('loss', values)), '');
-  assert.equal(await verdictOf(linesOf('sharpness', [1, 2])), '');
-});
+describe('overfitting warning', () => {
+  test('names the best step when a validation metric has clearly worsened', async () => {
+    const lines = [...linesOf('loss', [3, 2, 1], {}, 'train'), ...linesOf('loss', [1, 0.5, 0.7])];
+    assert.match(await verdictOf(lines), /overfits: .* after step 20, with 0\.5, and ends at 0\.7/);
+    assert.match(await verdictOf(lines, 0.1), /has become worse: .* --learning-rate/);
+    assert.match(await verdictOf(linesOf('accuracy', [0.9, 0.8, 0.7])), /best after step 10/);
+    assert.match(await verdictOf(linesOf('loss', [-1, -2, NaN, -1.5])), /best after step 20/);
+    for (const values of [[], [1], [1, 0.5, 0.51], [1, 0.001, 0.002], [1, 2, 0.5]])
+      assert.equal(await verdictOf(linesOf('loss', values)), '');
+    assert.equal(await verdictOf(linesOf('sharpness', [1, 2])), '');
+  });
 
-test('a model that learns its training data, and does not beat the baseline, overfits', async () => {
-  const accuracies = linesOf('accuracy', [0.5, 0.52, 0.51], { baseline_accuracy: 0.5 });
-  assert.match(await verdictOf(accuracies), /overfits: .* baseline's 0\.5, .* after step 20/);
-  assert.equal(await verdictOf(accuracies, -0.01), '');
-  assert.match(await verdictOf(linesOf('error', [9, 9, 9], { baseline_error: 8 })), /overfits/);
-  assert.equal(await verdictOf(linesOf('error', [6, 5, 5], { baseline_error: 8 })), '');
-  assert.equal(await verdictOf(linesOf('accuracy', [1, 1, 1], { baseline_accuracy: 0.98 })), '');
+  test('fires if a model fits its training data but not better than the baseline on held-out data', async () => {
+    const accuracies = linesOf('accuracy', [0.5, 0.52, 0.51], { baseline_accuracy: 0.5 });
+    assert.match(await verdictOf(accuracies), /overfits: .* baseline's 0\.5, .* after step 20/);
+    assert.equal(await verdictOf(accuracies, -0.01), '');
+    assert.match(await verdictOf(linesOf('error', [9, 9, 9], { baseline_error: 8 })), /overfits/);
+    assert.equal(await verdictOf(linesOf('error', [6, 5, 5], { baseline_error: 8 })), '');
+    assert.equal(await verdictOf(linesOf('accuracy', [1, 1, 1], { baseline_accuracy: 0.98 })), '');
+  });
 });

@@ -91,7 +91,7 @@ const checkpoints: fc.Arbitrary<Checkpoint> = record({
   networks: fc.array(network, { minLength: 1, maxLength: 4 }),
 });
 
-describe('the format of a checkpoint', () => {
+describe('checkpoint format', () => {
   test('reads back what was written, bit for bit', () => {
     fc.assert(
       fc.property(checkpoints, (checkpoint) => {
@@ -107,7 +107,7 @@ describe('the format of a checkpoint', () => {
     );
   });
 
-  test('gives plain file names, checkpoint.json last', () => {
+  test('uses plain file names, with checkpoint.json last', () => {
     assert.deepEqual(
       [...filesOf(exampleCheckpoint(3)).keys()],
       [
@@ -122,7 +122,7 @@ describe('the format of a checkpoint', () => {
     );
   });
 
-  test('gives names that every file system keeps apart', () => {
+  test('uses file names that are distinct on every file system', () => {
     const example = exampleCheckpoint(3);
     const networks = ['a', 'A', '../a', 'network-1', 'é'].map((name) => ({
       ...example.networks[0]!,
@@ -140,7 +140,7 @@ describe('the format of a checkpoint', () => {
     assert.deepEqual([...bytes], [0, 0, 0x80, 0x3f, 0, 0, 0, 0xc0]);
   });
 
-  test('refuses numbers that JSON cannot hold (except in the partial, where they become null), and slots of another length', () => {
+  test('rejects non-JSON numbers and optimizer slots of the wrong length', () => {
     const example = exampleCheckpoint(3);
     const [first, second] = example.networks as [
       (typeof example.networks)[0],
@@ -188,7 +188,7 @@ describe('the format of a checkpoint', () => {
     refused(Buffer.concat([whole, Buffer.from(' ')]));
   });
 
-  test('names the file and what is wrong with it', () => {
+  test('names the corrupt file and its problem', () => {
     const files = filesOf(exampleCheckpoint(3));
     const changed = (
       name: string,
@@ -232,7 +232,7 @@ describe('the format of a checkpoint', () => {
   });
 });
 
-test('state is kept, and a header that lacks it for a manifest that has it is refused', () => {
+test('a checkpoint stores buffers, and is rejected if expected ones are missing', () => {
   const example = exampleCheckpoint(3);
   const parameters = [
     {

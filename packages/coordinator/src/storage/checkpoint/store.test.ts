@@ -27,8 +27,8 @@ import { exampleCheckpoint } from './testing.ts';
 const fileNames = readdirSync;
 const filesOfOne = 7;
 
-describe('the checkpoint store', () => {
-  test('reads back what it wrote, under the name of its position', async (t) => {
+describe('checkpoint store', () => {
+  test('reads back a checkpoint, named after its position', async (t) => {
     const store = await openCheckpointStore(join(scratchDirectory(t), 'checkpoints'));
     const written = await store.write(exampleCheckpoint(500, 1));
     assert.equal(basename(written.path), 'step-000500-round-1');
@@ -45,7 +45,7 @@ describe('the checkpoint store', () => {
 
   // Hashed before they are written, and afterwards.
   for (const length of [257, 1_500_000]) {
-    test(`reads flats of ${length} no more once it has said so, and nothing of a checkpoint that was given up comes into place`, async (t) => {
+    test(`stops reading arrays of ${length} once released, and never publishes an aborted checkpoint`, async (t) => {
       const store = await openCheckpointStore(scratchDirectory(t));
       const expected = exampleCheckpoint(1, 0, length);
       const checkpoint = structuredClone(expected);
@@ -82,7 +82,7 @@ describe('the checkpoint store', () => {
     assert.deepEqual(skipped, []);
   });
 
-  test('goes back to the checkpoint of a step, and is rid of newer ones only when told', async (t) => {
+  test('rolls back to a step, and deletes newer checkpoints only on request', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t), 9);
     for (const [step, round] of [
       [1, 0],
@@ -125,7 +125,7 @@ describe('the checkpoint store', () => {
     await assert.rejects(openCheckpointStore(store.directory, 0), /keep is 0/);
   });
 
-  test('keeps the best one too, however old it is', async (t) => {
+  test('keeps the best checkpoint, however old it is', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t), 2);
     const taking = { taken: () => {}, signal: new AbortController().signal };
     for (const step of [1, 2, 3, 4, 5])
@@ -133,7 +133,7 @@ describe('the checkpoint store', () => {
     assert.deepEqual(fileNames(store.directory), ['step-000002', 'step-000004', 'step-000005']);
   });
 
-  test('does not count damaged checkpoints among those it keeps, and removes them when they are old', async (t) => {
+  test('does not count corrupt checkpoints towards retention, and prunes old ones', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t), 2);
     for (const step of [1, 2]) await store.write(exampleCheckpoint(step));
     const damaged = join(store.directory, 'step-000002', 'generator.weights.bin');
@@ -159,7 +159,7 @@ describe('the checkpoint store', () => {
   });
 });
 
-test('every checkpoint that is visible is whole, at any moment while others are written and removed', async (t) => {
+test('never exposes a partial checkpoint during writes and removals', async (t) => {
   const store = await openCheckpointStore(scratchDirectory(t), 1);
   const stopped = new AbortController();
   let looks = 0;
@@ -188,8 +188,8 @@ function countFiles(directory: string): number | undefined {
   }
 }
 
-describe('writing where a checkpoint exists already', () => {
-  test('replaces one that is damaged or different', async (t) => {
+describe('overwriting a checkpoint', () => {
+  test('replaces a corrupt or different checkpoint', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t));
     const { path } = await store.write(exampleCheckpoint(7));
     await truncate(join(path, 'generator.adam-m.bin'), 4);
@@ -223,7 +223,7 @@ describe('a damaged checkpoint', () => {
     assert.ok(skipped[0]!.includes(path), skipped[0]);
   }
 
-  test('is passed over whichever file is truncated, at any length', async (t) => {
+  test('is skipped if any file is truncated at any length', async (t) => {
     const directory = scratchDirectory(t);
     const store = await openCheckpointStore(directory);
     await store.write(exampleCheckpoint(1));
@@ -252,7 +252,7 @@ describe('a damaged checkpoint', () => {
     }
   });
 
-  test('is passed over for a flipped bit in any file', async (t) => {
+  test('is skipped if any file has a flipped bit', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t));
     await store.write(exampleCheckpoint(1));
     const { path } = await store.write(exampleCheckpoint(2));
@@ -272,28 +272,28 @@ describe('a damaged checkpoint', () => {
     }
   });
 
-  test('is passed over for a missing file', (t) =>
+  test('is skipped if a file is missing', (t) =>
     damage(
       t,
       (path) => unlink(join(path, 'generator.adam-v.bin')),
       /generator\.adam-v\.bin is missing/,
     ));
-  test('is passed over for a missing checkpoint.json', (t) =>
+  test('is skipped if checkpoint.json is missing', (t) =>
     damage(t, (path) => unlink(join(path, 'checkpoint.json')), /checkpoint\.json is missing/));
-  test('is passed over if it is empty', (t) =>
+  test('is skipped if it is empty', (t) =>
     damage(
       t,
       (path) => rm(path, { recursive: true }).then(() => mkdir(path)),
       /checkpoint\.json is missing/,
     ));
-  test('is passed over if it is a file', (t) =>
+  test('is skipped if it is a file instead of a directory', (t) =>
     damage(
       t,
       (path) => rm(path, { recursive: true }).then(() => writeFile(path, 'x')),
       /checkpoint\.json is missing/,
     ));
   test(
-    'is passed over if a file is a pipe',
+    'is skipped if a file is a pipe',
     { skip: process.platform === 'win32' && 'needs mkfifo' },
     (t) =>
       damage(
@@ -305,7 +305,7 @@ describe('a damaged checkpoint', () => {
         /generator\.weights\.bin is not a plain file/,
       ),
   );
-  test('is passed over for another format version', (t) =>
+  test('is skipped if it has another format version', (t) =>
     damage(
       t,
       async (path) => {
@@ -317,7 +317,7 @@ describe('a damaged checkpoint', () => {
       },
       /format version 9.* reads versions 1 and 2/,
     ));
-  test('is passed over if it has the name of another', (t) =>
+  test('is skipped if its name does not match its contents', (t) =>
     damage(
       t,
       async (path) => {
@@ -328,8 +328,8 @@ describe('a damaged checkpoint', () => {
     ));
 });
 
-describe('opening the store', () => {
-  test('removes what a killed process left, and nothing else', async (t) => {
+describe('opening the checkpoint store', () => {
+  test('removes only the leftovers of a killed process', async (t) => {
     const directory = scratchDirectory(t);
     const store = await openCheckpointStore(directory);
     await store.write(exampleCheckpoint(1));
@@ -342,7 +342,7 @@ describe('opening the store', () => {
     assert.deepEqual(fileNames(directory), ['notes.txt', 'step-000001']);
   });
 
-  test('restores a checkpoint that was moved aside for one that was never completed', async (t) => {
+  test('restores a checkpoint whose replacement was never completed', async (t) => {
     const store = await openCheckpointStore(scratchDirectory(t));
     const { path } = await store.write(exampleCheckpoint(1));
     await rename(path, join(store.directory, '.tmp-replaced-step-000001'));
@@ -355,7 +355,7 @@ describe('opening the store', () => {
   });
 });
 
-describe('a disk that fails', () => {
+describe('checkpoints on a failing disk', () => {
   const isDiskError = (sentence: RegExp) => (error: unknown) =>
     error instanceof LockstepError && error.code === 'disk' && sentence.test(error.message);
 
@@ -395,7 +395,7 @@ describe('a disk that fails', () => {
   });
 });
 
-describe('kill -9 while writing', () => {
+describe('kill -9 while writing checkpoints', () => {
   const here = (name: string): string => JSON.stringify(new URL(name, import.meta.url).href);
   // Five stores at once in one process: each kill hits five of them, at five different points.
   const program = `

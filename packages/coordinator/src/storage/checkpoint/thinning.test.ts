@@ -18,7 +18,7 @@ function keptAfter(totalSteps: number, limit: number): number[] {
 }
 
 describe('thinByAge', () => {
-  test('leaves a checkpoint within 2.5 times any age', () => {
+  test('keeps a checkpoint within a factor of 2.5 of any age', () => {
     for (const total of [4000, 77_500, 1_000_000, 10_000_000]) {
       const ages = keptAfter(total, Infinity).map((step) => total - step);
       assert.equal(ages.at(-1), total - 500);

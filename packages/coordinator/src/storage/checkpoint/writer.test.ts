@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import type { Checkpoint } from './header.ts';
 import type { CheckpointWriteOptions, WrittenCheckpoint } from './store.ts';
@@ -31,52 +31,54 @@ function played() {
 const written: WrittenCheckpoint = { path: '/c', bytes: 1 };
 const full = new LockstepError('disk', 'The disk is full.');
 
-test('a checkpoint is taken when it has been read, which is before it is on disk', async () => {
-  const { writer, writes, notes } = played();
-  writer.write(exampleCheckpoint(1), false);
-  writes[0]!.taken();
-  assert.deepEqual(notes, ['taken']);
-  writes[0]!.done(written);
-  assert.equal(await writer.settled(), undefined);
-  assert.deepEqual(notes, ['taken', 'written', 'taken', 'settled']);
-});
+describe('checkpoint writer', () => {
+  test('releases the model once it is read, before the write completes', async () => {
+    const { writer, writes, notes } = played();
+    writer.write(exampleCheckpoint(1), false);
+    writes[0]!.taken();
+    assert.deepEqual(notes, ['taken']);
+    writes[0]!.done(written);
+    assert.equal(await writer.settled(), undefined);
+    assert.deepEqual(notes, ['taken', 'written', 'taken', 'settled']);
+  });
 
-test('a write that fails before it has read everything is taken too, and is not repeated from what the model is by then', async () => {
-  const { writer, writes, notes } = played();
-  writer.write(exampleCheckpoint(1), false);
-  writes[0]!.fail(full);
-  assert.equal(await writer.settled(), full);
-  await writer.retry();
-  assert.deepEqual([writes.length, notes], [1, [full.message, 'taken', 'settled']]);
-});
+  test('releases the model after an early failure, and does not retry with newer weights', async () => {
+    const { writer, writes, notes } = played();
+    writer.write(exampleCheckpoint(1), false);
+    writes[0]!.fail(full);
+    assert.equal(await writer.settled(), full);
+    await writer.retry();
+    assert.deepEqual([writes.length, notes], [1, [full.message, 'taken', 'settled']]);
+  });
 
-test('the last checkpoint of a run is written after the one before it, and once more if that failed', async () => {
-  const { writer, writes } = played();
-  writer.write(exampleCheckpoint(1), false);
-  writer.write(exampleCheckpoint(2), true);
-  assert.equal(writes.length, 1);
-  writes[0]!.done(written);
-  await new Promise(setImmediate);
-  writes[1]!.fail(full);
-  const retried = writer.retry();
-  await new Promise(setImmediate);
-  assert.deepEqual(
-    writes.map(({ checkpoint }) => checkpoint.cursor.step),
-    [1, 2, 2],
-  );
-  writes[2]!.done(written);
-  await retried;
-  assert.equal(await writer.settled(), undefined);
-});
+  test('writes the final checkpoint after the previous one, and retries it once', async () => {
+    const { writer, writes } = played();
+    writer.write(exampleCheckpoint(1), false);
+    writer.write(exampleCheckpoint(2), true);
+    assert.equal(writes.length, 1);
+    writes[0]!.done(written);
+    await new Promise(setImmediate);
+    writes[1]!.fail(full);
+    const retried = writer.retry();
+    await new Promise(setImmediate);
+    assert.deepEqual(
+      writes.map(({ checkpoint }) => checkpoint.cursor.step),
+      [1, 2, 2],
+    );
+    writes[2]!.done(written);
+    await retried;
+    assert.equal(await writer.settled(), undefined);
+  });
 
-test('one that is given up is kept from coming into place', () => {
-  const { writer, writes } = played();
-  writer.write(exampleCheckpoint(1), false);
-  writer.giveUp();
-  const { reason } = writes[0]!.signal as { reason: unknown };
-  assert.ok(
-    reason instanceof LockstepError &&
-      reason.code === 'disk' &&
-      /did not take the checkpoint in time/.test(reason.message),
-  );
+  test('never publishes an abandoned checkpoint', () => {
+    const { writer, writes } = played();
+    writer.write(exampleCheckpoint(1), false);
+    writer.giveUp();
+    const { reason } = writes[0]!.signal as { reason: unknown };
+    assert.ok(
+      reason instanceof LockstepError &&
+        reason.code === 'disk' &&
+        /did not take the checkpoint in time/.test(reason.message),
+    );
+  });
 });

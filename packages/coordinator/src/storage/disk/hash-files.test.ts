@@ -6,7 +6,7 @@ import { sha256, systemErrorCode } from '@lockstep/shared';
 import { sha256OfFiles } from './hash-files.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
-test('files have the hashes of their bytes, whoever finds them, and whatever becomes of the thread that should', async (t) => {
+test('file hashes are correct even if the hashing thread fails', async (t) => {
   const directory = scratchDirectory(t);
   const contents = [Buffer.alloc(0), Buffer.from('abc'), Buffer.alloc(3_000_001, 'lockstep')];
   const paths = contents.map((content, index) => {

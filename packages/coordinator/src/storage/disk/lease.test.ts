@@ -106,7 +106,7 @@ for (const hasLinks of [true, false])
     before(() => hasLinks || replaceLink(noLinks));
     after(() => replaceLink(link));
 
-    test('is a file that says who holds it, and leaves nothing', async (t) => {
+    test('is a file that names its holder, and is removed on release', async (t) => {
       const directory = scratchDirectory(t);
       const { lease, path, renewed } = await take(t, directory, 'host a');
       await renewed();
@@ -122,7 +122,7 @@ for (const hasLinks of [true, false])
       assert.deepEqual(readdirSync(directory), []);
     });
 
-    test('that is renewed is refused on another host, with the name of its holder', async (t) => {
+    test('is refused to another host while renewed, naming the holder', async (t) => {
       const directory = scratchDirectory(t);
       const first = await take(t, directory, 'host a');
       const renewing = setInterval(first.clock.tick, 1);
@@ -133,7 +133,7 @@ for (const hasLinks of [true, false])
       );
     });
 
-    test('that is renewed no more is taken over, and its holder is told if it comes back', async (t) => {
+    test('is taken over once expired, and the old holder is notified', async (t) => {
       const directory = scratchDirectory(t);
       const first = await take(t, directory, 'host a');
       const warnings: string[] = [];
@@ -155,7 +155,7 @@ for (const hasLinks of [true, false])
       assert.ok(existsSync(first.path), 'the lease of another is not removed');
     });
 
-    test('of this host needs no watching: the lock has shown that its holder is gone', async (t) => {
+    test('is taken over at once from a dead holder on the same host', async (t) => {
       const directory = scratchDirectory(t);
       await take(t, directory, 'host a');
       const warnings: string[] = [];
@@ -168,7 +168,7 @@ for (const hasLinks of [true, false])
       await second.release();
     });
 
-    test('has one holder, of many processes that see another expire', async (t) => {
+    test('goes to exactly one of many processes that see it expire', async (t) => {
       for (let round = 0; round < 5; round += 1) {
         const directory = scratchDirectory(t);
         await take(t, directory, 'a dead host');
@@ -200,7 +200,7 @@ for (const hasLinks of [true, false])
       }
     });
 
-    test('that was moved away by mistake is made again by its holder', async (t) => {
+    test('is recreated by its holder if moved away', async (t) => {
       const directory = scratchDirectory(t);
       const { path, renewed, lease } = await take(t, directory, 'host a');
       renameSync(path, `${path}.aside`);
@@ -210,7 +210,7 @@ for (const hasLinks of [true, false])
       await lease.release();
     });
 
-    test('that holds nonsense is watched like any other, and taken over', async (t) => {
+    test('is taken over after expiry even if the file is corrupt', async (t) => {
       const directory = scratchDirectory(t);
       for (const text of ['', 'nonsense', '{"token":1}', '[]']) {
         writeFileSync(join(directory, leaseName), text);
@@ -221,7 +221,7 @@ for (const hasLinks of [true, false])
       }
     });
 
-    test('that cannot be renewed is tried again, with one warning', async (t) => {
+    test('retries a failed renewal, with one warning', async (t) => {
       const directory = scratchDirectory(t);
       const { clock, path, warnings, lease } = await take(t, directory, 'host a');
       rmSync(path);

@@ -18,7 +18,7 @@ async function read(path: string): Promise<Line[]> {
 }
 
 describe('reading lines', () => {
-  test('gives every line with its end, whatever the text', async (t) => {
+  test('yields every line with its end position, for any text', async (t) => {
     const path = join(scratchDirectory(t), 'x');
     const texts = fc.array(
       fc.string({ unit: 'grapheme', maxLength: 30 }).map((text) => text.replaceAll('\n', ' ')),
@@ -49,7 +49,7 @@ describe('reading lines', () => {
     );
   });
 
-  test('reads lines that cross the boundaries of the pieces it reads', async (t) => {
+  test('reads lines that cross chunk boundaries', async (t) => {
     const path = join(scratchDirectory(t), 'x');
     const texts = Array.from({ length: 3000 }, (_, index) => `${index} ${'é'.repeat(index % 97)}`);
     writeFileSync(path, texts.map((text) => `${text}\n`).join(''));
@@ -59,7 +59,7 @@ describe('reading lines', () => {
     );
   });
 
-  test('finds none in a file that does not exist, and refuses a file without line ends', async (t) => {
+  test('yields nothing for a missing file, and rejects one without line breaks', async (t) => {
     const path = join(scratchDirectory(t), 'x');
     assert.deepEqual(await read(path), []);
     writeFileSync(path, Buffer.alloc(2 * 1024 * 1024));
@@ -71,7 +71,7 @@ describe('reading lines', () => {
     );
   });
 
-  test('parses only objects, and no torn line', () => {
+  test('parses only JSON objects, and skips a torn line', () => {
     const line = (text: string, isWhole = true): Line => ({ text, end: 0, isWhole });
     assert.deepEqual(parseLine(line('{"a":1}')), { a: 1 });
     for (const text of ['', '1', 'null', '[1]', '{"a":', '\0\0'])
@@ -112,7 +112,7 @@ describe('appending lines', () => {
     await file.close();
   });
 
-  test('continues after the whole lines of a crashed process', async (t) => {
+  test('continues after the last complete line of a crashed process', async (t) => {
     const path = join(scratchDirectory(t), 'x');
     writeFileSync(path, 'one\ntwo\nthr');
     const file = await openLineFile(path, noGap);
@@ -121,7 +121,7 @@ describe('appending lines', () => {
     assert.equal(readFileSync(path, 'utf8'), 'one\ntwo\nthree\n');
   });
 
-  test('removes its last lines, in order with those that are added', async (t) => {
+  test('removes trailing lines in order with pending appends', async (t) => {
     const path = join(scratchDirectory(t), 'x');
     const file = await openLineFile(path, noGap);
     const long = 'é'.repeat(400_000);
@@ -137,14 +137,14 @@ describe('appending lines', () => {
     assert.equal(readFileSync(path, 'utf8'), '');
   });
 
-  test('cuts a file at a byte', async (t) => {
+  test('truncates the file at a byte offset', async (t) => {
     const path = join(scratchDirectory(t), 'x');
     writeFileSync(path, 'one\ntwo\n');
     await cutFile(path, 4);
     assert.equal(readFileSync(path, 'utf8'), 'one\n');
   });
 
-  test('on a full disk reports it, loses nothing, and continues once there is room', async (t) => {
+  test('reports a full disk, and continues without loss once there is room', async (t) => {
     const disk = smallDisk(t, 64);
     if (disk === undefined) return;
     const ballast = join(disk, 'ballast');
@@ -170,7 +170,7 @@ describe('appending lines', () => {
     );
   });
 
-  test('that find too many waiting are dropped, and once there is room it goes on and says how many', async (t) => {
+  test('drops lines when the buffer overflows, and reports their count later', async (t) => {
     const disk = smallDisk(t, 64);
     if (disk === undefined) return;
     const gaps: number[] = [];
@@ -191,7 +191,7 @@ describe('appending lines', () => {
     assert.deepEqual(lines.slice(-2), ['2 lines are missing', 'after it']);
   });
 
-  test('that find too many waiting try the disk again now and then, without a flush', async (t) => {
+  test('retries the disk periodically while the buffer is full', async (t) => {
     const disk = smallDisk(t, 64);
     if (disk === undefined) return;
     const gaps: number[] = [];

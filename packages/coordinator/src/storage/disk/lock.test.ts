@@ -43,7 +43,7 @@ async function kill(child: ChildProcess): Promise<void> {
   await exit;
 }
 
-describe('a lock', () => {
+describe('lock', () => {
   test('has one holder, and is free after it is released', async (t) => {
     const directory = scratchDirectory(t);
     const lock = await acquireLock('run-directory', directory);
@@ -55,7 +55,7 @@ describe('a lock', () => {
     await (await acquireLock('run-directory', directory)).release();
   });
 
-  test('names the process that holds it, stays while that is stopped, and is free at once when it is killed', async (t) => {
+  test('names its holder, survives SIGSTOP and is freed by SIGKILL', async (t) => {
     const directory = scratchDirectory(t);
     const code = `await acquireLock('run-directory', ${JSON.stringify(directory)})`;
     const child = await holder(t, code);
@@ -102,8 +102,8 @@ describe('a lock', () => {
   });
 });
 
-describe('what is locked', () => {
-  test('is the directory, however its path is written, even before it exists', async (t) => {
+describe('lock identity', () => {
+  test('a directory has one lock for any spelling of its path, even before it exists', async (t) => {
     const parent = scratchDirectory(t);
     // On Windows, where a link needs a privilege, another spelling stands for it.
     const alias = system.name === 'Windows' ? parent.toUpperCase() : join(parent, 'link');
@@ -120,7 +120,7 @@ describe('what is locked', () => {
     await lock.release();
   });
 
-  test('is an endpoint: an ipc path however it is written, a tcp address as written', async (t) => {
+  test('an ipc endpoint is locked by its resolved path, a tcp one as written', async (t) => {
     const directory = scratchDirectory(t);
     const locks = [
       await acquireLock('endpoint', `ipc://${directory}/x.sock`),
@@ -140,7 +140,7 @@ describe('what is locked', () => {
     for (const lock of locks) await lock.release();
   });
 
-  test('is nothing if the system chooses the address', async () => {
+  test('an endpoint with a system-chosen address is not locked', async () => {
     for (const endpoint of ['tcp://127.0.0.1:0', 'tcp://*:*', 'ipc://*']) {
       const locks = [
         await acquireLock('endpoint', endpoint),
@@ -151,7 +151,7 @@ describe('what is locked', () => {
   });
 });
 
-describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, () => {
+describe("other processes on a lock's socket", { skip: !system.isLinux && 'needs Linux' }, () => {
   /** Finds the abstract address of the one lock that a process holds, among its sockets. */
   function addressOfLock(pid: number): string {
     const descriptors = `/proc/${pid}/fd`;
@@ -183,7 +183,7 @@ describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, 
     return text;
   }
 
-  test('is answered and disconnected, and does not affect the holder', async (t) => {
+  test('a client is answered and disconnected without affecting the holder', async (t) => {
     const directory = scratchDirectory(t);
     const child = await holder(
       t,
@@ -208,7 +208,7 @@ describe('a stranger who connects', { skip: !system.isLinux && 'needs Linux' }, 
     await (await acquireLock('run-directory', directory)).release();
   });
 
-  test('who has taken the name and answers nonsense counts as a holder', async (t) => {
+  test('a process that occupies the socket and answers garbage counts as the holder', async (t) => {
     const directory = scratchDirectory(t);
     const lock = await acquireLock('run-directory', directory);
     const address = addressOfLock(process.pid);

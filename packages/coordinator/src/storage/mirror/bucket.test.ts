@@ -9,7 +9,7 @@ import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 import { clientVersion, openBucket } from './bucket.ts';
@@ -93,67 +93,69 @@ async function configure(t: TestContext, store: Server): Promise<void> {
   });
 }
 
-test('a store that is busy at every third request keeps a whole copy, of long files too; its folders are no run', async (t) => {
-  const objects = new Map([['mine/', Buffer.alloc(0)]]);
-  await configure(t, startStore(objects));
-  const directory = scratchDirectory(t);
-  const back = join(scratchDirectory(t), 'run');
-  const bucket = await openBucket('s3://runs/mine', 1000);
-  assert.equal(await restoreRun(back, bucket), false);
+describe('object store client', () => {
+  test('uploads a complete copy although every third request is throttled', async (t) => {
+    const objects = new Map([['mine/', Buffer.alloc(0)]]);
+    await configure(t, startStore(objects));
+    const directory = scratchDirectory(t);
+    const back = join(scratchDirectory(t), 'run');
+    const bucket = await openBucket('s3://runs/mine', 1000);
+    assert.equal(await restoreRun(back, bucket), false);
 
-  objects.set('mine/checkpoints/', Buffer.alloc(0));
-  await mkdir(join(directory, 'checkpoints'));
-  const files = {
-    'config.json': '{}',
-    'losses.jsonl': 'line\n',
-    'checkpoints/long': 'x'.repeat(2500),
-    'empty.log': '',
-  };
-  for (const [name, content] of Object.entries(files))
-    await writeFile(join(directory, name), content);
-  const copy = createCopy(directory, trackContents(bucket, []));
-  await copy(Object.keys(files));
-  await writeFile(join(directory, 'losses.jsonl'), 'line\nnext\n');
-  await copy(Object.keys(files));
-  assert.equal(await restoreRun(back, bucket), true);
-  for (const [name, content] of Object.entries({ ...files, 'losses.jsonl': 'line\nnext\n' }))
-    assert.equal(await readFile(join(back, name), 'utf8'), content, name);
-});
-
-test('a store that stays silent, before its answer or within it, is given up with a sentence', async (t) => {
-  await configure(
-    t,
-    createServer(({ url }, response) => {
-      if (url!.includes('half')) response.writeHead(200, { 'Content-Length': 10 }).write('half');
-    }),
-  );
-  const directory = scratchDirectory(t);
-  await writeFile(join(directory, 'config.json'), '{}');
-  const bucket = await openBucket('s3://runs/mine', 1000, 100);
-  const silence = {
-    code: 'disk',
-    message: /^s3:\/\/runs\/mine cannot be used: the store sent nothing for 0\.1 s\./,
-  };
-  await assert.rejects(bucket.list(), silence);
-  await assert.rejects(bucket.get('half').then(text), silence);
-  const run = await openMirroredRun(directory, { ...bucket, list: async () => [] });
-  t.after(run.kill);
-  await assert.rejects(run.mirror.finish(true), {
-    code: 'disk',
-    message: /sent nothing .* The run is whole in /,
+    objects.set('mine/checkpoints/', Buffer.alloc(0));
+    await mkdir(join(directory, 'checkpoints'));
+    const files = {
+      'config.json': '{}',
+      'losses.jsonl': 'line\n',
+      'checkpoints/long': 'x'.repeat(2500),
+      'empty.log': '',
+    };
+    for (const [name, content] of Object.entries(files))
+      await writeFile(join(directory, name), content);
+    const copy = createCopy(directory, trackContents(bucket, []));
+    await copy(Object.keys(files));
+    await writeFile(join(directory, 'losses.jsonl'), 'line\nnext\n');
+    await copy(Object.keys(files));
+    assert.equal(await restoreRun(back, bucket), true);
+    for (const [name, content] of Object.entries({ ...files, 'losses.jsonl': 'line\nnext\n' }))
+      assert.equal(await readFile(join(back, name), 'utf8'), content, name);
   });
-});
 
-test('the version of the client that people are told to install is the one that is tested', async () => {
-  const read = (path: string): Promise<string> =>
-    readFile(fileURLToPath(new URL(`../../../../../${path}`, import.meta.url)), 'utf8');
-  const { devDependencies } = JSON.parse(await read('package.json')) as {
-    devDependencies: Record<string, string>;
-  };
-  assert.equal(devDependencies['@aws-sdk/client-s3'], clientVersion);
-  assert.ok(
-    (await read('docs/guides/clusters.md')).includes(
-      `npm install @aws-sdk/client-s3@${clientVersion}\n`,
-    ),
-  );
+  test('times out on a silent store, before or during its response', async (t) => {
+    await configure(
+      t,
+      createServer(({ url }, response) => {
+        if (url!.includes('half')) response.writeHead(200, { 'Content-Length': 10 }).write('half');
+      }),
+    );
+    const directory = scratchDirectory(t);
+    await writeFile(join(directory, 'config.json'), '{}');
+    const bucket = await openBucket('s3://runs/mine', 1000, 100);
+    const silence = {
+      code: 'disk',
+      message: /^s3:\/\/runs\/mine cannot be used: the store sent nothing for 0\.1 s\./,
+    };
+    await assert.rejects(bucket.list(), silence);
+    await assert.rejects(bucket.get('half').then(text), silence);
+    const run = await openMirroredRun(directory, { ...bucket, list: async () => [] });
+    t.after(run.kill);
+    await assert.rejects(run.mirror.finish(true), {
+      code: 'disk',
+      message: /sent nothing .* The run is whole in /,
+    });
+  });
+
+  test('the recommended client version is the tested one', async () => {
+    const read = (path: string): Promise<string> =>
+      readFile(fileURLToPath(new URL(`../../../../../${path}`, import.meta.url)), 'utf8');
+    const { devDependencies } = JSON.parse(await read('package.json')) as {
+      devDependencies: Record<string, string>;
+    };
+    assert.equal(devDependencies['@aws-sdk/client-s3'], clientVersion);
+    assert.ok(
+      (await read('docs/guides/clusters.md')).includes(
+        `npm install @aws-sdk/client-s3@${clientVersion}\n`,
+      ),
+    );
+  });
 });

@@ -95,7 +95,7 @@ describe('mirror', () => {
     }
   });
 
-  test('removes later checkpoints and previews only if the run went back', async (t) => {
+  test('removes later checkpoints and previews only after a rollback', async (t) => {
     const [path, stale, bucket] = [scratchDirectory(t), scratchDirectory(t), memoryBucket()];
     const first = await openMirroredRun(path, bucket, { keep: 9 });
     await first.train(10);
@@ -260,7 +260,7 @@ describe('mirror', () => {
 });
 
 describe('createCopy', () => {
-  test('sends a growing file in few pieces, and a rewritten one anew', async (t) => {
+  test('uploads a growing file in few pieces, and a rewritten one from scratch', async (t) => {
     const [directory, other, bucket] = [scratchDirectory(t), scratchDirectory(t), memoryBucket()];
     bucket.objects.set('another/losses.jsonl.from-5', Buffer.from('of a run below this one'));
     const copy = createCopy(directory, trackContents(bucket, await bucket.list()));
@@ -319,7 +319,7 @@ describe('restoreRun', () => {
     assert.deepEqual(await readdir(join(directory, '..')), ['run']);
   });
 
-  test('joins pieces up to the first missing one, without replaced ones', async (t) => {
+  test('joins pieces up to the first gap, ignoring superseded ones', async (t) => {
     const directory = join(scratchDirectory(t), 'run');
     const pieces = { log: 'abcd', 'log.from-2': 'cd', 'log.from-4': 'ef', 'log.from-8': 'ij' };
     await restoreRun(directory, bucketWith(pieces));

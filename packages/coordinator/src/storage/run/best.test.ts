@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { plainLogger } from '@lockstep/shared';
 import { createBest } from './best.ts';
 
@@ -32,71 +32,73 @@ function judged(metric: string, values: readonly number[], patience?: number, na
   };
 }
 
-test('the highest or the lowest counts, as it is asked for; an equal one is no better', () => {
-  assert.deepEqual(judged('accuracy:max', [0.5, 0.7, 0.7, NaN, 0.8]).verdicts, [
-    'isBest',
-    'isBest',
-    '',
-    '',
-    'isBest',
-  ]);
-  assert.deepEqual(judged('test/loss:min', [3, 4, 2], undefined, 'loss').verdicts, [
-    'isBest',
-    '',
-    'isBest',
-  ]);
-  assert.deepEqual(judged('accuracy:min', [0.5, 0.7, 0.4]).verdicts, ['isBest', '', 'isBest']);
-  assert.match(
-    judged('accuracy:max', [0.5]).logged[0]!,
-    /^The highest accuracy so far: the checkpoint of step 1 is kept/,
-  );
-});
+describe('best model tracking', () => {
+  test('keeps the highest or lowest metric, and a tie is no improvement', () => {
+    assert.deepEqual(judged('accuracy:max', [0.5, 0.7, 0.7, NaN, 0.8]).verdicts, [
+      'isBest',
+      'isBest',
+      '',
+      '',
+      'isBest',
+    ]);
+    assert.deepEqual(judged('test/loss:min', [3, 4, 2], undefined, 'loss').verdicts, [
+      'isBest',
+      '',
+      'isBest',
+    ]);
+    assert.deepEqual(judged('accuracy:min', [0.5, 0.7, 0.4]).verdicts, ['isBest', '', 'isBest']);
+    assert.match(
+      judged('accuracy:max', [0.5]).logged[0]!,
+      /^The highest accuracy so far: the checkpoint of step 1 is kept/,
+    );
+  });
 
-test('patience counts evaluations in a row, and a resumed run knows all of it again', () => {
-  const { best, options, lines, verdicts, logged } = judged(
-    'accuracy:max',
-    [0.5, 0.4, 0.6, 0.5, 0.6],
-    2,
-  );
-  assert.deepEqual(verdicts, ['isBest', '', 'isBest', '', 'stopsEarly']);
-  assert.match(logged.at(-1)!, /2 evaluations in a row were no better than that of step 3/);
-  for (const known of [best, createBest(options, lines)]) {
-    assert.equal(known.found()?.step, 3);
-    assert.deepEqual([known.endedWith(5), known.endedWith(6)], [true, false]);
-  }
-  assert.deepEqual(createBest(options, lines.slice(0, 4)).take(lines[4]!), { stopsEarly: true });
-  assert.equal(
-    createBest({ ...options, patience: 3 }, lines).endedWith(5),
-    false,
-    'with more patience it goes on',
-  );
-});
+  test('patience counts consecutive evaluations, and survives a resume', () => {
+    const { best, options, lines, verdicts, logged } = judged(
+      'accuracy:max',
+      [0.5, 0.4, 0.6, 0.5, 0.6],
+      2,
+    );
+    assert.deepEqual(verdicts, ['isBest', '', 'isBest', '', 'stopsEarly']);
+    assert.match(logged.at(-1)!, /2 evaluations in a row were no better than that of step 3/);
+    for (const known of [best, createBest(options, lines)]) {
+      assert.equal(known.found()?.step, 3);
+      assert.deepEqual([known.endedWith(5), known.endedWith(6)], [true, false]);
+    }
+    assert.deepEqual(createBest(options, lines.slice(0, 4)).take(lines[4]!), { stopsEarly: true });
+    assert.equal(
+      createBest({ ...options, patience: 3 }, lines).endedWith(5),
+      false,
+      'with more patience it goes on',
+    );
+  });
 
-test('of several evaluations the first that has the metric counts, and one that none has ends the run', () => {
-  const { options, logged } = judged('accuracy:max', []);
-  const best = createBest({ ...options, lastEvaluation: 'train' }, []);
-  assert.deepEqual(best.take(line(1, { accuracy: 0.5 })), { isBest: true });
-  assert.deepEqual(best.take(line(1, { accuracy: 0.9 }, 'train')), {});
-  assert.equal(logged.length, 1);
-  const { refusal } = best.take(line(2, { loss: 1 }, 'train'));
-  assert.match(
-    refusal!.reason,
-    /--keep-best accuracy:max: no evaluation has it\. There are test\/accuracy, train\/accuracy, train\/loss\./,
-  );
-  // It is only warned of in a run that has gone on without, and at the end.
-  const others = [
-    createBest({ ...options, lastEvaluation: 'train' }, [line(1, { loss: 1 }, 'train')]),
-    createBest({ ...options, lastEvaluation: 'train', totalSteps: 2 }, []),
-  ];
-  for (const other of others) {
-    assert.deepEqual(other.take(line(2, { loss: 1 }, 'train')), {});
-    assert.match(logged.pop()!, /no evaluation has it/);
-  }
-});
+  test('uses the first evaluation with the metric, and ends the run if none has it', () => {
+    const { options, logged } = judged('accuracy:max', []);
+    const best = createBest({ ...options, lastEvaluation: 'train' }, []);
+    assert.deepEqual(best.take(line(1, { accuracy: 0.5 })), { isBest: true });
+    assert.deepEqual(best.take(line(1, { accuracy: 0.9 }, 'train')), {});
+    assert.equal(logged.length, 1);
+    const { refusal } = best.take(line(2, { loss: 1 }, 'train'));
+    assert.match(
+      refusal!.reason,
+      /--keep-best accuracy:max: no evaluation has it\. There are test\/accuracy, train\/accuracy, train\/loss\./,
+    );
+    // It is only warned of in a run that has gone on without, and at the end.
+    const others = [
+      createBest({ ...options, lastEvaluation: 'train' }, [line(1, { loss: 1 }, 'train')]),
+      createBest({ ...options, lastEvaluation: 'train', totalSteps: 2 }, []),
+    ];
+    for (const other of others) {
+      assert.deepEqual(other.take(line(2, { loss: 1 }, 'train')), {});
+      assert.match(logged.pop()!, /no evaluation has it/);
+    }
+  });
 
-test('step 0 may be the best but uses no patience, and other samples begin a new comparison', () => {
-  const best = createBest(judged('accuracy:max', [], 1).options, []);
-  assert.deepEqual(best.take(line(0, { accuracy: 0.9 })), { isBest: true });
-  assert.deepEqual(best.take(line(1, { accuracy: 0.5 })), {});
-  assert.deepEqual(best.take({ ...line(2, { accuracy: 0.4 }), samples: 90 }), { isBest: true });
+  test('step 0 uses no patience, and a changed sample count restarts the comparison', () => {
+    const best = createBest(judged('accuracy:max', [], 1).options, []);
+    assert.deepEqual(best.take(line(0, { accuracy: 0.9 })), { isBest: true });
+    assert.deepEqual(best.take(line(1, { accuracy: 0.5 })), {});
+    assert.deepEqual(best.take({ ...line(2, { accuracy: 0.4 }), samples: 90 }), { isBest: true });
+  });
 });

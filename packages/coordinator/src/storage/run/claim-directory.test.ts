@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { bundledProgram } from '../../../../../test/support/bundled-program.ts';
 import { scratchDirectory } from '../../../../shared/src/disk/testing.ts';
 
@@ -23,28 +23,32 @@ async function claim(
   return JSON.parse(output) as { path: string; firstMade: string };
 }
 
-test('processes that begin in one second get directories of their own, and one of them has made runs/', async (t) => {
-  const scratch = scratchDirectory(t);
-  const claims = await Promise.all(
-    Array.from({ length: 5 }, () => claim(scratch, './my recipe.mjs')),
-  );
-  const names = ['', '-2', '-3', '-4', '-5'].map((suffix) => `my-recipe-20260102-030405${suffix}`);
-  assert.deepEqual(
-    claims.map(({ path }) => path).toSorted(),
-    names.map((name) => join(scratch, 'runs', name)),
-  );
-  assert.deepEqual(readdirSync(join(scratch, 'runs')).toSorted(), names);
-  assert.ok(claims.some(({ firstMade }) => firstMade === join(scratch, 'runs')));
-  for (const { path, firstMade } of claims)
-    assert.ok(firstMade === path || firstMade === join(scratch, 'runs'), firstMade);
-});
+describe('claiming a run directory', () => {
+  test('gives processes that start in the same second different directories', async (t) => {
+    const scratch = scratchDirectory(t);
+    const claims = await Promise.all(
+      Array.from({ length: 5 }, () => claim(scratch, './my recipe.mjs')),
+    );
+    const names = ['', '-2', '-3', '-4', '-5'].map(
+      (suffix) => `my-recipe-20260102-030405${suffix}`,
+    );
+    assert.deepEqual(
+      claims.map(({ path }) => path).toSorted(),
+      names.map((name) => join(scratch, 'runs', name)),
+    );
+    assert.deepEqual(readdirSync(join(scratch, 'runs')).toSorted(), names);
+    assert.ok(claims.some(({ firstMade }) => firstMade === join(scratch, 'runs')));
+    for (const { path, firstMade } of claims)
+      assert.ok(firstMade === path || firstMade === join(scratch, 'runs'), firstMade);
+  });
 
-test('what exists already is never taken, whether a file or an empty directory', async (t) => {
-  const scratch = scratchDirectory(t);
-  mkdirSync(join(scratch, 'runs', 'gan-20260102-030405'), { recursive: true });
-  writeFileSync(join(scratch, 'runs', 'gan-20260102-030405-2'), '');
-  const { path, firstMade } = await claim(scratch, 'gan');
-  assert.equal(path, join(scratch, 'runs', 'gan-20260102-030405-3'));
-  assert.equal(firstMade, path);
-  assert.ok(existsSync(path));
+  test('never reuses an existing file or empty directory', async (t) => {
+    const scratch = scratchDirectory(t);
+    mkdirSync(join(scratch, 'runs', 'gan-20260102-030405'), { recursive: true });
+    writeFileSync(join(scratch, 'runs', 'gan-20260102-030405-2'), '');
+    const { path, firstMade } = await claim(scratch, 'gan');
+    assert.equal(path, join(scratch, 'runs', 'gan-20260102-030405-3'));
+    assert.equal(firstMade, path);
+    assert.ok(existsSync(path));
+  });
 });

@@ -92,7 +92,7 @@ describe('run history', () => {
     },
   );
 
-  test('is the same from a checkpoint on as from the beginning', async (t) => {
+  test('is the same when read from a checkpoint as from the beginning', async (t) => {
     const path = await storedRun(t, 3000);
     await mkdir(join(path, 'checkpoints', stepName(1230)));
     const read = async () => {
@@ -124,7 +124,7 @@ describe('run history', () => {
     assert.equal(await firstLoss(), 7);
   });
 
-  test('remembers the scores and the term when the line files have lost their end', async (t) => {
+  test('keeps scores and coordinator term when the log files lose their tails', async (t) => {
     const path = await storedRun(t, 100);
     await saveHistory(path, 100);
     const { evaluations } = (await readHistory(path, 100, options)).past();
@@ -145,7 +145,7 @@ describe('run history', () => {
     assert.equal(run.history.lossBytes(), '{"step":101,"images":0}\n'.length);
   });
 
-  test('finds any step of losses.jsonl, and the last whole one', async (t) => {
+  test('finds any step in losses.jsonl, and the last complete one', async (t) => {
     const path = await storedRun(t, 3000);
     await appendFile(join(path, 'losses.jsonl'), '{"step":3001,"lo');
     for (const first of [1, 1499, 2999]) {

@@ -92,7 +92,7 @@ describe('an exported network', () => {
     assert.ok(new Set(predict(loaded)).size > 10, 'predictions are not all the same');
   });
 
-  test('has its state in a file of its own, and loads with it', async (t) => {
+  test('stores its buffers in a separate file, and loads with them', async (t) => {
     await tf.setBackend('cpu');
     const directory = join(scratchDirectory(t), 'model', 'generator');
     const model = tf.sequential({
@@ -166,7 +166,7 @@ describe('an exported network', () => {
     assert.equal(await isExported(directory, manifest, weights), false);
   });
 
-  test("is refused if the flat is not the manifest's", async (t) => {
+  test('is refused if the weights do not match the manifest', async (t) => {
     const { manifest, weights } = flatten(smallModel());
     const directory = join(scratchDirectory(t), 'generator');
     await assert.rejects(

@@ -57,7 +57,7 @@ describe('a new run directory', () => {
     assert.equal(run.modelPath, join(path, 'model'));
   });
 
-  test('that never began is removed, with the directories made for it, but with nothing of others', async (t) => {
+  test('is removed if the run never starts, without touching other files', async (t) => {
     const scratch = scratchDirectory(t);
     const refused = await createRunDirectory(join(scratch, 'runs', 'one'), {});
     await refused.recordStart({});
@@ -77,7 +77,7 @@ describe('a new run directory', () => {
     ]);
   });
 
-  test('replaces config.json and summary.json as a whole', async (t) => {
+  test('replaces config.json and summary.json atomically', async (t) => {
     const path = scratchDirectory(t);
     const run = await createRunDirectory(path, { steps: 1 });
     await run.writeConfig({ steps: 2 });
@@ -99,7 +99,7 @@ describe('a new run directory', () => {
     await run.close();
   });
 
-  test('is refused if a run is there, whatever is left of it', async (t) => {
+  test('is refused if it holds any remains of a run', async (t) => {
     const refused = isError(
       'run-exists',
       /holds a run already\. Add --resume to continue it, or choose another --run-dir\./,
@@ -121,7 +121,7 @@ describe('a new run directory', () => {
     await assert.rejects(createRunDirectory(checkpointed, {}), refused);
   });
 
-  test('may be a directory with other files, or one whose creation was interrupted', async (t) => {
+  test('may contain unrelated files, or be left from an interrupted creation', async (t) => {
     const path = scratchDirectory(t);
     writeFileSync(join(path, 'notes.txt'), 'mine');
     writeFileSync(join(path, '.tmp-config.json'), '{');
@@ -132,7 +132,7 @@ describe('a new run directory', () => {
     assert.equal(await holdsRun(path), true);
   });
 
-  test('that cannot be made is a disk error', async (t) => {
+  test('fails with a disk error if it cannot be created', async (t) => {
     const file = join(scratchDirectory(t), 'file');
     writeFileSync(file, '');
     await assert.rejects(
@@ -146,8 +146,8 @@ describe('a new run directory', () => {
   });
 });
 
-describe('the config of a run', () => {
-  test('that is missing or not JSON is refused', async (t) => {
+describe("a run's config.json", () => {
+  test('is rejected if missing or not JSON', async (t) => {
     const path = scratchDirectory(t);
     await assert.rejects(
       readRunConfig(path),
@@ -199,7 +199,7 @@ describe('resuming', () => {
     }
   });
 
-  test('keeps losses with a gap under another name, says so, and begins again after the checkpoint', async (t) => {
+  test('renames a loss file with a gap, warns, and starts a new one at the checkpoint', async (t) => {
     for (const [losses, sentence] of [
       [
         lines(1, 2),
@@ -228,7 +228,7 @@ describe('resuming', () => {
     }
   });
 
-  test('reports losses that are gone, and then has nothing to keep', async (t) => {
+  test('reports a missing loss file and keeps no losses', async (t) => {
     for (const losses of ['', undefined]) {
       const path = await runWith(t, '');
       if (losses === undefined) rmSync(join(path, 'losses.jsonl'));
@@ -260,8 +260,8 @@ describe('resuming', () => {
   });
 });
 
-describe('epochs', () => {
-  test('start at 1 and rise with each start, whatever a crash left', async (t) => {
+describe('coordinator terms', () => {
+  test('start at 1 and rise with each start, even after a crash', async (t) => {
     const path = scratchDirectory(t);
     const events = join(path, 'events.jsonl');
     const first = await createRunDirectory(path, {}, { now });
@@ -286,7 +286,7 @@ describe('epochs', () => {
   });
 });
 
-test('workers that an audit found wrong are known to every later coordinator of the run, but not those that stayed', async (t) => {
+test('workers banned by an audit stay banned for later coordinators of the run', async (t) => {
   const path = scratchDirectory(t);
   const first = await createRunDirectory(path, {}, { now });
   assert.deepEqual(first.wrongWorkers, []);
@@ -312,7 +312,7 @@ test('workers that an audit found wrong are known to every later coordinator of 
 });
 
 describe('an event line', () => {
-  test('is bounded, and says that it was shortened', () => {
+  test('is truncated to a size limit, and marked as such', () => {
     const short = eventLine({ event: 'x', text: 'y'.repeat(1000) }, now());
     assert.equal((JSON.parse(short) as { text: string }).text.length, 1000);
     const long = eventLine(
@@ -349,7 +349,7 @@ describe('an event line', () => {
   });
 });
 
-test('evaluations.jsonl ends with the step that a run goes on from, and says how many of its evaluations are there', async (t) => {
+test("a resume truncates evaluations.jsonl to its step and counts that step's evaluations", async (t) => {
   const path = scratchDirectory(t);
   const run = await createRunDirectory(path, {}, { evaluates: true });
   const line = (step: number, evaluation: string) => ({

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { flatSha256 } from './summary.ts';
 
-test('the hash of a flat covers its little-endian float32 bytes, and nothing else', async () => {
+test('a weight hash covers exactly the little-endian float32 bytes', async () => {
   const hash = (bytes: readonly number[]): string =>
     createHash('sha256').update(Uint8Array.from(bytes)).digest('hex');
   assert.equal(await flatSha256(Float32Array.of(1, -2)), hash([0, 0, 0x80, 0x3f, 0, 0, 0, 0xc0]));

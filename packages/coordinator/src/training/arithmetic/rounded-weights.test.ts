@@ -3,7 +3,7 @@
  * read from it.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { atOnce, inlineCarrier } from '@lockstep/shared';
 import { createRoundedWeights } from './rounded-weights.ts';
 
@@ -16,28 +16,30 @@ function framesOf(copy: ReturnType<typeof createRoundedWeights>, version: number
     .frames;
 }
 
-for (const format of ['bf16', 'int8'] as const) {
-  const fresh = (version: number) =>
-    Buffer.concat(framesOf(createRoundedWeights(length, format), version));
+describe('rounded weights', () => {
+  for (const format of ['bf16', 'int8'] as const) {
+    const fresh = (version: number) =>
+      Buffer.concat(framesOf(createRoundedWeights(length, format), version));
 
-  test(`${format}: no round takes new memory`, () => {
-    const copy = createRoundedWeights(length, format);
-    const memories = new Set();
-    for (const version of [1, 2, 3]) {
-      const frames = framesOf(copy, version);
-      assert.ok(Buffer.concat(frames).equals(fresh(version)));
-      for (const { buffer } of frames) memories.add(buffer);
-      copy.changes(false);
-    }
-    assert.equal(memories.size, 1);
-  });
+    test(`${format}: allocate no memory per round`, () => {
+      const copy = createRoundedWeights(length, format);
+      const memories = new Set();
+      for (const version of [1, 2, 3]) {
+        const frames = framesOf(copy, version);
+        assert.ok(Buffer.concat(frames).equals(fresh(version)));
+        for (const { buffer } of frames) memories.add(buffer);
+        copy.changes(false);
+      }
+      assert.equal(memories.size, 1);
+    });
 
-  test(`${format}: frames that may still be read stay as they are`, () => {
-    const copy = createRoundedWeights(length, format);
-    const first = framesOf(copy, 1);
-    const repeated = framesOf(copy, 1);
-    copy.changes(true);
-    assert.ok(Buffer.concat(framesOf(copy, 2)).equals(fresh(2)));
-    for (const frames of [first, repeated]) assert.ok(Buffer.concat(frames).equals(fresh(1)));
-  });
-}
+    test(`${format}: frames that are still being sent are not overwritten`, () => {
+      const copy = createRoundedWeights(length, format);
+      const first = framesOf(copy, 1);
+      const repeated = framesOf(copy, 1);
+      copy.changes(true);
+      assert.ok(Buffer.concat(framesOf(copy, 2)).equals(fresh(2)));
+      for (const frames of [first, repeated]) assert.ok(Buffer.concat(frames).equals(fresh(1)));
+    });
+  }
+});

@@ -33,8 +33,8 @@ function begin(changes: Partial<Plan> = {}, hasMailbox = true) {
   return { state, first: told([...join(state, 'a'), ...join(state, 'b', hasMailbox)]) };
 }
 
-describe('rounds of a star that are handed out ahead', () => {
-  test('one WORK covers 256 rounds, and the next follows it', () => {
+describe('scheduling rounds ahead', () => {
+  test('one WORK message covers 256 rounds, then the next is sent', () => {
     const { state, first } = begin();
     assert.deepEqual(first, ['a 01 work+255', 'b 23 work+255']);
     for (let round = 1; round < 256; round += 1)
@@ -42,18 +42,18 @@ describe('rounds of a star that are handed out ahead', () => {
     assert.deepEqual(completeRound(state), first);
   });
 
-  test('they end before a checkpoint, a grid and the end of the run', () => {
+  test('stops before a checkpoint, a preview and the end of the run', () => {
     for (const plan of [{ checkpointEverySteps: 3 }, { gridEverySteps: 3 }, { totalSteps: 3 }])
       assert.deepEqual(begin(plan).first, ['a 01 work+5', 'b 23 work+5']);
   });
 
-  test('a round that a START has begun has a deadline', () => {
+  test('a round begun by a START message has a deadline', () => {
     const { state } = begin();
     completeRound(state);
     assert.ok(nextDeadlineMs(state)! <= state.plan.workerTimeoutMs);
   });
 
-  test('who gets the shards of a worker that died is told anew', () => {
+  test("a worker that inherits a dead worker's shards gets a new WORK", () => {
     const { state } = begin();
     completeRound(state);
     step(state, result(state, 'a', [0, 1]), 0);
@@ -62,14 +62,14 @@ describe('rounds of a star that are handed out ahead', () => {
     assert.deepEqual(completeRound(state), ['a 0123 start']);
   });
 
-  test('after a join, only those get a WORK whose shards have changed', () => {
+  test('after a join, only workers whose shards changed get a new WORK', () => {
     const { state } = begin();
     join(state, 'c');
     const next = completeRound(state);
     assert.deepEqual(next, ['a 01 start', 'b 2 work+255', 'c 3 work+255']);
   });
 
-  test('a worker without a mailbox gets a WORK for each round, and the log says why', () => {
+  test('a worker without shared memory gets one WORK per round, and the log says why', () => {
     const { state, first } = begin({}, false);
     assert.deepEqual(first, ['a 01 work+255', 'b 23 work+0']);
     assert.deepEqual(completeRound(state), ['a 01 start', 'b 23 work+0']);

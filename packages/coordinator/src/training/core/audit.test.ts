@@ -40,8 +40,8 @@ const entries = (effects: Effect[], event: string) =>
 const reasonOf = (effects: Effect[], event: string): string =>
   (entries(effects, event)[0] as { reason: string }).reason;
 
-describe('audits', () => {
-  test('an answer counts once another worker has given the same, and the round is committed only then', () => {
+describe('gradient audits', () => {
+  test('commit a round only after a second worker confirms each result', () => {
     const state = audited(['a', 'b']);
     const first = answer(state, 'a');
     assert.deepEqual(kinds(first), ['measure', 'assign']);
@@ -53,7 +53,7 @@ describe('audits', () => {
     assert.deepEqual(kinds(answer(state, 'b')), ['count-audited', 'measure', 'accept', 'commit']);
   });
 
-  test('an idle worker checks at once', () => {
+  test('give the check to an idle worker at once', () => {
     const state = create({
       workersWanted: 2,
       minWorkers: 2,
@@ -66,7 +66,7 @@ describe('audits', () => {
     });
   });
 
-  test('where two differ a third decides; the wrong one is named, sent away, and does not come back under its name', () => {
+  test('let a third worker break a disagreement, and ban the wrong one by name', () => {
     const state = audited(['a', 'b', 'c'], { run: run({ shardCount: 1 }) });
     assert.deepEqual(kinds(answer(state, 'a', 'wrong')), ['measure']);
     const differ = answer(state, 'b');
@@ -98,7 +98,7 @@ describe('audits', () => {
     assert.match(reasonOf(again, 'worker-refused'), /worker 'a' were found wrong.*another --name/);
   });
 
-  test('of two workers each computes again: the one that corrects itself is named, and stays', () => {
+  test('have two workers recompute, and keep the one that corrects itself', () => {
     const state = audited(['a', 'b'], { run: run({ shardCount: 1 }) });
     answer(state, 'a', 'wrong');
     assert.deepEqual(assignedIn(answer(state, 'b')), { a: [0] });
@@ -115,7 +115,7 @@ describe('audits', () => {
     assert.match(wrong.reason, /gave the right one.*it stays/);
   });
 
-  test('if they still differ the run ends with a code of its own, and a checkpoint; nobody confirms itself', () => {
+  test('end the run with a checkpoint and a dedicated code if two workers keep disagreeing', () => {
     const state = audited(['a', 'b'], { run: run({ shardCount: 1 }) });
     answer(state, 'a', 'one');
     answer(state, 'b', 'another');
@@ -130,7 +130,7 @@ describe('audits', () => {
     );
   });
 
-  test('an answer outlives its worker; the shards of one that has not answered wait again; a worker that is back is no second opinion', () => {
+  test("keep a lost worker's result, but do not let it confirm itself after rejoining", () => {
     const state = audited(['a', 'b', 'c']);
     answer(state, 'a');
     step(state, { type: 'down', peer: 'a' }, 11);
@@ -152,7 +152,7 @@ describe('audits', () => {
     assert.deepEqual(kinds(answer(state, 'a2')), ['count-audited', 'measure', 'accept', 'commit']);
   });
 
-  test('a late worker is not waited for: two others do', () => {
+  test('do not wait for a straggler if two other workers agree', () => {
     const state = audited(['a', 'b', 'c'], {
       run: run({ shardCount: 3 }),
       workerTimeoutMs: 1_000_000,
@@ -175,13 +175,13 @@ describe('audits', () => {
     assert.deepEqual(state.workers.get('c')!.work?.shards, []);
   });
 
-  test('a worker that was found wrong in an earlier life of the coordinator is refused', () => {
+  test('refuse a worker banned before the coordinator restarted', () => {
     const state = create({ auditRate: 1 }, { wrongWorkers: ['a'] });
     assert.deepEqual(kinds(step(state, hello('a'), 0)), ['refuse', 'worker-refused']);
     assert.deepEqual(kinds(step(state, hello('b'), 0)), ['welcome']);
   });
 
-  test('below 1 the answers of a wrong worker may be in the run: it says since which checkpoint', () => {
+  test("at a rate below 1, name the last checkpoint before a wrong worker's results", () => {
     const state = audited(['a', 'b', 'c'], {
       auditRate: 0.999999,
       run: run({ shardCount: 1 }),
@@ -222,7 +222,7 @@ describe('audits', () => {
     );
   });
 
-  test('which shards are checked depends on seed, round and shard alone, and their share is the rate', () => {
+  test('select shards by seed, round and shard only, at the configured rate', () => {
     const chosen = (seed: number, rate: number): boolean[] => {
       const state = audited(['a', 'b', 'c', 'd'], {
         auditRate: rate,
@@ -251,7 +251,7 @@ describe('audits', () => {
     assert.ok(!chosen(1, 0).some(Boolean));
   });
 
-  test('with at most one liar, whatever it says and in whatever order they answer, only right answers count', () => {
+  test('accept only correct results with at most one faulty worker, in any order', () => {
     const order = fc.array(fc.nat(100), { minLength: 60, maxLength: 60 });
     const lies = fc.array(fc.constantFrom('right', 'wrong', 'wrong too'), {
       minLength: 60,

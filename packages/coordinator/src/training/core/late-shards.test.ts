@@ -107,7 +107,7 @@ function live(
 }
 
 describe('stragglers', () => {
-  test('a late WORK is copied whole to an idle worker, at a time the core asks to be told, and the round goes on with the first answer', () => {
+  test('late work is duplicated to an idle worker, and the first result wins', () => {
     const { state, nowMs } = trained(['a', 'b']);
     assert.equal(
       nextDeadlineMs(state),
@@ -127,7 +127,7 @@ describe('stragglers', () => {
     assert.match(describeState(state), / from a\.$/, 'and is not waited for');
   });
 
-  test('what a late worker answers in a later round is dropped and counted, and it gets work again, with the weights it lacks', () => {
+  test('a result from a past round is dropped, and the worker gets new work and weights', () => {
     const { state, nowMs } = trained(['a', 'b']);
     const stale = answer(state, 'b');
     round(state, nowMs, 100, ['b']);
@@ -156,7 +156,7 @@ describe('stragglers', () => {
     );
   });
 
-  test('what it answers within the round, after another did, is superseded; if it is first after all, the copy is', () => {
+  test('the second result for duplicated work is discarded, whichever worker sent it', () => {
     const names = ['a', 'b', 'c', 'd'];
     for (const [winner, loser] of [
       ['c', 'a'],
@@ -184,7 +184,7 @@ describe('stragglers', () => {
     }
   });
 
-  test('shards wait again only when the last worker that owes them is gone', () => {
+  test('shards are requeued only when every worker that holds them is gone', () => {
     const { state, nowMs } = trained(['a', 'b', 'c', 'd']);
     round(state, nowMs, 100, ['d']);
     assert.deepEqual(assignedIn(step(state, tick, nowMs + 200)), { a: [3] });
@@ -199,7 +199,7 @@ describe('stragglers', () => {
     assert.deepEqual(assignedIn(effects), { b: [3] });
   });
 
-  test('a copy that is late is copied, too, each time after twice as long', () => {
+  test('late duplicates are duplicated again, with doubling delays', () => {
     const { state, nowMs } = trained(['a', 'b', 'c', 'd']);
     round(state, nowMs, 100, ['d']);
     assert.deepEqual(assignedIn(step(state, tick, nowMs + 200)), { a: [3] });
@@ -208,14 +208,14 @@ describe('stragglers', () => {
     assert.equal(nextDeadlineMs(state), nowMs + 600 + 800);
   });
 
-  test('nothing is copied where workers compute different bits', () => {
+  test('work is not duplicated if workers have different numerics', () => {
     const { state, nowMs } = trained(['a', 'b'], { allowMixedNumerics: true });
     round(state, nowMs, 100, ['b']);
     assert.equal(nextDeadlineMs(state), nowMs + workerTimeoutMs);
     assert.deepEqual(step(state, tick, nowMs + 10_000), []);
   });
 
-  test('a late worker that lacks the weights of its old WORK is free again, and gets them with the next', () => {
+  test('a straggler that lacks old weights is freed, and gets them with its next work', () => {
     const { state, nowMs } = trained(['a', 'b']);
     const { id } = state.workers.get('b')!.work!;
     const stale = fence(state, 'b');
@@ -235,7 +235,7 @@ describe('stragglers', () => {
     assert.equal(state.workers.get('b')!.holds['generator'], undefined);
   });
 
-  test('a late worker that never answers is let go after --worker-timeout from its WORK, and nothing is reassigned', () => {
+  test('a straggler that never answers is dropped after --worker-timeout, without reassignment', () => {
     const { state, nowMs } = trained(['a', 'b'], { workerTimeoutMs: 500 });
     round(state, nowMs, 100, ['b']);
     step(state, tick, nowMs + 200);
@@ -254,7 +254,7 @@ describe('stragglers', () => {
     ],
     ['freezes for good', 2, () => Infinity],
   ] as const) {
-    test(`a worker of four that ${what} costs at most ${limit} times the usual round, and one deadline at the first`, () => {
+    test(`one of four workers that ${what} slows a round by at most ${limit} times`, () => {
       const { state, nowMs } = trained(['a', 'b', 'c', 'd'], {
         run: { ...create().plan.run, shardCount: 16 },
       });
@@ -293,7 +293,7 @@ describe('stragglers', () => {
     return assert.fail('it was never quarantined');
   }
 
-  test('one that is late again and again is quarantined with a reason, for longer each time, and comes back on probation', () => {
+  test('a repeat straggler is quarantined for longer each time, and returns on probation', () => {
     const { state, nowMs } = trained(['a', 'b']);
     const first = lateUntilQuarantined(state, nowMs);
     assert.deepEqual([first.entry.worker, first.entry.seconds], ['b', 10]);
@@ -304,7 +304,7 @@ describe('stragglers', () => {
     assert.equal(lateUntilQuarantined(state, backMs + 100).entry.seconds, 20);
   });
 
-  test('four times late is enough where rounds are long, and once on probation; where they are short, it has to go on for seconds', () => {
+  test('quarantine takes four late long rounds, one on probation, or seconds of short ones', () => {
     for (const [roundMs, lates] of [
       [3000, [4, 1]],
       [30, undefined],
@@ -341,7 +341,7 @@ describe('stragglers', () => {
       assert.ok(state.workers.get('b')!.reliability.quarantinedUntilMs < 0);
     });
 
-  test('a worker in quarantine gets work when nobody else can have it', () => {
+  test('a quarantined worker gets work if no other is available', () => {
     const { state, nowMs } = trained(['a', 'b']);
     state.workers.get('b')!.reliability.quarantinedUntilMs = Infinity;
     assert.deepEqual(assignedIn(round(state, nowMs)), { a: [0, 1, 2, 3] });
@@ -350,7 +350,7 @@ describe('stragglers', () => {
     });
   });
 
-  test('seats are the lowest that are free', () => {
+  test('a joining worker gets the lowest free rank', () => {
     const { state } = trained(['a', 'b', 'c']);
     step(state, { type: 'down', peer: 'b' }, 1000);
     join(state, 'd', 'e');
@@ -366,7 +366,7 @@ describe('stragglers', () => {
   });
 });
 
-describe('workers that compile for a second whenever they get another number of shards', () => {
+describe('workers that recompile when their shard count changes', () => {
   function train(peers: string[], msPerShard: (peer: string) => number) {
     const { state, nowMs } = trained(peers, { run: { ...create().plan.run, shardCount: 16 } }, 0);
     const compiledInRound = new Map<string, number>();
@@ -386,7 +386,7 @@ describe('workers that compile for a second whenever they get another number of 
     assert.equal(Math.max(...rounds), 1);
   });
 
-  test('get other shares if one is a third slower, once that would have paid for compiling', () => {
+  test('are rebalanced for a slower worker only once the gain outweighs recompiling', () => {
     const { durations, rounds } = train(['a', 'b'], (peer) => (peer === 'a' ? 3 : 4));
     assert.deepEqual([durations[2], durations.at(-1)], [8 * 4, 7 * 4]);
     // Each round would save 4 ms, and two phases took a second each.

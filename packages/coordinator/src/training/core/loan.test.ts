@@ -128,8 +128,8 @@ const lentTo = (effects: Effect[]): string[] =>
     message.sendsModel ? `${to} with the model` : to,
   );
 
-describe('a loan', () => {
-  test('hands out a quarter of a second in one message to members with the samples, up to its last step', () => {
+describe('training on replicas (a loan)', () => {
+  test('schedules a quarter of a second of rounds per message if workers hold the data', () => {
     const state = create({ lending, totalSteps: 100, checkpointEverySteps: 20 });
     join(state, ['a', 'b'], 'wasm', { hasSamples: true });
     const fed = only(train(state, 39), 'feed').map(
@@ -138,7 +138,7 @@ describe('a loan', () => {
     assert.deepEqual(fed, ['4+25', '30+7', '38+0', '39+0 last']);
   });
 
-  test('hands out four rounds ahead, and commits a round when every member has reported it', () => {
+  test('schedules four rounds ahead, and commits a round once every replica reports it', () => {
     const state = lent(['a', 'b']);
     assert.equal(state.loan!.fed.round, 4);
     assert.deepEqual(report(state, 'a'), []);
@@ -152,7 +152,7 @@ describe('a loan', () => {
     assert.deepEqual([state.cursor.round, state.versions], [1, { discriminator: 1, generator: 0 }]);
   });
 
-  test('ends for a checkpoint, after which the replicas go on without the model being sent', () => {
+  test('pauses for a checkpoint, then continues without resending the model', () => {
     const state = lent(['a', 'b'], { checkpointEverySteps: 3 });
     const effects = train(state, 6);
     assert.deepEqual(
@@ -173,7 +173,7 @@ describe('a loan', () => {
     assert.equal(only(emit(state, { type: 'checkpoint-taken' }), 'take-back').length, 1);
   });
 
-  test('ends after a minute, and for a worker that joins, which alone is sent the model', () => {
+  test('returns the model after a minute or for a join, and sends it only to the newcomer', () => {
     const state = lent(['a']);
     train(state, 6, 60_000);
     assert.deepEqual(lentTo(giveBack(state, 'a')), ['a']);
@@ -182,7 +182,7 @@ describe('a loan', () => {
     assert.deepEqual(lentTo(giveBack(state, 'a')), ['a', 'b with the model']);
   });
 
-  test('that loses a member is returned by the furthest of the others, with the round that it is ahead', () => {
+  test('takes the model from the most advanced survivor when a worker is lost', () => {
     const state = lent(['a', 'b', 'c']);
     train(state, 3);
     report(state, 'b');
@@ -199,7 +199,7 @@ describe('a loan', () => {
     assert.deepEqual(lentTo(effects), ['a with the model', 'b']);
   });
 
-  test('is returned by another member if the first dies meanwhile, and written off if all do', () => {
+  test('asks another replica if the returning one dies, and rolls back if all do', () => {
     const state = lent(['a', 'b'], { checkpointEverySteps: 2 });
     train(state, 4);
     stopAll(state);
@@ -214,7 +214,7 @@ describe('a loan', () => {
     assert.deepEqual([state.cursor.round, state.versions], [0, { generator: 0, discriminator: 0 }]);
   });
 
-  test('goes on without a frozen member, whose replica is not trusted when it wakes up', () => {
+  test('continues without a frozen worker, and distrusts its replica when it wakes', () => {
     const state = lent(['a', 'b']);
     train(state, 2);
     stop(state, 'a', { cause: 'absent', absent: ['b'] });
@@ -225,7 +225,7 @@ describe('a loan', () => {
     assert.equal(state.workers.get('b')!.replica, undefined);
   });
 
-  test('is written off if replicas differ', () => {
+  test('rolls back if the replicas differ', () => {
     const state = lent(['a', 'b']);
     train(state, 2);
     report(state, 'a');
@@ -240,7 +240,7 @@ describe('a loan', () => {
     assert.equal(state.cursor.round, 0);
   });
 
-  test('is written off if checksums differ, and a worker that a majority contradicts is refused', () => {
+  test('rolls back if checksums differ, and refuses a worker that the majority contradicts', () => {
     const two = lent(['a', 'b']);
     const three = lent(['a', 'b', 'c']);
     const [ofTwo, ofThree] = [two, three].map((state) => {
@@ -257,7 +257,7 @@ describe('a loan', () => {
     }
   });
 
-  test('is returned by two that agree, rather than by one that is a round ahead of them', () => {
+  test('prefers two agreeing replicas to one that is a round ahead', () => {
     const state = lent(['a', 'b', 'c', 'd']);
     train(state, 3);
     report(state, 'a');
@@ -265,7 +265,7 @@ describe('a loan', () => {
     assert.deepEqual(assignedIn(['a', 'b', 'c'].flatMap((peer) => stop(state, peer))), { b: [0] });
   });
 
-  test('is returned by another member if a model arrives with another checksum', () => {
+  test('asks another replica if the returned model has the wrong checksum', () => {
     const state = lent(['a', 'b'], { checkpointEverySteps: 2 });
     train(state, 4);
     const effects = giveBack(state, 'a', { checksum: 99 });
@@ -273,7 +273,7 @@ describe('a loan', () => {
     assert.deepEqual([only(effects, 'take-back'), assignedIn(effects)], [[], { b: [0] }]);
   });
 
-  test('lets a recalled member complete its round, until another has stopped before that', () => {
+  test('lets a recalled worker finish its round, unless another has stopped earlier', () => {
     const state = lent(['a', 'b']);
     train(state, 3);
     assert.deepEqual(recalls(emit(state, { type: 'stop', reason: 'asked' })), ['a 7', 'b 7']);
@@ -283,7 +283,7 @@ describe('a loan', () => {
     assert.deepEqual(assignedIn(emit(state, { type: 'tick' }, 12_500)), { a: [0] });
   });
 
-  test('hands out no round before every member has the model, however long that takes', () => {
+  test('schedules no round until every worker has the model', () => {
     const state = create({ lending });
     for (const peer of ['a', 'b'])
       for (const event of [hello(peer), ready(state, peer)]) step(state, event, 0);
@@ -298,7 +298,7 @@ describe('a loan', () => {
     assert.ok(kinds(step(state, received(state, 'b', 3, { isWhole: true }), 300)).includes('feed'));
   });
 
-  test('names the address at which a member could not be reached', () => {
+  test('names the address at which a worker was unreachable', () => {
     const effects = stop(lent(['a', 'b']), 'a', {
       cause: 'absent',
       absent: ['b'],
@@ -320,7 +320,7 @@ describe('a loan', () => {
     ['sending', 4, 0],
     ['receiving', 0, 4],
   ] as const)
-    test(`counts the wait for a link that is slow in ${direction} for its worker alone`, () => {
+    test(`attributes a link that is slow in ${direction} only to its own worker`, () => {
       const state = lent(['a', 'b', 'c']);
       report(state, 'a', { compute: 1, waitedSeconds: [0, 0, fromC] });
       report(state, 'b', { compute: 2, waitedSeconds: [0, 0, fromC] });
@@ -331,7 +331,7 @@ describe('a loan', () => {
       );
     });
 
-  test('leaves a round that is not finite to the star', () => {
+  test('hands a non-finite round back to the parameter server', () => {
     const state = lent(['a']);
     train(state, 2);
     stop(state, 'a', { cause: 'not-finite' });
@@ -342,7 +342,7 @@ describe('a loan', () => {
     );
   });
 
-  test('that fails again and again gives way to the star, for longer each time', () => {
+  test('falls back to the parameter server after repeated failures, for longer each time', () => {
     const state = lent(['a'], { totalSteps: 1000 });
     const pauses: number[] = [];
     for (let failure = 0; failure < 4; failure += 1) {
@@ -354,7 +354,7 @@ describe('a loan', () => {
     assert.deepEqual(pauses, [0, 1000, 2000, 4000]);
   });
 
-  test('gives way to the star among workers that cannot reach each other, although each can train alone', () => {
+  test('falls back to the parameter server if workers cannot reach each other', () => {
     const state = lent(['a', 'b']);
     assert.deepEqual(kinds(stop(state, 'a', { cause: 'absent', absent: ['b'] })).slice(0, 3), [
       'recall',
@@ -376,7 +376,7 @@ describe('a loan', () => {
     assert.ok(kinds(stop(state, 'a', { cause: 'absent', absent: ['b'] })).includes('mesh-paused'));
   });
 
-  test('is returned before a stop, or given up after --stop-timeout', () => {
+  test('returns the model before a stop, or gives up after --stop-timeout', () => {
     const state = lent(['a']);
     const frozen = lent(['a']);
     for (const each of [state, frozen]) {
@@ -392,7 +392,7 @@ describe('a loan', () => {
     assert.deepEqual([state.stage, frozen.stage, frozen.nowMs], ['ended', 'ended', 25_000]);
   });
 
-  test('goes on without a member that holds the others up for seconds', () => {
+  test('continues without a worker that delays the others for seconds', () => {
     const state = lent(['a', 'b']);
     while (state.loan!.stage !== 'complete') {
       report(state, 'a');
@@ -402,7 +402,7 @@ describe('a loan', () => {
   });
 });
 
-test('the default takes replicas on GPUs, between hosts and for one quick worker, and says why', () => {
+test('the default topology uses replicas on GPUs, across hosts and for one fast worker', () => {
   const onGpu = { isNormInBlocks: true, hasDeviceReplica: true };
   const choiceOf = (
     peers: string[],

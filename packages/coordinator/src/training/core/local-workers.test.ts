@@ -19,7 +19,7 @@ describe('a run with local workers', () => {
     return state;
   }
 
-  test('refuses a stray worker with other bits, although it came first', () => {
+  test('refuses an outside worker with different numerics, even if it came first', () => {
     const state = afterLocalWorker();
     const effects = step(state, ready(state, 'stray', { fingerprint: 'other' }), 0);
     assert.deepEqual(
@@ -29,7 +29,7 @@ describe('a run with local workers', () => {
     assert.equal(state.fingerprint, 'f');
   });
 
-  test('admits a further worker with the same bits', () => {
+  test('admits an outside worker with the same numerics', () => {
     const state = afterLocalWorker();
     give(state, ready(state, 'stray'));
     assert.equal(state.stage, 'training');
@@ -42,7 +42,7 @@ describe('a run with local workers', () => {
     assert.deepEqual([...state.workers.keys()], ['own']);
   });
 
-  test('fails with their error instead of training on a stray worker', () => {
+  test("fails with the local workers' error instead of training on an outside worker", () => {
     const state = create({ hasLocalWorkers: true });
     give(state, hello('stray'));
     const failure = { code: 'gpu-unavailable', reason: 'The GPU is full.' } as const;

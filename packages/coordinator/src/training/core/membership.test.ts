@@ -1,75 +1,79 @@
 /** Set up a state, give it one event, look at the effects. No sockets, no clocks. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { step } from './step.ts';
 import { create, hello, join, kinds, ready, refusals } from './testing.ts';
 
-test('refuses different manifests, and different bits unless they are allowed', () => {
-  const state = create();
-  join(state, 'a');
-  step(state, hello('b'), 0);
-  assert.match(
-    JSON.stringify(step(state, ready(state, 'b', { manifestKey: 'other' }), 0)),
-    /recipe-mismatch/,
-  );
-  step(state, hello('c'), 0);
-  assert.match(
-    JSON.stringify(step(state, ready(state, 'c', { fingerprint: 'other' }), 0)),
-    /numerics-mismatch.*--allow-mixed-numerics/,
-  );
-  const lenient = create({ allowMixedNumerics: true });
-  join(lenient, 'a');
-  step(lenient, hello('c'), 0);
-  assert.equal(
-    kinds(step(lenient, ready(lenient, 'c', { fingerprint: 'other' }), 0))[1],
-    'worker-joined',
-  );
-});
-
-test('a newer worker of the same name replaces the older one', () => {
-  const state = create();
-  join(state, 'a1');
-  const effects = step(state, hello('a2', 'a1'), 0);
-  assert.deepEqual(kinds(effects), ['refuse', 'worker-refused', 'worker-left', 'welcome']);
-});
-
-test('of two lives of one name on one host the newer stays, in whatever order their HELLOs are read', () => {
-  const refusedOf = (first: object, second: object): string[] => {
+describe('worker admission', () => {
+  test('refuses different parameter manifests, and different numerics unless allowed', () => {
     const state = create();
-    step(state, { ...hello('first', 'a'), ...first }, 0);
-    const effects = step(state, { ...hello('second', 'a'), ...second }, 0);
-    assert.equal(state.workers.size, 1);
-    return refusals(effects).map(({ peer }) => peer);
-  };
-  assert.deepEqual(refusedOf({ startedMs: 1 }, { startedMs: 2 }), ['first']);
-  assert.deepEqual(refusedOf({ startedMs: 2 }, { startedMs: 1 }), ['second']);
-  // Two hosts' clocks cannot be compared; an older worker does not say.
-  assert.deepEqual(refusedOf({ startedMs: 2 }, { startedMs: 1, host: 'other' }), ['first']);
-  assert.deepEqual(refusedOf({ startedMs: 2 }, {}), ['first']);
-});
-
-test('records the options in a remark and in a refusal as data', () => {
-  const state = create();
-  const recordedParts = (peer: string, facts: Parameters<typeof ready>[2]) => {
-    step(state, hello(peer), 0);
-    return step(state, ready(state, peer, facts), 0).flatMap((effect) =>
-      effect.do === 'record' ? (effect.parts ?? []).filter((part) => typeof part !== 'string') : [],
+    join(state, 'a');
+    step(state, hello('b'), 0);
+    assert.match(
+      JSON.stringify(step(state, ready(state, 'b', { manifestKey: 'other' }), 0)),
+      /recipe-mismatch/,
     );
-  };
-  const parts = [{ options: { precision: 'half' } }];
-  assert.deepEqual(recordedParts('a', { remark: '--precision half', parts }), parts);
-  assert.deepEqual(recordedParts('b', { fingerprint: 'other' }), [
-    { option: 'allowMixedNumerics' },
-  ]);
-});
-
-test('passes on once what workers remark about the recipe', () => {
-  const state = create();
-  const remarks = ['a', 'b'].flatMap((peer) => {
-    step(state, hello(peer), 0);
-    return kinds(step(state, ready(state, peer, { remark: 'It depends on --shards.' }), 0)).filter(
-      (kind) => kind === 'recipe-remark',
+    step(state, hello('c'), 0);
+    assert.match(
+      JSON.stringify(step(state, ready(state, 'c', { fingerprint: 'other' }), 0)),
+      /numerics-mismatch.*--allow-mixed-numerics/,
+    );
+    const lenient = create({ allowMixedNumerics: true });
+    join(lenient, 'a');
+    step(lenient, hello('c'), 0);
+    assert.equal(
+      kinds(step(lenient, ready(lenient, 'c', { fingerprint: 'other' }), 0))[1],
+      'worker-joined',
     );
   });
-  assert.deepEqual(remarks, ['recipe-remark']);
+
+  test('a newer worker of the same name replaces the older one', () => {
+    const state = create();
+    join(state, 'a1');
+    const effects = step(state, hello('a2', 'a1'), 0);
+    assert.deepEqual(kinds(effects), ['refuse', 'worker-refused', 'worker-left', 'welcome']);
+  });
+
+  test('keeps the newer of two same-named processes on a host, in any arrival order', () => {
+    const refusedOf = (first: object, second: object): string[] => {
+      const state = create();
+      step(state, { ...hello('first', 'a'), ...first }, 0);
+      const effects = step(state, { ...hello('second', 'a'), ...second }, 0);
+      assert.equal(state.workers.size, 1);
+      return refusals(effects).map(({ peer }) => peer);
+    };
+    assert.deepEqual(refusedOf({ startedMs: 1 }, { startedMs: 2 }), ['first']);
+    assert.deepEqual(refusedOf({ startedMs: 2 }, { startedMs: 1 }), ['second']);
+    // Two hosts' clocks cannot be compared; an older worker does not say.
+    assert.deepEqual(refusedOf({ startedMs: 2 }, { startedMs: 1, host: 'other' }), ['first']);
+    assert.deepEqual(refusedOf({ startedMs: 2 }, {}), ['first']);
+  });
+
+  test('records the options named in warnings and refusals as structured data', () => {
+    const state = create();
+    const recordedParts = (peer: string, facts: Parameters<typeof ready>[2]) => {
+      step(state, hello(peer), 0);
+      return step(state, ready(state, peer, facts), 0).flatMap((effect) =>
+        effect.do === 'record'
+          ? (effect.parts ?? []).filter((part) => typeof part !== 'string')
+          : [],
+      );
+    };
+    const parts = [{ options: { precision: 'half' } }];
+    assert.deepEqual(recordedParts('a', { remark: '--precision half', parts }), parts);
+    assert.deepEqual(recordedParts('b', { fingerprint: 'other' }), [
+      { option: 'allowMixedNumerics' },
+    ]);
+  });
+
+  test("reports the workers' warnings about the recipe only once", () => {
+    const state = create();
+    const remarks = ['a', 'b'].flatMap((peer) => {
+      step(state, hello(peer), 0);
+      return kinds(
+        step(state, ready(state, peer, { remark: 'It depends on --shards.' }), 0),
+      ).filter((kind) => kind === 'recipe-remark');
+    });
+    assert.deepEqual(remarks, ['recipe-remark']);
+  });
 });

@@ -11,8 +11,8 @@ function learnAll(pace: Pace, worker: WorkerPace, times: readonly number[], coun
   for (const msPerShard of times) learn(pace, worker, { kind: 0, msPerShard, counts });
 }
 
-describe('pace', () => {
-  test('what is usual, and how far times are from it, are medians of the last 64 answers', () => {
+describe('adaptive straggler timeout', () => {
+  test('uses the median and median deviation of the last 64 answers', () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 4, maxLength: 200 }),
@@ -31,7 +31,7 @@ describe('pace', () => {
     );
   });
 
-  test('nothing is late before a few answers have shown what is usual, for each kind of work apart', () => {
+  test('flags nothing until a few answers of that kind of work are known', () => {
     const pace: Pace = new Map();
     learnAll(pace, fresh(), [100, 100, 100]);
     assert.equal(lateAfterMs(pace, 0, 1), undefined);
@@ -41,7 +41,7 @@ describe('pace', () => {
     assert.equal(lateAfterMs(pace, 1, 1), undefined);
   });
 
-  test('where times vary, more is waited for; where they are tiny, never less than the floor', () => {
+  test('rises when latency varies, and never falls below its floor', () => {
     const pace: Pace = new Map();
     learnAll(pace, fresh(), [60, 80, 100, 120, 140]);
     assert.equal(lateAfterMs(pace, 0, 1), 100 + 6 * 20);
@@ -50,7 +50,7 @@ describe('pace', () => {
     assert.equal(lateAfterMs(quick, 0, 1), 50);
   });
 
-  test('answers that came too late do not make lateness usual', () => {
+  test('is not raised by late answers', () => {
     const pace: Pace = new Map();
     learnAll(pace, fresh(), [100, 100, 100, 100]);
     learnAll(
@@ -62,7 +62,7 @@ describe('pace', () => {
     assert.equal(lateAfterMs(pace, 0, 1), 200);
   });
 
-  test('a worker is known as slow after a few answers, and as fast again after a few more', () => {
+  test('marks a worker slow after a few answers, and fast again after a few more', () => {
     const pace: Pace = new Map();
     learnAll(
       pace,
@@ -85,7 +85,7 @@ describe('pace', () => {
     assert.equal(worker.measured, 1);
   });
 
-  test('one that pauses now and then is not slow', () => {
+  test('does not mark a worker slow for occasional pauses', () => {
     const pace: Pace = new Map();
     learnAll(pace, fresh(), [10, 10, 10, 10]);
     const worker = fresh();
@@ -96,7 +96,7 @@ describe('pace', () => {
     assert.equal(worker.measured, 1);
   });
 
-  test('what is kept is bounded', () => {
+  test('keeps a bounded history', () => {
     const pace: Pace = new Map();
     const worker = fresh();
     learnAll(

@@ -3,7 +3,7 @@
  * given.
  */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import { dataInputsOf, type Recipe, type RunSettings } from '@lockstep/shared';
 import { createIdStream, createSampleReader, fileDataset, residentFile } from '@lockstep/data';
 import { advance, type Cursor, startOfRun } from '../core/cursor.ts';
@@ -73,109 +73,111 @@ function readAhead(settle: 'later' | 'at once', planned = plan) {
   return { batches, reads };
 }
 
-test('every batch equals what data in memory gives, for any rows, over epochs and phases that read different fields', async () => {
-  const { batches, reads } = readAhead('at once');
-  let cursor: Cursor = startOfRun;
-  for (let round = 0; round < 40; round += 1) {
-    await batches.until(cursor);
-    for (const ranges of [
-      [{ start: 0, end: 4 }],
-      [{ start: 2, end: 3 }],
-      [
-        { start: 0, end: 1 },
-        { start: 3, end: 4 },
-      ],
-    ]) {
-      const own = batches.at(cursor)?.gather(ranges, new Uint8Array(batches.bytes));
-      assert.deepEqual(own, resident.at(cursor)?.gather(ranges, new Uint8Array(resident.bytes)));
-      assert.equal(own === undefined, cursor.phase === 1);
+describe('batch prefetching', () => {
+  test('yields the same batches as in-memory data, across epochs and phases', async () => {
+    const { batches, reads } = readAhead('at once');
+    let cursor: Cursor = startOfRun;
+    for (let round = 0; round < 40; round += 1) {
+      await batches.until(cursor);
+      for (const ranges of [
+        [{ start: 0, end: 4 }],
+        [{ start: 2, end: 3 }],
+        [
+          { start: 0, end: 1 },
+          { start: 3, end: 4 },
+        ],
+      ]) {
+        const own = batches.at(cursor)?.gather(ranges, new Uint8Array(batches.bytes));
+        assert.deepEqual(own, resident.at(cursor)?.gather(ranges, new Uint8Array(resident.bytes)));
+        assert.equal(own === undefined, cursor.phase === 1);
+      }
+      cursor = advance(plan, cursor);
     }
-    cursor = advance(plan, cursor);
-  }
-  const positions = reads.map(({ position }) => position);
-  assert.deepEqual(positions, [...new Set(positions)], 'no batch was read twice');
-});
+    const positions = reads.map(({ position }) => position);
+    assert.deepEqual(positions, [...new Set(positions)], 'no batch was read twice');
+  });
 
-test('a phase that shares a batch gets its own fields of the same samples', async () => {
-  const phases = plan.phases.map((phase, index) =>
-    index === 2 ? { ...phase, every: 2, sameBatch: true } : phase,
-  );
-  const sharing = { ...plan, phases };
-  const { batches } = readAhead('at once', sharing);
-  const rows = [{ start: 0, end: 4 }];
-  for (let cursor = startOfRun; cursor.step < 8; cursor = advance(sharing, cursor)) {
-    await batches.until(cursor);
-    const ofStep = { ...cursor, samplePosition: 4 * cursor.step };
+  test('a phase that shares a batch gets its own fields of the same samples', async () => {
+    const phases = plan.phases.map((phase, index) =>
+      index === 2 ? { ...phase, every: 2, sameBatch: true } : phase,
+    );
+    const sharing = { ...plan, phases };
+    const { batches } = readAhead('at once', sharing);
+    const rows = [{ start: 0, end: 4 }];
+    for (let cursor = startOfRun; cursor.step < 8; cursor = advance(sharing, cursor)) {
+      await batches.until(cursor);
+      const ofStep = { ...cursor, samplePosition: 4 * cursor.step };
+      assert.deepEqual(
+        batches.at(cursor)?.gather(rows, new Uint8Array(batches.bytes)),
+        resident.at(ofStep)?.gather(rows, new Uint8Array(resident.bytes)),
+      );
+    }
+  });
+
+  test('fills all prefetch slots, and a round waits only for its own batch', async () => {
+    const { batches, reads } = readAhead('later');
+    const first = batches.until(startOfRun)!;
     assert.deepEqual(
-      batches.at(cursor)?.gather(rows, new Uint8Array(batches.bytes)),
-      resident.at(ofStep)?.gather(rows, new Uint8Array(resident.bytes)),
+      reads.map(({ position }) => position),
+      [0, 4, 8],
     );
-  }
-});
+    assert.throws(() => batches.at(startOfRun), /has not been read/);
+    reads[0]!.finish();
+    await first;
+    assert.ok(batches.at(startOfRun));
+    // Reads no data, so it waits for nothing; nothing more is read, since the batch before may still
+    // be asked for.
+    const second = advance(plan, startOfRun);
+    assert.equal(batches.until(second), undefined);
+    assert.equal(reads.length, 4);
+    const third = advance(plan, advance(plan, second));
+    let there = false;
+    const waiting = batches.until(third)!.then(() => (there = true));
+    assert.equal(there, false);
+    reads[1]!.finish();
+    await waiting;
+    assert.ok(batches.at(third));
+  });
 
-test('as many batches as there are slots are read ahead; a round waits for its own alone', async () => {
-  const { batches, reads } = readAhead('later');
-  const first = batches.until(startOfRun)!;
-  assert.deepEqual(
-    reads.map(({ position }) => position),
-    [0, 4, 8],
-  );
-  assert.throws(() => batches.at(startOfRun), /has not been read/);
-  reads[0]!.finish();
-  await first;
-  assert.ok(batches.at(startOfRun));
-  // Reads no data, so it waits for nothing; nothing more is read, since the batch before may still
-  // be asked for.
-  const second = advance(plan, startOfRun);
-  assert.equal(batches.until(second), undefined);
-  assert.equal(reads.length, 4);
-  const third = advance(plan, advance(plan, second));
-  let there = false;
-  const waiting = batches.until(third)!.then(() => (there = true));
-  assert.equal(there, false);
-  reads[1]!.finish();
-  await waiting;
-  assert.ok(batches.at(third));
-});
-
-test('a batch that cannot be read rejects the wait for it, and nothing before', async () => {
-  const memories = Array.from({ length: slotCount }, () => new Uint8Array(resident.bytes));
-  const batches = createReadAhead(inputs, plan, memories, (_, position) =>
-    position === 4 ? Promise.reject(new Error('unreadable')) : Promise.resolve(),
-  );
-  await batches.until(startOfRun);
-  const next = advance(plan, startOfRun);
-  assert.equal(batches.until(next), undefined);
-  await assert.rejects(batches.until(advance(plan, advance(plan, next)))!, /unreadable/);
-});
-
-test('data in memory gets the random number of each row, as the thread and workers give it', () => {
-  const delivered: number[] = [];
-  const watched = {
-    ...dataset,
-    read: (...all: Parameters<typeof dataset.read>) => void delivered.push(...all[3]!),
-  };
-  const batch = createResidentBatches([inputs[2]!], watched, plan.run).at({
-    ...startOfRun,
-    samplePosition: 8,
-  })!;
-  batch.gather([{ start: 1, end: 3 }], new Uint8Array(resident.bytes));
-  assert.deepEqual(delivered, [
-    ...createIdStream(plan.run.seed, count).randomAt(8, plan.run.batchSize).subarray(1, 3),
-  ]);
-});
-
-test('adjacent rows of a single field are sent without a copy, if they begin at a multiple of four bytes', () => {
-  const bytes = Uint8Array.from({ length: 24 }, (_, index) => index);
-  const batch = batchIn(bytes, [inputs[0]![0]!], 8);
-  const gathered = (...rows: number[]): [boolean, number[]] => {
-    const found = batch.gather(
-      rows.map((start) => ({ start, end: start + 1 })),
-      new Uint8Array(24),
+  test('a read error surfaces only when that batch is awaited', async () => {
+    const memories = Array.from({ length: slotCount }, () => new Uint8Array(resident.bytes));
+    const batches = createReadAhead(inputs, plan, memories, (_, position) =>
+      position === 4 ? Promise.reject(new Error('unreadable')) : Promise.resolve(),
     );
-    return [found.buffer === bytes.buffer, [...found]];
-  };
-  assert.deepEqual(gathered(4, 5), [true, [12, 13, 14, 15, 16, 17]]);
-  assert.deepEqual(gathered(1, 2), [false, [3, 4, 5, 6, 7, 8]]);
-  assert.deepEqual(gathered(4, 6), [false, [12, 13, 14, 18, 19, 20]]);
+    await batches.until(startOfRun);
+    const next = advance(plan, startOfRun);
+    assert.equal(batches.until(next), undefined);
+    await assert.rejects(batches.until(advance(plan, advance(plan, next)))!, /unreadable/);
+  });
+
+  test('in-memory data gets the same per-row random numbers as prefetched data', () => {
+    const delivered: number[] = [];
+    const watched = {
+      ...dataset,
+      read: (...all: Parameters<typeof dataset.read>) => void delivered.push(...all[3]!),
+    };
+    const batch = createResidentBatches([inputs[2]!], watched, plan.run).at({
+      ...startOfRun,
+      samplePosition: 8,
+    })!;
+    batch.gather([{ start: 1, end: 3 }], new Uint8Array(resident.bytes));
+    assert.deepEqual(delivered, [
+      ...createIdStream(plan.run.seed, count).randomAt(8, plan.run.batchSize).subarray(1, 3),
+    ]);
+  });
+
+  test('sends adjacent aligned rows of a single field without copying', () => {
+    const bytes = Uint8Array.from({ length: 24 }, (_, index) => index);
+    const batch = batchIn(bytes, [inputs[0]![0]!], 8);
+    const gathered = (...rows: number[]): [boolean, number[]] => {
+      const found = batch.gather(
+        rows.map((start) => ({ start, end: start + 1 })),
+        new Uint8Array(24),
+      );
+      return [found.buffer === bytes.buffer, [...found]];
+    };
+    assert.deepEqual(gathered(4, 5), [true, [12, 13, 14, 15, 16, 17]]);
+    assert.deepEqual(gathered(1, 2), [false, [3, 4, 5, 6, 7, 8]]);
+    assert.deepEqual(gathered(4, 6), [false, [12, 13, 14, 18, 19, 20]]);
+  });
 });

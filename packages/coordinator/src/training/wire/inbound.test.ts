@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { describe, test } from 'node:test';
 import {
   atOnce,
   type Carrier,
@@ -76,92 +76,94 @@ function segmentOf(fetch: Fetch, frames: readonly Uint8Array[]): [Message, Frame
   return [{ type: 'segment', ...itsFence, workId, flat, start }, [frame]];
 }
 
-test('an answer that does not count is dropped, not refused, although its memory holds something else by now', () => {
-  const { state, hear } = begin(1, { unpack: () => ready(undefined) } as unknown as Carrier);
-  const { id } = state.workers.get('a')!.work!;
-  const late = hear(answerOf(state, { workId: id + 1, payload: { carrier: 'shm', slots: [] } }))!;
-  assert.deepEqual([late.type, 'payload' in late && late.payload], ['result', []]);
-  assert.equal(
-    hear(answerOf(state, { workId: id, payload: { carrier: 'shm', slots: [] } }))!.type,
-    'malformed',
-  );
-});
-
-test('a long answer is read in parts, into the memory that is provided', () => {
-  const flat = new Float32Array(partLength + 1).fill(1.5);
-  const { state, expected } = begin(flat.length);
-  const { payload, frames } = pack(flat);
-  const memory = new Float32Array(flat.length);
-  const reading = eventOf('a', cut(encode(answerOf(state, { payload }), frames)), {
-    ...expected,
-    trainer: { ...expected.trainer, allocate: () => memory },
+describe('receiving worker results', () => {
+  test('drops a stale result without penalty, even if its memory was reused', () => {
+    const { state, hear } = begin(1, { unpack: () => ready(undefined) } as unknown as Carrier);
+    const { id } = state.workers.get('a')!.work!;
+    const late = hear(answerOf(state, { workId: id + 1, payload: { carrier: 'shm', slots: [] } }))!;
+    assert.deepEqual([late.type, 'payload' in late && late.payload], ['result', []]);
+    assert.equal(
+      hear(answerOf(state, { workId: id, payload: { carrier: 'shm', slots: [] } }))!.type,
+      'malformed',
+    );
   });
-  assert.equal(reading.next().done, false);
-  const event = reading.next().value as Extract<Event, { type: 'result' }>;
-  assert.equal((event.payload as Float32Array[])[0], memory);
-  assert.deepEqual(memory, flat);
-});
 
-test('what a worker holds is fetched, a bounded part at a time, and arrives with its bits although messages come twice', () => {
-  fc.assert(
-    fc.property(
-      fc.uint32Array({ minLength: 1, maxLength: 60 }),
-      fc.nat(),
-      fc.nat({ max: 3 }),
-      (words, part, repeated) => {
-        const rounded = {
-          format: repeated % 2 === 0 ? 'bf16' : 'int8',
-          count: part % (words.length + 1),
-        } as const;
-        const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
-        atOnce(roundFlat(flat, rounded));
-        const { state, asked, released, hear } = begin(flat.length);
-        const { payload, frames } = pack(flat, rounded);
-        const answer = answerOf(state, { payload: { ...payload, isHeld: true } });
-        assert.deepEqual([hear(answer), hear(answer)], [undefined, undefined]);
-        let event: Event | undefined;
-        for (let answered = 0; answered < asked.length; answered += 1) {
-          assert.ok(asked.length - answered <= 8);
-          const send = () => hear(...segmentOf(asked[answered]!, frames));
-          assert.equal(event, undefined);
-          event = send();
-          if (answered % 4 === repeated) assert.equal(send(), undefined);
-        }
-        assert.ok(event?.type === 'result');
-        const [arrived] = event.payload as Float32Array[];
-        assert.deepEqual(
-          new Uint32Array(arrived!.buffer, arrived!.byteOffset, arrived!.length),
-          words,
-        );
-        assert.deepEqual(released, []);
-      },
-    ),
-  );
-});
+  test('reads a long result in chunks into the provided buffer', () => {
+    const flat = new Float32Array(partLength + 1).fill(1.5);
+    const { state, expected } = begin(flat.length);
+    const { payload, frames } = pack(flat);
+    const memory = new Float32Array(flat.length);
+    const reading = eventOf('a', cut(encode(answerOf(state, { payload }), frames)), {
+      ...expected,
+      trainer: { ...expected.trainer, allocate: () => memory },
+    });
+    assert.equal(reading.next().done, false);
+    const event = reading.next().value as Extract<Event, { type: 'result' }>;
+    assert.equal((event.payload as Float32Array[])[0], memory);
+    assert.deepEqual(memory, flat);
+  });
 
-test('memory for an answer that is damaged, is not wanted any more or never arrives is given back; other bytes than were asked for are refused', () => {
-  const flat = Float32Array.of(1, 2, 3);
-  const { payload, frames } = pack(flat);
-  const held = { payload: { ...payload, isHeld: true } };
+  test('fetches a held result in bounded chunks, intact despite duplicate messages', () => {
+    fc.assert(
+      fc.property(
+        fc.uint32Array({ minLength: 1, maxLength: 60 }),
+        fc.nat(),
+        fc.nat({ max: 3 }),
+        (words, part, repeated) => {
+          const rounded = {
+            format: repeated % 2 === 0 ? 'bf16' : 'int8',
+            count: part % (words.length + 1),
+          } as const;
+          const flat = new Float32Array(words.buffer, words.byteOffset, words.length);
+          atOnce(roundFlat(flat, rounded));
+          const { state, asked, released, hear } = begin(flat.length);
+          const { payload, frames } = pack(flat, rounded);
+          const answer = answerOf(state, { payload: { ...payload, isHeld: true } });
+          assert.deepEqual([hear(answer), hear(answer)], [undefined, undefined]);
+          let event: Event | undefined;
+          for (let answered = 0; answered < asked.length; answered += 1) {
+            assert.ok(asked.length - answered <= 8);
+            const send = () => hear(...segmentOf(asked[answered]!, frames));
+            assert.equal(event, undefined);
+            event = send();
+            if (answered % 4 === repeated) assert.equal(send(), undefined);
+          }
+          assert.ok(event?.type === 'result');
+          const [arrived] = event.payload as Float32Array[];
+          assert.deepEqual(
+            new Uint32Array(arrived!.buffer, arrived!.byteOffset, arrived!.length),
+            words,
+          );
+          assert.deepEqual(released, []);
+        },
+      ),
+    );
+  });
 
-  const damaged = begin(flat.length);
-  damaged.hear(answerOf(damaged.state, held));
-  const spoiled = Uint8Array.from(frames[0]!, (byte, index) => (index === 9 ? byte ^ 1 : byte));
-  const events = damaged.asked.map((fetch) => damaged.hear(...segmentOf(fetch, [spoiled])));
-  assert.deepEqual([events[0], events[1]?.type, damaged.released.length], [undefined, 'need', 1]);
+  test('releases the buffer of a corrupt or abandoned result, and rejects unrequested bytes', () => {
+    const flat = Float32Array.of(1, 2, 3);
+    const { payload, frames } = pack(flat);
+    const held = { payload: { ...payload, isHeld: true } };
 
-  const late = begin(flat.length);
-  late.hear(answerOf(late.state, held));
-  const [first, last] = late.asked.map((fetch) => segmentOf(fetch, frames));
-  assert.equal(late.hear(...first!), undefined);
-  // Somebody else has computed its shards.
-  late.state.workers.get('a')!.work!.shards = [];
-  assert.deepEqual([late.hear(...last!)?.type, late.released.length], ['result', 1]);
+    const damaged = begin(flat.length);
+    damaged.hear(answerOf(damaged.state, held));
+    const spoiled = Uint8Array.from(frames[0]!, (byte, index) => (index === 9 ? byte ^ 1 : byte));
+    const events = damaged.asked.map((fetch) => damaged.hear(...segmentOf(fetch, [spoiled])));
+    assert.deepEqual([events[0], events[1]?.type, damaged.released.length], [undefined, 'need', 1]);
 
-  const gone = begin(flat.length);
-  gone.hear(answerOf(gone.state, held));
-  assert.equal(gone.hear(...last!)?.type, 'malformed');
-  gone.expected.fetches.retain(new Map());
-  assert.equal(gone.released.length, 1);
-  assert.equal(gone.hear(...first!), undefined);
+    const late = begin(flat.length);
+    late.hear(answerOf(late.state, held));
+    const [first, last] = late.asked.map((fetch) => segmentOf(fetch, frames));
+    assert.equal(late.hear(...first!), undefined);
+    // Somebody else has computed its shards.
+    late.state.workers.get('a')!.work!.shards = [];
+    assert.deepEqual([late.hear(...last!)?.type, late.released.length], ['result', 1]);
+
+    const gone = begin(flat.length);
+    gone.hear(answerOf(gone.state, held));
+    assert.equal(gone.hear(...last!)?.type, 'malformed');
+    gone.expected.fetches.retain(new Map());
+    assert.equal(gone.released.length, 1);
+    assert.equal(gone.hear(...first!), undefined);
+  });
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import type { Recipe, Tf } from '@lockstep/shared';
 import { defineRecipe, LockstepError, msg, option } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
@@ -55,68 +55,6 @@ function withLoss(
   };
 }
 
-test('equal computations have equal fingerprints; a different loss, shard size or picture gives a different one', async () => {
-  const base = await fingerprintOf(regression);
-  assert.match(base, /^[0-9a-f]{64}$/);
-  assert.equal(await fingerprintOf(regression), base);
-  const others = [
-    await fingerprintOf(regression, 2),
-    await fingerprintOf(
-      withLoss((loss) => (context) => ({ loss: loss(context).loss.mul(1.0000002) })),
-    ),
-    await fingerprintOf(
-      withLoss((loss) => (context) => ({
-        ...loss(context),
-        metrics: { one: context.tf.scalar(1) },
-      })),
-    ),
-    await fingerprintOf({
-      ...regression,
-      generate: ({ networks, ...inputs }) =>
-        networks['line']!((inputs as unknown as { z: never }).z).neg(),
-    }),
-  ];
-  assert.equal(new Set([base, ...others]).size, 5);
-});
-
-test('a mode of computing has a fingerprint of its own, even where its bits are the same', async () => {
-  const marked: Backend = { ...cpu, mode: 'xla' };
-  assert.equal(
-    await fingerprintOf(regression, 4, marked),
-    await fingerprintOf(regression, 4, marked),
-  );
-  assert.notEqual(await fingerprintOf(regression, 4, marked), await fingerprintOf(regression));
-});
-
-test('every shard size of the run is covered', async () => {
-  // Six samples in four shards: sizes 2 and 1. A backend that is wrong only at size 1 must differ.
-  const erring: Backend = {
-    ...cpu,
-    compile: (eager) => (inputs) => {
-      const outputs = eager(inputs);
-      return inputs.inputs['z']!.shape[0] === 1
-        ? { ...outputs, gradient: outputs.gradient.mul(1.0000002) }
-        : outputs;
-    },
-  };
-  assert.notEqual(await fingerprintOf(regression, 4, erring), await fingerprintOf(regression));
-  assert.equal(await fingerprintOf(regression, 3, erring), await fingerprintOf(regression, 3));
-});
-
-test('weights that are set are not touched, and no tensor is left behind', async () => {
-  const compute = await create(regression);
-  const flat = Float32Array.from({ length: 20 }, (_, index) => index / 20);
-  compute.setWeights('line', 4, flat);
-  const job = { phase: 0, round: 1, shards: [2], samples: Uint8Array.from([1, 2, 3, 4]).fill(9) };
-  // Shard 2 has one sample.
-  const before = await compute.gradient(job);
-  const tensors = compute.tensorCount();
-  await compute.fingerprint();
-  assert.equal(compute.tensorCount(), tensors);
-  assert.equal(compute.version('line'), 4);
-  assert.deepEqual(await compute.gradient(job), before);
-});
-
 let calls = 0;
 const hidden: Record<string, { recipe: Recipe; names: RegExp }> = {
   'a loss that draws noise with TF.js': {
@@ -138,41 +76,105 @@ const hidden: Record<string, { recipe: Recipe; names: RegExp }> = {
   },
 };
 
-for (const [what, { recipe, names }] of Object.entries(hidden)) {
-  test(`refuses ${what}`, async () => {
-    await assert.rejects(fingerprintOf(recipe), (error) => {
-      assert.ok(error instanceof LockstepError);
-      assert.equal(error.code, 'numerics-mismatch');
-      assert.match(error.message, names);
-      return true;
-    });
+describe('numerics fingerprint', () => {
+  test('is equal for equal computations, and changes with loss, shard size or generated image', async () => {
+    const base = await fingerprintOf(regression);
+    assert.match(base, /^[0-9a-f]{64}$/);
+    assert.equal(await fingerprintOf(regression), base);
+    const others = [
+      await fingerprintOf(regression, 2),
+      await fingerprintOf(
+        withLoss((loss) => (context) => ({ loss: loss(context).loss.mul(1.0000002) })),
+      ),
+      await fingerprintOf(
+        withLoss((loss) => (context) => ({
+          ...loss(context),
+          metrics: { one: context.tf.scalar(1) },
+        })),
+      ),
+      await fingerprintOf({
+        ...regression,
+        generate: ({ networks, ...inputs }) =>
+          networks['line']!((inputs as unknown as { z: never }).z).neg(),
+      }),
+    ];
+    assert.equal(new Set([base, ...others]).size, 5);
   });
-}
 
-test('new runs generate two pictures for it, or a grid if the recipe needs that; stored runs keep their grid', async () => {
-  const countsWith = async (arithmetic: number, fewest = 1): Promise<number[]> => {
-    const counts = new Set<number>();
-    const generate: Recipe['generate'] = ({ z }) => {
-      assert.ok(z!.shape[0] >= fewest);
-      counts.add(z!.shape[0]);
-      return z!;
+  test('differs between execution modes, even with identical results', async () => {
+    const marked: Backend = { ...cpu, mode: 'xla' };
+    assert.equal(
+      await fingerprintOf(regression, 4, marked),
+      await fingerprintOf(regression, 4, marked),
+    );
+    assert.notEqual(await fingerprintOf(regression, 4, marked), await fingerprintOf(regression));
+  });
+
+  test('covers every shard size of the run', async () => {
+    // Six samples in four shards: sizes 2 and 1. A backend that is wrong only at size 1 must differ.
+    const erring: Backend = {
+      ...cpu,
+      compile: (eager) => (inputs) => {
+        const outputs = eager(inputs);
+        return inputs.inputs['z']!.shape[0] === 1
+          ? { ...outputs, gradient: outputs.gradient.mul(1.0000002) }
+          : outputs;
+      },
     };
-    const run = { seed: 3, batchSize: 6, shardCount: 2, arithmetic };
-    await (
-      await createCompute({ backend: cpu, recipe: { ...regression, generate }, run })
-    ).fingerprint();
-    return [...counts];
-  };
-  assert.deepEqual(
-    [await countsWith(5), await countsWith(5, 8), await countsWith(4)],
-    [[2], [64], [8, 64]],
-  );
-});
+    assert.notEqual(await fingerprintOf(regression, 4, erring), await fingerprintOf(regression));
+    assert.equal(await fingerprintOf(regression, 3, erring), await fingerprintOf(regression, 3));
+  });
 
-test("a backend's warning reaches READY with its options as data", async () => {
-  const warning = msg`Use ${option({ precision: 'half' })}.`;
-  const compute = await create(regression, 4, { ...cpu, warning });
-  const { remark, parts } = await describeNetworks(compute, regression.name);
-  assert.equal(remark, 'Use --precision half.');
-  assert.deepEqual(parts, ['Use ', { options: { precision: 'half' } }, '.']);
+  test('leaves the loaded weights untouched, and leaks no tensors', async () => {
+    const compute = await create(regression);
+    const flat = Float32Array.from({ length: 20 }, (_, index) => index / 20);
+    compute.setWeights('line', 4, flat);
+    const job = { phase: 0, round: 1, shards: [2], samples: Uint8Array.from([1, 2, 3, 4]).fill(9) };
+    // Shard 2 has one sample.
+    const before = await compute.gradient(job);
+    const tensors = compute.tensorCount();
+    await compute.fingerprint();
+    assert.equal(compute.tensorCount(), tensors);
+    assert.equal(compute.version('line'), 4);
+    assert.deepEqual(await compute.gradient(job), before);
+  });
+
+  for (const [what, { recipe, names }] of Object.entries(hidden)) {
+    test(`refuses ${what}`, async () => {
+      await assert.rejects(fingerprintOf(recipe), (error) => {
+        assert.ok(error instanceof LockstepError);
+        assert.equal(error.code, 'numerics-mismatch');
+        assert.match(error.message, names);
+        return true;
+      });
+    });
+  }
+
+  test('generates two images where possible, and a full grid for older runs', async () => {
+    const countsWith = async (arithmetic: number, fewest = 1): Promise<number[]> => {
+      const counts = new Set<number>();
+      const generate: Recipe['generate'] = ({ z }) => {
+        assert.ok(z!.shape[0] >= fewest);
+        counts.add(z!.shape[0]);
+        return z!;
+      };
+      const run = { seed: 3, batchSize: 6, shardCount: 2, arithmetic };
+      await (
+        await createCompute({ backend: cpu, recipe: { ...regression, generate }, run })
+      ).fingerprint();
+      return [...counts];
+    };
+    assert.deepEqual(
+      [await countsWith(5), await countsWith(5, 8), await countsWith(4)],
+      [[2], [64], [8, 64]],
+    );
+  });
+
+  test("passes a backend's warning to READY with its options as structured data", async () => {
+    const warning = msg`Use ${option({ precision: 'half' })}.`;
+    const compute = await create(regression, 4, { ...cpu, warning });
+    const { remark, parts } = await describeNetworks(compute, regression.name);
+    assert.equal(remark, 'Use --precision half.');
+    assert.deepEqual(parts, ['Use ', { options: { precision: 'half' } }, '.']);
+  });
 });

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { LockstepError } from '@lockstep/shared';
 import { findFittingShards } from './fitting-shards.ts';
 
-test('the advised shards fit if any do, and take at most four tries to find', () =>
+test('the search for a shard count that fits in memory takes at most four tries', () =>
   fc.assert(
     fc.asyncProperty(
       fc.integer({ min: 1, max: 9000 }),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import {
   defineRecipe,
   initialFlat,
@@ -68,53 +68,58 @@ async function ready(from: Recipe) {
   return { compute, weights };
 }
 
-test('features and probabilities of each picture are those of a matrix product, however many there are', async () => {
-  const { compute, weights } = await ready(recipe);
-  const count = 503;
-  const samples = Uint8Array.from({ length: count * 3 }, (_, index) => (index * 89) % 256);
-  const found = await compute.describe({ samples, count });
-  const tensors = compute.tensorCount();
-  assert.deepEqual(await compute.describe({ samples, count }), found, 'the same bits twice');
-  assert.equal(compute.tensorCount(), tensors);
-  assert.equal(found.length, count * 6);
-  const of = (name: string): number[] => {
-    const { offset, shape } = compute.manifests['net']!.parameters.find(
-      (parameter) => parameter.name === name,
-    )!;
-    return [...weights.subarray(offset, offset + shape.reduce((a, b) => a * b, 1))];
-  };
-  const dense = (input: readonly number[], layer: string): number[] => {
-    const kernel = of(`${layer}/kernel`);
-    const bias = of(`${layer}/bias`);
-    return bias.map((start, unit) =>
-      input.reduce((sum, value, index) => sum + value * kernel[index * bias.length + unit]!, start),
-    );
-  };
-  for (const row of [0, 249, 250, 499, 502]) {
-    const features = dense(
-      [...samples.subarray(row * 3, row * 3 + 3)].map((value) => value / 255),
-      'seen',
-    );
-    const logits = dense(features, 'logits');
-    const sum = logits.reduce((total, logit) => total + Math.exp(logit), 0);
-    for (const [index, value] of [
-      ...features,
-      ...logits.map((logit) => Math.exp(logit) / sum),
-    ].entries())
-      assert.ok(Math.abs(found[row * 6 + index]! - value) < 1e-5, `row ${row}, number ${index}`);
-  }
-  compute.dispose();
-});
+describe('image features for scoring', () => {
+  test('computes correct features and class probabilities for any number of images', async () => {
+    const { compute, weights } = await ready(recipe);
+    const count = 503;
+    const samples = Uint8Array.from({ length: count * 3 }, (_, index) => (index * 89) % 256);
+    const found = await compute.describe({ samples, count });
+    const tensors = compute.tensorCount();
+    assert.deepEqual(await compute.describe({ samples, count }), found, 'the same bits twice');
+    assert.equal(compute.tensorCount(), tensors);
+    assert.equal(found.length, count * 6);
+    const of = (name: string): number[] => {
+      const { offset, shape } = compute.manifests['net']!.parameters.find(
+        (parameter) => parameter.name === name,
+      )!;
+      return [...weights.subarray(offset, offset + shape.reduce((a, b) => a * b, 1))];
+    };
+    const dense = (input: readonly number[], layer: string): number[] => {
+      const kernel = of(`${layer}/kernel`);
+      const bias = of(`${layer}/bias`);
+      return bias.map((start, unit) =>
+        input.reduce(
+          (sum, value, index) => sum + value * kernel[index * bias.length + unit]!,
+          start,
+        ),
+      );
+    };
+    for (const row of [0, 249, 250, 499, 502]) {
+      const features = dense(
+        [...samples.subarray(row * 3, row * 3 + 3)].map((value) => value / 255),
+        'seen',
+      );
+      const logits = dense(features, 'logits');
+      const sum = logits.reduce((total, logit) => total + Math.exp(logit), 0);
+      for (const [index, value] of [
+        ...features,
+        ...logits.map((logit) => Math.exp(logit) / sum),
+      ].entries())
+        assert.ok(Math.abs(found[row * 6 + index]! - value) < 1e-5, `row ${row}, number ${index}`);
+    }
+    compute.dispose();
+  });
 
-test('what is not of the promised shape is refused', async () => {
-  const { compute } = await ready({ ...recipe, describe: { ...recipe.describe!, features: 3 } });
-  await assert.rejects(
-    compute.describe({ samples: new Uint8Array(6), count: 2 }),
-    (error) =>
-      error instanceof LockstepError &&
-      error.code === 'recipe-invalid' &&
-      error.message ===
-        "Recipe 'classes', describe: features must be float32 [2, 3], not float32 [2, 2].",
-  );
-  compute.dispose();
+  test('rejects outputs of the wrong shape', async () => {
+    const { compute } = await ready({ ...recipe, describe: { ...recipe.describe!, features: 3 } });
+    await assert.rejects(
+      compute.describe({ samples: new Uint8Array(6), count: 2 }),
+      (error) =>
+        error instanceof LockstepError &&
+        error.code === 'recipe-invalid' &&
+        error.message ===
+          "Recipe 'classes', describe: features must be float32 [2, 3], not float32 [2, 2].",
+    );
+    compute.dispose();
+  });
 });

@@ -1,6 +1,6 @@
 /** Each shard gets its own rows of every field, whichever shards a WORK has. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import { dataInputs, dataInputsOf, type Recipe, sampleBlocks, sampleBytes } from '@lockstep/shared';
 import { createDataRows, cutSamples } from './rows.ts';
 
@@ -34,29 +34,31 @@ function dataOf(phase: Recipe['phases'][number], shards: number[], samples: Uint
   return (shard: number) => dataRows(fieldsOf(shard));
 }
 
-test('rows of every field, for any shards', () => {
-  for (const shards of [[0, 1, 2], [1], [0, 2], [2]]) {
-    const rows = shards.flatMap((shard) =>
-      Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index),
-    );
-    const data = dataOf(all!, shards, samplesOf(rows));
-    for (const shard of shards) {
-      const own = Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index);
-      const { image, label, depth } = data(shard);
-      assert.deepEqual(image, Float32Array.from(own.flatMap((row) => [row, row + 1, row + 2])));
-      assert.deepEqual(
-        label,
-        Int32Array.from(own, (row) => -row),
+describe('data inputs of a phase', () => {
+  test('slices the rows of every field for any shards', () => {
+    for (const shards of [[0, 1, 2], [1], [0, 2], [2]]) {
+      const rows = shards.flatMap((shard) =>
+        Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index),
       );
-      assert.deepEqual(depth, Float32Array.from(own.flatMap((row) => [row / 2, row / 4])));
+      const data = dataOf(all!, shards, samplesOf(rows));
+      for (const shard of shards) {
+        const own = Array.from({ length: sizes[shard]! }, (_, index) => starts[shard]! + index);
+        const { image, label, depth } = data(shard);
+        assert.deepEqual(image, Float32Array.from(own.flatMap((row) => [row, row + 1, row + 2])));
+        assert.deepEqual(
+          label,
+          Int32Array.from(own, (row) => -row),
+        );
+        assert.deepEqual(depth, Float32Array.from(own.flatMap((row) => [row / 2, row / 4])));
+      }
     }
-  }
-});
+  });
 
-test('a phase that reads no data gets none, and samples of another length are a mistake', () => {
-  assert.deepEqual(dataOf(none!, [0], new Uint8Array(0))(0), {});
-  assert.throws(
-    () => dataOf(all!, [0], new Uint8Array(5)),
-    /5 bytes of samples for shards 0, which take 48/,
-  );
+  test('are empty for a phase without data, and reject a wrong sample length', () => {
+    assert.deepEqual(dataOf(none!, [0], new Uint8Array(0))(0), {});
+    assert.throws(
+      () => dataOf(all!, [0], new Uint8Array(5)),
+      /5 bytes of samples for shards 0, which take 48/,
+    );
+  });
 });

@@ -3,7 +3,7 @@ import test from 'node:test';
 import type { Recipe } from '@lockstep/shared';
 import { drawInputs } from './rows.ts';
 
-test('an input draws the same rows whichever other inputs are asked for, and however the batch is cut', () => {
+test("a random input's rows are independent of other inputs and of sharding", () => {
   const recipe = {
     inputs: {
       a: { shape: [2], distribution: 'uniform' },

@@ -21,7 +21,7 @@ const guided = defineRecipe({
   },
 });
 
-test('drawing again and again gives the bits of eager networks, also where a recipe needs their gradients', async () => {
+test('repeated generation is bit-identical to eager networks, even if it needs gradients', async () => {
   const backend = await loadWasm();
   const replaying = await ready({ recipe: guided, backend });
   const eager = await ready({ recipe: guided, backend: { ...backend, replay: undefined } });

@@ -1,6 +1,6 @@
 /** What a recipe or a backend does wrong, told by the names of the recipe and the phase. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import { LockstepError } from '@lockstep/shared';
 import type { Backend } from '@lockstep/tensorflow';
 import { createCompute } from '../compute.ts';
@@ -44,73 +44,80 @@ const losses: Record<string, { loss: (context: Context) => unknown; says: RegExp
   },
 };
 
-for (const [what, { loss, says }] of Object.entries(losses)) {
-  test(`refuses ${what} before training, and leaks nothing`, async () => {
-    const phases = [{ ...tiny.phases[1]!, loss: loss as unknown as Loss }];
-    const compute = await createCompute({
-      backend: cpu,
-      recipe: { ...tiny, phases },
-      run: { seed: 1, batchSize: 4, shardCount: 2 },
+describe('recipe errors on a worker', () => {
+  for (const [what, { loss, says }] of Object.entries(losses)) {
+    test(`refuses ${what} before training, and leaks nothing`, async () => {
+      const phases = [{ ...tiny.phases[1]!, loss: loss as unknown as Loss }];
+      const compute = await createCompute({
+        backend: cpu,
+        recipe: { ...tiny, phases },
+        run: { seed: 1, batchSize: 4, shardCount: 2 },
+      });
+      await assert.rejects(compute.fingerprint(), (error) => {
+        assert.ok(error instanceof LockstepError, String(error));
+        assert.equal(error.code, 'recipe-invalid');
+        assert.match(error.message, /^Recipe 'tiny', phase 'generator'/);
+        assert.match(error.message, says);
+        return true;
+      });
+      compute.dispose();
     });
-    await assert.rejects(compute.fingerprint(), (error) => {
-      assert.ok(error instanceof LockstepError, String(error));
-      assert.equal(error.code, 'recipe-invalid');
-      assert.match(error.message, /^Recipe 'tiny', phase 'generator'/);
-      assert.match(error.message, says);
-      return true;
+  }
+
+  test('rejects generated images of the wrong shape', async () => {
+    const compute = await ready({
+      recipe: {
+        ...tiny,
+        generate: ({ networks, ...rest }) =>
+          networks['generator']!((rest as unknown as Context).z).mean(0),
+      },
     });
-    compute.dispose();
+    await assert.rejects(
+      compute.generate({ count: 3 }),
+      /generate must return float32 images of shape \[3, 2, 2\], not float32 \[2, 2\]/,
+    );
   });
-}
 
-test('pictures of a wrong shape are refused', async () => {
-  const compute = await ready({
-    recipe: {
-      ...tiny,
-      generate: ({ networks, ...rest }) =>
-        networks['generator']!((rest as unknown as Context).z).mean(0),
-    },
+  test('a backend failure during training names the phase', async () => {
+    let broken = false;
+    const backend: Backend = {
+      ...cpu,
+      compile: (eager) => (inputs) => {
+        if (broken) throw new Error('out of memory');
+        return eager(inputs);
+      },
+    };
+    const compute = await ready({ backend });
+    await compute.fingerprint();
+    broken = true;
+    await assert.rejects(
+      compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() }),
+      (error) => {
+        assert.ok(error instanceof LockstepError);
+        assert.equal(error.code, 'compute-failed');
+        assert.match(error.message, /phase 'generator': out of memory/);
+        return true;
+      },
+    );
   });
-  await assert.rejects(
-    compute.generate({ count: 3 }),
-    /generate must return float32 images of shape \[3, 2, 2\], not float32 \[2, 2\]/,
-  );
-});
 
-test('a backend that fails while training says in which phase', async () => {
-  let broken = false;
-  const backend: Backend = {
-    ...cpu,
-    compile: (eager) => (inputs) => {
-      if (broken) throw new Error('out of memory');
-      return eager(inputs);
-    },
-  };
-  const compute = await ready({ backend });
-  await compute.fingerprint();
-  broken = true;
-  await assert.rejects(
-    compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() }),
-    (error) => {
-      assert.ok(error instanceof LockstepError);
-      assert.equal(error.code, 'compute-failed');
-      assert.match(error.message, /phase 'generator': out of memory/);
-      return true;
-    },
-  );
-});
-
-test('a loss that cannot be compiled is refused by the names of its recipe and phase', async () => {
-  const backend: Backend = {
-    ...cpu,
-    compile: () => () => {
-      throw new LockstepError('recipe-invalid', 'A loss reads a value.');
-    },
-  };
-  const compute = await ready({ backend });
-  const refused = compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() });
-  await assert.rejects(refused, {
-    code: 'recipe-invalid',
-    message: /^Recipe 'tiny', phase '\w+': A loss reads a value\.$/,
+  test('an uncompilable loss is rejected, naming its recipe and phase', async () => {
+    const backend: Backend = {
+      ...cpu,
+      compile: () => () => {
+        throw new LockstepError('recipe-invalid', 'A loss reads a value.');
+      },
+    };
+    const compute = await ready({ backend });
+    const refused = compute.gradient({
+      phase: 1,
+      round: 0,
+      shards: [0],
+      samples: new Uint8Array(),
+    });
+    await assert.rejects(refused, {
+      code: 'recipe-invalid',
+      message: /^Recipe 'tiny', phase '\w+': A loss reads a value\.$/,
+    });
   });
 });

@@ -1,6 +1,6 @@
 /** What models that were written for `model.fit` use: losses of layers, noise, ids as floats. */
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import {
   defineRecipe,
   initialFlat,
@@ -53,44 +53,6 @@ const samples = new Uint8Array(new Float32Array(12).fill(1).buffer);
 const answerOf = (compute: LocalCompute, round = 0, shards = [0]) =>
   compute.gradient({ phase: 0, round, shards, samples });
 
-test('a loss that a layer declares is part of the loss and its gradient, in new runs', async () => {
-  const gate: Layers = (tf) => {
-    class Gate extends tf.layers.Layer {
-      static readonly className = 'Gate';
-      override build(): void {
-        const gate = this.addWeight('gate', [3], 'float32', tf.initializers.ones());
-        this.addLoss(() => tf.sum(gate.read()));
-      }
-      override call(inputs: Tensor | Tensor[]): Tensor {
-        return tf.mul([inputs].flat()[0]!, this.weights[0]!.read());
-      }
-    }
-    return [new Gate({ name: 'gate' })];
-  };
-  const former = await answerOf(await computeOf(gate, 1, 6));
-  const now = await answerOf(await computeOf(gate));
-  assert.ok(Math.abs(now.outcomes[0]!.loss - former.outcomes[0]!.loss - 3) < 1e-5);
-  assert.ok(Math.abs(now.flats[0]![0]! - former.flats[0]![0]! - 1) < 1e-5);
-});
-
-test('batch normalization follows normalizesAsModelFit, and not isFromScript', async () => {
-  const recipe = recipeOf((tf) => [
-    tf.layers.dense({ name: 'first', units: 2 }),
-    tf.layers.batchNormalization({ name: 'frozen', trainable: false }),
-  ]);
-  const lossWith = async (fields: Partial<Recipe>): Promise<number> => {
-    const compute = await ready({ recipe: { ...recipe, ...fields }, batchSize: 4, shardCount: 1 });
-    const manifest = compute.manifests['net']!;
-    compute.setWeights('net', 1, initialFlat(manifest, 1, 0), initialFlat(manifest.state!, 1, 0));
-    return (await answerOf(compute)).outcomes[0]!.loss;
-  };
-  const withAverages = await lossWith({});
-  assert.ok(Math.abs(withAverages) > 0.01);
-  assert.equal(await lossWith({ isFromScript: true }), withAverages);
-  // The samples are equal, so the batch's statistics normalize them to zero.
-  assert.ok(Math.abs(await lossWith({ normalizesAsModelFit: true })) < 1e-5);
-});
-
 const sampling =
   (draw: (tf: Tf, x: Tensor) => Tensor): Layers =>
   (tf) => {
@@ -120,26 +82,71 @@ const noisy: Record<string, Layers> = {
   ),
 };
 
-for (const [name, layers] of Object.entries(noisy))
-  test(`${name}: the noise depends on the round and the position alone`, async () => {
-    const whole = await computeOf(layers);
-    const [first] = (await answerOf(whole)).flats;
-    assert.notDeepEqual((await answerOf(whole, 1)).flats[0], first);
-    assert.deepEqual((await answerOf(whole)).flats[0], first);
-    const halves = await computeOf(layers, 2);
-    const [cut] = (await answerOf(halves, 0, [0, 1])).flats;
-    await halves.fingerprint(({ reason }) => assert.fail(reason));
-    for (const [index, value] of cut!.entries()) assert.ok(Math.abs(value - first![index]!) < 1e-5);
-    const tensors = whole.tensorCount();
-    // It also evaluates twice, and throws if the results differ.
-    await whole.fingerprint();
-    assert.equal(whole.tensorCount(), tensors);
+describe('layers of a fit script', () => {
+  test("a layer's own loss counts in the loss and gradient, in new runs", async () => {
+    const gate: Layers = (tf) => {
+      class Gate extends tf.layers.Layer {
+        static readonly className = 'Gate';
+        override build(): void {
+          const gate = this.addWeight('gate', [3], 'float32', tf.initializers.ones());
+          this.addLoss(() => tf.sum(gate.read()));
+        }
+        override call(inputs: Tensor | Tensor[]): Tensor {
+          return tf.mul([inputs].flat()[0]!, this.weights[0]!.read());
+        }
+      }
+      return [new Gate({ name: 'gate' })];
+    };
+    const former = await answerOf(await computeOf(gate, 1, 6));
+    const now = await answerOf(await computeOf(gate));
+    assert.ok(Math.abs(now.outcomes[0]!.loss - former.outcomes[0]!.loss - 3) < 1e-5);
+    assert.ok(Math.abs(now.flats[0]![0]! - former.flats[0]![0]! - 1) < 1e-5);
   });
 
-test('an embedding that reads a float32 field has a fingerprint', async () => {
-  const compute = await computeOf((tf) => [
-    tf.layers.embedding({ name: 'words', inputDim: 2, outputDim: 2 }),
-    tf.layers.flatten(),
-  ]);
-  assert.match(await compute.fingerprint(), /^[0-9a-f]{64}$/);
+  test('batch normalization follows the normalizesAsModelFit setting, not isFromScript', async () => {
+    const recipe = recipeOf((tf) => [
+      tf.layers.dense({ name: 'first', units: 2 }),
+      tf.layers.batchNormalization({ name: 'frozen', trainable: false }),
+    ]);
+    const lossWith = async (fields: Partial<Recipe>): Promise<number> => {
+      const compute = await ready({
+        recipe: { ...recipe, ...fields },
+        batchSize: 4,
+        shardCount: 1,
+      });
+      const manifest = compute.manifests['net']!;
+      compute.setWeights('net', 1, initialFlat(manifest, 1, 0), initialFlat(manifest.state!, 1, 0));
+      return (await answerOf(compute)).outcomes[0]!.loss;
+    };
+    const withAverages = await lossWith({});
+    assert.ok(Math.abs(withAverages) > 0.01);
+    assert.equal(await lossWith({ isFromScript: true }), withAverages);
+    // The samples are equal, so the batch's statistics normalize them to zero.
+    assert.ok(Math.abs(await lossWith({ normalizesAsModelFit: true })) < 1e-5);
+  });
+
+  for (const [name, layers] of Object.entries(noisy))
+    test(`${name}: the noise depends on the round and the position alone`, async () => {
+      const whole = await computeOf(layers);
+      const [first] = (await answerOf(whole)).flats;
+      assert.notDeepEqual((await answerOf(whole, 1)).flats[0], first);
+      assert.deepEqual((await answerOf(whole)).flats[0], first);
+      const halves = await computeOf(layers, 2);
+      const [cut] = (await answerOf(halves, 0, [0, 1])).flats;
+      await halves.fingerprint(({ reason }) => assert.fail(reason));
+      for (const [index, value] of cut!.entries())
+        assert.ok(Math.abs(value - first![index]!) < 1e-5);
+      const tensors = whole.tensorCount();
+      // It also evaluates twice, and throws if the results differ.
+      await whole.fingerprint();
+      assert.equal(whole.tensorCount(), tensors);
+    });
+
+  test('an embedding on a float32 field can be fingerprinted', async () => {
+    const compute = await computeOf((tf) => [
+      tf.layers.embedding({ name: 'words', inputDim: 2, outputDim: 2 }),
+      tf.layers.flatten(),
+    ]);
+    assert.match(await compute.fingerprint(), /^[0-9a-f]{64}$/);
+  });
 });

@@ -3,7 +3,7 @@
  * counts.
  */
 import assert from 'node:assert/strict';
-import test from 'node:test';
+import { describe, test } from 'node:test';
 import {
   dataInputsOf,
   defineRecipe,
@@ -123,55 +123,6 @@ const dependent: Record<string, { loss: Loss; hasClasses?: false }> = {
   'the greatest of all': { loss: ({ tf, losses }) => ({ loss: tf.max(losses) }) },
 };
 
-for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
-  test(`warns of a loss over ${what}`, async () => {
-    for (const shardCount of [4, 16]) {
-      const [warning, ...others] = await warningsOf(recipeWith(loss, rest), 16, shardCount);
-      assert.match(
-        warning ?? '',
-        /^Recipe 'partial', phase 'classify': .* depend on --shards\. .*'weight'/,
-        `${shardCount} shards`,
-      );
-      assert.deepEqual(others, []);
-    }
-    assert.deepEqual(await warningsOf(recipeWith(loss, rest), 16, 1), []);
-  });
-}
-
-test('warns of a number less a column of predictions, also if the data is standardized and far from 0', async () => {
-  const column = {
-    shape: [],
-    dtype: 'float32',
-    standardize: true,
-    mean: 600,
-    deviation: 250,
-  } as const;
-  const recipe = defineRecipe({
-    name: 'prices',
-    batchSize: 16,
-    epochs: 1,
-    data: { price: column, area: column },
-    inputs: {},
-    networks: {
-      net: (tf) =>
-        tf.sequential({ layers: [tf.layers.dense({ name: 'price', units: 1, inputShape: [1] })] }),
-    },
-    phases: [
-      {
-        name: 'fit',
-        updates: 'net',
-        inputs: ['price', 'area'],
-        loss: ({ tf, networks, price, area }) => ({
-          loss: tf.mean(tf.square(tf.sub(price, networks.net(tf.reshape(area, [-1, 1]))))),
-        }),
-      },
-    ],
-    optimizers: { net: { kind: 'sgd', learningRate: 1 } },
-  });
-  const [warning] = await warningsOf(recipe);
-  assert.match(warning ?? '', /takes \[n\] from \[n, 1\]/);
-});
-
 const fine: Record<string, Recipe> = {
   'a mean over all': recipeWith(({ tf, losses }) => ({ loss: tf.mean(losses) })),
   'a mean behind batch normalization': recipeWith(({ tf, losses }) => ({ loss: tf.mean(losses) }), {
@@ -183,11 +134,6 @@ const fine: Record<string, Recipe> = {
   }),
 };
 
-test('is silent about means, with batch normalization and with a weight', async () => {
-  for (const [what, recipe] of Object.entries(fine))
-    assert.deepEqual(await warningsOf(recipe), [], what);
-});
-
 /** The answer for one shard of samples with these labels. */
 async function answerOf(recipe: Recipe, labels: readonly number[]): Promise<GradientAnswer> {
   const compute = await computeOf(recipe, labels.length, 1);
@@ -198,20 +144,78 @@ async function answerOf(recipe: Recipe, labels: readonly number[]): Promise<Grad
   return compute.gradient({ phase: 0, round: 0, shards: [0], samples });
 }
 
-test('a shard in which nothing counts adds nothing, whether the recipe tells a weight or not', async () => {
-  const some = recipeWith(over(({ tf, label }) => tf.less(label, 3)));
-  const { flats, outcomes } = await answerOf(some, [3, 9, 4]);
-  assert.deepEqual(outcomes, [{ shard: 0, loss: 0, metrics: {}, weight: 0 }]);
-  assert.ok(flats[0]!.every((value) => value === 0));
-  assert.equal((await answerOf(some, [3, 2])).outcomes[0]!.weight, undefined);
-});
+describe('check that losses are batch means', () => {
+  for (const [what, { loss, ...rest }] of Object.entries(dependent)) {
+    test(`warns of a loss over ${what}`, async () => {
+      for (const shardCount of [4, 16]) {
+        const [warning, ...others] = await warningsOf(recipeWith(loss, rest), 16, shardCount);
+        assert.match(
+          warning ?? '',
+          /^Recipe 'partial', phase 'classify': .* depend on --shards\. .*'weight'/,
+          `${shardCount} shards`,
+        );
+        assert.deepEqual(others, []);
+      }
+      assert.deepEqual(await warningsOf(recipeWith(loss, rest), 16, 1), []);
+    });
+  }
 
-test('a loss that is not a number for another reason stays so', async () => {
-  const broken = recipeWith(({ tf, losses, label }) => ({
-    loss: tf.mean(tf.add(losses, tf.log(tf.cast(tf.sub(5, label), 'float32')))),
-  }));
-  assert.ok(Number.isFinite((await answerOf(broken, [1, 2])).outcomes[0]!.loss));
-  assert.deepEqual((await answerOf(broken, [1, 8])).outcomes, [
-    { shard: 0, loss: NaN, metrics: {} },
-  ]);
+  test('warns of broadcasting [n] against [n, 1], also for standardized data', async () => {
+    const column = {
+      shape: [],
+      dtype: 'float32',
+      standardize: true,
+      mean: 600,
+      deviation: 250,
+    } as const;
+    const recipe = defineRecipe({
+      name: 'prices',
+      batchSize: 16,
+      epochs: 1,
+      data: { price: column, area: column },
+      inputs: {},
+      networks: {
+        net: (tf) =>
+          tf.sequential({
+            layers: [tf.layers.dense({ name: 'price', units: 1, inputShape: [1] })],
+          }),
+      },
+      phases: [
+        {
+          name: 'fit',
+          updates: 'net',
+          inputs: ['price', 'area'],
+          loss: ({ tf, networks, price, area }) => ({
+            loss: tf.mean(tf.square(tf.sub(price, networks.net(tf.reshape(area, [-1, 1]))))),
+          }),
+        },
+      ],
+      optimizers: { net: { kind: 'sgd', learningRate: 1 } },
+    });
+    const [warning] = await warningsOf(recipe);
+    assert.match(warning ?? '', /takes \[n\] from \[n, 1\]/);
+  });
+
+  test('accepts means, also with batch normalization or a weight', async () => {
+    for (const [what, recipe] of Object.entries(fine))
+      assert.deepEqual(await warningsOf(recipe), [], what);
+  });
+
+  test('a fully masked shard contributes nothing, with or without a declared weight', async () => {
+    const some = recipeWith(over(({ tf, label }) => tf.less(label, 3)));
+    const { flats, outcomes } = await answerOf(some, [3, 9, 4]);
+    assert.deepEqual(outcomes, [{ shard: 0, loss: 0, metrics: {}, weight: 0 }]);
+    assert.ok(flats[0]!.every((value) => value === 0));
+    assert.equal((await answerOf(some, [3, 2])).outcomes[0]!.weight, undefined);
+  });
+
+  test('a loss that is NaN for another reason stays NaN', async () => {
+    const broken = recipeWith(({ tf, losses, label }) => ({
+      loss: tf.mean(tf.add(losses, tf.log(tf.cast(tf.sub(5, label), 'float32')))),
+    }));
+    assert.ok(Number.isFinite((await answerOf(broken, [1, 2])).outcomes[0]!.loss));
+    assert.deepEqual((await answerOf(broken, [1, 8])).outcomes, [
+      { shard: 0, loss: NaN, metrics: {} },
+    ]);
+  });
 });

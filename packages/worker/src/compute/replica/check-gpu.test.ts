@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { atOnce, createOptimizer } from '@lockstep/shared';
 import { optimizersByKernel } from './check-gpu.ts';
 
-test('each optimizer that tests a GPU runs the kernel that it is listed under', () => {
+test('the GPU self-check runs the right kernel for each optimizer', () => {
   const [weights, gradient] = [new Float32Array(4), new Float32Array(4)];
   for (const [kernel, specs] of Object.entries(optimizersByKernel))
     for (const spec of specs) {
