@@ -41,8 +41,13 @@ export async function apiReference() {
     });
     await typedoc.generateOutputs(await typedoc.convert());
     const text = readFileSync(join(folder, 'out/README.md'), 'utf8');
-    // TypeDoc has no name for TensorFlow.js's module, nor for a parameter that is taken apart.
-    return linkToHeadings(text.replaceAll('__module', 'Tf').replaceAll('__namedParameters', '_'));
+    const unnamed = text.split(/^### /m).filter((part) => part.includes('__namedParameters'));
+    if (unnamed.length > 0)
+      throw new Error(
+        `${unnamed.map((part) => part.split('\n')[0]).join(', ')}: a destructured parameter has no name in the reference. Name the parameter, and destructure it in the body.`,
+      );
+    // TypeDoc has no name for TensorFlow.js's module.
+    return linkToHeadings(text.replaceAll('__module', 'Tf'));
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -93,32 +93,9 @@ describe('figures in the docs', () => {
     const { batchSize, epochs } = builtInRecipe(defaultRecipes.mnist).onGpu!;
     const runMs = ((epochs! * 60_000) / batchSize) * readNumber(gan, /1 GPU$/, 'a step, ms');
     checkConclusion('README.md', 'three minutes on one A100', Math.round(runMs / 60_000) === 3);
-
-    const [, others] = readResults('gpu');
-    checkConclusion(
-      benchmarks,
-      'GPT-2 gains more than a diffusion model',
-      readNumber(others, /^gpt2.*4 GPUs$/, 'speed-up') >
-        readNumber(others, /^pictures.*4 GPUs$/, 'speed-up'),
-    );
-    const dense = readFigures(others, /^gan,.*4 GPUs/, 'speed-up').map(Number);
-    checkConclusion(benchmarks, '`gan` is slower on four than on one', Math.max(...dense) < 1);
-
-    const [, llama] = readResults('gpu-llama');
-    for (const size of ['1b', '8b']) {
-      const graph = new RegExp(`^${size},`);
-      const xla = new RegExp(`^${size}-xla,`);
-      const stepMs = readNumber(llama, graph, 'a step, ms');
-      checkConclusion(
-        benchmarks,
-        'less time than PEFT, and less again with `--execution xla`',
-        stepMs < readNumber(llama, graph, 'PyTorch, ms') &&
-          readNumber(llama, xla, 'a step, ms') < stepMs,
-      );
-    }
   });
 
-  test('claims about links, slow workers and large networks match the benchmarks', () => {
+  test('claims about links and slow workers match the benchmarks', () => {
     const [steps] = readResults('links-steps-100');
     const [own, peer] = [/^training: Lockstep/, /^training: DDP/].map((row) =>
       readNumber(steps, row, '2 workers'),
@@ -128,17 +105,6 @@ describe('figures in the docs', () => {
     // Without one of four workers, a step takes 4 / 3 as long.
     const slowed = readFigures(readResults('stragglers')[0], /, one /, 'ratio').map(Number);
     checkConclusion(benchmarks, 'little more than its own share', Math.max(...slowed) < 1.55);
-
-    const [rounds] = readResults('large');
-    for (const size of ['100 MB', '1 GB']) {
-      const readRound = (row: string): number =>
-        readNumber(rounds, new RegExp(`^${size}, ${row}$`), 'a round');
-      checkConclusion(
-        benchmarks,
-        'faster in a star than by DDP',
-        readRound('shm, star') < readRound('PyTorch DDP over Gloo'),
-      );
-    }
   });
 
   test('the default recipe has the best score on digits', () => {

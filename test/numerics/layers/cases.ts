@@ -16,6 +16,8 @@ export interface LayerCase {
   /** Makes the samples whole numbers below this. */
   readonly integersBelow?: number;
   readonly apply: (tf: Tf, input: Symbolic) => Symbolic;
+  /** Why a backend refuses the layer, and what to use instead. The manual prints this. */
+  readonly limitation?: string;
   /**
    * Whether nothing that is trained comes before the layer, so that no gradient has to pass
    * through.
@@ -52,6 +54,9 @@ const image = [6, 6, 2];
 const volume = [4, 4, 4, 2];
 const film = [3, 4, 4, 2];
 const name = 'it';
+
+const wrongConv3dGradient =
+  "TensorFlow.js's kernel for the input gradient of `conv3d` is wrong on `wasm`. Use the backend `tensorflow`";
 
 /**
  * Uses of layers, each by the layer's name in `tf.layers`, or in what recipes import; what follows
@@ -95,6 +100,7 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
     shape: [2],
     integersBelow: 4,
     apply: through((tf) => tf.layers.categoryEncoding({ numTokens: 4, outputMode: 'multiHot' })),
+    limitation: 'The backend has no kernel `DenseBincount`. Use `tf.oneHot` or an `embedding`',
   },
   causalAttention: { shape: [5, 12], apply: through((tf) => causalAttention(tf, { heads: 2 })) },
   'centerCrop, first': {
@@ -104,6 +110,7 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
   },
   centerCrop: {
     shape: image,
+    limitation: 'It has no gradient. Put it before all weights, or use `cropping2D`',
     apply: through((tf) => tf.layers.centerCrop({ height: 4, width: 4 })),
   },
   concatenate: { shape: vector, apply: merging((tf) => tf.layers.concatenate()) },
@@ -143,10 +150,12 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
     apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })),
   },
   conv3d: {
+    limitation: wrongConv3dGradient,
     shape: volume,
     apply: through((tf) => tf.layers.conv3d({ name, filters: 2, kernelSize: 2 })),
   },
   conv3dTranspose: {
+    limitation: wrongConv3dGradient,
     shape: volume,
     apply: through((tf) => tf.layers.conv3dTranspose({ name, filters: 2, kernelSize: 2 })),
   },
@@ -240,12 +249,21 @@ export const layerCases: Readonly<Record<string, LayerCase>> = {
   multiply: { shape: vector, apply: merging((tf) => tf.layers.multiply()) },
   permute: { shape: sequence, apply: through((tf) => tf.layers.permute({ dims: [2, 1] })) },
   prelu: { shape: vector, apply: through((tf) => tf.layers.prelu({ name })) },
-  randomWidth: { shape: image, apply: through((tf) => tf.layers.randomWidth({ factor: 0.3 })) },
+  randomWidth: {
+    shape: image,
+    apply: through((tf) => tf.layers.randomWidth({ factor: 0.3 })),
+    limitation: 'Its output has no fixed shape. Use [`augment`](signatures.md#augment)',
+  },
   reLU: { shape: vector, apply: through((tf) => tf.layers.reLU()) },
   repeatVector: { shape: vector, apply: through((tf) => tf.layers.repeatVector({ n: 2 })) },
   rescaling: { shape: image, apply: through((tf) => tf.layers.rescaling({ scale: 2, offset: 1 })) },
   reshape: { shape: vector, apply: through((tf) => tf.layers.reshape({ targetShape: [2, 3] })) },
-  resizing: { shape: image, apply: through((tf) => tf.layers.resizing({ height: 4, width: 5 })) },
+  resizing: {
+    shape: image,
+    apply: through((tf) => tf.layers.resizing({ height: 4, width: 5 })),
+    limitation:
+      'TensorFlow.js gives it an output shape without the batch axis. Use `upSampling2d`, or `tf.image.resizeBilinear` in a [`lambdaLayer`](recipes.md#layers-of-your-own)',
+  },
   rnn: {
     shape: sequence,
     apply: through((tf) =>

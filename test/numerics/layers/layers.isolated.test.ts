@@ -55,8 +55,8 @@ function distance(
  * further backends gave.
  */
 function verdict(tried: Tried, others: readonly Tried[]): string {
-  const { values, reason } = tried;
-  if (values === undefined) return `refused: ${shortened(reason!)}`;
+  const { values } = tried;
+  if (values === undefined) return 'refused';
   if (!values.every(Number.isFinite)) return 'WRONG: not finite';
   const wanted = others.find((other) => other.values !== undefined)?.values;
   return (distance(values, wanted) ?? 0) <= tolerance
@@ -77,7 +77,7 @@ const refusedOperations = new Set(Object.values(refusals).flat());
 
 /** The table's cell for a layer on `cuda`, judged from the operations that it took on the CPU. */
 function verdictOnGpu({ values, operations }: Tried): string {
-  if (values === undefined) return 'refused, as on `tensorflow`';
+  if (values === undefined) return 'refused';
   const refused = operations!.filter((operation) => refusedOperations.has(operation));
   return refused.length === 0 ? 'should work' : `refused: ${refused.join(', ')}`;
 }
@@ -123,10 +123,10 @@ const refused = `
 
 ## Refused on some backends
 
-Before training begins, with this sentence and the layer's name:
+A network with one of these layers fails before training begins.
 
-| layer | \`wasm\` | \`tensorflow\` | \`cuda\` |
-|---|---|---|---|
+| layer | \`wasm\` | \`tensorflow\` | \`cuda\` | why, and what to use |
+|---|---|---|---|---|
 `;
 
 const method = `
@@ -148,7 +148,10 @@ function documentLayers(rows: readonly Row[]): string {
   const names = rows.filter(works).map(({ name }) => labelOf(name));
   const lines = rows
     .filter((row) => !works(row))
-    .map(({ name, cells }) => `| ${labelOf(name)} | ${cells.join(' | ')} |\n`);
+    .map(
+      ({ name, cells }) =>
+        `| ${labelOf(name)} | ${cells.join(' | ')} | ${layerCases[name]!.limitation} |\n`,
+    );
   return `${introduction}${names.join('; ')}.${refused}${lines.join('')}${method}`;
 }
 
@@ -202,6 +205,11 @@ describe('TF.js layer support', () => {
     const document = readFileSync(file, 'utf8');
     if (hasNative) assert.equal(document, documentLayers(rows));
     for (const { name, cells } of rows) assert.equal(writtenOnWasm(document, name), cells[0], name);
+  });
+
+  test('explains each layer that a backend refuses', () => {
+    const unexplained = rows.filter((row) => !works(row) && !layerCases[row.name]!.limitation);
+    assert.deepEqual(unexplained, []);
   });
 
   test('no layer silently gives wrong numbers', () => {

@@ -43,10 +43,8 @@ const decoders = new Map<ImageFormat, Promise<DecodeImage>>();
  * });
  * const batch = tf.tensor(pixels, [1, 48, 48, 3]);
  */
-export async function readPicture(
-  path: string,
-  { shape, range, isCropped = false }: PictureSpec,
-): Promise<Float32Array> {
+export async function readPicture(path: string, spec: PictureSpec): Promise<Float32Array> {
+  const { shape, range, isCropped = false } = spec;
   const [height = 0, width = 0, channels] = shape;
   if (shape.length !== 3 || !(height > 0 && width > 0) || (channels !== 1 && channels !== 3))
     throw new LockstepError(

@@ -14,8 +14,8 @@ export const augmentationNoiseSize = 7;
 export const augmentationDice = augmentationNoiseSize;
 
 /**
- * Changes images [n, height, width, channels] by uniform random numbers `dice`, [n,
- * augmentationNoiseSize]. `range` holds black and white.
+ * Applies a differentiable `augmentation` to images [n, height, width, channels]. `dice` holds its
+ * uniform random numbers, [n, augmentationNoiseSize], and `range` the values of black and white.
  *
  * @example
  * import { augment, type PhaseContext } from 'lockstep';
@@ -29,9 +29,11 @@ export function augment(
   tf: Tf,
   images: Tensor,
   dice: Tensor,
-  { flip = false, shift = 0, zoom = 0, colour = 0 }: Augmentation,
-  [black, white]: readonly [number, number] = [0, 1],
+  augmentation: Augmentation,
+  range: readonly [number, number] = [0, 1],
 ): Tensor {
+  const { flip = false, shift = 0, zoom = 0, colour = 0 } = augmentation;
+  const [black, white] = range;
   const [count, height, width, channels] = images.shape as [number, number, number, number];
   /**
    * One of the random numbers `dice` of each image, scaled to the range from -1 to 1: [n, 1, 1].

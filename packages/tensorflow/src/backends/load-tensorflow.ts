@@ -23,10 +23,8 @@ export interface TensorFlowOptions {
  * const tf = await loadTensorFlow({ backend: 'wasm' });
  * tf.matMul(tf.ones([2, 3]), tf.ones([3, 2])).print();
  */
-export async function loadTensorFlow({
-  backend: choice = 'auto',
-  gpu,
-}: TensorFlowOptions = {}): Promise<Tf> {
+export async function loadTensorFlow(options: TensorFlowOptions = {}): Promise<Tf> {
+  const { backend: choice = 'auto', gpu } = options;
   const loaders = { ...ownLoaders, tensorflow: () => loadTensorflow(usableCores()) };
   const { backend, skipped } = await loadBackend(
     choice,

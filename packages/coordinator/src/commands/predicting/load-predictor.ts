@@ -19,8 +19,9 @@ import { readTrainedRun, type TrainedRunRequest } from '../trained/trained-run.t
 export async function loadPredictor(
   tf: Tf,
   runDir: string,
-  { step, recipe }: { step?: number; recipe?: string } = {},
+  options: { step?: number; recipe?: string } = {},
 ): Promise<Predictor> {
+  const { step, recipe } = options;
   return createPredictor(tf, await readTask({ runDir, step, recipe }, silentLogger));
 }
 

@@ -75,8 +75,8 @@ export interface AdaptedLlama {
 }
 
 /**
- * Puts LoRA on a Llama, Qwen, Gemma, Phi, Mistral or SmolLM. `config`: its config.json, which a
- * recipe function gets as `base.config`.
+ * Puts LoRA on a Llama, Qwen, Gemma, Phi, Mistral or SmolLM. `json` is the model's parsed
+ * config.json, which a recipe function gets as `base.config`.
  *
  * @example
  * import { adaptLlama, type RecipeArguments, type Recipe } from 'lockstep';

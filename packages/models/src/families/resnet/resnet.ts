@@ -47,8 +47,9 @@ export function resnetFeatures(
   tf: Tf,
   resnet: Base,
   images: Tensor,
-  { stages = 4, range = [0, 1] }: ResNetOptions = {},
+  options: ResNetOptions = {},
 ): Tensor4D[] {
+  const { stages = 4, range = [0, 1] } = options;
   const has = (layer: string): boolean => `${layer}.kernel` in resnet.shapes;
   if (!has('conv1'))
     throw new Error('resnetFeatures needs a base that the recipe names with resnetBase()');

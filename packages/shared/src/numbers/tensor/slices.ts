@@ -55,7 +55,7 @@ export const leastSharedSegmentBytes = 2 * 1024 * 1024;
 
 /**
  * Time of a mesh's round that no faster link saves: that of its many messages
- * (docs/benchmarks/communication.md, `links` at 1 Gbit/s).
+ * (`npm run bench -- links --speeds 1000`).
  */
 export const meshRoundSeconds = 0.02;
 
