@@ -149,7 +149,7 @@ const cases: Readonly<
       '--config nowhere.json',
       /--config nowhere\.json cannot be read/,
     ),
-    'one that is not JSON': withFile('c.json', '{', (path) => ({
+    'a config file that is not JSON': withFile('c.json', '{', (path) => ({
       args: ['--config', path],
       says: /c\.json is not JSON/,
     })),
@@ -161,7 +161,7 @@ const cases: Readonly<
       '--keys nowhere',
       /nowhere\/coordinator\.key cannot be read.*coordinator keys/,
     ),
-    'worker: a key that is none': withFile('w.key', 'secret\n', async (path) => {
+    'worker: a malformed key file': withFile('w.key', 'secret\n', async (path) => {
       await chmod(path, 0o600);
       return worker(`--key ${path}`, /w\.key is no key that coordinator keys made/);
     }),
@@ -285,7 +285,7 @@ const cases: Readonly<
       args: ['--init-from', join(scratch, 'old')],
       says: /old cannot be used: it has no checkpoint yet: let it train until it has one\./,
     })),
-    'a model for nobody knows which network': withFile('model.json', '{}', (path) => ({
+    'a model file without a network name': withFile('model.json', '{}', (path) => ({
       args: ['--init-from', path],
       says: /model\.json cannot be used: it does not say which network it is for, and the recipe has generator, discriminator: write --init-from generator=\S+model\.json\./,
     })),

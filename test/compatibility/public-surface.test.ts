@@ -102,7 +102,7 @@ describe('public interface', () => {
       assert.equal(errorTable[name as keyof typeof errorTable]?.exitCode, exitCode, name);
   });
 
-  test('packages keep their released exports', () =>
+  test('@lockstep/coordinator keeps its released exports', () =>
     has('@lockstep/coordinator', Object.keys(coordinator), released.exports));
 
   test('HTTP routes answer', () => {

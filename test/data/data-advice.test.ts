@@ -343,7 +343,7 @@ for (const [
   { files, data = '', args = [], needsTestSplit, sentence, fill, outcomes, command },
 ] of Object.entries(cases))
   test(
-    name,
+    `the advice for ${name} works`,
     { skip: process.platform === 'win32' && 'the advice is quoted for PowerShell there' },
     async (t) => {
       const directory = await temporaryDirectory(t);

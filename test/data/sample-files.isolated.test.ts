@@ -401,7 +401,7 @@ describe('data detection without a recipe', () => {
     ],
   };
   for (const [name, [expected, ...files]] of Object.entries(cases))
-    test(name, async () => {
+    test(`decides what to train on for ${name}`, async () => {
       const describing = describeData(await folder(Object.assign({}, ...files) as Files));
       if (typeof expected !== 'string') return assert.rejects(describing, refused(expected));
       const { kind, defaultRecipe = kind } = await describing;

@@ -347,7 +347,7 @@ const onFourGpus = {
 };
 const ownLayers = {
   file: 'test/onnx/own-layers.test.ts',
-  name: 'trains alike on two workers, and its ONNX model draws what sample does',
+  name: 'trains identically on two workers, and its ONNX model matches sample',
 };
 /**
  * These commands download gigabytes, need a GPU, take long or run the tests. Each names the test or the line
@@ -360,14 +360,14 @@ const coveredElsewhere: Record<string, TestReference> = {
   'worker --gpu 0': onFourGpus,
   'coordinator --spawn --dry-run': {
     file: 'test/commands/advice.test.ts',
-    name: '--dry-run explains the steps',
+    name: '--dry-run explains the step count',
   },
   'coordinator --spawn --recipe examples/conv-wgan-gp.ts': ownLayers,
   'coordinator export --format onnx --to digits': ownLayers,
   'npm run docs': { file: '.ci/run', name: 'npm run build --prefix site' },
   'npm run test:gpu': {
     file: 'test/gpu/gpu.test.ts',
-    name: 'a report begins with what doctor found',
+    name: "starts with doctor's findings",
   },
   'npm ci && npm test': { file: '.ci/run', name: 'node scripts/test.mjs ||' },
 };

@@ -31,7 +31,7 @@ const cases: Readonly<
     }),
   },
   'recipe-invalid': {
-    'a network that only a worker can judge': async (t) => {
+    'an invalid network that only a worker can detect': async (t) => {
       const recipe = await twinsRecipe(t);
       const run = await startRun(t, { args: [...quick, '--recipe', recipe] });
       return {
@@ -39,7 +39,7 @@ const cases: Readonly<
         says: /^worker: .*generator.*two parameters named 'generator_hidden/m,
       };
     },
-    'which ends the coordinator that spawned them, with their own code and sentence': async (
+    "a recipe error in spawned workers ends the coordinator with the workers' message": async (
       t,
     ) => ({
       program: await startRun(t, {

@@ -209,7 +209,7 @@ test(
     });
 
     await has('lockstep_run_stage{stage="gathering"}');
-    await reads('a run that waits for its first workers is no trouble', () =>
+    await reads('a run that waits for its first workers shows nothing red', () =>
       reader.sees('training', {
         Stage: 'gathering (blue)',
         Progress: '0.0% (plain)',
@@ -325,7 +325,7 @@ test(
     run.child.kill('SIGTERM');
     await within(run, 'its end', run.exited);
     await has(`up{role="coordinator", run_id="${runId}"} == 0`);
-    await reads('a run that was stopped is no trouble, and has no speed', () =>
+    await reads('a stopped run shows nothing red, and no speed', () =>
       reader.sees(
         'training',
         { Stage: 'stopped (blue)', 'Images per second': noData, 'Time left': noData },

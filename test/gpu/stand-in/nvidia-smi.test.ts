@@ -1,7 +1,7 @@
 /** Finding and watching GPUs with an nvidia-smi that is slow, missing or partly failing. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { test, type TestContext } from 'node:test';
+import { describe, test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   chooseGpu,
@@ -46,120 +46,123 @@ async function createMachine(t: TestContext, first: NvidiaSmi) {
   };
 }
 
-test('waits for a slow driver and prints working advice', async (t) => {
-  const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
-  t.mock.timers.enable({ apis: ['setTimeout'] });
-  const found = gpusForWorkers(auto, env, log, cudaWorks);
-  t.mock.timers.tick(6 * slowDriverMs);
-  execFileSync('nvidia-smi', /'nvidia-smi (.+?)'/.exec(warnings[0]!)![1]!.split(' '), { env });
-  assert.deepEqual([indices(await found), warnings.length], [[0, 1, 2, 3], 1]);
-  t.mock.timers.reset();
-});
-
-test('waits once for a hung driver, then uses the CPU with a warning', async (t) => {
-  const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
-  t.mock.timers.enable({ apis: ['setTimeout'] });
-  const found = gpusForWorkers(auto, env, log, cudaWorks);
-  t.mock.timers.tick(driverTimeoutMs);
-  assert.deepEqual(await found, []);
-  assert.match(warnings[1]!, /Workers run on the CPU.*did not answer within.*120/);
-  await assert.rejects(visibleGpus(env), { fault: 'slow' });
-  t.mock.timers.reset();
-});
-
-for (const nvidiaSmi of [
-  { lostGpus: [1] },
-  { lostGpus: [1], lostExitCode: 0 },
-  { lostGpus: [0], failsWholeQueries: true },
-  { lostGpus: [3] },
-  { lostGpus: [0, 2] },
-])
-  test(`healthy GPUs keep their indices when others are lost: ${JSON.stringify(nvidiaSmi)}`, async (t) => {
-    const { env, log, warnings } = await createMachine(t, nvidiaSmi);
-    const healthy = [0, 1, 2, 3].filter((index) => !nvidiaSmi.lostGpus.includes(index));
-    const { gpus, problem } = await listGpus(env);
-    for (const index of healthy) assert.equal(chooseGpu(gpus, String(index)).uuid, gpuUuid(index));
-    for (const index of nvidiaSmi.lostGpus)
-      assert.throws(() => chooseGpu(gpus, String(index), problem), /Unknown Error/);
-    assert.deepEqual(indices(await gpusForWorkers(auto, env, log, cudaWorks)), healthy);
-    assert.match(warnings.join(), /Unknown Error/);
-    const team = await findDevices({ backend: 'auto', processes: healthy.length }, env, log);
-    assert.deepEqual(team.gpus, healthy.map(String));
-    assert.equal((await freestGpu(env))!.index, healthy[0]);
-    const { installed, findings } = await examineGpus(env, undefined);
-    assert.deepEqual(
-      installed.map(({ uuid }) => uuid),
-      healthy.map(gpuUuid),
-    );
-    assert.match(findings.find(({ state }) => state === 'problem')!.found, /Unknown Error/);
-  });
-
-test('a lost GPU keeps its place in CUDA_VISIBLE_DEVICES', async (t) => {
-  const { env } = await createMachine(t, { lostGpus: [1] });
-  for (const CUDA_VISIBLE_DEVICES of ['1,3', [1, 3].map(gpuUuid).join()])
-    assert.deepEqual(await visibleGpus({ ...env, CUDA_VISIBLE_DEVICES }), [
-      { index: 1, systemIndex: 3, uuid: gpuUuid(3), name: oneA100.name },
-    ]);
-  await assert.rejects(visibleGpus({ ...env, CUDA_VISIBLE_DEVICES: '1' }), { fault: 'broken' });
-});
-
-test('a multi-process worker uses the CPU with a warning if all GPUs are lost', async (t) => {
-  const { env, log, warnings } = await createMachine(t, { lostGpus: [0, 1, 2, 3] });
-  const { gpus } = await findDevices({ backend: 'auto', processes: 2 }, env, log);
-  assert.deepEqual(gpus, [undefined, undefined]);
-  assert.match(warnings.join(), /on the CPU.*Unknown Error/);
-});
-
-test('nvidia-smi is found beside the driver', async (t) => {
-  const { env } = await createMachine(t, { location: 'beside-driver' });
-  assert.deepEqual(indices(await visibleGpus(env)), [0, 1, 2, 3]);
-});
-
 const withRealDriver = (await hasLibcuda({})) && "needs a machine without NVIDIA's driver";
 
-test(
-  'without nvidia-smi, libcuda lists the GPUs',
-  { skip: withoutCuda || withRealDriver },
-  async (t) => {
-    const { env, log, warnings } = await createMachine(t, { location: 'missing' });
-    const withGpus = async (gpus: number): Promise<NodeJS.ProcessEnv> => ({
-      ...(await standIn(env.PATH, { gpus, nvidiaSmi: { location: 'missing' } })),
-      PATH: env.PATH,
-    });
-    const four = { ...(await withGpus(4)), CUDA_VISIBLE_DEVICES: '2' };
-    assert.deepEqual(await visibleGpus(four), [
-      { index: 0, systemIndex: 2, uuid: gpuUuid(2), name: oneA100.name },
-    ]);
-    const { memoryBytes, computeCapability } = (await installedGpus(four))[3]!;
-    assert.deepEqual([memoryBytes, computeCapability], [40 * 2 ** 30, '8.0']);
-    assert.deepEqual(await gpusForWorkers(auto, await withGpus(0), log, cudaWorks), []);
-    assert.match(warnings.join(), /Workers run on the CPU.*CUDA_ERROR_NO_DEVICE/);
-  },
-);
-
-test('metrics reflect lost GPUs and a slow driver during a run', async (t) => {
-  const { env, change } = await createMachine(t, {});
-  let timeMs = 0;
-  const { registry } = createMetrics({
-    backend: 'cuda',
-    device: '',
-    gpuEnvironment: env,
-    nowMs: () => (timeMs += gpusEveryMs),
+describe('nvidia-smi', () => {
+  test('waits for a slow driver and prints working advice', async (t) => {
+    const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
+    t.mock.timers.enable({ apis: ['setTimeout'] });
+    const found = gpusForWorkers(auto, env, log, cudaWorks);
+    t.mock.timers.tick(6 * slowDriverMs);
+    execFileSync('nvidia-smi', /'nvidia-smi (.+?)'/.exec(warnings[0]!)![1]!.split(' '), { env });
+    assert.deepEqual([indices(await found), warnings.length], [[0, 1, 2, 3], 1]);
+    t.mock.timers.reset();
   });
-  const scrapeTemperatures = async (): Promise<string | undefined> =>
-    (await registry.metrics()).match(/(?<=temperature_celsius\S+ )\d+/g)?.join();
-  const stages = [
-    [{}, '60,61,62,63'],
-    [{ lostGpus: [1] }, '60,62,63'],
-    [{ lostGpus: [1, 2], failsWholeQueries: true }, '60,63'],
-    [{ lostGpus: [0, 1, 2, 3] }, undefined],
-    [{ delaySeconds: 0.2 }, '60,61,62,63'],
-  ] as const;
-  for (const [nvidiaSmi, expected] of stages) {
-    await change(nvidiaSmi);
-    let seen = await scrapeTemperatures();
-    for (let tries = 0; seen !== expected && tries < 2000; tries += 1)
-      seen = await sleep(30).then(scrapeTemperatures);
-    assert.equal(seen, expected);
-  }
+
+  test('waits once for a hung driver, then uses the CPU with a warning', async (t) => {
+    const { env, log, warnings } = await createMachine(t, { delaySeconds: 600 });
+    t.mock.timers.enable({ apis: ['setTimeout'] });
+    const found = gpusForWorkers(auto, env, log, cudaWorks);
+    t.mock.timers.tick(driverTimeoutMs);
+    assert.deepEqual(await found, []);
+    assert.match(warnings[1]!, /Workers run on the CPU.*did not answer within.*120/);
+    await assert.rejects(visibleGpus(env), { fault: 'slow' });
+    t.mock.timers.reset();
+  });
+
+  for (const nvidiaSmi of [
+    { lostGpus: [1] },
+    { lostGpus: [1], lostExitCode: 0 },
+    { lostGpus: [0], failsWholeQueries: true },
+    { lostGpus: [3] },
+    { lostGpus: [0, 2] },
+  ])
+    test(`healthy GPUs keep their indices when others are lost: ${JSON.stringify(nvidiaSmi)}`, async (t) => {
+      const { env, log, warnings } = await createMachine(t, nvidiaSmi);
+      const healthy = [0, 1, 2, 3].filter((index) => !nvidiaSmi.lostGpus.includes(index));
+      const { gpus, problem } = await listGpus(env);
+      for (const index of healthy)
+        assert.equal(chooseGpu(gpus, String(index)).uuid, gpuUuid(index));
+      for (const index of nvidiaSmi.lostGpus)
+        assert.throws(() => chooseGpu(gpus, String(index), problem), /Unknown Error/);
+      assert.deepEqual(indices(await gpusForWorkers(auto, env, log, cudaWorks)), healthy);
+      assert.match(warnings.join(), /Unknown Error/);
+      const team = await findDevices({ backend: 'auto', processes: healthy.length }, env, log);
+      assert.deepEqual(team.gpus, healthy.map(String));
+      assert.equal((await freestGpu(env))!.index, healthy[0]);
+      const { installed, findings } = await examineGpus(env, undefined);
+      assert.deepEqual(
+        installed.map(({ uuid }) => uuid),
+        healthy.map(gpuUuid),
+      );
+      assert.match(findings.find(({ state }) => state === 'problem')!.found, /Unknown Error/);
+    });
+
+  test('a lost GPU keeps its place in CUDA_VISIBLE_DEVICES', async (t) => {
+    const { env } = await createMachine(t, { lostGpus: [1] });
+    for (const CUDA_VISIBLE_DEVICES of ['1,3', [1, 3].map(gpuUuid).join()])
+      assert.deepEqual(await visibleGpus({ ...env, CUDA_VISIBLE_DEVICES }), [
+        { index: 1, systemIndex: 3, uuid: gpuUuid(3), name: oneA100.name },
+      ]);
+    await assert.rejects(visibleGpus({ ...env, CUDA_VISIBLE_DEVICES: '1' }), { fault: 'broken' });
+  });
+
+  test('a multi-process worker uses the CPU with a warning if all GPUs are lost', async (t) => {
+    const { env, log, warnings } = await createMachine(t, { lostGpus: [0, 1, 2, 3] });
+    const { gpus } = await findDevices({ backend: 'auto', processes: 2 }, env, log);
+    assert.deepEqual(gpus, [undefined, undefined]);
+    assert.match(warnings.join(), /on the CPU.*Unknown Error/);
+  });
+
+  test('nvidia-smi is found beside the driver', async (t) => {
+    const { env } = await createMachine(t, { location: 'beside-driver' });
+    assert.deepEqual(indices(await visibleGpus(env)), [0, 1, 2, 3]);
+  });
+
+  test(
+    'without nvidia-smi, libcuda lists the GPUs',
+    { skip: withoutCuda || withRealDriver },
+    async (t) => {
+      const { env, log, warnings } = await createMachine(t, { location: 'missing' });
+      const withGpus = async (gpus: number): Promise<NodeJS.ProcessEnv> => ({
+        ...(await standIn(env.PATH, { gpus, nvidiaSmi: { location: 'missing' } })),
+        PATH: env.PATH,
+      });
+      const four = { ...(await withGpus(4)), CUDA_VISIBLE_DEVICES: '2' };
+      assert.deepEqual(await visibleGpus(four), [
+        { index: 0, systemIndex: 2, uuid: gpuUuid(2), name: oneA100.name },
+      ]);
+      const { memoryBytes, computeCapability } = (await installedGpus(four))[3]!;
+      assert.deepEqual([memoryBytes, computeCapability], [40 * 2 ** 30, '8.0']);
+      assert.deepEqual(await gpusForWorkers(auto, await withGpus(0), log, cudaWorks), []);
+      assert.match(warnings.join(), /Workers run on the CPU.*CUDA_ERROR_NO_DEVICE/);
+    },
+  );
+
+  test('metrics reflect lost GPUs and a slow driver during a run', async (t) => {
+    const { env, change } = await createMachine(t, {});
+    let timeMs = 0;
+    const { registry } = createMetrics({
+      backend: 'cuda',
+      device: '',
+      gpuEnvironment: env,
+      nowMs: () => (timeMs += gpusEveryMs),
+    });
+    const scrapeTemperatures = async (): Promise<string | undefined> =>
+      (await registry.metrics()).match(/(?<=temperature_celsius\S+ )\d+/g)?.join();
+    const stages = [
+      [{}, '60,61,62,63'],
+      [{ lostGpus: [1] }, '60,62,63'],
+      [{ lostGpus: [1, 2], failsWholeQueries: true }, '60,63'],
+      [{ lostGpus: [0, 1, 2, 3] }, undefined],
+      [{ delaySeconds: 0.2 }, '60,61,62,63'],
+    ] as const;
+    for (const [nvidiaSmi, expected] of stages) {
+      await change(nvidiaSmi);
+      let seen = await scrapeTemperatures();
+      for (let tries = 0; seen !== expected && tries < 2000; tries += 1)
+        seen = await sleep(30).then(scrapeTemperatures);
+      assert.equal(seen, expected);
+    }
+  });
 });

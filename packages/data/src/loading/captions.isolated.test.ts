@@ -101,7 +101,7 @@ describe('caption discovery', () => {
     'names of files': [{}, 'a-cat.png', 'aRedRed_heart (2).png'],
   };
   for (const [name, [files, ...images]] of Object.entries(forms))
-    test(name, async () => {
+    test(`finds captions in ${name}`, async () => {
       await write(files, ...images);
       const dataset = await open();
       assert.deepEqual(captionsOf(dataset), ['a cat', 'a red red heart']);

@@ -44,11 +44,12 @@ describe('matching Keras weight names', () => {
   for (const [what, name, to] of [
     ['with the cell of a recurrent layer', 'lstm/lstm_cell_3/kernel', 'lstm/kernel'],
     ['with the name of the model', 'sequential_1/norm/gamma', 'norm/gamma'],
-    ['with both', 'sequential/lstm/lstm_cell/kernel', 'lstm/kernel'],
+    ['with the names of model and cell', 'sequential/lstm/lstm_cell/kernel', 'lstm/kernel'],
     ['with the number of an output', 'norm/beta:0', 'norm/beta'],
     ['with the number of the weight instead', 'norm/2', 'norm/moving_mean'],
   ] as const)
-    test(what, () => assert.deepEqual(matched([weight(name, 1)], wanted), { [to]: name }));
+    test(`matches a name ${what}`, () =>
+      assert.deepEqual(matched([weight(name, 1)], wanted), { [to]: name }));
 
   test('prefers an exact match, and matches neither of two ambiguous names', () => {
     assert.deepEqual(matched([weight('other/norm/beta', 1), weight('norm/beta', 1)], wanted), {

@@ -67,7 +67,7 @@ describe('safetensors reader', () => {
     );
   });
 
-  test('reads every dtype without loading TensorFlow.js', async (t) => {
+  test('reads every float dtype without loading TensorFlow.js', async (t) => {
     const path = pathIn(t);
     writeSafetensors(path, {
       plain: float32([1], 1),
@@ -108,9 +108,9 @@ describe('invalid safetensors files', () => {
       (header: object) => ({ ...header, one: { dtype: 'F16', shape: [2], data_offsets: [0, 8] } }),
       /'one' has 8 bytes, which are not F16 numbers of the shape \[2\]/,
     ],
-    ['no object', () => [], /its header is damaged: all of it/],
+    ['no JSON object', () => [], /its header is damaged: all of it/],
   ] as const)
-    test(name, async (t) => {
+    test(`rejects a header with ${name}`, async (t) => {
       const path = pathIn(t);
       writeSafetensors(path, two, change);
       await assert.rejects(readSafetensors(path, all), { code: 'init-invalid', message: says });

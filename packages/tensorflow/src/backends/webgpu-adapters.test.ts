@@ -40,7 +40,7 @@ const rejected = (code: string, pattern: RegExp) => (error: unknown) =>
   error instanceof LockstepError && error.code === code && pattern.test(error.message);
 
 describe('openAdapter', () => {
-  it('opens the first GPU adapter and logs its name', async () => {
+  it('opens the first GPU adapter and names it', async () => {
     const { device, remark } = await openAdapter(dawn(swift, intel!, amd!), undefined, false);
     assert.deepEqual([device, remark], ["Intel's Arc, driver of 1 (adapter 1)", undefined]);
   });

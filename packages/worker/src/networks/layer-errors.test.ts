@@ -78,7 +78,7 @@ const mistakes: Record<string, readonly [RegExp, (tf: Tf) => Layer, Loss?]> = {
     same,
     (tf, net, x) => tf.image.flipLeftRight(net(x) as Tensor4D).mean(),
   ],
-  'a constant batch size is told about shards': [
+  'a hard-coded batch size gets a hint about shards': [
     /gets one shard of the batch, 4 of its 8 samples/,
     same,
     (tf, net, x) =>

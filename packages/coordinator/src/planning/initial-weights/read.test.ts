@@ -168,7 +168,7 @@ describe('invalid sources of initial weights', () => {
       /weight 'nan' of network 'net' holds numbers that are not finite/,
     ],
   ] as const) {
-    test(name, async (t) => {
+    test(`rejects ${name}`, async (t) => {
       const directory = scratchDirectory(t);
       const path = join(directory, 'model.json');
       writeFileSync(path, JSON.stringify(content));

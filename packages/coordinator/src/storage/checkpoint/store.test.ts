@@ -159,7 +159,7 @@ describe('checkpoint store', () => {
   });
 });
 
-test('never exposes a partial checkpoint during writes and removals', async (t) => {
+test('the checkpoint store never exposes a partial checkpoint during writes and removals', async (t) => {
   const store = await openCheckpointStore(scratchDirectory(t), 1);
   const stopped = new AbortController();
   let looks = 0;
