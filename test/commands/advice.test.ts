@@ -20,7 +20,13 @@ import {
   planTraining,
 } from '../../packages/coordinator/src/planning/plan-training.ts';
 import { situationOf } from '../../packages/coordinator/src/planning/review-plan.ts';
-import { advise, topics } from '../../packages/coordinator/src/planning/advice/advise.ts';
+import {
+  advise,
+  type Finding,
+  topics,
+} from '../../packages/coordinator/src/planning/advice/advise.ts';
+import { findSlowNetwork } from '../../packages/coordinator/src/planning/advice/network.ts';
+import type { RunPlan } from '../../packages/coordinator/src/planning/plan.ts';
 import { findWaitingGpus } from '../../packages/coordinator/src/planning/advice/workers.ts';
 import { readRequest } from '../../packages/coordinator/src/planning/request.ts';
 import { writeFiles } from '../../packages/data/src/testing.ts';
@@ -70,6 +76,17 @@ async function follow(line: string, pattern: RegExp, ...rows: string[]) {
   const flags = find(await plan(line), pattern);
   assert.doesNotMatch(await expectPlan(`${line} ${flags}`, ...rows), pattern);
 }
+
+/** Returns the advice for a finding that a command's run makes only while it trains. */
+const adviseLater = (line: string, findIn: (plan: RunPlan) => Finding | undefined) =>
+  withCleanups(async (cleanups) => {
+    const request = await readRequest(await parseCommandLine(words(line)));
+    const program = { log: silentLogger, stop: new Promise<never>(() => {}) };
+    const planned = (await planTraining(request, program, cleanups))!;
+    const placement = await placeTraining(planned, {}, silentLogger, cleanups);
+    const finding = findIn(planned.plan);
+    return finding && advise(finding, situationOf(planned, placement)).print();
+  });
 
 const train = (t: TestContext, line: string, directory?: string) =>
   trainHere(t, { args: words(line), inherits: true, ...(directory && { directory }) });
@@ -166,27 +183,71 @@ const trials: Record<(typeof topics)[number], (t: TestContext) => Promise<void>>
   async 'waiting-gpus'(t) {
     await listGpus(t, 4);
     const adviceFor = (line: string, share: number) =>
-      withCleanups(async (cleanups) => {
-        const request = await readRequest(await parseCommandLine(words(line)));
-        const program = { log: silentLogger, stop: new Promise<never>(() => {}) };
-        const planned = (await planTraining(request, program, cleanups))!;
-        const { run, gpuBatchSize } = planned.plan;
-        const finding = findWaitingGpus({ ...run, workers: 4, gpuBatchSize }, share);
-        return (
-          finding &&
-          advise(
-            finding,
-            situationOf(planned, await placeTraining(planned, {}, silentLogger, cleanups)),
-          ).print()
-        );
-      });
+      adviseLater(line, ({ run, gpuBatchSize }) =>
+        findWaitingGpus({ ...run, workers: 4, gpuBatchSize }, share),
+      );
     assert.doesNotMatch((await adviceFor('--workers 4', 0.4))!, /--/);
     const line = '--workers 4 --batch-size 1024 --shards 4';
     const flags = find((await adviceFor(line, 0.4))!, /run with (.*) gives/);
     await expectPlan(`${line} ${flags}`, '--batch-size 4096', '--set width 32', '--steps 7031');
     assert.equal(await adviceFor(`${line} ${flags}`, (4 * 0.4) / (4 * 0.4 + 0.6)), undefined);
   },
+  async 'slow-network'(t) {
+    const traffic = {
+      rounds: 10,
+      seconds: 20,
+      networkSeconds: 16,
+      sentBytes: 1e8,
+      receivedBytes: 1e8,
+    };
+    const cluster = { isMesh: false, hosts: ['a', 'b', 'c', 'd'], auditRate: 0 };
+    const flagsFor = async (line: string) => {
+      const advice = await adviseLater(line, ({ run }) =>
+        findSlowNetwork({ ...cluster, run }, traffic),
+      );
+      return (advice!.match(/(?<=times with )--\S+ \S+/g) ?? []).join(' ');
+    };
+    const flags = await flagsFor(smallGan);
+    assert.equal(flags, '--topology mesh --wire bf16-both');
+    await expectPlan(`${smallGan} ${flags}`);
+    // These two runs would refuse --topology mesh, and --wire.
+    const open = `${smallGan} --spawn --backend wasm --bind tcp://0.0.0.0:5555 --insecure`;
+    assert.equal(await flagsFor(open), '--wire bf16-both');
+    assert.equal(await flagsFor(`${await writeRecipe(t, 'w')} --steps 2 --epsilon 3`), '');
+  },
+  async 'batch-normalization'(t) {
+    const recipe = await writeRecipe(t, 'w.square()');
+    const file = words(recipe)[1]!;
+    const source = await readFile(file, 'utf8');
+    await writeFile(
+      file,
+      source.replace("'zeros' })", "'zeros' }), tf.layers.batchNormalization({ name: 'norm' })"),
+    );
+    const line = `${recipe} --steps 1 --batch-size 8 --shards 4`;
+    const flags = find((await train(t, line)).output(), /too small.* run with (.*) has enough/);
+    assert.equal(flags, '--shards 2');
+    assert.doesNotMatch((await train(t, `${line} ${flags}`)).output(), /Batch normalization/);
+  },
+  async 'unreached-phase'(t) {
+    const phaseOf = (name: string, from: number) =>
+      `{ name: '${name}', from: ${from}, updates: 'net', inputs: ['real'], loss: of((w) => ({ loss: w })) }`;
+    const phases = `phases: [${phaseOf('fit', 0)}, ${phaseOf('late', 5)}]`;
+    const recipe = await writeRecipe(t, 'w', '', phases);
+    await follow(`${recipe} --steps 5`, /'late' never runs.* at least (--steps \d+)/, '--steps 6');
+  },
+  async 'unreached-decay'(t) {
+    for (const schedule of ['warmupSteps: 9', 'warmupSteps: 1, holdSteps: 8']) {
+      const recipe = await writeRecipe(t, 'w', `schedule: { kind: 'cosine', ${schedule} }`);
+      await follow(
+        `${recipe} --steps 4`,
+        /learning rate of net .* at least (--steps \d+)/,
+        '--steps 10',
+      );
+    }
+  },
   async 'spent-schedule'(t) {
+    const fixed = await writeRecipe(t, 'w', "schedule: { kind: 'cosine', steps: 3 }");
+    await follow(`${fixed} --steps 9`, /train nothing.* With (.*), the run ends/, '--steps 3');
     const recipe = await writeRecipe(t, 'w.sub(1).square()', "schedule: { kind: 'cosine' }");
     const { directory } = await train(t, `${recipe} --steps 2`);
     const command = find(await plan(`--resume --run-dir ${directory} --epochs 4`), quotedCommand);

@@ -176,6 +176,8 @@ export interface PrivacyKey {
 export interface PreparedRun {
   readonly plan: RunPlan;
   readonly recipe: Recipe;
+  /** The recipe's optimizers before their schedules got the length of this run. */
+  readonly ownOptimizers: Recipe['optimizers'];
   /** The files of a recipe of the user's, of which the run keeps a copy. */
   readonly code?: LoadedRecipe['code'];
   readonly dataset: OpenData;

@@ -1,8 +1,13 @@
 /** The warnings and the advice with which a run begins, and with which `--dry-run` ends. */
-import { type Logger, msg } from '@lockstep/shared';
+import { type Logger, msg, withScheduleSteps } from '@lockstep/shared';
 import type { Options } from '../options/option-table.ts';
 import { advise, type Finding, type Situation } from './advice/advise.ts';
-import { findFewUpdates, findNoScores, findSpentSchedule } from './advice/length.ts';
+import { findFewUpdates, findNoScores } from './advice/length.ts';
+import {
+  findSpentSchedules,
+  findUnreachedDecays,
+  findUnreachedPhases,
+} from './advice/schedules.ts';
 import {
   findIdleCores,
   findIdleWorkers,
@@ -16,10 +21,9 @@ import { describePrivacy } from './privacy.ts';
 import { sharingNote } from '../machine/local-workers/plan-local-workers.ts';
 import type { Placement } from './place-workers.ts';
 import type { PlannedTraining } from './plan-training.ts';
-import { unreachedPhases, unsuitableSchedules } from './warnings.ts';
 
 export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: Logger): void {
-  const { commandLine, origin, options, expected, recipe, plan } = planned;
+  const { origin, options, expected, plan } = planned;
   if (options.epsilon !== undefined) {
     const { guarantee, gaps } = describePrivacy(planned, options);
     log.info(guarantee);
@@ -39,18 +43,6 @@ export function warnOfPlan(planned: PlannedTraining, placement: Placement, log: 
       ? ` This holds for workers on ${expected.kind.toUpperCase()}s.`
       : '';
   for (const finding of warnings) log.warn(msg`${advise(finding, situation)}${scope}`);
-
-  for (const warning of unreachedPhases(plan)) log.warn(warning);
-  const spent = findSpentSchedule(recipe, plan, commandLine, origin);
-  if (spent !== undefined)
-    return log.warn(advise(spent, { commandLine, base: origin.base, prepared: planned }));
-  const isTrial = options.steps !== undefined && plan.recipeFile === undefined;
-  for (const warning of unsuitableSchedules(
-    { ...plan, recipe },
-    plan.resolvedFlags.learningRate,
-    isTrial,
-  ))
-    log.warn(warning);
 }
 
 /** Logs what does no harm, but may surprise: cores that stay idle, and scores that are off. */
@@ -81,7 +73,7 @@ export function situationOf(planned: PlannedTraining, placement: Placement): Sit
 
 /** The problems of the run's own plan, or of the one that advice would give on the same machine. */
 function findProblems(
-  { origin, expected, recipe, dataset }: PlannedTraining,
+  { commandLine, origin, expected, recipe, ownOptimizers, dataset }: PlannedTraining,
   { devices, cores }: Placement,
   options: Options,
   plan: RunPlan,
@@ -103,10 +95,16 @@ function findProblems(
     isDefaultBatch: batchSize === (gpuBatchSize ?? recipe.batchSize),
     hasBase: recipe.bases !== undefined,
   };
+  const { totalSteps, scheduleSteps = totalSteps } = plan;
+  const { optimizers } = withScheduleSteps({ ...recipe, optimizers: ownOptimizers }, scheduleSteps);
+  const isTrial = options.steps !== undefined && plan.recipeFile === undefined;
   const warnings = [
     findIdleWorkers(sharing),
     devices.gpus.length > 0 && findSmallShards(sharing),
     !isResumed && findFewUpdates(options, plan),
+    ...findUnreachedPhases(plan),
+    ...findUnreachedDecays(optimizers, totalSteps, isTrial),
+    ...findSpentSchedules(optimizers, plan, { commandLine, origin }),
   ];
   const notes = [
     findUnevenShards(sharing),

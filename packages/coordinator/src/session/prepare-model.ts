@@ -9,23 +9,26 @@ import {
   type Recipe,
   type RunSettings,
 } from '@lockstep/shared';
+import { advise, type Situation, withoutPlanner } from '../planning/advice/advise.ts';
+import { findNoisyBatchNorm } from '../planning/advice/batch-normalization.ts';
 import { takeWeights } from '../planning/initial-weights/initial-weights.ts';
 import type { OpenRun } from '../planning/open-run.ts';
 import { checkpointManifests } from '../storage/checkpoint/header.ts';
 import { lowerRates } from '../training/arithmetic/lower-rates.ts';
 import { createModel, type Model } from '../training/arithmetic/model.ts';
 import type { Job } from './job.ts';
-import { unsuitableShards } from '../planning/warnings.ts';
 
 interface ModelSettings {
   readonly recipe: Recipe;
   readonly run: RunSettings;
   /** The learning rate that replaces those of the recipe, if one does. */
   readonly learningRate: number | undefined;
+  /** The command to which advice on the model applies. */
+  readonly situation?: Situation;
 }
 
 export function prepareModel(
-  { recipe, run, learningRate }: ModelSettings,
+  { recipe, run, learningRate, situation = withoutPlanner }: ModelSettings,
   {
     checkpoint,
     initialWeights,
@@ -36,7 +39,8 @@ export function prepareModel(
 ): ReturnType<Job['prepareModels']> {
   function* create(manifests: Manifests): Chunked<Model> {
     const taken = initialWeights && takeWeights(initialWeights, manifests);
-    for (const sentence of unsuitableShards(manifests, run)) log.warn(sentence);
+    const finding = findNoisyBatchNorm(manifests, run);
+    if (finding !== undefined) log.warn(advise(finding, situation));
     const { seed } = run;
     const model = yield* createModel(
       recipe,

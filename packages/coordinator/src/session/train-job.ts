@@ -13,6 +13,7 @@ import { findStart } from './find-start.ts';
 import type { Job } from './job.ts';
 import type { Placement } from '../planning/place-workers.ts';
 import type { PlannedTraining } from '../planning/plan-training.ts';
+import { situationOf } from '../planning/review-plan.ts';
 import { planWorkers } from '../planning/plan-workers.ts';
 import { prepareModel } from './prepare-model.ts';
 import type { TrainingProgram } from './program.ts';
@@ -79,7 +80,12 @@ export function createTrainJob(
       await run.begun();
     },
     prepareModels: (carriers) =>
-      prepareModel({ recipe, run: settings, learningRate }, run, carriers, log),
+      prepareModel(
+        { recipe, run: settings, learningRate, situation: situationOf(planned, placement) },
+        run,
+        carriers,
+        log,
+      ),
   };
 }
 

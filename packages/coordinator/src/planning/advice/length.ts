@@ -1,17 +1,8 @@
-/** Findings about a run that is shorter or longer than its recipe and its schedule suit. */
-import {
-  canScoreQuality,
-  fewestQualityImages,
-  msg,
-  type Recipe,
-  stepsUntilZero,
-} from '@lockstep/shared';
-import type { CommandLine } from '../../options/command-line.ts';
+/** Findings about a run that is shorter or longer than its recipe suits. */
+import { canScoreQuality, fewestQualityImages, msg } from '@lockstep/shared';
 import type { Options } from '../../options/option-table.ts';
-import type { Origin } from '../origin.ts';
 import type { PreparedRun, RunPlan } from '../plan.ts';
 import type { Finding, Remedy } from './advise.ts';
-import { repeatRun } from './new-run.ts';
 
 /** A run with less than this share of its recipe's updates is warned of. */
 const leastShareOfSteps = 1 / 3;
@@ -67,33 +58,4 @@ export function findNoScores(
     problem,
     remedies: recipe.evaluations === undefined ? [scored] : [],
   };
-}
-
-/** Finds learning rates that reach 0 before the end of a run that `--resume` has made longer. */
-export function findSpentSchedule(
-  { optimizers }: Recipe,
-  { scheduleSteps, totalSteps, resolvedFlags }: RunPlan,
-  commandLine: CommandLine,
-  { resumes, base }: Origin,
-): Finding | undefined {
-  if (resumes === undefined || scheduleSteps === undefined) return undefined;
-  const spent = Object.entries(optimizers).flatMap(([name, { schedule, learningRate }]) => {
-    const steps =
-      schedule && stepsUntilZero(schedule, resolvedFlags.learningRate ?? learningRate, totalSteps);
-    return steps === scheduleSteps ? [name] : [];
-  });
-  if (spent.length === 0) return undefined;
-  const steps = totalSteps - scheduleSteps;
-  const problem = `The learning rate of ${spent.join(', ')} is 0 after ${scheduleSteps} steps, and the other ${steps} train nothing. They were planned when the run began.`;
-  const { add, remove = [] } = repeatRun(commandLine, base!, {
-    initFrom: resumes,
-    initOptimizer: true,
-    steps,
-  });
-  const anew: Remedy = {
-    add,
-    remove: [...remove, 'epochs'],
-    describe: ({ command }) => `${problem} To train on, start a new run: '${command}'.`,
-  };
-  return { topic: 'spent-schedule', problem, remedies: [anew] };
 }

@@ -28,7 +28,17 @@ export async function openPlan(
   const close = async (): Promise<void> => {
     await Promise.all([dataset.close(), heldOut?.close()]);
   };
-  return { plan, recipe: scheduled, dataset, heldOut, tokenizer, tokenizerConfig, key, close };
+  return {
+    plan,
+    recipe: scheduled,
+    ownOptimizers: recipe.optimizers,
+    dataset,
+    heldOut,
+    tokenizer,
+    tokenizerConfig,
+    key,
+    close,
+  };
 }
 
 /** Throws `resume-invalid` if the secret or the settings differ from those behind `stored`. */

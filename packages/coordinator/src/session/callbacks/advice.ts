@@ -1,18 +1,19 @@
 /** Advice on a run's options: by its plan, and by where its time goes. */
 import { hostname } from 'node:os';
 import type { Logger } from '@lockstep/shared';
-import { measureGpuUtilization } from '../../reporting/gpu-utilization.ts';
-import { createNetworkAdvice } from '../../reporting/network-advice.ts';
-import { handleEvents } from '../../reporting/run-events.ts';
-import { advise, withoutPlanner } from '../../planning/advice/advise.ts';
+import { advise, type Finding, withoutPlanner } from '../../planning/advice/advise.ts';
+import { findSlowNetwork } from '../../planning/advice/network.ts';
 import { findWaitingGpus } from '../../planning/advice/workers.ts';
 import type { Placement } from '../../planning/place-workers.ts';
+import type { PlannedTraining } from '../../planning/plan-training.ts';
 import { remarkOnPlan, situationOf, warnOfPlan } from '../../planning/review-plan.ts';
-import type { Plan } from '../../training/core/plan.ts';
 import type { Callback } from '../../reporting/callback.ts';
-import type { Watched } from './watched.ts';
+import { measureGpuUtilization } from '../../reporting/gpu-utilization.ts';
+import { measureTraffic } from '../../reporting/network-traffic.ts';
+import { handleEvents } from '../../reporting/run-events.ts';
+import type { Plan } from '../../training/core/plan.ts';
 
-export function adviseOnPlan({ planned }: Watched, log: Logger): Callback {
+export function adviseOnPlan(planned: PlannedTraining, log: Logger): Callback {
   let placed: Placement;
   return {
     onPlan: (placement) => warnOfPlan(planned, (placed = placement), log),
@@ -20,26 +21,25 @@ export function adviseOnPlan({ planned }: Watched, log: Logger): Callback {
   };
 }
 
-export function adviseOnGpus(
-  training: Pick<Watched, 'planned'> | undefined,
-  log: Logger,
-): Callback {
-  const gpuBatchSize = training?.planned.plan.gpuBatchSize;
+/** Advises a run whose GPUs wait for the coordinator, or whose workers wait for the network. */
+export function adviseOnSpeed(planned: PlannedTraining | undefined, log: Logger): Callback[] {
   let plan: Plan;
   let situation = withoutPlanner;
-  return {
-    onPlan: (placement) => void (situation = situationOf(training!.planned, placement)),
-    onStart: (started) => void ({ plan } = started),
-    ...measureGpuUtilization((workers, share) => {
-      const finding = findWaitingGpus(
-        { batchSize: plan.run.batchSize, workers, gpuBatchSize },
-        share,
-      );
-      if (finding !== undefined) log.info(advise(finding, situation));
-    }),
+  const tell = (finding: Finding | undefined): boolean => {
+    if (finding !== undefined) log.info(advise(finding, situation));
+    return finding !== undefined;
   };
-}
-
-export function adviseOnNetwork(log: Logger): Callback {
-  return createNetworkAdvice(hostname(), log);
+  const gpuBatchSize = planned?.plan.gpuBatchSize;
+  return [
+    {
+      onPlan: (placement) => void (situation = situationOf(planned!, placement)),
+      onStart: (started) => void ({ plan } = started),
+    },
+    measureGpuUtilization((workers, share) =>
+      tell(findWaitingGpus({ batchSize: plan.run.batchSize, workers, gpuBatchSize }, share)),
+    ),
+    measureTraffic(hostname(), (cluster, traffic) =>
+      tell(findSlowNetwork({ ...cluster, run: plan.run, auditRate: plan.auditRate }, traffic)),
+    ),
+  ];
 }

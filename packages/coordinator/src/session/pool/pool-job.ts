@@ -12,6 +12,7 @@ import { announceAddresses } from '../../reporting/announce.ts';
 import type { Callback } from '../../reporting/callback.ts';
 import type { LogFile } from '../../reporting/log-file.ts';
 import { advise, withoutPlanner } from '../../planning/advice/advise.ts';
+import { findNoisyBatchNorm } from '../../planning/advice/batch-normalization.ts';
 import { findIdleCores, findIdleWorkers, findSmallShards } from '../../planning/advice/workers.ts';
 import type { Numerics } from '../../planning/config-file.ts';
 import { planPhases } from '../../planning/stages/plan-schedule.ts';
@@ -28,7 +29,6 @@ import type { Job, JobFiles } from '../job.ts';
 import { type Devices, sharingNote } from '../../machine/local-workers/plan-local-workers.ts';
 import type { Placement } from '../../planning/place-workers.ts';
 import { planWorkers } from '../../planning/plan-workers.ts';
-import { unsuitableShards } from '../../planning/warnings.ts';
 
 export interface PoolSetup {
   readonly options: Options;
@@ -143,7 +143,8 @@ function prepareModels(
     restored,
     createModel(manifests) {
       const { recipe, run } = driver.variant();
-      for (const sentence of unsuitableShards(manifests, run)) log.warn(sentence);
+      const finding = findNoisyBatchNorm(manifests, run);
+      if (finding !== undefined) log.warn(advise(finding, withoutPlanner));
       const share = (name: string, length: number) =>
         carriers.share(nameSharedWeights(name, run), length);
       return createModel(recipe, manifests, run.seed, undefined, undefined, undefined, share);
