@@ -145,9 +145,9 @@ describe('arrays that a recipe does not read', () => {
   });
 
   for (const [name, says] of [
-    ['classes', /classes\.npy cannot be used: its type is '<U4'/],
-    ['mean', /image\.npy counts 9 samples, but .*mean\.npy counts 3/],
-    ['size', /size\.npy cannot be used: it is a single number/],
+    ['classes', /classes\.npy cannot be used: its dtype is '<U4'/],
+    ['mean', /image\.npy has 9 samples, but .*mean\.npy has 3/],
+    ['size', /size\.npy cannot be used: the array is a scalar/],
   ] as const) {
     test(`are rejected once a recipe reads them: ${name}`, async () => {
       for (const dataset of await both(arrays))
@@ -272,7 +272,7 @@ describe('array values', () => {
       (flaw) => logged.push(flaw),
     );
     assert.deepEqual(logged, [
-      `${join(directory, 'folder/x.npy')}, field 'x': sample 2 holds Infinity.`,
+      `${join(directory, 'folder/x.npy')}, field 'x': sample 2 holds Infinity, which is not finite.`,
     ]);
   });
 
@@ -355,7 +355,7 @@ describe('splits of arrays', () => {
     }
     await assert.rejects(
       both({ x: bytes(3) }, { holdOut: 0.1 }),
-      refused(/--hold-out 0\.1 of 3 samples leaves a split without any/),
+      refused(/--hold-out 0\.1 of 3 samples leaves one split empty/),
     );
   });
 

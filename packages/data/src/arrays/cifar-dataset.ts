@@ -64,7 +64,7 @@ export async function openCifar(
     for (const { path, size } of files)
       if (size === 0 || size % recordBytes !== 0)
         refuseData(
-          `${path} has ${size} bytes, which is not a number of records of ${recordBytes} bytes: it is truncated, or not ${version}'s binary version. Fetch it again.`,
+          `${path} has ${size} bytes, which is not a multiple of the record size, ${recordBytes} bytes: the file is truncated, or not ${version}'s binary version. Fetch it again.`,
         );
     const count = files.reduce((sum, { size }) => sum + size / recordBytes, 0);
     const pixels = new Uint8Array(count * pixelBytes);

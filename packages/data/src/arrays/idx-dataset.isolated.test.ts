@@ -103,7 +103,7 @@ describe('IDX data sets', () => {
     assert.throws(() => dataset.read('image', Uint32Array.of(3), new Uint8Array(4)), /no sample 3/);
     assert.throws(
       () => dataset.read('image', Uint32Array.of(0), new Uint8Array(5)),
-      /1 rows of 4 bytes do not fit 5/,
+      /1 rows of 4 bytes do not match an output buffer of 5/,
     );
     assert.throws(
       () => dataset.read('depth', Uint32Array.of(0), new Uint8Array(4)),

@@ -83,7 +83,7 @@ function datasetOf(source: string, files: readonly DataFile[]): Dataset {
     const column = labelsIn(labels);
     if (column.count !== count)
       refuseData(
-        `${images.path} counts ${count} images (offset 4), but ${labels.path} counts ${column.count} labels (offset 4). They do not belong together; fetch both again, or remove the labels.`,
+        `${images.path} counts ${count} images (offset 4), but ${labels.path} counts ${column.count} labels (offset 4). The files do not belong together; fetch both again, or remove the labels.`,
       );
     columns.push(column);
   }

@@ -104,7 +104,7 @@ const malformed: [what: string, bytes: Buffer, pattern: RegExp][] = [
   [
     'one byte too many',
     Buffer.concat([images, Buffer.alloc(1)]),
-    /offset 28: 1 bytes follow the 12 bytes/,
+    /offset 28: 1 extra bytes follow the 12 bytes/,
   ],
   [
     'no images',
@@ -185,7 +185,7 @@ describe('IDX files', () => {
     await truncate(path, maximumResidentBytes + 1);
     await assert.rejects(
       openDataFile(path),
-      refused(path, /cannot be read by position, .* Unpack it first(: gunzip .*large|\.$)/),
+      refused(path, /allows no random access, .* Unpack it first(: gunzip .*large|\.$)/),
     );
     await write('large', images);
     await truncate(path, maximumResidentBytes + 1);

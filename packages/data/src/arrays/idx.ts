@@ -57,7 +57,12 @@ export function readIdxHeader(
   shape.forEach((dimension, axis) => {
     const at = 4 + 4 * axis;
     if (dimension === 0)
-      fail(at, axis === 0 ? 'the file holds no items, its count is 0' : `dimension ${axis} is 0`);
+      fail(
+        at,
+        axis === 0
+          ? 'the file holds no items, its count is 0'
+          : `dimension ${axis} is 0, and must be at least 1`,
+      );
     length *= dimension;
     if (length > Number.MAX_SAFE_INTEGER)
       fail(at, `the dimensions ${shape.join(' x ')} need more than any disk holds`);
@@ -70,7 +75,10 @@ export function readIdxHeader(
       `the file is truncated, its ${wanted} ${length} bytes after the header, found ${found}`,
     );
   if (found > length)
-    fail(offset + length, `${found - length} bytes follow the ${length} bytes that the ${wanted}`);
+    fail(
+      offset + length,
+      `${found - length} extra bytes follow the ${length} bytes that the ${wanted}`,
+    );
   return { shape, offset };
 }
 

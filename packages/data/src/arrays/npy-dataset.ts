@@ -195,7 +195,7 @@ function datasetOf(
   for (const { name, storedName, file, shape: all, dtype, isBoolean, storedAs, offset } of read) {
     const [own, ...shape] = all;
     if (own !== count) {
-      const reason = `${largest.file.path} counts ${count} samples, but ${file.path} counts ${own}. Save arrays with a row for each sample, and keep others elsewhere.`;
+      const reason = `${largest.file.path} has ${count} samples, but ${file.path} has ${own}. Save arrays with a row for each sample, and move other arrays elsewhere.`;
       unusable.push({ name, reason, mayBeImages: false });
       continue;
     }
@@ -266,7 +266,7 @@ async function arrayIn(archive: DataFile, zip: ZipFile, entry: Entry): Promise<D
   }
   if (entry.uncompressedSize > maximumResidentBytes)
     throw new Error(
-      `${entry.fileName} is compressed, and with ${entry.uncompressedSize} bytes too large to unpack in memory (at most ${maximumResidentBytes}); numpy.savez stores arrays as they are`,
+      `${entry.fileName} is compressed, and with ${entry.uncompressedSize} bytes too large to unpack in memory (at most ${maximumResidentBytes}); numpy.savez stores arrays uncompressed`,
     );
   return residentFile(path, await buffer(await zip.openReadStreamPromise(entry)));
 }

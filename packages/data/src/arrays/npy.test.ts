@@ -34,9 +34,9 @@ const bad: readonly [file: string, says: RegExp][] = [
     'fortran.npy',
     /fortran\.npy cannot be used: it is in Fortran order\. Save numpy\.ascontiguousarray\(x\)/,
   ],
-  ['f2.npy', /its type is '<f2'; b1, u1, .* can be read\. Save x\.astype\('float32'\)/],
-  ['structured.npy', /its header names no plain type of numbers \(structured arrays/],
-  ['scalar.npy', /it is a single number, without a first dimension/],
+  ['f2.npy', /its dtype is '<f2'; b1, u1, .* can be read\. Save x\.astype\('float32'\)/],
+  ['structured.npy', /its header has no numeric dtype \(structured arrays/],
+  ['scalar.npy', /the array is a scalar, and needs a first axis/],
 ];
 
 describe('NumPy files', () => {

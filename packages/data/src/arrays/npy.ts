@@ -73,12 +73,9 @@ export function parseNpyHeader(
   // Python 2 wrote long numbers as 60000L.
   const dimensions = /'shape'\s*:\s*\(([\d\s,L]*)\)/.exec(text)?.[1]?.replaceAll('L', '');
   if (descr === undefined)
-    return fail(
-      'its header names no plain type of numbers (structured arrays cannot be used)',
-      NoSamples,
-    );
+    return fail('its header has no numeric dtype (structured arrays cannot be used)', NoSamples);
   if (order === undefined || dimensions === undefined)
-    return fail('its header does not say shape and order');
+    return fail("its header lacks 'shape' or 'fortran_order'");
   if (order === 'True') fail('it is in Fortran order. Save numpy.ascontiguousarray(x)');
   return { descr, shape: shapeOf(dimensions, fail), offset };
 }
@@ -93,7 +90,7 @@ export function readNpyHeader(file: DataFile): NpyHeader {
       : undefined;
   if (type === undefined)
     return fail(
-      `its type is '${descr}'; ${Object.keys(types).join(', ')} can be read. ${descr === '|O' ? raggedAdvice : "Save x.astype('float32') or 'int32'"}`,
+      `its dtype is '${descr}'; ${Object.keys(types).join(', ')} can be read. ${descr === '|O' ? raggedAdvice : "Save x.astype('float32') or 'int32'"}`,
       /^[<>|=]?[OSUVMm]/.test(descr) ? NoSamples : LockstepError,
     );
   const { dtype, get } = type;
@@ -120,7 +117,10 @@ function shapeOf(
   const shown = `its shape ${shape.join(' x ')}`;
   const [count, ...rest] = shape;
   if (count === undefined)
-    return fail('it is a single number, without a first dimension that counts samples', NoSamples);
+    return fail(
+      'the array is a scalar, and needs a first axis with one entry for each sample',
+      NoSamples,
+    );
   if (shape.includes(0)) fail(`${shown} is empty`);
   if (count >= 2 ** 32 || !Number.isSafeInteger(8 * elementCount(shape)))
     fail(`${shown} is larger than any disk`);
@@ -135,7 +135,7 @@ function headerText(
   const start = new Uint8Array(Math.min(file.size, 12));
   file.read(0, start);
   if (String.fromCharCode(...start.subarray(0, 6)) !== '\x93NUMPY')
-    fail('it does not begin as a .npy file does');
+    fail('the file does not begin with the magic string of a .npy file');
   const version = start[6]!;
   if (file.size < 12 || version < 1 || version > 3)
     fail(`its format version is ${version ?? 'missing'}; 1 to 3 can be read`);
@@ -143,7 +143,7 @@ function headerText(
   const [from, length] =
     version === 1 ? [10, view.getUint16(8, true)] : [12, view.getUint32(8, true)];
   if (length > maximumHeaderBytes || from + length > file.size)
-    fail(`its header of ${length} bytes does not fit`);
+    fail(`its header of ${length} bytes is longer than the file or the limit`);
   const text = new Uint8Array(length);
   file.read(from, text);
   return { text: Buffer.from(text).toString('utf8'), offset: from + length };

@@ -111,7 +111,7 @@ describe('image decoding', () => {
       assert.throws(
         () => decode('cut.png', bytes.subarray(0, length)),
         refused(
-          /^cut\.png cannot be used: (the file ends before its image does|its header is truncated or damaged)\./,
+          /^cut\.png cannot be used: (the file is truncated|its header is truncated or damaged)\./,
         ),
       );
   });
@@ -153,7 +153,7 @@ describe('image decoding', () => {
     bytes.writeUInt32BE(12_240 * 2 ** 16 + 16_320, size);
     assert.throws(
       () => imageHeader('phone.jpg', bytes),
-      refused(/it has 200 million pixels, and up to 134 are read; .* -resize 4096x4096/),
+      refused(/it has 200 million pixels, and the limit is 134 million; .* -resize 4096x4096/),
     );
   });
 

@@ -70,11 +70,11 @@ export function imageHeader(path: string, bytes: Uint8Array): FileHeader | undef
   if (header === undefined) return undefined;
   const { width, height } = header;
   if (width === 0 || height === 0)
-    throw new UnusableFile(path, `its header says ${width} x ${height} pixels`);
+    throw new UnusableFile(path, `its header has the invalid size ${width} x ${height}`);
   if (width * height > maximumPixels)
     throw new UnusableFile(
       path,
-      `it has ${Math.round((width * height) / 1e6)} million pixels, and up to ${Math.floor(maximumPixels / 1e6)} are read; ImageMagick makes it smaller: mogrify -define jpeg:size=4096x4096 -resize 4096x4096 FILE`,
+      `it has ${Math.round((width * height) / 1e6)} million pixels, and the limit is ${Math.floor(maximumPixels / 1e6)} million; ImageMagick makes it smaller: mogrify -define jpeg:size=4096x4096 -resize 4096x4096 FILE`,
     );
   return { ...header, format };
 }
@@ -92,7 +92,7 @@ function whatElse(bytes: Buffer): string {
   if (start.startsWith('II*') || start.startsWith('MM\0*'))
     return 'it is TIFF, which is not read; ImageMagick converts it: mogrify -format png FILE';
   if (start.startsWith('version https://git-lfs'))
-    return 'it is a pointer of Git LFS; git lfs pull fetches the image';
+    return 'it is a Git LFS pointer; git lfs pull fetches the image';
   return 'it is not PNG, JPEG, WebP, AVIF, HEIC, GIF, BMP, PGM, PPM or PBM';
 }
 

@@ -92,7 +92,7 @@ function withIndices(dataset: Dataset, source: LabelSource): Dataset {
   const known = Uint32Array.from(indices.keys()).filter((id) => indices[id]! >= 0);
   const others = withoutLabels(dataset, source.field);
   if (known.length === 0) {
-    const reason = `${dataset.source} has a split without labels in '${source.field}' of the classes that are trained. Add them, or evaluate on a share of the training samples: --hold-out 0.1.`;
+    const reason = `${dataset.source} has a split whose '${source.field}' has no label of a trained class. Add such labels, or evaluate on a share of the training samples: --hold-out 0.1.`;
     return { ...others, unusable: [...others.unusable!, { name: 'label', reason }] };
   }
   const field = labelField(source);

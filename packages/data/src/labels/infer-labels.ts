@@ -59,7 +59,7 @@ export function inferLabels(dataset: Dataset, choices: Choices): LabelsSpec | un
   const list = findListOfNames(dataset);
   if (list !== undefined && typeof source?.values[0] === 'number' && source.names === undefined)
     leftOut.push(
-      `The array '${list.name}' does not name the classes: that takes the dtype str, and a distinct name at the index of each label.`,
+      `The array '${list.name}' does not name the classes: class names need the dtype str, and a distinct name at the index of each label.`,
     );
   return (images ?? source ?? leftOut[0]) === undefined ? undefined : { images, source, leftOut };
 }
@@ -107,7 +107,7 @@ function readTyped(dataset: Dataset, typed: string): LabelSource {
 function readClasses(dataset: Dataset, name: string): LabelSource | string {
   const field = dataset.fields.find((each) => each.name === name);
   if (field !== undefined && field.shape.filter((size) => size > 1).length > 1)
-    return `it has ${field.shape.join(' x ')} numbers for each image, and a class is one.`;
+    return `it has ${field.shape.join(' x ')} numbers for each image, but a label must be a single value.`;
   let labels: LabelValue[] | undefined;
   try {
     labels = readLabelValues(dataset, name);

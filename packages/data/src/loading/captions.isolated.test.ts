@@ -136,14 +136,12 @@ describe('captions', () => {
     await write({ 'metadata.csv': 'file_name,text\nx.png,a cat\n' });
     await assert.rejects(
       open(),
-      refused(
-        /has no caption for any of the images: its first row is about 'x\.png', .* is 'a\.png'/,
-      ),
+      refused(/has no caption for any of the images: its first row names 'x\.png', .* is 'a\.png'/),
     );
     await write({ 'metadata.csv': 'id,words\na.png,a cat\n' });
     assert.match(
       said(await open()),
-      /Not used, although it names samples: metadata\.csv \(words\)/,
+      /Not used, although this file lists samples: metadata\.csv \(words\)/,
     );
     await rm(join(directory, 'metadata.csv'));
     await write({ 'metadata.jsonl': 'null\n[1]\n' });
@@ -196,7 +194,7 @@ describe('captions', () => {
         ['a cat', 'a red'],
       ],
     );
-    assert.match(said(train), /Not used, although it names samples: labels\.csv \(breed\)/);
+    assert.match(said(train), /Not used, although this file lists samples: labels\.csv \(breed\)/);
   });
 
   test('do not change the data of a recipe that ignores them', async () => {

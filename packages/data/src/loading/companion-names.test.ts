@@ -24,6 +24,6 @@ describe('mask files', () => {
       '1_normal.png',
       '2.png',
     ]);
-    await assert.rejects(readWith('words', '('), /no regular expression/);
+    await assert.rejects(readWith('words', '('), /not a regular expression/);
   });
 });

@@ -58,7 +58,7 @@ describe('field statistics', () => {
     assert.throws(
       () => checkFields(words, dataset),
       refused(
-        /has words there, which are 2 classes: x, y\. Make it \{ shape: \[\], dtype: 'int32'/,
+        /has strings there, which are 2 classes: x, y\. Make it \{ shape: \[\], dtype: 'int32'/,
       ),
     );
 
@@ -75,6 +75,6 @@ describe('field statistics', () => {
     const wide = Array.from({ length: 2000 }, (_, column) => `a${column}`);
     await writeFile(path, `${wide.join()}\n${wide.map(() => '1.5').join()}\n`);
     const many = await loadDataset({ path, split: 'train' });
-    assert.throws(() => givenData(many), refused(/a\.csv has 2000 fields, which are too many/));
+    assert.throws(() => givenData(many), refused(/a\.csv has 2000 fields, which are more than/));
   });
 });

@@ -54,7 +54,7 @@ export function givenData(
   const data = { label: oneClass, ...fields, image: image as RealSpec };
   if (JSON.stringify(data).length > maximumData)
     refuseData(
-      `${dataset.source} has ${dataset.fields.length} fields, which are too many for a recipe that is a function of the data. Put numbers that belong together into one array, with numpy.save.`,
+      `${dataset.source} has ${dataset.fields.length} fields, which are more than a recipe can adapt to. Put numbers that belong together into one array, with numpy.save.`,
     );
   const target = dataset.fields.find(({ isTarget }) => isTarget);
   return {

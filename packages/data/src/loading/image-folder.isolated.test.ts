@@ -74,13 +74,13 @@ describe('image folder files', () => {
     await write('cats/a.png', 'loose.png');
     await assert.rejects(
       open(),
-      refused(/loose\.png lies beside folders that are classes \(cats\)/),
+      refused(/loose\.png is in no class folder, but beside the class folders \(cats\)/),
     );
     await rm(join(directory, 'loose.png'));
     await write('cats/young/b.png', 'dogs/c.png');
     await assert.rejects(
       open(),
-      refused(/folders within folders, such as cats\/young\/, .*--labels folders/),
+      refused(/nested folders, such as cats\/young\/, .*--labels folders/),
     );
     assert.deepEqual(labelsOf(await open({ labels: 'folders' })), [0, 0, 1]);
     assert.deepEqual(labelsOf(await open({ labels: 'subfolders' })), [0, 1, 2]);
@@ -117,7 +117,7 @@ describe('image folder files', () => {
       await rm(join(directory, 'loose.png'));
       await assert.rejects(
         open(),
-        refused(/folders within folders, .*--labels none reads the samples without classes/),
+        refused(/nested folders, .*--labels none reads the samples without classes/),
       );
     },
   );
@@ -168,7 +168,7 @@ describe('image folder splits', () => {
     assert.deepEqual(labelsOf(dataset), [0, 1, 2]);
     assert.match(
       said(dataset),
-      /train is a class, since other folders beside it hold samples too \(bus\)\..*--folders splits/,
+      /train is read as a class, since other folders beside it hold samples too \(bus\)\..*--folders splits/,
     );
     const split = await open({ folders: 'splits' });
     assert.deepEqual([split.count, split.fields.length], [1, 1]);
@@ -201,11 +201,13 @@ describe('image folder splits', () => {
     await write('train/cats/a.png', 'train/loose.png', 'test/cats/b.png');
     await assert.rejects(
       open(),
-      refused(/train\/loose\.png lies beside folders that are classes .*--labels folders/),
+      refused(
+        /train\/loose\.png is in no class folder, but beside the class folders .*--labels folders/,
+      ),
     );
     assert.match(
       said(await open({ labels: 'folders' })),
-      /1 sample is left out for want of a label: train\/loose\.png/,
+      /1 sample is left out for lack of a label: train\/loose\.png/,
     );
   });
 

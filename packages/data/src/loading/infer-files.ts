@@ -80,7 +80,7 @@ async function inferByFlags(search: Search): Promise<GuessedFiles> {
   const guessed = await inferAny({ ...search, wanted: search.wanted ?? 'pictures' });
   if (guessed.files.kind === 'samples' || flag === 'labels') return guessed;
   return refuseData(
-    `--${flag} is for data with a file for each sample, and ${search.path} holds texts, tables or arrays. Drop it.`,
+    `--${flag} applies only to data with a file for each sample, but ${search.path} holds texts, tables or arrays. Drop the flag.`,
   );
 }
 
@@ -170,7 +170,9 @@ async function guessMedia(
     );
   }
   if (captions !== undefined)
-    refuseData(`--captions is for images, and ${list.path} holds ${nouns.source}s. Drop it.`);
+    refuseData(
+      `--captions applies only to images, but ${list.path} holds ${nouns.source}s. Drop --captions.`,
+    );
   return candidates;
 }
 

@@ -155,13 +155,13 @@ async function refuseFolder(
   if (archives.length > 1) {
     const best = join(path, archives.find((name) => partIn(name) === 'train') ?? archives[0]!);
     fail(
-      `there are several ${extname(best)} files, and a data set is one, with an array for each field. Give ${adviceToRead(best)}, or join them with numpy.savez`,
+      `there are several ${extname(best)} files, but a data set must be a single file, with an array for each field. Give ${adviceToRead(best)}, or join them with numpy.savez`,
     );
   }
   const found = await findDeeper(folder);
   if (found === undefined)
     return fail(`there is no data set in this directory. --data takes ${formatsRead}`);
-  const advice = isOfSplit ? `Move what is in there to ${path}` : `Give ${adviceToRead(found)}`;
+  const advice = isOfSplit ? `Move its contents to ${path}` : `Give ${adviceToRead(found)}`;
   return fail(`there is no data set in this directory itself, but in ${found}. ${advice}`);
 }
 

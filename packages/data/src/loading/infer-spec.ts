@@ -32,7 +32,7 @@ export async function inferSpec(request: DataRequest, listings: Listings): Promi
   const labels = await inferArrayLabels(spec, found, request, listings);
   if (labels === undefined && request.labels !== undefined)
     refuseData(
-      `--labels is for data with a file for each sample, and for arrays of images if the recipe takes its classes from them and the run is not private. Drop it: --fields label=NAME names the labels in ${request.path}.`,
+      `--labels applies only to data with a file for each sample, or to image arrays if the recipe takes its classes from the data and there is no --epsilon. Drop --labels, and use --fields label=NAME to name the labels in ${request.path}.`,
     );
   return { ...spec, ...(labels && { labels }) };
 }
@@ -118,7 +118,7 @@ export async function inferReader(
   if (kind !== 'text') return inferArrays(found.train.paths);
   if (request.isPrivate === true)
     refuseData(
-      `--epsilon protects single samples, and those of ${request.path} are windows of one text: a sentence is in many. Fine-tune on chats instead.`,
+      `--epsilon protects single samples, but the samples of ${request.path} are windows of one text, so a sentence is in many samples. Fine-tune on chats instead.`,
     );
   return inferText(textsOfSplit(found, 'train'), request);
 }

@@ -189,7 +189,7 @@ export function checkNoOtherImages(files: readonly ListedFile[], path: string): 
 /** `files`: the largest first. */
 function refuseUnread(path: string, files: readonly ListedFile[], more = ''): never {
   refuseData(
-    `${path} has no data that can be read, but ${someFiles(files)}. ${adviceOn(files[0]!.name)}.${more}`,
+    `${path} has no data that can be read, only ${someFiles(files)}. ${adviceOn(files[0]!.name)}.${more}`,
   );
 }
 

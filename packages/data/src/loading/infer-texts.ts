@@ -148,7 +148,7 @@ async function filesBelow(
   for (let searched = 0; waiting.length > 0; searched += 1) {
     if (searched === maximumFolders)
       refuseData(
-        `${path} has more than ${maximumFolders} folders. Give --data one that holds the texts alone.`,
+        `${path} has more than ${maximumFolders} folders. Give --data a folder that holds only the texts.`,
       );
     const { name, above } = waiting.pop()!;
     const folder = await visibleFolder(search, join(path, name));

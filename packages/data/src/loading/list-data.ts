@@ -60,7 +60,7 @@ function only(list: FileList, include: string | undefined, path: string): FileLi
   const files = list.files.filter(({ name }) => isIn(name));
   if (files.length === 0)
     refuseData(
-      `--include ${include} names none of the files in ${path}: ${someFiles(list.files)}.`,
+      `--include ${include} matches none of the files in ${path}: ${someFiles(list.files)}.`,
     );
   return { ...list, files, empty: list.empty.filter(isIn) };
 }

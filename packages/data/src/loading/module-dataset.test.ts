@@ -23,10 +23,10 @@ describe('data modules', () => {
     const cases: readonly [read: string, says: RegExp][] = [
       [
         '() => ({ x: new Float64Array(2) })',
-        /gave no Float32Array of 2 elements for field 'x' of 1 samples/,
+        /did not return a Float32Array of 2 elements for field 'x' of 1 samples/,
       ],
-      ['() => ({ x: new Float32Array(3) })', /gave no Float32Array of 2 elements/],
-      ['() => {}', /gave no Float32Array of 2 elements/],
+      ['() => ({ x: new Float32Array(3) })', /did not return a Float32Array of 2 elements/],
+      ['() => {}', /did not return a Float32Array of 2 elements/],
       ["() => { throw new Error('the tape is torn') }", /failed in read: the tape is torn/],
     ];
     for (const [read, says] of cases) {

@@ -106,7 +106,7 @@ function checkedReader(
       const length = ids.length * elementCount(field.shape);
       if (!(value instanceof Type) || value.length !== length)
         return fail(
-          `gave no ${Type.name} of ${length} elements for field '${name}' of ${ids.length} samples`,
+          `did not return a ${Type.name} of ${length} elements for field '${name}' of ${ids.length} samples`,
         );
       bytes.set(name, new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
     }

@@ -106,7 +106,7 @@ function rowSource(
     async open(path, sheet) {
       if (!(await isTableFile(path)))
         refuseData(
-          `${path}: the model answers for the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
+          `${path}: the model predicts from the rows of a table. Give --data a .csv, .parquet or .xlsx file.`,
         );
       const sniffed = await sniffSheet(path, sheet, schema?.sheet);
       const table = schema === undefined ? sniffed : withNames(sniffed, schema, stored);
@@ -135,7 +135,7 @@ function rowSource(
     async of(row, location) {
       if (typeof row !== 'object' || row === null)
         refuseData(
-          `${location} is no row: the model answers for objects with a value for each column.`,
+          `${location} is not a row: the model needs an object with a value for each column.`,
         );
       const values: unknown[] = Object.values(row);
       const cells = positionsOf(ofPrograms, Object.keys(row), location).map((position) =>
@@ -171,7 +171,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
   if (scaling === undefined)
     throw new LockstepError(
       'usage',
-      `The model reads bytes of shape [${spec.shape.join(', ')}], which are no image.`,
+      `The model reads bytes of shape [${spec.shape.join(', ')}], which is not the shape of an image.`,
     );
 
   const read = async (path: string): Promise<ModelSample> => ({
@@ -192,7 +192,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
         : [listedFile(basename(path), path)];
       if (files.length === 0)
         refuseData(
-          `${path} holds no images, and the model answers for images. Give --data a folder with some.`,
+          `${path} holds no images, but the model predicts from images. Give --data a folder of images.`,
         );
       return {
         names: ['file'],
@@ -206,7 +206,7 @@ function imageSource(spec: RealSpec, { pictureSize, known }: TrainingRequest): S
       read(
         typeof path === 'string'
           ? path
-          : refuseData(`${location} is no path: the model answers for files of images.`),
+          : refuseData(`${location} is not a path: the model needs the path of an image file.`),
       ),
   };
 }

@@ -101,7 +101,7 @@ async function openSplitFiles(
   if (reader.kind === 'arrays' && format !== 'table' && format !== 'text')
     return { ...selected(await openArrays(reader, format, files, split), plan), paths };
   return refuseData(
-    `${paths[0]} is of another format than the training split, ${found.train.paths[0]}. Save both in one format.`,
+    `${paths[0]} has a different format from the training split, ${found.train.paths[0]}. Save both in one format.`,
   );
 }
 

@@ -213,15 +213,15 @@ describe('published data sets', () => {
     [
       'a number that is no pixel',
       kaggle.replace('255', '256'),
-      /line 2, column 4 holds no whole number from 0 to 255/,
+      /line 2, column 4 holds .*, which is not a whole number from 0 to 255/,
     ],
     [
       'a first row that is damaged',
       kaggle.replace('7,', 'n/a,'),
-      /line 2, column 1 holds no whole number/,
+      /line 2, column 1 holds .*, which is not a whole number/,
     ],
-    ['a row that is cut', kaggle.slice(0, -3), /line 3 has 4 columns, and the first row 5/],
-    ['no numbers', 'a,b\n', /it has no rows below its names/],
+    ['a row that is cut', kaggle.slice(0, -3), /line 3 has 4 columns, but the first row has 5/],
+    ['no numbers', 'a,b\n', /it has no rows below its header/],
   ] as const) {
     test(`a table with ${what} is refused`, async () => {
       await writeFiles(directory, { 'digits.csv': content });

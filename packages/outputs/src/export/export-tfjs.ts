@@ -109,7 +109,7 @@ async function writeRecipe(directory: string, source: string, run: StoredRun): P
   if ((given === undefined ? hash : hashWithArguments(hash, given)) !== run.settings.recipe.hash)
     throw new LockstepError(
       'recipe-invalid',
-      `${source} has changed while the export was made: export again.`,
+      `${source} has changed during the export: export again.`,
     );
   for (const [name, text] of texts) await writeFileAtomically(join(directory, name), text);
 }

@@ -36,7 +36,7 @@ export async function exportRun(
   if (dtype === 'q8_0' && defaultFormat === undefined)
     throw new LockstepError(
       'usage',
-      `--dtype q8_0 is for GGUF files of a fine-tuned Llama, and ${run.path} has trained the recipe '${run.recipe.name}'. Leave out --dtype${format === 'tfjs' || format === 'onnx' ? '' : ' and --format'}.`,
+      `--dtype q8_0 applies only to GGUF files of a fine-tuned Llama, but ${run.path} has trained the recipe '${run.recipe.name}'. Leave out --dtype${format === 'tfjs' || format === 'onnx' ? '' : ' and --format'}.`,
     );
   if (dtype === 'q8_0' && format !== 'gguf')
     throw new LockstepError('usage', '--dtype q8_0 exists only in GGUF files: add --format gguf.');

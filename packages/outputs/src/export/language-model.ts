@@ -55,7 +55,7 @@ const formats = {
 } as const;
 
 const onOtherBits =
-  'On the model in other bits, it computes slightly other numbers; --format safetensors or gguf has the very base.';
+  'On a base model with another quantization, its outputs differ slightly; --format safetensors or gguf includes the exact base model.';
 const withThoseWeights = 'Those rounded weights are in this file, with the adapter added.';
 
 /** PEFT cannot find a base that is a GGUF file by itself. */
@@ -123,7 +123,7 @@ async function fineTunedOf(run: StoredRun, format: string, name: string): Promis
   const refuse = (problem: string): never => {
     throw new LockstepError(
       'usage',
-      `--format ${format} is for a fine-tuned model of the Llama family, and ${run.path} ${problem}.`,
+      `--format ${format} applies only to a fine-tuned model of the Llama family, but ${run.path} ${problem}.`,
     );
   };
   const network =
@@ -135,7 +135,7 @@ async function fineTunedOf(run: StoredRun, format: string, name: string): Promis
   const isQuantized = quantizedBytes !== undefined;
   if (base === undefined || config === undefined || run.tokenizer === undefined)
     return refuse(
-      'did not begin with the config.json and tokenizer.json of one. Train with --init-from and its name or folder',
+      "did not begin with such a model's config.json and tokenizer.json. Train with --init-from and the model's name or folder",
     );
   return {
     name,

@@ -56,12 +56,17 @@ export async function readClassifier(
     );
   };
   const { describe } = recipe;
-  if (describe === undefined) return fail(`its recipe '${recipe.name}' has no describe`);
+  if (describe === undefined)
+    return fail(
+      `its recipe '${recipe.name}' has no 'describe' function, which gives the features of an image`,
+    );
   const { spec } = dataInputs(recipe).find(({ name }) => name === describe.input)!;
   const expected = elementCount(spec.shape);
   const pixels = elementCount(shape);
   if (expected !== pixels)
-    fail(`it classifies images of ${expected} numbers, and these have ${pixels}`);
+    fail(
+      `the classifier takes images of ${expected} values, but the generated ones have ${pixels}`,
+    );
   return classifier;
 }
 

@@ -35,7 +35,7 @@ export async function planEditing(
     );
   if (recipe.edit === undefined)
     refuse(
-      `--from: the recipe '${recipe.name}' cannot start from an image, since it has no edit. Use a run of --recipe pictures.`,
+      `--from: the recipe '${recipe.name}' cannot start from an image, since it has no 'edit' function. Use a run of --recipe pictures.`,
     );
   const [height, width, channels = 1] = imageLayout(model, 1).shape;
   const isCropped = model.dataRequest.pictureSize?.includes('x') !== true;

@@ -56,8 +56,8 @@ export async function evaluateImages(context: CommandContext, flags: Flags): Pro
   const { model, seed, log } = context;
   refuseOtherFlags(flags, Object.keys(evaluateFlags), (name) =>
     name === 'target'
-      ? 'is for synthetic tables, and this run generates images'
-      : 'is not for images',
+      ? 'applies only to synthetic tables, but this run generates images'
+      : 'does not apply to images',
   );
   const { shape } = imageLayout(model, 1);
   const classifier =
@@ -150,14 +150,14 @@ async function chooseResNet(
       Object.values(model.settings.bases ?? {}).some(({ sha256 }) => sha256 === resnet.facts.sha256)
     )
       log.warn(
-        `The model was trained against ${nameOrPath}, which flatters it. For a fairer score, add --features hf:timm/resnet50.a1_in1k.`,
+        `The model was trained against the features of ${nameOrPath}, so scores in these features are too good. For a fairer score, add --features hf:timm/resnet50.a1_in1k.`,
       );
     return resnet;
   } catch (error) {
     if (!(error instanceof LockstepError) || features !== undefined || real.test === undefined)
       throw error;
     log.warn(
-      `${error.message} FID, KID, precision and recall are left out; --features none does not try.`,
+      `${error.message} FID, KID, precision and recall are left out; --features none skips them without this warning.`,
     );
     return undefined;
   }
@@ -189,7 +189,7 @@ function withoutTestSplit(
   log: Logger,
 ): undefined {
   if (!(error instanceof LockstepError) || dataRequest.holdOut !== undefined) throw error;
-  const sentence = `${error.message} A run keeps the samples that it began with, so --hold-out takes a new one.`;
+  const sentence = `${error.message} A run keeps the samples that it began with, so --hold-out needs a new run.`;
   if (isNeeded) throw new LockstepError(error.code, sentence, { cause: error });
   log.info(`${sentence} The scores that need a test split are left out.`);
 }

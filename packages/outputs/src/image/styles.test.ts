@@ -31,7 +31,7 @@ describe('planStyles', () => {
     const { styles } = builtInRecipe('stylegan');
     assert.throws(
       () => checkRecipe({ ...builtInRecipe('gpt'), styles }, 'It'),
-      /styles is for recipes that generate images/,
+      /styles applies only to recipes that generate images/,
     );
     assert.throws(
       () =>

@@ -59,13 +59,13 @@ export async function* predictAsCsv(
   if (answered === 0)
     throw new LockstepError(
       'data-invalid',
-      `--data has no ${failed > 0 ? 'image that can be read' : 'rows below its names'}.`,
+      `--data has no ${failed > 0 ? 'image that can be read' : 'rows below its header'}.`,
     );
   for (const [column, { first, count }] of [...unread].slice(0, mostWarnings))
     log.warn(
-      `The column '${column}' holds what the model does not know in ${count} of ${answered} rows, first ${first}. Such cells are read as missing.`,
+      `The column '${column}' holds values that the model does not know in ${count} of ${answered} rows, first ${first}. Such cells are read as missing.`,
     );
-  if (failed > 0) log.warn(`Images that cannot be read have no answer: ${failed}.`);
+  if (failed > 0) log.warn(`Images that cannot be read have no prediction: ${failed}.`);
   const { recipe } = task.run;
   log.info(
     `Predicted '${task.name}' for ${answered} ${answered === 1 ? 'sample' : 'samples'}, with ${recipe.name} after step ${task.run.step}.`,

@@ -134,7 +134,7 @@ export function predictionOf({
       : `It generates samples: use '${commandFor('coordinator')} sample'`;
   throw new LockstepError(
     'usage',
-    `The recipe '${name}' does not say how its model answers for new samples. ${advice}.`,
+    `The recipe '${name}' has no 'predict' function, so its model cannot predict for new samples. ${advice}.`,
   );
 }
 

@@ -84,8 +84,7 @@ const inspectTable = {
 
 const usage = {
   name: 'coordinator inspect',
-  purpose:
-    'Shows what is understood of a data set, and some samples as the model gets them. Trains nothing.',
+  purpose: 'Shows how a data set is read, and some samples as the model gets them. Trains nothing.',
   examples: [
     [
       'coordinator inspect --data archive.zip --out samples.png',

@@ -94,7 +94,10 @@ function inWords(
 export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
   const images = columns.find(({ input }) => 'range' in input.spec);
   if (images === undefined || ids.length === 0)
-    throw new LockstepError('usage', '--out is for samples with images. Drop it.');
+    throw new LockstepError(
+      'usage',
+      '--out writes images, but these samples have none. Drop --out.',
+    );
   const shape = imageShape(images.input.spec.shape, images.field.shape);
   return encodeGrid(Float32Array.from(images.rows.flat()), {
     count: ids.length,
@@ -108,6 +111,6 @@ export function gridOf({ ids, columns }: Samples): Promise<Buffer> {
 export function mediaOf({ columns }: Samples, { field }: RecipeMedium): readonly Sample[] {
   const { rows } = columns.find(({ input }) => input.name === field)!;
   if (rows.length === 0)
-    throw new LockstepError('usage', '--out writes samples, and --count is 0. Drop one of them.');
+    throw new LockstepError('usage', '--out writes samples, but --count is 0. Drop one of them.');
   return rows;
 }

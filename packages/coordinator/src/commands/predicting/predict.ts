@@ -44,7 +44,7 @@ const usage = {
   examples: [
     [
       'coordinator predict --data new.csv',
-      'the rows of new.csv, with the answers of the newest run',
+      'the rows of new.csv, with the predictions of the newest run',
     ],
     [
       'coordinator predict --run-dir runs/pets --data photos --to pets.csv',
@@ -62,7 +62,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
   if (data === undefined)
     throw new LockstepError(
       'usage',
-      'coordinator predict needs rows or images to answer for: add --data PATH.',
+      'coordinator predict needs rows or images to predict from: add --data PATH.',
     );
   // Standard output is for the answers alone.
   const log = createLogger({ level: logLevel, destination: process.stderr });
@@ -79,7 +79,7 @@ export async function predict(argv: readonly string[]): Promise<number> {
     const path = resolve(to);
     await makeDirectory(dirname(path));
     await writeFileAtomically(path, text);
-    log.info(`The answers are in ${path}.`);
+    log.info(`The predictions are in ${path}.`);
   }
   return 0;
 }
@@ -94,7 +94,7 @@ async function print(text: AsyncIterable<string>): Promise<void> {
     if (error)
       throw new LockstepError(
         'disk',
-        `The answers cannot be written to standard output: ${error.message}. Give --to FILE.`,
+        `The predictions cannot be written to standard output: ${error.message}. Give --to FILE.`,
       );
   }
 }

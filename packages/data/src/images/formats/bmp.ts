@@ -6,7 +6,9 @@ export const bmp: ImageFormat = {
   signature: /^BM/,
   header(bytes) {
     if (bytes.readUInt32LE(14) === 12)
-      throw new Error('it is a BMP of OS/2; ImageMagick converts it: mogrify -format png FILE');
+      throw new Error(
+        'it is an OS/2 BMP, which is not supported; ImageMagick converts it: mogrify -format png FILE',
+      );
     // The height is negative if the first row is the top one.
     return {
       width: bytes.readUInt32LE(18),

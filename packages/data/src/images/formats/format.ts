@@ -49,7 +49,7 @@ export interface ImageFormat {
 export type ImageData = (Extent & { readonly data: Uint8ClampedArray }) | null | undefined;
 
 export function imageOf(decoded: ImageData): RasterImage {
-  if (decoded === null || decoded === undefined) throw new Error('it cannot be decoded');
+  if (decoded === null || decoded === undefined) throw new Error('the image cannot be decoded');
   return { width: decoded.width, height: decoded.height, rgba: decoded.data };
 }
 

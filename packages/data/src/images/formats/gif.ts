@@ -18,7 +18,7 @@ export const gif: ImageFormat = {
       const frame = reader.frameInfo(0);
       // The decoder would leave the missing pixels as they are.
       if (frame.data_offset + frame.data_length > bytes.length)
-        throw new Error('the file ends before its image does');
+        throw new Error('the file is truncated');
       if (frame.x + frame.width > width || frame.y + frame.height > height)
         throw new Error('its first frame is larger than its header says');
       const rgba = new Uint8Array(width * height * 4);

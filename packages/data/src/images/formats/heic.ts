@@ -55,7 +55,7 @@ function decode(libheif: Libheif, bytes: Uint8Array): RasterImage {
   const checked = <Result extends Failure>(result: Result): Result => {
     if (result.code === undefined || result.code === libheif.heif_error_code.heif_error_Ok)
       return result;
-    throw new Error(result.message?.trim() ?? 'it cannot be decoded');
+    throw new Error(result.message?.trim() ?? 'the image cannot be decoded');
   };
   const context = libheif.heif_context_alloc();
   let handle: object | undefined;

@@ -39,9 +39,9 @@ describe('Netpbm images', () => {
       [file('P5 2 2 255\n', 1, 2, 3), /truncated/],
       [file('P2 2 2 255 1 2 3'), /truncated/],
       [file('P5 2 2 '), /header is truncated/],
-      [file('P5 1 1 0\n', 0), /white is 0/],
-      [file('P5 1 1 15\n', 16), /no number from 0 to 15/],
-      [file('P2 1 1 255 -1'), /no number from 0 to 255/],
+      [file('P5 1 1 0\n', 0), /invalid maximum value 0/],
+      [file('P5 1 1 15\n', 16), /not a number from 0 to 15/],
+      [file('P2 1 1 255 -1'), /not a number from 0 to 255/],
       [file('P5\r\n3 1\r\n255\r\n', 13, 10, 13, 10), /line ends/],
     ] as const)
       assert.throws(() => colours(bytes), refused(reason));

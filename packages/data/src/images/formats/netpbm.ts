@@ -31,13 +31,15 @@ function layoutOf(bytes: Buffer): Layout {
   field.lastIndex = 2;
   const next = (): number => {
     const found = field.exec(text);
-    if (found === null) throw new RangeError('the header has too few numbers');
+    if (found === null)
+      throw new RangeError('the header lacks the width, the height or the maximum value');
     return Number(found[1]);
   };
   const width = next();
   const height = next();
   const maximum = isBitmap ? 1 : next();
-  if (maximum < 1 || maximum > 65_535) throw new Error(`its header says that white is ${maximum}`);
+  if (maximum < 1 || maximum > 65_535)
+    throw new Error(`its header has the invalid maximum value ${maximum}`);
   return {
     width,
     height,
@@ -58,7 +60,7 @@ function decode(bytes: Buffer): RasterImage {
     for (let channel = 0; channel < 3; channel += 1) {
       const sample = sampleAt(channels * pixel + (channel % channels));
       if (!(sample <= maximum))
-        throw new Error(`it has a pixel that is no number from 0 to ${maximum}`);
+        throw new Error(`it has a pixel that is not a number from 0 to ${maximum}`);
       rgba[4 * pixel + channel] = Math.round((255 * (isBitmap ? 1 - sample : sample)) / maximum);
     }
   return { width, height, rgba };
@@ -97,7 +99,9 @@ function binarySamples(
 function rasterOf(rest: Buffer, length: number): Buffer {
   if (rest.length <= length) throw new Error('it is truncated');
   if (rest[0] === '#'.charCodeAt(0))
-    throw new Error('a comment ends its header; ImageMagick converts it: mogrify -format png FILE');
+    throw new Error(
+      'its header ends with a comment, which is not supported; ImageMagick converts it: mogrify -format png FILE',
+    );
   if (rest.length === length + 1 || rest.toString('latin1', 0, 2) !== '\r\n')
     return rest.subarray(1);
   if (rest.length === length + 2) return rest.subarray(2);

@@ -57,5 +57,5 @@ export function* pngChunks(
  */
 export function upToEnd(bytes: Buffer): Buffer {
   for (const { type, end } of pngChunks(bytes)) if (type === 'IEND') return bytes.subarray(0, end);
-  throw new Error('the file ends before its image does');
+  throw new Error('the file is truncated');
 }

@@ -60,7 +60,7 @@ export async function exportForOnnx(directory: string, run: StoredRun, log: Logg
     });
     if (functions.some(({ outputs }) => outputs === undefined))
       log.warn(
-        `The recipe '${run.recipe.name}' has neither predict nor generate, so its networks are exported alone: they take their inputs as its losses prepare them, not as your data has them.`,
+        `The recipe '${run.recipe.name}' has neither predict nor generate, so its networks are exported without preprocessing: they take the tensors that the recipe's losses pass to them, not your raw data.`,
       );
     for (const line of lines) log.info(line);
     const program = shellWord(join(folderOf(directory, functions[0]!), 'run.py'));

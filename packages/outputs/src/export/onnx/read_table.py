@@ -26,7 +26,7 @@ def read_inputs(path, schema, classes):
             values, missing = [number_in(column, cell, mark, order, unit_of(cell)) for cell in cells], math.nan
         unread = [cell for cell, value in zip(cells, values) if value is None]
         if unread:
-            print(f"The column '{column['name']}' holds what the model does not know in {len(unread)} of {len(cells)} rows,"
+            print(f"The column '{column['name']}' holds values that the model does not know in {len(unread)} of {len(cells)} rows,"
                   f" first '{unread[0][:60]}'. Such cells are read as missing.", file=sys.stderr)
         inputs[name] = [missing if value is None else value for value in values]
     return inputs
@@ -48,7 +48,7 @@ def find_table(path, schema):
             # A title may mention the only input.
             is_whole = 2 * sum(other <= width for other in widths) >= len(widths) or len(wanted) > 1
             if None not in positions and is_whole and (schema.get("hasNames", True) or wanted[0] in row):
-                return separator, positions, without_units(rows[at + 1:]) or sys.exit(f"{path} has no rows below its names.")
+                return separator, positions, without_units(rows[at + 1:]) or sys.exit(f"{path} has no rows below its header.")
         # Without names, a table has the columns of training in their order, with or without the target.
         for own in (every, [column for column in every if column["role"] != "target"]):
             if own and max(widths, default=0) == len(own) and (len(own) > 1 or separator in (None, " ")):
