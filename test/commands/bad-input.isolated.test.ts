@@ -163,7 +163,7 @@ const cases: Readonly<
     ),
     'worker: a malformed key file': withFile('w.key', 'secret\n', async (path) => {
       await chmod(path, 0o600);
-      return worker(`--key ${path}`, /w\.key is no key that coordinator keys made/);
+      return worker(`--key ${path}`, /w\.key is not a key file from 'coordinator keys'/);
     }),
     'worker: a key that others can read': withFile('w.key', 'secret\n', async (path) => {
       await chmod(path, 0o644);
@@ -181,7 +181,7 @@ const cases: Readonly<
     ),
     'a directory without data': withFile('empty/notes.pdf', '', (path) => ({
       args: ['--data', join(path, '..')],
-      says: /empty has no data that can be read, but notes\.pdf \(0 bytes\)\. Save the document as plain text/,
+      says: /empty has no data that can be read, only notes\.pdf \(0 bytes\)\. Save the document as plain text/,
     })),
     'a file that is no data': withFile('data.ods', 'PK\x03\x04\0', (path) => ({
       args: ['--data', path],
@@ -189,7 +189,7 @@ const cases: Readonly<
     })),
     'a malformed .npy': withFile('data.npy', 'not from NumPy', (path) => ({
       args: ['--data', path],
-      says: /data\.npy cannot be used: it does not begin as a \.npy file does/,
+      says: /data\.npy cannot be used: the file does not begin with the magic string of a \.npy file/,
     })),
     'a file that only ends like an image': withFile('data/cats/a.jpg', '', (path) => ({
       args: ['--data', join(path, '../..')],
@@ -226,7 +226,7 @@ const cases: Readonly<
     ),
     'too long': data(
       { images: Buffer.concat([idx([2, 28, 28]), Buffer.alloc(3)]) },
-      /offset 1584: 3 bytes follow/,
+      /offset 1584: 3 extra bytes follow/,
     ),
     'damaged gzip': data(
       { images: gzipSync(idx([2, 28, 28])).subarray(0, 30) },
@@ -283,7 +283,7 @@ const cases: Readonly<
     ),
     'a run without a checkpoint': withFile('old/checkpoints/notes.txt', '', (_, scratch) => ({
       args: ['--init-from', join(scratch, 'old')],
-      says: /old cannot be used: it has no checkpoint yet: let it train until it has one\./,
+      says: /old cannot be used: the run has no checkpoint yet: wait for its first checkpoint\./,
     })),
     'a model file without a network name': withFile('model.json', '{}', (path) => ({
       args: ['--init-from', path],
@@ -291,7 +291,7 @@ const cases: Readonly<
     })),
     'a file that is no model': withFile('model.json', '{}', (path) => ({
       args: ['--init-from', `generator=${path}`],
-      says: /model\.json cannot be used: it is no TF\.js layers model: weightsManifest: /,
+      says: /model\.json cannot be used: it is not a valid TF\.js layers model: weightsManifest: /,
     })),
     'weights that end early': withFile('w.bin', '1234', async (_, scratch) => {
       const weights = [{ name: 'a/kernel', shape: [2], dtype: 'float32' }];
@@ -301,7 +301,7 @@ const cases: Readonly<
       );
       return {
         args: ['--init-from', `generator=${scratch}`],
-        says: /model\.json cannot be used: its files \(w\.bin\) have 4 bytes, and end before weight 'a\/kernel' does: save it again\./,
+        says: /model\.json cannot be used: its files \(w\.bin\) have 4 bytes, but weight 'a\/kernel' ends beyond them: save the model again\./,
       };
     }),
   },

@@ -121,7 +121,7 @@ describe('sampling images', { concurrency: 1 }, () => {
       assert.deepEqual(await refused.exited, { code: 2, signal: null });
       assert.match(
         refused.output(),
-        /--classifier \S+: its recipe 'tiny-gan' has no describe\. Give the run directory of a trained classifier\./,
+        /--classifier \S+: its recipe 'tiny-gan' has no 'describe' function, which gives the features of an image\. Give the run directory of a trained classifier\./,
       );
       assert.doesNotMatch(refused.output(), /Generating/, 'before any image is drawn');
     },

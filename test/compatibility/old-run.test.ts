@@ -159,7 +159,7 @@ describe('runs of earlier releases', () => {
     assert.deepEqual(await figuresOf(run), expected);
     assert.match(
       run.output(),
-      /WARN This run began with a Lockstep that did not note the files that a recipe imports/,
+      /WARN This run began with a version of Lockstep that did not record the files that a recipe imports/,
     );
   });
 

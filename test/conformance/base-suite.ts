@@ -96,13 +96,13 @@ export async function checkBase(t: TestContext, { tf, compile }: Backend): Promi
     assert.deepEqual(baseOf().weight('kernel').shape, kernel.shape);
     assert.throws(
       () => baseOf().weight('f16.weigth'),
-      /the base 'base' has no weight 'f16.weigth'. It has 5 others, such as 'f16.weight'/,
+      /the base model 'base' has no weight 'f16.weigth'. It has 5 others, such as 'f16.weight'/,
     );
     assert.throws(
       () => baseOf().linear(tf.ones([1, 5]), 'f16.weight'),
       /linear takes float32 \[..., 4\] for it, not float32 \[1, 5\]/,
     );
-    assert.throws(() => baseOf().linear(tf.ones([1, 2]), 'kernel'), /is no matrix/);
+    assert.throws(() => baseOf().linear(tf.ones([1, 2]), 'kernel'), /but a matrix is needed/);
   });
   network.dispose();
   assert.equal(tf.memory().numTensors, tensorCount);

@@ -205,7 +205,7 @@ const implementations: readonly Implementation[] = [
     damaged: [
       'train/label.npy',
       npy([5], labels.subarray(1)),
-      /image\.npy counts 6 samples, but .*label\.npy counts 5/,
+      /image\.npy has 6 samples, but .*label\.npy has 5/,
     ],
   },
   {
@@ -254,7 +254,7 @@ const implementations: readonly Implementation[] = [
     damaged: [
       `train/${imageName(3)}`,
       png(images, 3).subarray(0, 60),
-      /train\/class-1\/3\.png \(the file ends before/,
+      /train\/class-1\/3\.png \(the file is truncated/,
     ],
   },
   {
@@ -291,7 +291,7 @@ const implementations: readonly Implementation[] = [
     damaged: [
       'train.csv',
       `size,form\n${table.slice(0, -6)}`,
-      /train\.csv: .* line 7 has 1 columns, and the first row 2/,
+      /train\.csv: .* line 7 has 1 columns, but the first row has 2/,
     ],
   },
   {
@@ -414,7 +414,10 @@ for (const implementation of implementations) {
       const { name } = field!;
       const out = new Uint8Array(fieldBytes(field!));
       assert.throws(() => dataset.read(name, Uint32Array.of(count), out), /no sample 6/);
-      assert.throws(() => dataset.read(name, Uint32Array.of(0), out.subarray(1)), /do not fit/);
+      assert.throws(
+        () => dataset.read(name, Uint32Array.of(0), out.subarray(1)),
+        /do not match an output buffer/,
+      );
       assert.throws(() => dataset.read('depth', Uint32Array.of(0), out), /no field depth/);
       dataset.close();
     });

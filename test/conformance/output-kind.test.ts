@@ -185,7 +185,10 @@ describe('kinds of output', () => {
           checkEvaluation(kind, context),
         );
       await t.test('rejects a flag that belongs to another output kind', async () => {
-        const refusal = { code: 'usage', message: /^--of-another is not for .*\. Drop it\.$/ };
+        const refusal = {
+          code: 'usage',
+          message: /^--of-another does not apply to .*\. Drop it\.$/,
+        };
         await assert.rejects(kind.planSamples(context, { ofAnother: 1 }), refusal);
         if (kind.evaluate !== undefined)
           await assert.rejects(kind.evaluate(context, { ofAnother: 1 }), refusal);

@@ -65,7 +65,7 @@ export const series: OutputKind<typeof sampleFlags> = {
     };
   },
   async evaluate({ model, seed }, flags) {
-    refuseOtherFlags(flags, [], () => 'is not for time series');
+    refuseOtherFlags(flags, [], () => 'does not apply to time series');
     const heldOut = await loadDataset({ ...model.dataRequest, split: 'test' });
     const [firstValues] = readColumns(heldOut, heldOut.fields[0]!);
     heldOut.close();

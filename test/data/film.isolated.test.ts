@@ -90,7 +90,7 @@ describe('video files', () => {
       await assert.rejects(
         read(join(folder, name)),
         (error) =>
-          error instanceof UnusableSource && /damaged, or no film \(ff/.test(error.message),
+          error instanceof UnusableSource && /damaged, or not a video \(ff/.test(error.message),
       );
   });
 
@@ -125,6 +125,6 @@ describe('video files', () => {
 
   test('kills a decoder process that hangs', async () => {
     const output = outputOf(process.execPath, ['-e', 'setInterval(() => {}, 1000)'], () => {}, 20);
-    await assert.rejects(output.next(), /gave nothing of it for 0.02 s/);
+    await assert.rejects(output.next(), /produced no output for 0.02 s/);
   });
 });

@@ -59,7 +59,7 @@ describe('inferred data', () => {
     };
     assert.match(
       await inspect(0),
-      /Warning: Not used, although it names samples: about\.csv \(shade, title\)/,
+      /Warning: Not used, although this file lists samples: about\.csv \(shade, title\)/,
     );
     const output = await inspect(
       0,

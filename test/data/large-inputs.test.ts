@@ -42,7 +42,7 @@ describe('large inputs', { concurrency: 2 }, () => {
     assert.equal((await within(run, 'its end', run.exited)).code, 5);
     assert.match(
       run.output(),
-      /^coordinator: Recipe 'tiny-gan', network 'generator' has 41\d\d parameters .*: at most 4096 are possible\.$/m,
+      /^coordinator: Recipe 'tiny-gan', network 'generator' has 41\d\d parameters .*: the limit is 4096\.$/m,
     );
   });
 });

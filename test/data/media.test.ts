@@ -93,7 +93,7 @@ describe('training on media', () => {
           );
           assert.match(
             await command(t, ['sample', ...run, '--prompt', 'a tune'], 2),
-            /--prompt is not for the \w+ that the recipe/,
+            /--prompt does not apply to the \w+ that the recipe/,
           );
         },
       );

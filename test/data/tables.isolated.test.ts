@@ -121,7 +121,7 @@ describe('training on tables', () => {
       assert.equal((await predicting.exited).code, 0, predicting.output());
       assert.match(
         predicting.output(),
-        /'soil' holds what the model does not know in 1 of 1 rows, first 'sand' in line 2/,
+        /'soil' holds values that the model does not know in 1 of 1 rows, first 'sand' in line 2/,
       );
       const [names, answer] = (await readFile(to, 'utf8'))
         .split('\n')

@@ -60,7 +60,7 @@ describe('unusual fit arguments', () => {
       validationSplit: 0.25,
       lockstep: options,
     });
-    assert.equal(warnings().match(/'val_share' of an epoch is not finite/g)?.length, 1);
+    assert.equal(warnings().match(/epoch's value of 'val_share' is not finite/g)?.length, 1);
     assert.doesNotMatch(lines.join(), /evaluations\.jsonl/);
   });
 

@@ -62,11 +62,11 @@ const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: Fi
   ],
   'centered RMSProp': [
     () => dense(() => tf.train.rmsprop(0.1, 0.9, 0, 1e-7, true)),
-    /^Workers do not have this RMSProp/,
+    /^Workers do not support this RMSProp/,
   ],
   'an optimizer with a replaced method': [
     () => dense(() => Object.assign(sgd(), { applyGradients() {} })),
-    /^Workers do not have this SGD/,
+    /^Workers do not support this SGD/,
   ],
   'an object of a class in a loss': [
     () =>
@@ -131,7 +131,7 @@ const refused: Record<string, [model: () => LayersModel, says: RegExp, args?: Fi
         tf.add(tf.squaredDifference(target, output), 100);
       return model;
     },
-    /^Workers compute the loss [\d.]+ for the first samples, and the script's model/,
+    /^Workers compute the loss [\d.]+ for the first samples, but the script's model/,
   ],
   'a loss that is not finite': [
     () => dense(() => tf.train.sgd(1e30)),
@@ -173,7 +173,7 @@ describe('errors of fit', () => {
       [{ workers: 0 }, /^lockstep\.workers takes a whole number /],
       [
         { workers: 1, minWorkers: 2 },
-        /^lockstep: { minWorkers: 2 } is more than lockstep: { workers: 1 }: lower it, or raise lockstep\.workers\.$/,
+        /^lockstep: { minWorkers: 2 } is more than lockstep: { workers: 1 }: lower the minimum, or raise lockstep\.workers\.$/,
       ],
       [
         { execution: 'xla' },

@@ -85,10 +85,7 @@ describe('chat fine-tuning', () => {
     // The answer depends on the system prompt of the data, which nobody types here.
     const answered = await coordinator('sample', '--prompt', 'coal');
     assert.equal(answered.printed, 'black\n', answered.output);
-    assert.match(
-      (await coordinator('sample')).output,
-      /answers messages: give one, as in --prompt/,
-    );
+    assert.match((await coordinator('sample')).output, /needs a message: give one, as in --prompt/);
   });
 
   test('full fine-tuning learns plain text, and a later run continues from its weights', async (t) => {

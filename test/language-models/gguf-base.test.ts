@@ -142,7 +142,7 @@ describe('GGUF base models', () => {
         /has the setting llama\.expert_cnt, which is not implemented/,
       ],
       ['blk.1.ffn_up', 'blk.1.ffn_uq', /has no tensor 'blk\.1\.ffn_up\.weight'/],
-      ['gpt-2', 'other', /cuts texts into words by 'other'.* Give --tokenizer/],
+      ['gpt-2', 'other', /with the pre-tokenizer 'other'.* Give --tokenizer/],
     ];
     for (const [from, to, sentence] of changes) {
       await writeFile(file, whole.replace(from, to), 'latin1');
@@ -159,7 +159,10 @@ describe('GGUF base models', () => {
     for (const nameOrPath of [exported, join(folder, 'model')])
       await writeFile(join(nameOrPath, 'other.gguf'), '<html>');
     await assert.rejects(train(exported), /has 2 GGUF files: name one, such as .*model\.gguf/);
-    await assert.rejects(train(join(exported, 'other.gguf')), /does not begin as a GGUF file does/);
+    await assert.rejects(
+      train(join(exported, 'other.gguf')),
+      /lacks the magic number of a GGUF file/,
+    );
     assert.equal(
       (await train(join(folder, 'model'))).loss,
       published.loss,

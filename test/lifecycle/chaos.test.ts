@@ -87,7 +87,7 @@ describe('coordinator chaos', { concurrency: 2, skip: needsProc }, () => {
       assert.equal(nobody.code, errorTable.usage.exitCode);
       assert.match(
         nobody.output,
-        /No process on this machine trains the run in \S+: start it first, in another terminal\./,
+        /No process on this machine trains the run in \S+: start the run first, in another terminal\./,
       );
       assert.deepEqual(await readdir(empty), []);
 
@@ -102,7 +102,7 @@ describe('coordinator chaos', { concurrency: 2, skip: needsProc }, () => {
       assert.equal(code, errorTable.usage.exitCode);
       assert.match(
         output,
-        /has no worker that its coordinator would start again: start the run with --spawn\./,
+        /has no local workers that its coordinator would restart: start the run with --spawn\./,
       );
       await until('a worker that goes on', async () => worker.child.exitCode === null);
     },

@@ -114,7 +114,7 @@ describe('native binding', () => {
     const before = binding.getNumOfTensors();
     assert.throws(
       () => binding.createTensor([3], binding.TF_FLOAT, new Float32Array(2)),
-      /needs 12 bytes, and it has 8/,
+      /needs 12 bytes, but the array has 8/,
     );
     assert.throws(
       () => binding.createTensor([2], binding.TF_FLOAT, new Int32Array(2)),
@@ -122,7 +122,7 @@ describe('native binding', () => {
     );
     assert.throws(
       () => binding.createTensor([2], binding.TF_STRING, [new Uint8Array(1)]),
-      /cannot be made of 1 strings/,
+      /cannot be created from 1 strings/,
     );
     assert.throws(() => binding.executeOp('NoSuchOp', [], [], 1), /'NoSuchOp' is neither/);
     assert.throws(() => binding.executeOp('Neg', [], [-5], 1), /not referenced/);

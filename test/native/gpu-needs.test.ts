@@ -32,7 +32,7 @@ const cases = [
     driver: '535.161.08',
     needs: {
       outdated:
-        "NVIDIA H200 needs NVIDIA's driver 555 or newer, and this machine has 535.161.08: update it before you train.",
+        "NVIDIA H200 needs NVIDIA's driver 555 or newer, and this machine has 535.161.08: update the driver before you train.",
       environment: { CUDA_VISIBLE_DEVICES: '-1' },
       cudnn: '9.28',
     },
@@ -69,6 +69,6 @@ describe('choice of CUDA libraries', () => {
     });
     const warn = t.mock.fn();
     assert.equal((await chooseWheels(pinned, { warn }, { PATH: folder })).wheels, pinned);
-    assert.match(String(warn.mock.calls[0]!.arguments[0]), /GPUs are unknown.*'mismatch'/);
+    assert.match(String(warn.mock.calls[0]!.arguments[0]), /GPUs could not be listed.*'mismatch'/);
   });
 });

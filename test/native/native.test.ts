@@ -126,7 +126,7 @@ describe('lockstep-native installer', () => {
     assertRefused(
       machine,
       runNative(machine, [], { environment }),
-      /is not the file that was pinned/,
+      /does not have the expected SHA-/,
     );
   });
 
@@ -171,7 +171,10 @@ describe('lockstep-native installer', () => {
     addEarlierBuild(machine);
     // `npm run setup:swiftshader` at work, which .ci/run starts beside this one.
     writeFileSync(join(machine.store, 'swiftshader.lock'), `${process.pid}\n`);
-    assert.match(runNative(machine, []).errors, /\.whl is not at any place of pip's settings/);
+    assert.match(
+      runNative(machine, []).errors,
+      /\.whl was not found at any place of pip's settings/,
+    );
     rmSync(join(machine.store, 'swiftshader.lock'));
     writeFileSync(join(machine.store, 'tensorflow.lock'), `${process.pid}\n`);
     const outcome = runNative(machine, []);
@@ -183,6 +186,10 @@ describe('lockstep-native installer', () => {
     // Beyond the largest process id that Linux gives.
     writeFileSync(join(machine.store, 'tensorflow.lock'), `${2 ** 22 + 1}\n`);
     mkdirSync(join(machine.store, 'tensorflow-interrupted'));
-    assertRefused(machine, runNative(machine, []), /\.whl is not at any place of pip's settings/);
+    assertRefused(
+      machine,
+      runNative(machine, []),
+      /\.whl was not found at any place of pip's settings/,
+    );
   });
 });

@@ -154,6 +154,6 @@ describe('a multi-process worker', { concurrency: false, skip: needsProc }, () =
     );
     const { code, output } = await refusal(t, 'worker', ['--processes', '2', '--gpu', '0']);
     assert.equal(code, 2);
-    assert.match(output, /--gpu 0 is one GPU, and --processes 2 takes one for each\./);
+    assert.match(output, /--gpu 0 selects one GPU, but --processes 2 needs one for each process\./);
   });
 });

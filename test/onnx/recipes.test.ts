@@ -227,7 +227,7 @@ describe('ONNX export of recipes', () => {
     const exporting = exportModel(['--run-dir', runDir, '--format', 'onnx', '--to', to]);
     await assert.rejects(exporting, {
       code: 'recipe-invalid',
-      message: /no translation for Atan2\. .* or use --format tfjs\.$/,
+      message: /no ONNX translation for Atan2\. .* or use --format tfjs\.$/,
     });
     assert.deepEqual(readdirSync(to), []);
   });

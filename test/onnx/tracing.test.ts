@@ -88,9 +88,9 @@ const exportable: Readonly<Record<string, readonly [number, Sampler]>> = {
 };
 
 const refused: readonly (readonly [RegExp, Sampler])[] = [
-  [/no translation for Atan2, Cumprod\. /, (x) => tf.cumprod(tf.atan2(x, x), 2)],
+  [/no ONNX translation for Atan2, Cumprod\. /, (x) => tf.cumprod(tf.atan2(x, x), 2)],
   [
-    /no translation for MirrorPad with the mode 'symmetric'/,
+    /no ONNX translation for MirrorPad with the mode 'symmetric'/,
     (x) =>
       tf.mirrorPad(
         x,
@@ -106,11 +106,11 @@ const refused: readonly (readonly [RegExp, Sampler])[] = [
   [/a constant of shape \[2, 3, 4\] is random/, (x) => tf.add(x, tf.randomNormal(x.shape))],
   [/a constant of shape \[\] is random, or changes/, (x, batch) => tf.mul(x, 1 / batch)],
   [
-    /its operations change with the batch size/,
+    /the operations change with the batch size/,
     (x) => tf.stack(tf.unstack(x).map((row) => tf.neg(row))),
   ],
   [
-    /its Slice changes with the batch size or the length/,
+    /its Slice changes with the batch size or the sequence length/,
     (x, _, length) => tf.slice(x, [0, 0, 0], [-1, Math.min(length, 4), 2]),
   ],
   [
@@ -122,7 +122,7 @@ const refused: readonly (readonly [RegExp, Sampler])[] = [
     (x) => iterate(tf, 3, x, (y) => tf.concat([y, x], 2)),
   ],
   [
-    /a setting that ONNX needs in advance/,
+    /an attribute that must be constant in ONNX/,
     (x) => iterate(tf, 3, x, (y, step) => tf.leakyRelu(y, step / 4)),
   ],
   [

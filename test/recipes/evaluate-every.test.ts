@@ -164,7 +164,7 @@ describe('--evaluate-every', { concurrency: false }, () => {
     await assert.rejects(trainHere(t, { directory, args: [...args, '--keep-best', 'acc'] }), {
       code: 'usage',
       message:
-        /no evaluation has it\. There are test\/accuracy, .*broken\/ratio\. Name one of these when you resume it/,
+        /no evaluation reports this metric\. The metrics are test\/accuracy, .*broken\/ratio\. Name one of these when you resume it/,
     });
     const run = await trainHere(t, { directory, args: ['--resume', '--keep-best', 'accuracy'] });
     await run.completed();

@@ -173,7 +173,7 @@ describe('frozen weights', () => {
     });
     assert.deepEqual(await hashesOf(fromCopy), await hashesOf(whole));
     await assert.rejects(trainHere(t, { args: onBase }), {
-      message: /It reads `base`: name a pretrained model/,
+      message: /The recipe reads `base`: name a pretrained model/,
     });
     // A run that starts from this one's weights has its base too.
     assert.match(
@@ -226,13 +226,13 @@ describe('frozen weights', () => {
     await assert.rejects(
       trainHere(t, { args: ['--recipe', file, '--init-from', `backbone=${folder}`] }),
       {
-        message: /a base is a safetensors or GGUF file, or a folder with/,
+        message: /a base model must be a safetensors or GGUF file, or a folder with/,
       },
     );
     await assert.rejects(
       trainHere(t, { args: ['--recipe', file, '--init-from', join(folder, 'seed-2')] }),
       {
-        message: /has the bases backbone, other: say which/,
+        message: /has the base models backbone, other: say which/,
       },
     );
   });

@@ -141,7 +141,7 @@ test('--init-from rejects weights of another shape before training', async (t) =
   );
   assert.match(
     run.output(),
-    /^coordinator: --init-from \S+ \(step 1\): network 'generator', weight 'generator_hidden\/kernel' has the shape \[16, 24\] there and \[16, 25\] in the recipe\. Give its layer another name/m,
+    /^coordinator: --init-from \S+ \(step 1\): network 'generator', weight 'generator_hidden\/kernel' has the shape \[16, 24\] in the loaded weights, but \[16, 25\] in the recipe\. Give its layer another name/m,
   );
   assert.doesNotMatch(run.output(), /^ {4}at /m, 'no stack');
   assert.deepEqual(await run.losses(), []);

@@ -135,7 +135,7 @@ describe('phases with `every`, `from` and `sameBatch`', () => {
     const flags = await flagsFor(t, '', 'sameBatch: true,');
     await assert.rejects(
       trainHere(t, { args: [...flags, '--epsilon', '3'] }),
-      /the phase 'r1' reads a batch again.*Take sameBatch out/,
+      /the phase 'r1' reads a batch again.*Remove sameBatch/,
     );
   });
 });

@@ -711,7 +711,7 @@ describe('fine-tuning on changed data', () => {
     assert.deepEqual((await argumentsOf(second)).settings, { width: 2, scale: 3 });
     assert.match(
       second.output(),
-      /Text becomes tokens by .*tokenizer\.json[^]*WARN .* scale=3\. To go on as they were: --set scale=1\./,
+      /Text becomes tokens by .*tokenizer\.json[^]*WARN .* scale=3\. To keep the earlier settings: --set scale=1\./,
     );
     await rm(file);
     await rm(join(first.directory, 'recipe-copy'), { recursive: true });

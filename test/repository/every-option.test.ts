@@ -92,7 +92,7 @@ describe('option sources', () => {
             [
               second,
               [
-                `${flag} is given more than once: '${String(second)}' counts, and not '${String(first)}'.`,
+                `${flag} is given more than once: '${String(second)}' is used, and not '${String(first)}'.`,
               ],
             ],
           );
@@ -166,8 +166,8 @@ describe('option sources', () => {
     for (const line of ['--hold-out 0.1', '--data a --run-config b --fields c=d'])
       await resolveWorker(line.split(' '), (each) => warnings.push(each));
     assert.deepEqual(warnings, [
-      "--set a is given more than once: '2' counts, and not '1'.",
-      '--xla is now --execution xla. It has no effect beside the present name.',
+      "--set a is given more than once: '2' is used, and not '1'.",
+      '--xla is now --execution xla. It has no effect when the new name is given too.',
       '--backend has no effect without --spawn: give it to each worker.',
       '--mesh-port has no effect without --spawn: give it to each worker.',
       '--hold-out has no effect without --data.',

@@ -37,7 +37,7 @@ describe('stored data spec', () => {
     const original = await open(packed);
     assert.deepEqual(sentences, []);
     const unpacked = await open(await folder({ 'x.npy': points }));
-    assert.match(sentences.join(), /have other names than those of the run/);
+    assert.match(sentences.join(), /do not have the names that the run stored/);
     assert.deepEqual(
       [unpacked.fields[0]!.name, unpacked.computeSha256()],
       ['point', original.computeSha256()],

@@ -60,7 +60,7 @@ async function relocate(
   listings: Listings,
 ): Promise<DataPlan> {
   listings.logLine?.(
-    `The files in ${original.path} have other names than those of the run, so they are searched.`,
+    `The files in ${original.path} do not have the names that the run stored, so Lockstep searches for the data again.`,
   );
   const { fields, holdOut, groupBy, isPrivate } = spec;
   const request = { ...original, fields, holdOut, groupBy, isPrivate };

@@ -98,7 +98,7 @@ async function main(): Promise<number> {
 /** Returns the warning for when something at --connect ends every connection before it begins. */
 function cutOffBy({ connect }: Pick<Options, 'connect'>, hasKey: boolean): string {
   const other = hasKey
-    ? 'or its keys are others. Give --key a copy of a worker key from the folder that it has as --keys'
+    ? "or it uses other keys. Give --key a copy of a worker key from the coordinator's --keys folder"
     : 'or --connect names another program';
   return `${connect} ends every connection at once: no coordinator is there yet, ${other}.`;
 }

@@ -39,12 +39,12 @@ function assertEnginesFit(t: TestContext, convolutionsFile: string, card: Card):
 
 describe('GPU failures on the stand-in', { skip: withoutCuda }, () => {
   for (const [machine, sentence] of [
-    [{ busyGpus: [0] }, /CUDA_ERROR_OUT_OF_MEMORY\. Other processes fill its memory/],
-    [{ contextError: 46 }, /CUDA_ERROR_DEVICE_UNAVAILABLE\. It is in exclusive/],
+    [{ busyGpus: [0] }, /CUDA_ERROR_OUT_OF_MEMORY\. Other processes fill the GPU's memory/],
+    [{ contextError: 46 }, /CUDA_ERROR_DEVICE_UNAVAILABLE\. The GPU is in exclusive/],
     [{ initError: 802 }, /CUDA_ERROR_SYSTEM_NOT_READY\. .*Fabric Manager/],
     [{ initError: 803 }, /CUDA_ERROR_SYSTEM_DRIVER_MISMATCH\. .*different versions/],
-    [{ initError: 999 }, /cuInit gives CUDA_ERROR_UNKNOWN\. Check it/],
-    [{ broken: 'gpu' }, /CUDA_ERROR_ECC_UNCORRECTABLE\. Check it/],
+    [{ initError: 999 }, /cuInit failed with CUDA_ERROR_UNKNOWN\. Check the GPU/],
+    [{ broken: 'gpu' }, /CUDA_ERROR_ECC_UNCORRECTABLE\. Check the GPU/],
   ] as const)
     test(`rejects a GPU with ${JSON.stringify(machine)}, quoting the driver`, async (t) => {
       const directory = await temporaryDirectory(t);

@@ -52,7 +52,10 @@ describe('first use of a GPU on the stand-in', { skip: withoutCuda }, () => {
 
   test('the installer succeeds when all GPUs are busy, and says so', async (t) => {
     const { output } = await install(t, { gpus: 2, busyGpus: [0, 1] });
-    assert.match(output, /No GPU was usable just now \(on GPU 0 it ended with .* other processes/);
+    assert.match(
+      output,
+      /No GPU was usable just now \(on GPU 0 the test step ended with .* other processes/,
+    );
   });
 
   test("the installer tests a convolution and quotes cuDNN's error", async (t) => {
@@ -122,7 +125,7 @@ describe('first use of a GPU on the stand-in', { skip: withoutCuda }, () => {
       });
       await run.completed();
       const log = await readFile(join(run.directory, 'workers/local-0.log'), 'utf8');
-      assert.equal(log.match(/WARN .*the host updates the weights/g)?.length, 1, log);
+      assert.equal(log.match(/WARN .*the CPU updates the weights/g)?.length, 1, log);
     },
   );
 

@@ -257,7 +257,9 @@ describe('GPU machines on the stand-in', { skip: withoutCuda }, () => {
       assert.ok(
         worker
           .output()
-          .includes(`It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}`),
+          .includes(
+            `The GPU needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}`,
+          ),
         worker.output(),
       );
       assert.equal((await worker.exited).code, 12);

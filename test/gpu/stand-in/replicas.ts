@@ -364,7 +364,7 @@ describe('GPU replicas', () => {
     });
     assert.match(
       faulty.output(),
-      /warn.*Worker local-0: Its GPU does not compute as the coordinator does: an update by \w+ gives/i,
+      /warn.*Worker local-0: The results of this worker's GPU differ from the coordinator's: an update by \w+ gives/i,
     );
     assert.deepEqual(
       (await eventsNamed(faulty, 'topology')).map(({ way }) => way),

@@ -41,7 +41,7 @@ export async function compareLosses(
   // A model that draws noise outside of training differs from itself, and cannot be compared.
   if (!isClose && Number.isFinite(ours) && compute() === ours)
     refuse(
-      `Workers compute the loss ${theirs} for the first samples, and the script's model ${ours}, so they have another model. Does a layer or a loss depend on something that is neither in getConfig() nor in a variable?`,
+      `Workers compute the loss ${theirs} for the first samples, but the script's model computes ${ours}, so the workers' copy of the model differs. Does a layer or a loss depend on something that is neither in getConfig() nor in a variable?`,
     );
 }
 

@@ -141,7 +141,7 @@ export function checkRealTargets(
 
 function warnOfShards(reason: string, shards: number): void {
   warnOnce(
-    `${reason}, so with ${shards} shards it differs from model.fit's. With lockstep: { shards: 1 } it does not.`,
+    `${reason}, so with ${shards} shards the result differs from model.fit's. For the same result, give lockstep: { shards: 1 }.`,
   );
 }
 
@@ -180,7 +180,7 @@ export function chooseSharding(
     );
   if (shards === 1 && wanted === undefined && batchSize > 1)
     warnOnce(
-      `${reason ?? `Batch normalization needs ${normalizedSamples} samples in a shard`}, so one worker computes each batch. More can with lockstep: { shards: 4 }, to other results than model.fit's.`,
+      `${reason ?? `Batch normalization needs ${normalizedSamples} samples in a shard`}, so one worker computes each batch. To use more workers, give lockstep: { shards: 4 }; the results then differ from model.fit's.`,
     );
   return { shards, fewestSamples, isMean: reason === undefined };
 }

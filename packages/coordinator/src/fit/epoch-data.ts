@@ -92,7 +92,7 @@ async function* valuesOf(
     const { done, value } = await iterator.next();
     if (done === true && count !== undefined)
       return warnOnce(
-        `A dataset has ended before it gave ${count} batches. To give it more, use repeat().`,
+        `A dataset has ended before it gave ${count} batches. Call repeat() on the dataset, or ask for fewer batches.`,
       );
     // An iterator may give its last batch together with `done`.
     if (value !== null && value !== undefined) {

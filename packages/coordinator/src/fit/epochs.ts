@@ -101,7 +101,9 @@ class EpochLoop {
       };
       for (const [name, value] of Object.entries(logs))
         if (!Number.isFinite(value))
-          warnOnce(`'${name}' of an epoch is not finite. Does it divide by zero?`);
+          warnOnce(
+            `The epoch's value of '${name}' is not finite. Does that loss or metric divide by zero?`,
+          );
       if (recorded === undefined) this.bar.endEpoch(logs);
       await callbacks.call('onEpochEnd', [epoch, logs], skipped);
       await history.onEpochEnd(epoch, logs);
@@ -203,7 +205,7 @@ class EpochLoop {
     const parts: WeightedResults[] = [];
     if (this.data.validation !== undefined && call.model.outputs.length > 1)
       warnOnce(
-        'With several outputs, model.fit reports the results of validation under wrong names. These have the right ones.',
+        'With several outputs, model.fit reports the results of validation under wrong names. Lockstep reports them under the right names.',
       );
     for await (const group of inGroups(this.data.validation?.() ?? [], () => false))
       parts.push(...(await trainer.evaluate(call, group)));

@@ -42,7 +42,7 @@ export async function openJournalFiles<Entry>(directory: string) {
   const damaged = (path: string): never => {
     throw new LockstepError(
       'resume-invalid',
-      `${path} is damaged or missing, so the script cannot go on. Restore it, or give another lockstep.runDir.`,
+      `${path} is damaged or missing, so the script cannot resume. Restore the file, or give another lockstep.runDir.`,
     );
   };
   const stored = await read(indexPath);

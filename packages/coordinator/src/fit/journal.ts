@@ -113,7 +113,9 @@ export class Journal {
   begin(script: Script, args: unknown, rows: Rows | undefined) {
     const { tf, given, call } = script;
     if (this.hasFailed)
-      warnOnce(`Since a call has failed, nothing more is saved in ${this.directory}.`);
+      warnOnce(
+        `A training call has failed, so no further checkpoints are saved in ${this.directory}.`,
+      );
     if (!this.models.some((each) => each.given === given)) this.models.push({ tf, given });
     const model = this.models.findIndex((each) => each.given === given);
     const identity = { setup: hashOfSetup(script, args), data: rows && hashOfRows(rows), model };
@@ -219,7 +221,7 @@ export class Journal {
       );
     if (entry.data !== wanted.data)
       warnOnce(
-        `The samples are not those that ${this.directory} was trained on, or have another order. Training goes on with these.`,
+        `The samples are not those that ${this.directory} was trained on, or have another order. Training continues with the new samples.`,
       );
     return entry;
   }

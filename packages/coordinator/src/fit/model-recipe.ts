@@ -179,7 +179,7 @@ return { config: ${config}, ${code} };
 `;
   if (Buffer.byteLength(text) > maximumRecipeBytes)
     refuse(
-      `The layers, losses and metrics take more than ${sizeText(maximumRecipeBytes)} to describe. Make large tensors that they use weights of a frozen layer.`,
+      `The layers, losses and metrics take more than ${sizeText(maximumRecipeBytes)} when serialized. Store large tensors that they use as weights of a frozen layer.`,
     );
   return text;
 }

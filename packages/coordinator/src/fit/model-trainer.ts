@@ -137,7 +137,7 @@ export class ModelTrainer {
     const sharding = this.prepare(call, batches[0]!);
     if (!sharding.isMean && batches.some(({ ids }) => ids.length > call.batchSize))
       warnOnce(
-        `Validation runs in batches of at most ${call.batchSize} samples, so what is no mean over samples differs from model.fit's.`,
+        `Validation runs in batches of at most ${call.batchSize} samples, so a loss or metric that is not a mean over samples differs from model.fit's.`,
       );
     const all: [Results, number][] = [];
     for (const requested of groupIntoRequests(batches, call.batchSize, true)) {
@@ -172,7 +172,7 @@ export class ModelTrainer {
     const change = call.first && firstChange(call.first.description, description);
     if (change !== undefined)
       refuse(
-        `${change} has changed during training, and workers still have what it was. Change it between two calls, such as those of a loop with epochs: 1.`,
+        `${change} has changed during training, but workers still use the old value. Change it between two calls of fit, such as those of a loop with epochs: 1.`,
       );
     if (call.first === undefined) {
       this.noteChanges(call, fields, description);

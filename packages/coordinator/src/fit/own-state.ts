@@ -41,6 +41,6 @@ export function refuseOwnState(
   const change = firstChange(before, describeModel(tf, model));
   if (change !== undefined)
     refuse(
-      `${change} changes whenever the model is computed, and on workers it would stand still. Change it from outside, between two calls, such as those of a loop with epochs: 1.`,
+      `${change} changes whenever the model is computed, but on workers it would keep its first value. Change it from outside, between two calls, such as those of a loop with epochs: 1.`,
     );
 }

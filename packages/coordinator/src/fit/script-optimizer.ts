@@ -83,7 +83,7 @@ export function optimizerSpec(tf: Tf, optimizer: Optimizer): OptimizerSpec {
   const settings = kindOf(tf, optimizer)?.settings(fieldsOf(optimizer));
   if (settings === undefined)
     refuse(
-      `Workers do not have this ${optimizer.constructor.name}. Use an unchanged optimizer of tf.train: sgd, momentum, adam, adagrad, adadelta, adamax without decay, or rmsprop that is not centered.`,
+      `Workers do not support this ${optimizer.constructor.name}. Use an unchanged optimizer of tf.train: sgd, momentum, adam, adagrad, adadelta, adamax without decay, or rmsprop that is not centered.`,
     );
   return { ...settings, learningRate: 1 };
 }
@@ -131,7 +131,7 @@ export function optimizerState(tf: Tf, model: LayersModel): StateVariable[] {
       });
       if (variable.size !== weight.val.size)
         refuse(
-          `The optimizer has trained other weights than '${weight.originalName}' before. Compile the model with a new optimizer.`,
+          `The optimizer already has state for weights other than '${weight.originalName}'. Compile the model with a new optimizer.`,
         );
       return { name, weight, variable };
     });

@@ -31,7 +31,7 @@ function placesOf(
     const found = parameters.get(names[index]!);
     if (found?.shape.join() !== weight.shape.join())
       refuse(
-        `Workers build the weight '${weight.originalName}' with another shape than [${weight.shape.join(', ')}]. Let the layer's getConfig() return all its settings.`,
+        `Workers build the weight '${weight.originalName}' with a shape other than [${weight.shape.join(', ')}]. Let the layer's getConfig() return all its settings.`,
       );
     const kind = 'frozen' in found ? 'frozen' : 'momentum' in found ? 'moving average' : 'trained';
     return [

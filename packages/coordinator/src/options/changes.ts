@@ -111,7 +111,7 @@ export function steerRun(resumption: Resumption): Steering {
     if (!goesBack && (value === first[name] || changes.some((each) => each[name] === value))) {
       if (value !== present)
         warnings.push(
-          `${flagOf(name)} ${value} is another step's value in this run, so the run keeps ${present}: a restarted job must not undo a change. To take ${value} from here on, add --step ${step}.`,
+          `${flagOf(name)} ${value} was this run's value at another step, so the run keeps ${present}: a restarted job must not undo a change. To use ${value} from here on, add --step ${step}.`,
         );
       continue;
     }

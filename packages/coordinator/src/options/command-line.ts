@@ -20,7 +20,7 @@ import { type Options, optionTable, sourceTable } from './option-table.ts';
 
 export const dryRunTable = {
   dryRun: {
-    describe: 'Print the plan of the run, and where each value comes from. Train nothing',
+    describe: 'Print the plan of the run, and where each value comes from. Do not train',
     check: truth,
   },
 } as const;

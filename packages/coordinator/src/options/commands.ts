@@ -2,18 +2,18 @@
 
 export const commandPurposes = {
   train: 'Train a model. The command can be left out',
-  inspect: 'Show what is understood of a data set, and some samples',
+  inspect: 'Show how a data set is read, and some samples',
   sample: 'Generate images, texts, tables, music, sound or video',
   predict: 'Predict for new rows or images with a trained model',
   evaluate: 'Score generated images, tables, music, sound or video',
   export: 'Write a trained model and a web page that uses it',
-  status: 'Say where a run stands, and which checkpoints it has',
-  checkpoint: 'Have a live run write a checkpoint now',
+  status: "Show a run's progress and checkpoints",
+  checkpoint: 'Ask a run in progress to write a checkpoint',
   watch: 'Show runs in a browser, and compare them',
   recipe: 'Print a built-in recipe as a file to change',
   doctor: 'Check what this machine can train with',
   plan: 'Estimate how fast a number of GPUs can train',
   keys: 'Make keys, so that only your workers can join a run',
   slurm: 'Run as a task of a Slurm job',
-  chaos: 'Kill and delay workers of a run, to test that it trains on',
+  chaos: 'Kill and delay workers of a run, to test its fault tolerance',
 } as const;

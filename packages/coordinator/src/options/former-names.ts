@@ -81,7 +81,7 @@ export function formerNamesIn({
     const effect =
       present === undefined
         ? 'The former name still works.'
-        : 'It has no effect beside the present name.';
+        : 'It has no effect when the new name is given too.';
     return was === undefined ? [] : [`${was} is now ${is}. ${effect}`];
   });
 }

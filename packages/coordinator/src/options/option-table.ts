@@ -74,7 +74,8 @@ const fixedTable = {
     check: listOf(text),
   },
   scheduleSteps: {
-    describe: "Steps that the recipe's schedules span: the run's first length",
+    describe:
+      "Length of the learning rate schedules in steps. By default, the run's length when it began",
     isHidden: true,
     check: whole(1, 2 ** 31),
   },
@@ -96,8 +97,7 @@ const fixedTable = {
     check: whole(0, Number.MAX_SAFE_INTEGER),
   },
   initOptimizer: {
-    describe:
-      "With --init-from RUN: also take over the state of its optimizers, such as Adam's moments",
+    describe: "With --init-from RUN: also load the state of its optimizers, such as Adam's moments",
     check: truth,
   },
   learningRate: {
@@ -118,7 +118,7 @@ const fixedTable = {
   fields: {
     defaultDescription: 'fields of the same name',
     describe:
-      "Fields of the data for the recipe's inputs: image=x,label=y reads x as image and y as label",
+      "Map the data's fields to the recipe's inputs: image=x,label=y reads x as image and y as label",
     placeholder: 'INPUT=FIELD,...',
     check: matching(
       /^[^=,]+=[^=,]+(,[^=,]+=[^=,]+)*$/,
@@ -183,7 +183,7 @@ const fixedTable = {
   groupBy: {
     defaultDescription: 'what is found',
     describe:
-      'What makes samples a group, which is held out whole (a group split): a column, prompt for chats, folder[:N] or name[:N] for files, or none',
+      'Group split: samples with the same value stay in one split. Takes a column, prompt for chats, folder[:N] or name[:N] for files, or none',
     placeholder: 'SOURCE',
     check: text,
   },
@@ -201,23 +201,24 @@ const fixedTable = {
   arithmetic: {
     default: newestArithmetic,
     describe:
-      'Version of how workers compute. Earlier ones are slower, differ in their last bits, and before 4 compute gradient penalties incompletely; a resumed run keeps its own',
+      'Version of the numerical kernels, for reproducing older runs. Earlier versions are slower, differ in their last bits, and before 4 compute gradient penalties incompletely; a resumed run keeps its own',
     check: whole(1, newestArithmetic),
   },
   precision: {
     defaultDescription: 'tf32; half for language models on GPUs',
     describe:
-      'Precision of products of tensors: tf32 (TF32 on GPUs that have it, otherwise float32), float32, bf16 (mixed precision: faster on recent GPUs, less exact), or half (activations in bfloat16 too; on a T4, products with a base in float16). Weights and sums stay float32',
+      'Precision of matrix multiplications and convolutions: tf32 (TF32 on GPUs that have it, otherwise float32), float32, bf16 (mixed precision: faster on recent GPUs, less exact), or half (activations in bfloat16 too; on a T4, products with a base in float16). Weights and sums stay float32',
     check: choice(precisions),
   },
   allowMixedNumerics: {
-    describe: 'Let workers join whose last bits differ. Then the same seed may give other weights',
+    describe:
+      'Accept workers whose results are not bit-identical, such as other GPU models. The same seed may then give other weights',
     check: truth,
   },
   wire: {
     default: 'float32',
     describe:
-      'Precision in which tensors travel. bf16: gradients in half the bytes; bf16-both: weights too; fp8-int8: both in a quarter; int8-both too, but learns worse. Each gives other weights',
+      'Compression of tensors between processes. bf16: gradients in half the bytes; bf16-both: weights too; fp8-int8: both in a quarter; int8-both too, but learns worse. Each gives other weights',
     check: choice(wireFormats),
   },
   epsilon: {
@@ -288,7 +289,7 @@ const changeableTable = {
   bind: {
     default: 'tcp://127.0.0.1:5555',
     describe:
-      'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH. With --spawn, the default moves on if it is taken',
+      'Where workers connect: tcp://HOST:PORT (0: any free) or ipc://PATH. With --spawn, the next free port is used if the default is taken',
     check: address,
   },
   keys: {
@@ -300,13 +301,13 @@ const changeableTable = {
   encrypt: {
     default: 'all',
     describe:
-      'What --keys encrypts. control: all but tensors. These take the next port, where others can read but not change them',
+      'What --keys encrypts. control: everything except tensors, which use the next port, where others can read but not change them',
     check: choice(encryptionChoices),
   },
   privacySecret: {
     defaultDescription: 'a new one in the run directory',
     describe:
-      'With --epsilon: file with the secret from which batches and noise follow. It is made if it does not exist',
+      'With --epsilon: file with the secret seed of batch sampling and noise. It is created if it does not exist',
     check: filePath,
   },
   insecure: {
@@ -316,18 +317,18 @@ const changeableTable = {
   metricsPort: {
     default: 9464,
     describe:
-      'HTTP port of the live page, Prometheus metrics and health checks (0: any free). With --spawn, the default moves on if it is taken, up to 9471',
+      'HTTP port of the live page, Prometheus metrics and health checks (0: any free). With --spawn, the next free port is used if the default is taken, up to 9471',
     check: whole(0, 65535),
   },
   metricsHost: {
     default: '127.0.0.1',
-    describe: 'Address of the HTTP port',
+    describe: 'Address on which --metrics-port listens',
     placeholder: 'HOST',
     check: text,
   },
   metricsUrl: {
     defaultDescription: 'that of --metrics-host',
-    describe: 'Where browsers find the live page if a reverse proxy or a notebook server shows it',
+    describe: 'Public URL of the live page, if a reverse proxy or a notebook server shows it',
     placeholder: 'URL',
     check: matching(/^https?:\/\/[\w.[\]:-]+(\/[^?#\s]*)?$/, 'https://HOST/PATH/'),
   },
@@ -370,8 +371,7 @@ const changeableTable = {
   },
   gridEvery: {
     defaultDescription: `${defaultPreviews.gridEverySteps}, and after steps ${defaultPreviews.earlyGrids.join(' and ')}; rarer after step ${defaultPreviews.gridsThinFromStep}`,
-    describe:
-      'Steps between images or texts that show what the model has learned (0: only at the end)',
+    describe: 'Steps between previews of generated images or texts (0: only at the end)',
     check: whole(0, 2 ** 31),
   },
   evaluateEvery: {
@@ -426,7 +426,7 @@ const changeableTable = {
   },
   backend: {
     default: 'auto',
-    describe: 'What the workers of --spawn compute with',
+    describe: 'Compute backend of the workers that --spawn starts',
     check: choice(backendChoices),
   },
   audit: {
@@ -443,7 +443,7 @@ const changeableTable = {
   topology: {
     default: 'auto',
     describe:
-      'Who averages the gradients and updates the weights: the coordinator (star, a parameter server), every worker in a replica of its own (mesh, an all-reduce), or as the recipe and the workers suggest (auto; see docs/guides/gpus.md). The weights are the same',
+      'Which process averages the gradients and updates the weights: the coordinator (star, a parameter server), every worker in a replica of its own (mesh, an all-reduce), or as the recipe and the workers suggest (auto; see docs/guides/gpus.md). The weights are the same',
     check: choice(['auto', 'star', 'mesh'] as const),
   },
   threads: {
@@ -461,18 +461,22 @@ const changeableTable = {
   joinTimeout: {
     default: 600,
     describe:
-      'Seconds to wait for missing workers before the run ends; tenfold with a base of over 500 MB',
+      'Seconds to wait for missing workers before the run ends; ten times as long with a base model of over 500 MB',
     check: seconds,
   },
   workerTimeout: {
     default: 120,
     describe:
-      'Seconds until a worker that does not answer is removed; tenfold while generating text, and with a base of over 500 MB',
+      'Seconds until a worker that does not answer is removed; ten times as long while generating text, and with a base model of over 500 MB',
     check: seconds,
   },
   stopTimeout,
   meshPort,
-  logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
+  logLevel: {
+    default: 'info',
+    describe: 'Lowest level of log messages to print',
+    check: choice(logLevels),
+  },
 } as const satisfies OptionTable;
 
 export const optionTable = { ...fixedTable, ...changeableTable };

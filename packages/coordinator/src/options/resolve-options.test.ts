@@ -130,7 +130,7 @@ describe('coordinator options', () => {
       assert.deepEqual({ gridEvery, execution }, expected);
       const { warnings } = await parseCommandLine(line.split(' '));
       const effect = line.includes('--grid-every')
-        ? 'It has no effect beside the present name.'
+        ? 'It has no effect when the new name is given too.'
         : 'The former name still works.';
       assert.deepEqual(
         warnings,

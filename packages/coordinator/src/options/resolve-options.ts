@@ -96,7 +96,7 @@ export function resolveOptions(commandLine: CommandLine, base: Base | undefined)
   checkPrivacy(options);
   refuseIf(
     base !== undefined && fileChanges(base).length > 0 && options.epsilon !== undefined,
-    `--epsilon contradicts the 'changes' in ${base?.path}: a private run keeps its options. Drop one of them.`,
+    `--epsilon contradicts the 'changes' in ${base?.path}: the options of a private run cannot change. Drop one of them.`,
   );
   refuseIf(
     typed.backend !== undefined && !options.spawn,
@@ -264,7 +264,7 @@ export const defaultWorkers = 1;
 export function checkWorkers({ minWorkers, audit }: Options, workers: number): void {
   refuseIf(
     minWorkers > workers,
-    msg`${option({ minWorkers })} is more than ${option({ workers })}: lower it, or raise ${option('workers')}.`,
+    msg`${option({ minWorkers })} is more than ${option({ workers })}: lower the minimum, or raise ${option('workers')}.`,
   );
   refuseIf(
     audit > 0 && workers < 2,
@@ -353,7 +353,7 @@ function checkPrivacy(options: Options): void {
   contradicts(
     allowMixedNumerics,
     '--allow-mixed-numerics',
-    'a repeated round would give other bits, and spend the budget again',
+    'a repeated step would give a different result, and spend the privacy budget again',
   );
   contradicts(
     (options.qualityImages ?? 0) > 0,

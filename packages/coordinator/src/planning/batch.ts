@@ -135,6 +135,6 @@ export function checkBatchMemory(
       : `smaller images than --picture-size ${pictureSize}`;
   throw new LockstepError(
     'usage',
-    `--batch-size ${batchSize} takes ${sizeText(bytes)} of samples at a time, and this machine has ${sizeText(available)} of memory: lower it, or use ${smaller}, in the recipe too.`,
+    `--batch-size ${batchSize} takes ${sizeText(bytes)} of samples at a time, and this machine has ${sizeText(available)} of memory: lower --batch-size, or use ${smaller}, in the recipe too.`,
   );
 }

@@ -38,7 +38,7 @@ export function checkCheckpoint(
   );
   for (const [name, { sha256 }] of Object.entries(was.bases ?? {}))
     if (run.bases?.[name]?.sha256 !== sha256)
-      refuse(`it was trained on another base '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
+      refuse(`it was trained on another base model '${name}' (SHA-256 ${sha256.slice(0, 12)})`);
   // Checkpoints of format 1 do not say how their phases run.
   const execution = ['execution', '--execution', run.execution] as const;
   for (const [name, flag, defaultValue] of [...fixedSettings, execution]) {
@@ -47,7 +47,7 @@ export function checkCheckpoint(
     if (before !== now) refuse(`it was made with ${flag} ${before}, not ${now}`);
   }
   if (!isDeepStrictEqual(was.privacy, run.privacy))
-    refuse('it was made with other settings of privacy than config.json has');
+    refuse('it was made with privacy settings that differ from those in config.json');
   // Commands that only use a run evaluate nothing.
   if (run.evaluateEvery !== undefined && was.evaluateEvery !== run.evaluateEvery)
     refuse(
@@ -99,6 +99,6 @@ export function checkSecret({ key, plan }: PreparedRun, options: Options, step: 
   if (key === undefined || key.sampler !== undefined || step >= plan.totalSteps) return;
   throw new LockstepError(
     'resume-invalid',
-    `The privacy secret of the run is gone${options.privacySecret === undefined ? '' : ` from ${options.privacySecret}`}, and another would spend the budget again. Give its location with --privacy-secret FILE.`,
+    `The privacy secret of the run is gone${options.privacySecret === undefined ? '' : ` from ${options.privacySecret}`}, and a new secret would spend the privacy budget again. Give its location with --privacy-secret FILE.`,
   );
 }

@@ -57,12 +57,14 @@ export function describeTable(
     return { given: givenData(dataset, heldOut) };
   const bins = Number((hasCounts ? settings['bins'] : undefined) ?? defaultBins);
   if (!Number.isInteger(bins) || bins < 1)
-    throw new LockstepError('usage', `--set bins is a whole number above 0, not ${bins}.`);
+    throw new LockstepError('usage', `--set bins must be a whole number above 0, not ${bins}.`);
   const several = generates
     ? all.filter(({ shape, isDate }) => shape.length > 0 && !(isDate && hasCounts))
     : [];
   if (several.length > 0)
-    log.warn(`The recipe does not generate ${namesOf(several)}: each holds several numbers.`);
+    log.warn(
+      `The recipe does not generate ${namesOf(several)}: each of these fields holds several numbers, and only single values are generated.`,
+    );
   const wanted = {
     fields: all,
     bins: hasCounts ? binsThatFit(all, bins) : defaultBins,

@@ -28,7 +28,7 @@ export function checkEvaluated({ recipe, plan: { run } }: PreparedRun): void {
   if (reduced === undefined || run.evaluateEvery !== undefined) return;
   throw new LockstepError(
     'usage',
-    `The learning rate of ${reduced} follows an evaluation (reduceOnPlateau): say how often there is one with --evaluate-every STEPS.`,
+    `The learning rate of ${reduced} follows an evaluation (reduceOnPlateau): set the interval of evaluations with --evaluate-every STEPS.`,
   );
 }
 
@@ -118,7 +118,7 @@ export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isN
   const hasQuality = asksForQuality(recipe, flags);
   if (qualityImages > 0 && !hasQuality)
     refuse(
-      `--quality-images scores generated images, and the recipe '${name}' has none to score. Drop it.`,
+      `--quality-images scores generated images, and the recipe '${name}' has none to score. Drop the flag.`,
     );
   if (evaluateEvery === undefined && keepBest === undefined) return;
   // The flags with which a run began stay in its config.json when its scores are turned off.
@@ -133,7 +133,7 @@ export function checkEvaluationFlags(recipe: Recipe, flags: EvaluationFlags, isN
       refuse(`${lack}. Leave out ${flag}, or add them to the recipe (docs/reference/recipes.md).`);
     refuse(
       epsilon === undefined
-        ? `${lack}, and --quality-images 0 turns off the scores of its images. Leave out one of it and --keep-best, also in the file of --config.`
+        ? `${lack}, and --quality-images 0 turns off the scores of its images. Leave out either --quality-images 0 or --keep-best, also in the file of --config.`
         : `${lack}, and scores of its images would read the training data without noise. Leave out ${flag} in a private run.`,
     );
   }

@@ -48,7 +48,7 @@ export async function fitToMemory(
   if (!['auto', 'true', 'false'].includes(recomputeSetting))
     throw new LockstepError(
       'usage',
-      `--set ${need.recompute} is auto, true or false, not ${recomputeSetting}.`,
+      `--set ${need.recompute} must be auto, true or false, not ${recomputeSetting}.`,
     );
   const shard = shardShape(asked, rows, budget);
   const { recomputes, ...fit } = chooseFit(need, asked, shard, {
@@ -61,14 +61,14 @@ export async function fitToMemory(
   const savings = [
     ...(fit.rows < rows ? [`shards of ${fit.rows} instead of ${rows} samples (--shards)`] : []),
     ...(recomputes
-      ? [`activations computed again to save some (--set ${need.recompute}=false keeps them)`]
+      ? [`activation checkpointing to save memory (--set ${need.recompute}=false keeps them)`]
       : []),
   ];
   const memory = `${sizeText(need.bytes(fit.given, fitted))} of ${shard.isOnGpu === true ? "its GPU's " : ''}memory`;
   const how = savings.length === 0 ? '' : `, with ${savings.join(', and ')}`;
   log.info(`${need.summary?.(fit.given) ?? ''} A worker will need about ${memory}${how}.`.trim());
   if (budget === wasmBudget && options.backend === 'auto')
-    log.warn(`This will be slow on wasm, and several times faster with ${budget.advice}.`);
+    log.warn(`Training will be slow on wasm, and several times faster with ${budget.advice}.`);
   return fit;
 }
 

@@ -210,7 +210,7 @@ async function openLocked(
         )
           throw new LockstepError(
             'numerics-mismatch',
-            `This private run began with --backend ${before!.backend}, and its worker computes other bits: repeated steps would spend the budget again. Give it workers like the first ones.`,
+            `This private run began with --backend ${before!.backend}, and the present worker's results are not bit-identical: repeated steps would spend the privacy budget again. Use workers with the original backend and device.`,
           );
         const change =
           base === undefined
@@ -223,7 +223,7 @@ async function openLocked(
           )
           .catch((error: Error) => {
             log.error(
-              `The backend of this run could not be noted in config.json; training continues: ${error.message}`,
+              `The backend of this run could not be recorded in config.json; training continues: ${error.message}`,
             );
           });
       },
@@ -276,7 +276,7 @@ async function readResumedStart(path: string, opening: OpenRunOptions) {
   const { initialSha256, ...about } = readRunMetadata(file);
   if (about.recipeHash !== undefined && about.recipeHash === planned.plan.formerRecipe.ownHash)
     log.warn(
-      'This run began with a Lockstep that did not note the files that a recipe imports: if they have changed, its weights differ.',
+      'This run began with a version of Lockstep that did not record the files that a recipe imports: if those files have changed, the weights will differ.',
     );
   const folder = join(path, 'checkpoints');
   const { latest, skipped } =
@@ -292,7 +292,7 @@ async function readResumedStart(path: string, opening: OpenRunOptions) {
     );
   } else if (await hadCheckpoint(path)) {
     const advice =
-      'Restore them, or start a new run. This one would begin at step 1 again, and lose its losses.jsonl.';
+      'Restore them, or start a new run. Resuming would begin at step 1 again, and lose its losses.jsonl.';
     throw new LockstepError('resume-invalid', `The checkpoints of ${path} are gone. ${advice}`);
   } else
     log.info(

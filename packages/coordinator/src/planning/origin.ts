@@ -61,7 +61,7 @@ export async function findOrigin(
   if (resume && resumes === undefined && step !== undefined)
     throw new LockstepError(
       'resume-invalid',
-      `There is no run to take back to step ${step}. Name its directory with --run-dir.`,
+      `There is no run to rewind to step ${step}. Name its directory with --run-dir.`,
     );
   const path = resumes === undefined ? config : join(resumes, 'config.json');
   if (path === undefined || (resume && resumes === undefined))

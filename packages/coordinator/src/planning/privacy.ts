@@ -11,7 +11,7 @@ export function chooseDelta({ delta }: Pick<Options, 'delta'>, samples: number):
   if (delta * samples >= 1)
     throw new LockstepError(
       'usage',
-      `--delta ${delta} would allow a model to give away some of the ${samples} samples whole. Take one below 1 / ${samples}, or drop it.`,
+      `--delta ${delta} is so large that the model could reveal some of the ${samples} samples entirely. Use a delta below 1 / ${samples}, or drop it.`,
     );
   return delta;
 }

@@ -237,7 +237,7 @@ describe('coordinator runtime', () => {
     assert.equal(ending.code, 'compute-failed');
     assert.match(
       ending.reason,
-      /^This machine does not give the memory that is needed \(Array buffer allocation failed\)\. Free/,
+      /^Out of memory: an allocation failed \(Array buffer allocation failed\)\. Free/,
     );
     const bug = new TypeError('x is not a function');
     const second = await playedWith(bug);

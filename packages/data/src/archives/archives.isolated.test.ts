@@ -161,23 +161,27 @@ describe('data in archives', () => {
   });
 
   for (const [name, archive, says] of [
-    ['above.zip', zip({ '../a.png': png }), /names a path outside itself, "\.\.\/a\.png"/],
-    ['above.tar', tar({ 'a/../../a.png': png }), /names a path outside itself/],
-    ['absolute.tar', tar({ '/a.png': png }), /names a path outside itself/],
+    [
+      'above.zip',
+      zip({ '../a.png': png }),
+      /a path that leads outside the archive, "\.\.\/a\.png"/,
+    ],
+    ['above.tar', tar({ 'a/../../a.png': png }), /a path that leads outside the archive/],
+    ['absolute.tar', tar({ '/a.png': png }), /a path that leads outside the archive/],
     [
       'link.tar',
       tar({}, header({ path: 'a.png', type: 'SymbolicLink', linkpath: '../b.png' })),
-      /names a path outside itself/,
+      /a path that leads outside the archive/,
     ],
     ['huge.zip', huge, /holds more than 268 MB, and archives may hold 100 times their size/],
     ['huge.tgz', gzipSync(tar({}, header({ path: 'a.txt', size: 4e9 }))), /holds more than 268 MB/],
-    ['cut.tar', tar(pets).subarray(0, 2048), /cannot be unpacked: it is truncated/],
+    ['cut.tar', tar(pets).subarray(0, 2048), /cannot be unpacked: the archive is truncated/],
     ['cut.tgz', gzipSync(tar(pets)).subarray(0, 100), /cannot be unpacked: unexpected end/],
     ['cut.zip', zip(pets).subarray(0, 100), /cannot be unpacked/],
     [
       'damaged.zip',
       changed(zip({ 'a.txt': 'some text' }), (bytes) => bytes.write('S', bytes.indexOf('some'))),
-      /a\.txt in it is damaged/,
+      /the entry a\.txt is damaged/,
     ],
   ] as const)
     test(`rejects ${name} and leaves no files behind`, async () => {

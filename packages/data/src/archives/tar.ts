@@ -57,7 +57,7 @@ export async function unpackTar(path: string, target: Target): Promise<void> {
       : pipeline(file, parse)
   ).catch((error: Error) => (failure ??= error));
   if (failure !== undefined) throw failure;
-  if (!hasEnded) throw new Error('it is truncated');
+  if (!hasEnded) throw new Error('the archive is truncated');
   for (const [name, to] of links) copyLinked(target, name, to);
 }
 
@@ -65,7 +65,7 @@ export async function unpackTar(path: string, target: Target): Promise<void> {
 function copyLinked(target: Target, name: string, to: string): void {
   const facts = statSync(target.pathOf(to), { throwIfNoEntry: false });
   if (facts?.isFile() !== true)
-    throw new Error(`${name} is a link to ${to}, which is not a file in it`);
+    throw new Error(`${name} is a link to ${to}, which is not a file in the archive`);
   target.reserve(facts.size);
   mkdirSync(dirname(target.pathOf(name)), { recursive: true });
   copyFileSync(target.pathOf(to), target.pathOf(name));

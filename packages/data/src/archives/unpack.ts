@@ -127,7 +127,7 @@ function createTarget(archive: string, folder: string, budget: Budget): Target &
     const parts = name.split(/[/\\]/);
     if (/^([/\\]|[a-z]:)/i.test(name) || parts.includes('..'))
       refuseData(
-        `${archive} is not unpacked: it names a path outside itself, ${JSON.stringify(name)}. Fetch the data from a source that you trust.`,
+        `${archive} is not unpacked: it contains a path that leads outside the archive, ${JSON.stringify(name)}. Fetch the data from a source that you trust.`,
       );
     return join(folder, ...parts);
   };

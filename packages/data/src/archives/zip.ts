@@ -22,7 +22,7 @@ export async function unpackZip(path: string, target: Target): Promise<void> {
       const name = getFileNameLowLevel(flags, entry.fileNameRaw, entry.extraFields, false);
       target.pathOf(name);
       target.reserve(entry.uncompressedSize);
-      if (entry.isEncrypted()) throw new Error('it needs a password');
+      if (entry.isEncrypted()) throw new Error('the archive needs a password');
       if (!name.endsWith('/')) files.push([name, entry]);
     }
     for (const [name, entry] of files) {
@@ -32,7 +32,7 @@ export async function unpackZip(path: string, target: Target): Promise<void> {
         checksum = crc32(bytes, checksum);
         target.write(bytes);
       }
-      if (checksum !== entry.crc32) throw new Error(`${name} in it is damaged`);
+      if (checksum !== entry.crc32) throw new Error(`the entry ${name} is damaged`);
     }
   } finally {
     zip.close();

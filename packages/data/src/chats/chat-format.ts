@@ -268,7 +268,7 @@ async function rendererOf(
       return source ? compileTemplate(Template, source, rules.rendersAsPython) : undefined;
     } catch (cause) {
       return refuseData(
-        `The chat template in ${folder} cannot be read: ${(cause as Error).message}. Put another there, as chat_template.jinja.`,
+        `The chat template in ${folder} cannot be read: ${(cause as Error).message}. Put a valid template into that folder, as chat_template.jinja.`,
         cause,
       );
     }
@@ -289,7 +289,7 @@ async function rendererOf(
       });
     } catch (cause) {
       return refuseData(
-        `${location}: the model's chat template refuses it: ${(cause as Error).message.replace(/\.$/, '')}. Change the chat.`,
+        `${location}: the model's chat template refuses this chat: ${(cause as Error).message.replace(/\.$/, '')}. Change the chat.`,
         cause,
       );
     }

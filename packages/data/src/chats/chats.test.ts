@@ -353,7 +353,7 @@ describe('chat data', () => {
     );
     assert.match(
       log,
-      /Too long for rows of 32 tokens: 2 of 4 chats, first .*line 2\. 1 lose their end, and 1 are left out/,
+      /Too long for rows of 32 tokens: 2 of 4 chats, first .*line 2\. 1 are truncated, and 1 are left out/,
     );
     for (const sentence of [
       /no answer .* left out \(.*line 4\)/,

@@ -198,7 +198,7 @@ function adviceFor(record: Json): string {
   const names = Object.keys(record).filter((name) => !/(^|_)id$|rejected/i.test(name));
   const chat = names.find((name) => Array.isArray(record[name]) && record[name].some(isTurn));
   if (chat !== undefined)
-    return `Say which it is, as in --fields ${shellWord(`messages=${chat}`)}.`;
+    return `Name the field with the messages, as in --fields ${shellWord(`messages=${chat}`)}.`;
   if (names.length < 2)
     return `Make it ${canonicalChat}${names.length === 0 ? '' : `, or learn it as text with --fields ${shellWord(`text=${names[0]}`)}`}.`;
   const prompt =
@@ -251,11 +251,11 @@ function renamed(record: Json, renames: string, location: string, rules: ChatRul
   for (const [name, from] of pairs) {
     if (![...conversationNames, ...taskNames, ...answerNames, ...otherNames].includes(name))
       refuseData(
-        `--fields ${renames}: chats have no field '${name}', but prompt, completion, reasoning, chosen, rejected, system, messages and text.`,
+        `--fields ${renames}: chats have no field '${name}'. Their fields are prompt, completion, reasoning, chosen, rejected, system, messages and text.`,
       );
     if (ownName(from) === undefined)
       refuseData(
-        `--fields ${renames}: ${location} has no field '${from}', but ${Object.keys(record).join(', ')}.`,
+        `--fields ${renames}: ${location} has no field '${from}'. Its fields are ${Object.keys(record).join(', ')}.`,
       );
   }
   const sources = pairs.map(([, from]) => ownName(from)!);
@@ -374,7 +374,9 @@ function messagesOf(turns: readonly unknown[], location: string): Message[] {
       speakers[each].includes(speaker.toLowerCase()),
     );
     if (role === undefined)
-      refuseData(`${where} has the role '${speaker}'. Call it system, user, assistant or tool.`);
+      refuseData(
+        `${where} has the role '${speaker}'. The role must be system, user, assistant or tool.`,
+      );
     const said = content ?? value;
     const isCall = speaker === 'function_call';
     const calls = [

@@ -30,7 +30,7 @@ export async function loadChats(
     withFormats(spec, files, options),
     options.tokenizer ??
       refuseData(
-        `The model of --init-from has no tokenizer.json, which ${source} needs. Give one with --tokenizer.`,
+        `The model of --init-from has no tokenizer.json, which ${source} needs. Give a tokenizer with --tokenizer.`,
       ),
     { renames: options.fields, rules, hasPairs, groupField: groupFieldOf(groupBy) },
     logLine,
@@ -45,7 +45,7 @@ export async function loadChats(
   }
   if (options.isPrivate === true && examples.texts.length > 0)
     refuseData(
-      `--epsilon protects single chats, and ${source} has plain text, which would be cut into many samples. Give chats alone.`,
+      `--epsilon protects single chats, and ${source} has plain text, which would be cut into many samples. Give --data a file with only chats.`,
     );
   return { ...examples, source };
 }
@@ -114,8 +114,8 @@ function fitted(
   if (tooLong.length === 0) return { chats, warning: [] };
   const leftOut = all.length - chats.length;
   const fate = tooLong[0]!.sequences[0]!.rejected
-    ? 'They are left out, since a pair is not cut'
-    : `${tooLong.length - leftOut} lose their end, and ${leftOut} are left out, since no answer begins in time`;
+    ? 'They are left out, since pairs are not truncated'
+    : `${tooLong.length - leftOut} are truncated, and ${leftOut} are left out, since no answer begins within the row`;
   const summary = `Too long for rows of ${size.length} tokens: ${tooLong.length} of ${all.length} chats, first ${tooLong[0]!.location}. ${fate}. The longest has ${longestOf(tooLong)} tokens.`;
   return { chats, warning: [{ topic: 'long chats', summary, isWarning: true }] };
 }

@@ -140,7 +140,7 @@ function createTokenCounter(path: string): (tokens: ArrayLike<number>) => void {
     total += length;
     if (total > maximumTokens)
       refuseData(
-        `${path}: the data has more than ${maximumTokens} tokens, the most for fine-tuning. Give --data a part of it.`,
+        `${path}: the data has more than ${maximumTokens} tokens, the limit for fine-tuning. Give --data a part of it.`,
       );
   };
 }

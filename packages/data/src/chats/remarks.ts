@@ -75,8 +75,8 @@ const sentences = {
   ],
   'broken arguments': [
     true,
-    'The arguments of tool calls are no JSON object, and are learned as they are',
-    'Mend them, or remove the calls',
+    'The arguments of tool calls are not a JSON object, and are learned as they are',
+    'Correct the arguments, or remove the calls',
   ],
   'tools left out': [
     true,

@@ -119,7 +119,7 @@ function createWriter(format: ChatFormat, location: string): Writer {
       const last = isAnswer ? added.findLastIndex((token) => format.special.has(token)) : -1;
       if (isAnswer && last < 0)
         refuseData(
-          `${location}: the chat template ends the answer with no special token, so the model could not learn to stop. Add {{ eos_token }} there.`,
+          `${location}: the chat template does not end the answer with a special token, so the model could not learn to stop. Add {{ eos_token }} there.`,
         );
       for (const [index, token] of added.entries()) {
         counts.push(index <= last && tokens.length > 0 ? 1 : 0);
@@ -173,7 +173,7 @@ function writtenTurn(
   )?.replace(/^\s*<think>\s*<\/think>\n*/, '');
   if (text === undefined)
     refuseData(
-      `${location}: the chat template begins answers with ${JSON.stringify(asked.slice(-40))} when it asks for one, and otherwise when it writes one, so the model would learn what it is never asked. Put a template that agrees with itself beside the tokenizer, as chat_template.jinja.`,
+      `${location}: the chat template begins answers with ${JSON.stringify(asked.slice(-40))} in the generation prompt, but differently in a finished chat, so training would not match inference. Put a consistent template beside the tokenizer, as chat_template.jinja.`,
     );
   if (opening.startsWith(thinkStart) && closing === undefined)
     return { prompt: asked, answer: `${thought}\n${thinkEnd}\n\n${text}` };

@@ -83,7 +83,9 @@ export class Budget {
 
   #take(share: number): number {
     if (!(share > 0 && share <= 1 && this.#left > 0))
-      throw new Error(`a share of ${share} cannot be taken from ${this.#left}`);
+      throw new Error(
+        `cannot spend a share of ${share} of the privacy budget: only ${this.#left} is left`,
+      );
     const part = share * this.#left;
     this.#left -= part;
     return part;

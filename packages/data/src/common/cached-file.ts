@@ -153,10 +153,7 @@ function createUnfinishedFile(path: string): UnfinishedFile {
 }
 
 function onDisk(path: string, what: string, work: () => void): void {
-  writingToCache(
-    `${what} are too many for memory, and cannot be written to ${dirname(path)}`,
-    work,
-  );
+  writingToCache(`${what} do not fit into memory, and cannot be written to ${dirname(path)}`, work);
 }
 
 function removeOld(folder: string): void {

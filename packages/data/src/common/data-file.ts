@@ -79,7 +79,7 @@ export async function openDataFile(path: string): Promise<DataFile> {
   if (!isGzip(first)) return file;
   file.close();
   refuseData(
-    `${path}: a gzip file cannot be read by position, and with ${facts.size} bytes this one is too large to unpack in memory (at most ${maximumResidentBytes}). ${unpackAdvice(path)}`,
+    `${path}: a gzip file allows no random access, and with ${facts.size} bytes this one is too large to unpack in memory (at most ${maximumResidentBytes}). ${unpackAdvice(path)}`,
   );
 }
 
@@ -172,7 +172,7 @@ export async function gunzipBounded(
     const { code = '', message } = cause as NodeJS.ErrnoException;
     const problem =
       code === 'ERR_BUFFER_TOO_LARGE'
-        ? `it decompresses to more than ${limit} bytes, and a gzip file cannot be read by position. ${unpackAdvice(path)}`
+        ? `it decompresses to more than ${limit} bytes, and a gzip file allows no random access. ${unpackAdvice(path)}`
         : `${gzipProblems[code] ?? message}. Fetch the file again, or point --data elsewhere.`;
     refuseData(`${path}: ${problem}`, cause);
   }

@@ -93,12 +93,14 @@ export function checkedField(
   out: Uint8Array,
 ): Field {
   const field = fields.find((each) => each.name === name);
-  if (field === undefined) throw new Error(`There is no field ${name}`);
+  if (field === undefined) throw new Error(`The data set has no field ${name}`);
   const bad = ids.find((id) => id >= count);
-  if (bad !== undefined) throw new Error(`There is no sample ${bad}`);
+  if (bad !== undefined) throw new Error(`The data set has no sample ${bad}`);
   const bytes = fieldBytes(field);
   if (out.length !== ids.length * bytes)
-    throw new Error(`${ids.length} rows of ${bytes} bytes do not fit ${out.length} bytes`);
+    throw new Error(
+      `${ids.length} rows of ${bytes} bytes do not match an output buffer of ${out.length} bytes`,
+    );
   return field;
 }
 

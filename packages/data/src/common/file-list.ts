@@ -56,7 +56,7 @@ export async function listFiles(path: string, read: ReadFolder = readFolder): Pr
     if (above.includes(real) || (prefix !== '' && isRun(folder))) return;
     if ((count += 1) > maximumFolders)
       refuseData(
-        `${path} has more than ${maximumFolders} folders. Give --data one that holds the data alone.`,
+        `${path} has more than ${maximumFolders} folders. Give --data a folder that holds only the data.`,
       );
     if (folder.files.length + folder.folders.length === 0) list.empty.push(prefix.slice(0, -1));
     for (const name of folder.files)

@@ -35,7 +35,7 @@ export function checkGroupBy(
   dataset.close();
   refuseData(
     holdOut === undefined
-      ? `--group-by ${groupBy} says which samples are held out together, and no groups are held out of ${source}. Add --hold-out 0.1, or leave --group-by out.`
+      ? `--group-by ${groupBy} groups the samples of a validation split, but no such split is taken from ${source}. Add --hold-out 0.1, or leave --group-by out.`
       : `--group-by ${groupBy}: there is no such field or column in ${source}. Name another, or leave --group-by out.`,
   );
 }

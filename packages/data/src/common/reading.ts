@@ -107,7 +107,7 @@ export function readAs(
       const advice =
         input.dtype === 'uint8'
           ? pixelAdvice(value)
-          : "whole numbers are read there. Save them with x.astype('int32')";
+          : "the recipe expects integers. Save them with x.astype('int32')";
       refuse(Math.floor(wrong / elementCount(field.shape)), `holds ${value}, and ${advice}`);
     }
   }
@@ -146,7 +146,7 @@ function toClasses(
     if (label < 0 || values.some((value, index) => value !== (index === label ? 1 : 0)))
       refuse(
         row,
-        `holds ${classes} numbers, and the number of a class is read there. Save it with x.argmax(1).astype('int32')`,
+        `holds ${classes} numbers, but the recipe expects one class index. Save it with x.argmax(1).astype('int32')`,
       );
     to[row] = label;
   }

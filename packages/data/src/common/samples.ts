@@ -71,7 +71,9 @@ function checkFinite(
   const index = numbers.findIndex((value) => !Number.isFinite(value));
   const sample = ids[Math.floor((index * ids.length) / numbers.length)];
   if (index >= 0)
-    warn(`${path ?? 'The data'}, field '${name}': sample ${sample} holds ${numbers[index]}.`);
+    warn(
+      `${path ?? 'The data'}, field '${name}': sample ${sample} holds ${numbers[index]}, which is not finite.`,
+    );
 }
 
 /**
@@ -179,7 +181,7 @@ function misfitOf(
     )
       return `reads samples of ${spec.shape.join(' x ')}, and each array seems to be one. Give them that shape, and put the files into folders by class or make one array of them: numpy.save('${name}.npy', numpy.stack(arrays)). As it is, ${source} is read as ${fields.length} fields: ${shortList(fields.map((each) => each.name))}.`;
     const wanted = isReal ? 'a field of pixels (uint8)' : `a field '${name}'`;
-    const advice = `Say which it is with --fields ${isReal ? 'image' : name}=NAME, or change ${key} in the recipe, or --data`;
+    const advice = `Name the field with --fields ${isReal ? 'image' : name}=NAME, or change ${key} in the recipe, or --data`;
     return `reads ${wanted}, but ${source} has only ${fields.map((each) => each.name).join(', ')}. ${advice}.`;
   }
   const found = `${source} has ${field.shape.join(' x ') || 'single numbers'} there`;
@@ -192,7 +194,7 @@ function misfitOf(
       return `expects samples of ${shape.join(' x ')} as ${key}, but ${found}: as many ${elements}, in another order. ${orderAdvice(field.shape, shape, key)}.`;
   }
   if (field.names !== undefined && dtype === 'float32')
-    return `reads ${key} as numbers, but ${source} has words there, which are ${field.names.length} classes: ${shortList(field.names)}. Make it { shape: [], dtype: 'int32', classes: ${field.names.length} } in the recipe.`;
+    return `reads ${key} as numbers, but ${source} has strings there, which are ${field.names.length} classes: ${shortList(field.names)}. Make it { shape: [], dtype: 'int32', classes: ${field.names.length} } in the recipe.`;
   if (field.missing !== undefined && !('missing' in spec)) {
     const { line, count } = field.missing;
     return `reads ${key}, which is missing in line ${line} of ${field.path ?? source}${count === 1 ? '' : `, and in ${count - 1} more`}. Fill in the value, remove the line, or say what to take instead in the recipe: ${key}.missing, a number or 'mean'.`;

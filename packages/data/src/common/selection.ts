@@ -72,7 +72,7 @@ export function withHeldOut(
   const heldOut = splits.test.length;
   if (heldOut === 0 || heldOut === dataset.count)
     refuseData(
-      `--hold-out ${share} of ${dataset.count} samples leaves a split without any. Choose another share${dataset.groups === undefined ? '' : ', or --group-by none'}.`,
+      `--hold-out ${share} of ${dataset.count} samples leaves one split empty. Choose another share${dataset.groups === undefined ? '' : ', or --group-by none'}.`,
     );
   return {
     ...distinguished(

@@ -109,7 +109,9 @@ async function decode(
     return decoder.decode(bytes, { stream: bytes !== undefined });
   } catch {
     if (decoder.encoding !== 'utf-8')
-      refuseData(`${path}: it begins as UTF-16 does, and is damaged.`);
+      refuseData(
+        `${path}: the file has a UTF-16 byte-order mark, but is not valid UTF-16. Save it again as UTF-8.`,
+      );
     if (bytes?.includes(0) === true) refuseBinary(path);
     const quoted = shellWord(basename(path));
     const iconv = `convert it in ${dirname(path)}: iconv -f WINDOWS-1252 -t UTF-8 ${quoted} > converted && mv converted ${quoted}`;
@@ -121,7 +123,7 @@ async function decode(
 
 function refuseBinary(path: string): never {
   refuseData(
-    `${path}: this is not text, whatever its name says: it has zero bytes. Save it as text, or move it away.`,
+    `${path}: this is not a text file, despite its name: it contains NUL bytes. Save it as text, or move it away.`,
   );
 }
 

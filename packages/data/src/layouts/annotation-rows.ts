@@ -113,7 +113,7 @@ export async function wholeText(path: string): Promise<string> {
 export async function jsonOf({ path, size }: ListedFile): Promise<unknown> {
   if (size > maximumJsonBytes)
     refuseData(
-      `${path} is not read: JSON may have ${sized(maximumJsonBytes)}. Save its rows as lines, in a .jsonl file.`,
+      `${path} is too large: the limit for a JSON file is ${sized(maximumJsonBytes)}. Save its rows as JSON Lines, in a .jsonl file.`,
     );
   const text = await wholeText(path);
   try {

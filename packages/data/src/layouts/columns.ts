@@ -74,7 +74,7 @@ export function columnsNamed(
     ({ name, columns }) => `${shownName(name)} (${shortList(columns)})`,
   );
   return refuseData(
-    `${flag} ${value}: ${there.length === 0 ? 'no table or other file beside the samples names them' : `there is no such column. The samples are described by ${nameFirst(there, 5)}. Give ${flag} FILE:COLUMN`}.`,
+    `${flag} ${value}: ${there.length === 0 ? 'there is no annotation file (such as a CSV table) that lists the files of the samples' : `there is no such column. The samples are described by ${nameFirst(there, 5)}. Give ${flag} FILE:COLUMN`}.`,
   );
 }
 

@@ -91,7 +91,7 @@ function onCompanions(companions: ReadonlyMap<string, readonly ListedFile[]>): D
   const reasons = [...companions].map(([reason, files]) => `${someFiles(files)}: ${reason}`);
   if (reasons.length === 0) return [];
   const details = fileGroups([...companions.values()].flat());
-  const summary = `Not samples, since they belong to others: ${reasons.join('; ')}.`;
+  const summary = `Not samples, since these files accompany other samples: ${reasons.join('; ')}.`;
   return [{ topic: 'companions', option: "--include '*' reads them", details, summary }];
 }
 
@@ -126,7 +126,7 @@ function onLabels({ labels: source, areAlbums }: LayoutSpec, { train, classes }:
   const leftOut =
     without.length === 0
       ? ''
-      : ` ${counted(without.length, 'sample is', 'samples are')} left out for want of a label: ${nameFirst(without)}.`;
+      : ` ${counted(without.length, 'sample is', 'samples are')} left out for lack of a label: ${nameFirst(without)}.`;
   return {
     ...decision,
     summary: `Classes: ${classes.length.toLocaleString('en')}, from ${describeLabels(source)}: ${shortList(classes)}.${leftOut}`,
@@ -188,7 +188,7 @@ function onUnused(
   const errors = [...damaged]
     .filter(([name]) => !name.endsWith('.txt') || name.includes('*'))
     .map(([, error]) => error.message);
-  const summary = `Not used, although ${named.length === 1 ? 'it names' : 'they name'} samples: ${nameFirst(named)}. ${advice}.`;
+  const summary = `Not used, although ${named.length === 1 ? 'this file lists' : 'these files list'} samples: ${nameFirst(named)}. ${advice}.`;
   return present([
     named.length > 0 && { topic: 'unused', isWarning: true, details: named, summary },
     errors.length > 0 && {

@@ -99,6 +99,6 @@ export function checkNoLostCaptions(
   );
   if (lost !== undefined)
     refuseData(
-      `${join(path, lost.name)} has no caption for any of the images: its first row is about '${lost.firstName}', and the first image is '${samples[0]!.name}'. Correct the names, or leave the table out: --exclude ${shellWord(lost.name)}.`,
+      `${join(path, lost.name)} has no caption for any of the images: its first row names '${lost.firstName}', and the first image is '${samples[0]!.name}'. Correct the names, or leave the table out: --exclude ${shellWord(lost.name)}.`,
     );
 }

@@ -45,11 +45,11 @@ export function labelsNamed(split: Samples, option: string): LabelSource {
       : [...valuesIn(split.annotations, source)].find(([, all]) => all.length > 1)) ?? [];
   if (file !== undefined)
     refuseData(
-      `--labels ${option}: ${file.name} has several labels there (${shortList(values!)}), and a sample has one class. Name another column.`,
+      `--labels ${option}: ${file.name} has several labels in this column (${shortList(values!)}), but a sample can have only one class. Name another column.`,
     );
   if (source !== 'none' && labelsOf(split, source).size === 0)
     refuseData(
-      `--labels ${option}: no sample of ${split.path} has a label there. Leave out --labels, or name another source.`,
+      `--labels ${option}: no sample of ${split.path} has a label in this source. Leave out --labels, or name another source.`,
     );
   return source;
 }
@@ -185,10 +185,10 @@ function refuseFolders(
   const flat = `--labels none reads the samples without classes.${inTable}`;
   if (nested === undefined)
     refuseData(
-      `${loose!.path} lies beside folders that are classes (${shortList([...new Set(folders.values())])}). Move such files into their classes, or leave them out with --labels folders; ${flat}`,
+      `${loose!.path} is in no class folder, but beside the class folders (${shortList([...new Set(folders.values())])}). Move such files into their class folders, or leave them out with --labels folders; ${flat}`,
     );
   return refuseData(
-    `${path} has folders within folders, such as ${folderOf(nested.name)}, and either may be the classes. --labels folders takes the outer ones, --labels subfolders the inner ones, and ${flat} To read one folder alone, give --include ${shellWord(folders.get(nested)!)}.`,
+    `${path} has nested folders, such as ${folderOf(nested.name)}, and either level could be the classes. --labels folders takes the outer ones, --labels subfolders the inner ones, and ${flat} To read one folder alone, give --include ${shellWord(folders.get(nested)!)}.`,
   );
 }
 

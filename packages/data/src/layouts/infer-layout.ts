@@ -115,7 +115,7 @@ function chooseTestSplit(
     candidates.find(({ split }) => split !== undefined);
   const remarks = candidates
     .filter(({ split }) => split === undefined)
-    .map(({ source }) => `Those${describeSplit(source)} have no labels.`)
+    .map(({ source }) => `The samples${describeSplit(source)} have no labels.`)
     .concat(remark ?? []);
   const splits = {
     train,
@@ -142,6 +142,6 @@ function inferGroups(
     );
   if ((groupBy ?? noGroups) === noGroups) return noGroups;
   return refuseData(
-    `--group-by ${groupBy} says how a share of the samples is held out, and ${hasTestSplit ? `${training.path} has a test split` : 'none is'}. Add --hold-out 0.1, or drop it.`,
+    `--group-by ${groupBy} groups the samples that --hold-out sets aside, but ${hasTestSplit ? `${training.path} has its own test split` : 'no samples are held out'}. Add --hold-out 0.1, or drop --group-by.`,
   );
 }

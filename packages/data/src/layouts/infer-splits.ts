@@ -66,7 +66,7 @@ function checkNoSplitsBelow({ path, samples, foldersOf }: Samples): void {
       ? ` To read one of them alone, give --include ${shellWord(train.at(-2)!)}.`
       : '';
   refuseData(
-    `${path} has splits within its folders, such as ${train.join('/')} and ${test.join('/')}.${one} To read all of them, give --splits ${shellWord(`train=${train.at(-1)},test=${test.at(-1)}`)}.`,
+    `${path} has splits inside several subfolders, such as ${train.join('/')} and ${test.join('/')}.${one} To read all of them, give --splits ${shellWord(`train=${train.at(-1)},test=${test.at(-1)}`)}.`,
   );
 }
 
@@ -80,7 +80,7 @@ export function splitsNamed(all: Samples, option: string): SplitChoice {
     return (
       inColumn(all, columnsNamed(all.annotations, '--splits', option, splitColumns)) ??
       refuseData(
-        `--splits ${option}: the column must have the value train, and may have test or validation.`,
+        `--splits ${option}: no row has the value train in this column. The column's values must be train, and optionally test or validation.`,
       )
     );
   const sourceOf = (split: string): SplitSource | undefined => {
@@ -96,7 +96,7 @@ export function splitsNamed(all: Samples, option: string): SplitChoice {
     if (folder !== undefined) return isOnly ? { folder } : { folders: baseOf(folder) };
     return list === undefined
       ? refuseData(
-          `--splits ${option}: ${all.path} has no folder of samples, and no list of them, called ${name}.`,
+          `--splits ${option}: ${all.path} has neither a folder of samples nor a list of samples called ${name}.`,
         )
       : { list };
   };
@@ -150,7 +150,7 @@ function inFolders({ path, samples, foldersOf }: Samples, meaning: FolderMeaning
     if (meaning === 'auto' && choice.heldOut.length === 0 && other !== undefined && holdsSamples)
       return {
         ...together,
-        remark: `${train} is a class, since other folders beside it hold samples too (${other}). If it holds a split, give --folders splits.`,
+        remark: `${train} is read as a class, since other folders beside it hold samples too (${other}). If it holds a split, give --folders splits.`,
       };
     const double = names.find(
       (name, index) =>

@@ -244,7 +244,7 @@ const cases: Readonly<Record<string, Case>> = {
       'text/001.Gull/b.txt': 'grey\nsmall\nwet\n',
       'text/002.Tern/c.txt': 'grey\nsmall\nwet\n',
     },
-    warns: /^Not used, although it names samples: images\.txt\./,
+    warns: /^Not used, although this file lists samples: images\.txt\./,
   },
   'FGVC-Aircraft': {
     train: ['images/0056978.jpg: A300', 'images/1025794.jpg: Boeing 717'],
@@ -257,7 +257,7 @@ const cases: Readonly<Record<string, Case>> = {
       'images_manufacturer_train.txt': '1025794 Boeing\n0056978 Airbus\n',
     },
     options: { labels: 'images_family_train.txt' },
-    warns: /^Not used, although it names samples: images_manufacturer_train/,
+    warns: /^Not used, although this file lists samples: images_manufacturer_train/,
   },
   Places365: {
     train: [
@@ -613,7 +613,9 @@ describe('data set layouts', () => {
     await write(['cats/train/1.png', 'cats/test/2.png', 'dogs/train/3.png', 'dogs/test/4.png']);
     await assert.rejects(
       open(),
-      refused(/splits within its folders, .*--include dogs\. .*--splits '?train=train,test=test/),
+      refused(
+        /splits inside several subfolders, .*--include dogs\. .*--splits '?train=train,test=test/,
+      ),
     );
     assert.deepEqual(samplesOf(await open({ include: 'cats' })), ['cats/train/1.png']);
     assert.deepEqual(samplesOf(await open({ splits: 'train=train,test=test', split: 'test' })), [
@@ -668,7 +670,7 @@ describe('data set layouts', () => {
     await assert.rejects(
       open(),
       refused(
-        /no data that can be read, but data\/train\.arrow \(5 kB\)\. Save the table as Parquet/,
+        /no data that can be read, only data\/train\.arrow \(5 kB\)\. Save the table as Parquet/,
       ),
     );
     await writeFiles(directory, {
@@ -698,7 +700,7 @@ describe('data set layouts', () => {
     assert.match(said(await open()), /The first text begins: "The story 0/);
     await assert.rejects(
       open({ labels: 'text' }),
-      refused(/--labels is for data with a file for each sample/),
+      refused(/--labels applies only to data with a file for each sample/),
     );
   });
 
@@ -710,9 +712,9 @@ describe('data set layouts', () => {
     );
     await assert.rejects(
       open({ splits: 'test=val' }),
-      refused(/no folder of samples, and no list of them, called val/),
+      refused(/neither a folder of samples nor a list of samples called val/),
     );
-    await assert.rejects(open({ include: '*.jpg' }), refused(/names none of the files/));
+    await assert.rejects(open({ include: '*.jpg' }), refused(/matches none of the files/));
   });
 
   test('a resumed run ignores files added beside its data', async () => {

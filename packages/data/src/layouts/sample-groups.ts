@@ -39,7 +39,7 @@ export function groupingOf(split: Samples, groupBy: string): Grouping | undefine
   if (source === 'name') return byNames(split, Number(parts ?? 1));
   if (split.annotations.length === 0)
     refuseData(
-      `--group-by ${groupBy}: no table beside the samples names them. Give --group-by folder, name or none.`,
+      `--group-by ${groupBy}: there is no annotation table that lists the samples' file names. Give --group-by folder, name or none.`,
     );
   return byColumn(split, groupBy);
 }

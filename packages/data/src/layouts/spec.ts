@@ -73,7 +73,7 @@ const patternSchema = z.string().refine((source) => {
   } catch {
     return false;
   }
-}, 'is no regular expression');
+}, 'is not a regular expression');
 
 /** The names by which masks, thumbnails and the like are told from samples. */
 const companionNamesSchema = z.object({

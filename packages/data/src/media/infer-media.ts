@@ -36,7 +36,7 @@ export async function inferMedia(
   const noun = medium.nouns.source;
   if (request.isPrivate === true)
     refuseData(
-      `--epsilon protects single samples, and one ${noun} of ${request.path} is cut into many. Train without --epsilon.`,
+      `--epsilon protects single samples, but each ${noun} of ${request.path} is cut into many samples. Train without --epsilon.`,
     );
   const chosen = await inferFormat(medium, train, request);
   const decoding = { reader: await medium.loadReader(), format: chosen.format, noun, logLine };

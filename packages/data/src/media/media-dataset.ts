@@ -160,7 +160,7 @@ function checkHasSamples(
   const none = `No ${noun} in ${set.directory} gives a sample.`;
   refuseData(
     all === 0
-      ? [none, ...remarksOf(records, set), 'Give --data others.'].join(' ')
+      ? [none, ...remarksOf(records, set), 'Give --data other files.'].join(' ')
       : `${set.directory} has ${counted(all, 'sample')}, too few to hold out ${share} of them. Add ${noun}s, or give another --hold-out.`,
   );
 }

@@ -34,7 +34,7 @@ export function mediumNamed(kind: string): Medium {
   const kinds = media.map((each) => each.kind).join(', ');
   throw new LockstepError(
     'recipe-invalid',
-    `The recipe needs the medium '${kind}', and there are ${kinds}. Name one of these.`,
+    `The recipe needs the medium '${kind}', but the known media are ${kinds}. Name one of these.`,
   );
 }
 

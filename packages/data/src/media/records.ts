@@ -82,7 +82,7 @@ function withIndex(file: DataFile): Records | undefined {
     const length = Buffer.alloc(4);
     file.read(file.size - 4, length);
     const end = file.size - 4 - length.readUInt32LE();
-    if (end < 0) throw new RangeError('no index');
+    if (end < 0) throw new RangeError('the cache file has no index');
     const index = Buffer.alloc(length.readUInt32LE());
     file.read(end, index);
     return { ...(JSON.parse(index.toString()) as Index), file: partOf(file, file.path, 0, end) };

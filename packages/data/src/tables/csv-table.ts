@@ -37,7 +37,7 @@ export function csvTable(text: DecodedText, layout: TableLayout): Table {
       if (count !== width)
         refuseTable(
           path,
-          `line ${row.line} has ${count} columns, and the first row ${width}: ${quoted(row.cells.join(separator))}`,
+          `line ${row.line} has ${count} columns, but the first row has ${width}: ${quoted(row.cells.join(separator))}`,
         );
       yield row;
     }

@@ -113,7 +113,7 @@ function inputsByType({ columns }: TableSchema): string[] {
 /** Refuses a test split without targets. `problem` stands between its path and the column. */
 export function refuseUnanswered({ path }: Table, schema: TableSchema, problem: string): never {
   refuseData(
-    `${path} ${problem} ${quoted(targetOf(schema)!.name)}, so the model's answers cannot be checked on it. Evaluate on a share of the training rows instead: --hold-out 0.1. After training, '${commandFor('coordinator')} predict --data ${shellWord(path)}' answers for these rows.`,
+    `${path} ${problem} ${quoted(targetOf(schema)!.name)}, so the model cannot be evaluated on it. Evaluate on a share of the training rows instead: --hold-out 0.1. After training, '${commandFor('coordinator')} predict --data ${shellWord(path)}' predicts for these rows.`,
   );
 }
 
@@ -200,7 +200,7 @@ export function remarksOn(
   );
   if (withoutLetters.length > 0 && schema.maximumCategories === undefined)
     remarks.push(
-      `Recipes name columns in Latin letters. These are called otherwise: ${shortList(withoutLetters)}.`,
+      `Recipes name columns in Latin letters, so these columns are renamed: ${shortList(withoutLetters)}.`,
     );
   if (!hasNames)
     remarks.push(

@@ -78,7 +78,7 @@ export async function decimalMarksOf(table: Table, fallback?: FallbackMark): Pro
     if (hasPoint && separator === ',') return { decimal: '.', isCertain: true };
     if (both !== undefined && separator !== ',')
       refuseData(
-        `${table.path}: ${table.locationOf(both.line)} holds ${quoted(both.cell)}, which is a thousand and more in one country, and a small number in another. Say which mark stands before decimals: --decimal point, or --decimal comma.`,
+        `${table.path}: ${table.locationOf(both.line)} holds ${quoted(both.cell)}, in which the mark could be a thousands separator or a decimal mark. Name the decimal mark: --decimal point, or --decimal comma.`,
       );
     const isCertain = withUnits.has('.') !== withUnits.has(',');
     return {

@@ -97,7 +97,7 @@ function tableInStart(path: string, start: string, rules: TableRules): TableStar
   const zero = start.indexOf('\0');
   if (zero >= 0)
     refuseData(
-      `${path}: this is not a table, whatever its name says: line ${start.slice(0, zero).split('\n').length} has a zero byte. Save it as CSV, or remove such bytes${unixAdvice(`: tr -d '\\000' < ${shellWord(path)} > table.csv`, '.')}`,
+      `${path}: this is not a table, despite its name: line ${start.slice(0, zero).split('\n').length} has a NUL byte. Save it as CSV, or remove such bytes${unixAdvice(`: tr -d '\\000' < ${shellWord(path)} > table.csv`, '.')}`,
     );
   const layout = inferTextLayout(path, start, rules);
   if (layout === undefined) return undefined;

@@ -209,7 +209,7 @@ function checkAssumptions(
   const { marks, rows, dateCounts, firstOther, otherCount } = profile;
   const refuse = (what: string, option: string): never =>
     refuseData(
-      `${path}: the column ${quoted(name)} seems to have ${what}, which a private run does not take from cells. Give ${option}.`,
+      `${path}: the column ${quoted(name)} seems to have ${what}, which a private run (--epsilon) may not infer from the data. Give ${option}.`,
     );
   if (type === 'number' && marks.decimal !== decimal && ambiguous > contradictingShare * rows)
     refuse(

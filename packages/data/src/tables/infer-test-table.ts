@@ -29,7 +29,7 @@ export async function inferTestTable(
   if (spec.kind === 'pixel-table') {
     const furtherColumns = inferFurtherColumns(table);
     if (!(await holdsPixels(table, furtherColumns, rules, 'pictures')))
-      refuseData(`${table.path} does not hold pixels, as the table ${train[0]} does.`);
+      refuseData(`${table.path} does not hold pixels, but the training table ${train[0]} does.`);
     const byName = spec.pixelColumns && {
       pixelColumns: inferPixelColumns(withoutColumns(table, furtherColumns), spec.isLabelLast),
     };
@@ -43,7 +43,7 @@ export async function inferTestTable(
   const marked = await withMarksOf(table, schema.columns, indexes, separator);
   if (marked.every(({ role }, at) => role === 'ignored' || indexes[at] === -1))
     refuseData(
-      `${table.path} has none of the columns of the table ${train[0]}, but ${shortList(table.names)}.`,
+      `${table.path} has none of the columns of the training table ${train[0]}. Its columns are ${shortList(table.names)}.`,
     );
   const marks = table.names.map((_, index) => ({
     decimal: marked[indexes.indexOf(index)]?.decimal ?? ('.' as const),

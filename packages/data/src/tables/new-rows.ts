@@ -72,7 +72,7 @@ export function modelColumns(
     const refuse = (problem: string): never => {
       throw new LockstepError(
         'usage',
-        `The model cannot answer for rows of a table: its input '${field}' ${problem}.`,
+        `The model cannot predict from rows of a table: its input '${field}' ${problem}.`,
       );
     };
     if ('range' in spec) return refuse('is an image among other inputs');
@@ -85,7 +85,7 @@ export function modelColumns(
       refuse('is an array. Load it with loadModel instead');
     const names =
       schema.type === 'category'
-        ? (spec.names ?? refuse('has no names of its categories in the recipe'))
+        ? (spec.names ?? refuse('has no category names in the recipe'))
         : [];
     const categories = new Map(
       [...names.map((each) => each.toLowerCase()).entries(), ...names.entries()].map(
@@ -143,7 +143,7 @@ export function positionsOf(
   const lacking = wanted.filter((_, index) => positions[index] === -1).map(quoted);
   if (lacking.length > 0)
     refuseData(
-      `${subject} lacks ${lacking.length === 1 ? 'a column' : 'columns'} that the model reads: ${shortList(lacking)}. It has ${shortList(names.map(quoted))}. Add what it lacks, if need be without values.`,
+      `${subject} lacks ${lacking.length === 1 ? 'a column' : 'columns'} that the model reads: ${shortList(lacking)}. It has ${shortList(names.map(quoted))}. Add the missing columns, with empty cells if the values are unknown.`,
     );
   return positions;
 }
@@ -166,7 +166,7 @@ export function sampleOfRow(
     const isMissing = value === undefined || Number.isNaN(value);
     if (isMissing && spec.missing === undefined)
       refuseData(
-        `${location()} holds ${quoted(cell)} in the column ${quoted(schema.name)}, and the model needs a ${schema.type} that it knows there.`,
+        `${location()} holds ${quoted(cell)} in the column ${quoted(schema.name)}, but the model needs a valid ${schema.type} in this column.`,
       );
     const own = (): number[] => (schema.type === 'date' ? featuresOfDate(value!) : [value!]);
     const numbers = Float32Array.from(

@@ -16,14 +16,14 @@ export async function readParquetTable(paths: readonly string[]): Promise<Table>
   );
   if (differing >= 0)
     refuseData(
-      `${paths[differing + 1]} has other columns than ${paths[0]}. Give --data one of them, or move it away.`,
+      `${paths[differing + 1]} has different columns from ${paths[0]}. Give --data one of the files, or move the other away.`,
     );
   const unread = files[0]!.columns
     .filter((column) => !holdsCells(column))
     .map(({ name, kind }) => `${name} (${kind})`);
   if (names.length === 0)
     refuseData(
-      `${paths[0]} has no column of single numbers, words or dates, but ${shortList(unread)}.`,
+      `${paths[0]} has no column of single numbers, strings or dates, only ${shortList(unread)}.`,
     );
 
   return {

@@ -182,7 +182,7 @@ function checkSize(
 function refuseDamaged(path: string, cause: unknown): never {
   if ((cause as NodeJS.ErrnoException).syscall !== undefined) unreadable(path, cause);
   refuseData(
-    `${path}: this file cannot be read as Parquet (${(cause as Error).message}). Fetch it again: it may be truncated, or a pointer of Git LFS in place of the file.`,
+    `${path}: this file cannot be read as Parquet (${(cause as Error).message}). Fetch it again: it may be truncated, or a Git LFS pointer in place of the file.`,
     cause,
   );
 }

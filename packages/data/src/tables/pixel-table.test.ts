@@ -85,7 +85,7 @@ describe('pixel tables', () => {
     ])
       await assert.rejects(
         open(writeTable({ labels })),
-        refused(/line 3, column 122 holds no whole number or name/),
+        refused(/line 3, column 122 holds .*, which is not a whole number or name/),
       );
     const path = await folderOf({
       'train.csv': writeTable({ labels: ['a', 'b'] }),
@@ -93,7 +93,7 @@ describe('pixel tables', () => {
     });
     await assert.rejects(
       loadDataset({ path, split: 'test' }),
-      refused(/no class of the training split, but 'c'/),
+      refused(/holds 'c', which is not a class of the training split/),
     );
   });
 

@@ -161,7 +161,7 @@ function refuseCell(
 ): never {
   refuseTable(
     table.path,
-    `${table.locationOf(line)}, column ${column + 1} holds no ${expected}, but ${quoted(cell)}`,
+    `${table.locationOf(line)}, column ${column + 1} holds ${quoted(cell)}, which is not a ${expected}`,
   );
 }
 
@@ -178,7 +178,7 @@ export function pixelsOfRow(
   if (pixels?.length !== count)
     refuseTable(
       table.path,
-      `the model answers for images of ${count} pixels, and it has ${table.names.length} columns. Give --data a folder of images`,
+      `the model needs images of ${count} pixels, but the table has ${table.names.length} columns. Give --data a folder of images`,
     );
   return (row) => readBytes(table, row, pixels);
 }

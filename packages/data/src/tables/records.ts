@@ -92,7 +92,7 @@ async function* valuesOfList(path: string, parse: Parse): AsyncGenerator<FileRec
     json += piece;
     if (json.length > maximumJson)
       refuseData(
-        `${path}: this list is too long to be read whole. Make lines of it: jq -c '.[]' ${shellWord(path)} > lines.jsonl`,
+        `${path}: this JSON array is too large to read at once. Convert it to JSON Lines: jq -c '.[]' ${shellWord(path)} > lines.jsonl`,
       );
   }
   const list = parsed(
@@ -106,7 +106,7 @@ async function* valuesOfList(path: string, parse: Parse): AsyncGenerator<FileRec
       Object.entries(Object(list) as object).find(([, value]) => Array.isArray(value)) ?? [];
     const command = `jq -c ${shellWord(`.[${JSON.stringify(within)}][]`)} ${shellWord(path)} > lines.jsonl`;
     refuseData(
-      `${path}: this is not a list of objects with a text each.${within === undefined ? '' : ` Take out the list in it: ${command}`}`,
+      `${path}: this is not a list of objects with a text each.${within === undefined ? '' : ` Extract the nested list: ${command}`}`,
     );
   }
   for (const [index, value] of list.entries())
@@ -144,7 +144,7 @@ async function* rowsOfText(
       const count = filled(cells);
       if (count > names.length && !cutsRows)
         refuseData(
-          `${location} has ${count} columns, and the first row ${names.length}. If a text in it contains '${layout.separator}', put the text into quotation marks.`,
+          `${location} has ${count} columns, but the first row has ${names.length}. If a text in it contains '${layout.separator}', put the text into quotation marks.`,
         );
       yield { value: recordOf(names, cells), location };
     }

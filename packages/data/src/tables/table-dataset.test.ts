@@ -272,12 +272,12 @@ describe('table data sets', () => {
     [
       'thousands or parts',
       'a;b\n1;2\n1.234;3\n',
-      /line 3 holds '1\.234', which is a thousand and more in one country/,
+      /line 3 holds '1\.234', in which the mark could be a thousands separator/,
     ],
     [
       'a row that is cut',
       'a,b,c\n1,2,3\n4,5\n',
-      /line 3 has 2 columns, and the first row 3: '4,5'/,
+      /line 3 has 2 columns, but the first row has 3: '4,5'/,
     ],
   ] as const) {
     test(`rejects a table with ${what}, naming the line`, async () => {

@@ -53,7 +53,7 @@ describe('table file formats', () => {
     });
     await assert.rejects(
       loadDataset({ path, split: 'train', table: { sheet: 'Vans' } }),
-      refused(/no sheet 'Vans', but Notes, Cars, Shops/),
+      refused(/no sheet 'Vans'\. Its sheets are Notes, Cars, Shops/),
     );
     await assert.rejects(
       loadDataset({ path: fixture('stray.xlsx'), split: 'train' }),
@@ -89,7 +89,7 @@ describe('table file formats', () => {
     await writeFiles(path, { 'train-00002-of-00002-77aa.parquet': parquet({ other: [1] }) });
     await assert.rejects(
       loadDataset({ path, split: 'train' }),
-      refused(/77aa\.parquet has other columns than/),
+      refused(/77aa\.parquet has different columns from/),
     );
   });
 

@@ -45,7 +45,7 @@ export function createRowReader(
   let line = 1;
   const refuse = (): never =>
     refuseData(
-      `${path}: a quotation mark opens a cell in line ${line}, and none closes it. Remove it, or add the other.`,
+      `${path}: a quotation mark opens a cell in line ${line}, and is never closed. Remove the mark, or add the closing one.`,
     );
   return {
     *read(piece) {

@@ -51,7 +51,7 @@ export async function forEachRow(
 /** Throws `data-invalid` if the table has no row of data. */
 export async function firstRowOf(table: Table): Promise<Row> {
   for await (const rows of table.portions()) for (const row of rows) return row;
-  return refuseTable(table.path, 'it has no rows below its names');
+  return refuseTable(table.path, 'it has no rows below its header');
 }
 
 /** Returns the table with its rows changed by `change`, which leaves a row out by undefined. */

@@ -36,7 +36,7 @@ export async function loadWorkbook(path: string): Promise<Sheet[]> {
     if (cause instanceof LockstepError) throw cause;
     const advice = 'If it has a password or an older format, save it again as .xlsx or CSV';
     refuseData(
-      `${path}: this file cannot be read as a workbook of Excel (${(cause as Error).message}). ${advice}.`,
+      `${path}: this file cannot be read as an Excel workbook (${(cause as Error).message}). ${advice}.`,
       cause,
     );
   });
@@ -47,7 +47,7 @@ export function sheetCalled(path: string, sheets: readonly Sheet[], wanted: stri
   return (
     sheets.find(({ name }) => name.toLowerCase() === wanted.toLowerCase()) ??
     refuseData(
-      `${path} has no sheet ${quoted(wanted)}, but ${shortList(sheets.map(({ name }) => name))}. Choose one with --sheet.`,
+      `${path} has no sheet ${quoted(wanted)}. Its sheets are ${shortList(sheets.map(({ name }) => name))}. Choose one with --sheet.`,
     )
   );
 }
@@ -135,7 +135,7 @@ async function checkSize(path: string): Promise<void> {
       if (rows * columns > maximumCells)
         refuseTable(
           path,
-          `with the value in ${letters}${row}, a sheet spans ${rows} rows of ${columns} columns. Delete values that lie far from the table`,
+          `with the value in ${letters}${row}, a sheet spans ${rows} rows of ${columns} columns, which is too large. Delete values that lie far from the table`,
         );
     }
   }

@@ -42,7 +42,7 @@ async function inferColumn(path: string, field: string, rules: TableRules): Prom
   const records = await firstRecords(path, rules);
   if (records.length === 0)
     refuseData(
-      `${path}: this is not a table, whatever its name says: its first rows do not form one. Save it as CSV.`,
+      `${path}: this is not a table, despite its name: its first rows do not form columns. Save it as CSV.`,
     );
   const names = Object.keys(records[0]!);
   const longest = names
@@ -51,7 +51,7 @@ async function inferColumn(path: string, field: string, rules: TableRules): Prom
   return (
     textColumn(records, field) ??
     refuseData(
-      `${path}: this table has no column '${field}', but ${names.join(', ')}. Say which of them is text, as in --fields ${shellWord(`tokens=${longest}`)}.`,
+      `${path}: this table has no column '${field}'. Its columns are ${names.join(', ')}. Name the one with the text, as in --fields ${shellWord(`tokens=${longest}`)}.`,
     )
   );
 }

@@ -31,13 +31,13 @@ export async function readTokenizer(path: string): Promise<StoredTokenizer> {
   if (isOlder && (await exists(vocabulary)) && (await exists(merges))) {
     const json = tokenizerOfParts(read(vocabulary), read(merges));
     if (json === undefined)
-      return refuse(vocabulary, `this vocabulary is not one of bytes, as GPT-2's is. ${advice}`);
+      return refuse(vocabulary, `this vocabulary is not a byte-level BPE like GPT-2's. ${advice}`);
     return { path: vocabulary, json, sha256: sha256(json) };
   }
   if (isFolder && isOlder) refuse(path, `there is no ${tokenizerName} in this folder. ${advice}`);
   const facts = await checkPath(file, '--tokenizer');
   if (!facts.isFile() || facts.size > maximumBytes)
-    refuse(file, `this is no ${tokenizerName}. Check the path given to --tokenizer.`);
+    refuse(file, `this is not a ${tokenizerName}. Check the path given to --tokenizer.`);
   const json = read(file);
   return { path: file, json, sha256: sha256(json) };
 }

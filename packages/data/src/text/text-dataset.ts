@@ -98,7 +98,7 @@ function cut({ source, tokens, field: spec, share, split }: Text, length: number
   const all = Math.floor((tokens.size / width - 1) / (length - 1));
   if (all < 1)
     refuseForRecipe(
-      `${source} has ${tokens.size / width} tokens, and a sample takes ${length}. Give --data more text, or make data.${spec.name}.shape shorter in the recipe.`,
+      `${source} has ${tokens.size / width} tokens, but one sample needs ${length}. Give --data more text, or make data.${spec.name}.shape shorter in the recipe.`,
     );
   const heldOut =
     share === undefined
@@ -155,24 +155,24 @@ function lengthOf(
     const other = inputs.find(({ dtype, spec }) => dtype === 'int32' && isRow(spec));
     return refuse(
       other === undefined
-        ? `reads ${inputs.map((each) => each.name).join(', ')}, and ${source} gives ${name}. Give --recipe gpt, which learns text, or other --data`
+        ? `reads ${inputs.map((each) => each.name).join(', ')}, but ${source} has only the field ${name}. Give --recipe gpt, which learns text, or other --data`
         : `reads no field '${name}', which ${source} gives. If it reads text as '${other.name}', give --fields ${other.name}=${textField}`,
     );
   }
   const { spec } = input;
   if (input.dtype !== 'int32' || !isRow(spec))
     return refuse(
-      `reads data.${name} as something else than a row of tokens. Make it { shape: [LENGTH], dtype: 'int32' } in the recipe`,
+      `reads data.${name} as something other than a sequence of tokens. Make the field { shape: [LENGTH], dtype: 'int32' } in the recipe`,
     );
   const classes = 'classes' in spec ? spec.classes : undefined;
   if (classes !== undefined && classes < vocabulary)
     return refuse(
-      `has room for ${classes} tokens, and ${stored === undefined ? 'text has 256, its bytes' : `${stored.path} has ${vocabulary}`}. Change data.${name}.classes in the recipe${stored === undefined ? '' : ', or --tokenizer'}`,
+      `has a vocabulary of ${classes} tokens, but ${stored === undefined ? 'text without a tokenizer has 256, one for each byte value' : `${stored.path} has ${vocabulary}`}. Change data.${name}.classes in the recipe${stored === undefined ? '' : ', or --tokenizer'}`,
     );
   // Published models have room for some more tokens than their tokenizer has.
   if (stored === undefined && classes !== undefined && classes > 2 * vocabulary)
     return refuse(
-      `learns ${classes} tokens, and text without a tokenizer has 256, its bytes. Give --tokenizer, such as that of GPT-2, hf:openai-community/gpt2`,
+      `has a vocabulary of ${classes} tokens, but text without a tokenizer has 256, one for each byte value. Give --tokenizer, such as that of GPT-2, hf:openai-community/gpt2`,
     );
   return spec.shape[0]!;
 }

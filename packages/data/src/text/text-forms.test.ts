@@ -118,7 +118,7 @@ describe('text file formats', () => {
     assert.equal((await describeData(join(path, 'a.csv'))).kind, 'numbers');
     await assert.rejects(
       read(join(path, 'b.csv')),
-      refused(/line 4 has 3 columns, and the first row 2\. If a text in it contains ','/),
+      refused(/line 4 has 3 columns, but the first row has 2\. If a text in it contains ','/),
     );
   });
 
@@ -204,7 +204,7 @@ describe('text file formats', () => {
     await assert.rejects(read(path), (error: Error) => {
       advice = /jq .*(?= > texts\.jsonl)/.exec(error.message)![0];
       return refused(
-        /line 1 has no text 'text'\. Say which of its texts to read, as in --fields 'tokens=a "word"', or/,
+        /line 1 has no text field 'text'\. Say which of its texts to read, as in --fields 'tokens=a "word"', or/,
       )(error);
     });
     let made: string;
@@ -217,11 +217,11 @@ describe('text file formats', () => {
     assert.equal(await read(path), 'Hi\nHello');
     await assert.rejects(
       read(await place({ 'a.jsonl': lines({ messages: [{ role: 'user', content: null }] }) })),
-      refused(/has no text 'text'/),
+      refused(/has no text field 'text'/),
     );
     await assert.rejects(
       read(await place({ 'a.csv': 'id,name\n1,a\n' })),
-      refused(/has no column 'text', but id, name\. .*--fields tokens=name/),
+      refused(/has no column 'text'\. Its columns are id, name\. .*--fields tokens=name/),
     );
     await assert.rejects(
       read(join(await place({ 'a.csv': '' }), 'a.csv')),
@@ -229,7 +229,7 @@ describe('text file formats', () => {
     );
     await assert.rejects(
       read(await place({ 'a.csv': 'id,text\n1,"a\n' })),
-      refused(/opens a cell in line 2, and none closes it/),
+      refused(/opens a cell in line 2, and is never closed/),
     );
   });
 

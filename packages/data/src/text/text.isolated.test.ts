@@ -175,7 +175,7 @@ describe('text data sets', () => {
     await assert.rejects(
       read(path),
       refused(
-        /a\.jsonl: line 1 has no text 'text'\. Say which text to read, as in --fields tokens=story\./,
+        /a\.jsonl: line 1 has no text field 'text'\. Say which text to read, as in --fields tokens=story\./,
       ),
     );
     const other = {
@@ -223,14 +223,14 @@ describe('text data sets', () => {
       ],
       [
         { 'a.txt': Buffer.from([0x50, 0x4b, 3, 4, 0x14, 0, 0xff, 0]) },
-        /a\.txt: this is not text, whatever its name says/,
+        /a\.txt: this is not a text file, despite its name/,
       ],
-      [{ 'a.txt': 'abc\0def' }, /this is not text/],
+      [{ 'a.txt': 'abc\0def' }, /this is not a text file/],
       [
         { 'a.txt': Buffer.from('\ufeffabc', 'utf16le').subarray(0, -1) },
-        /begins as UTF-16 does, and is damaged/,
+        /has a UTF-16 byte-order mark, but is not valid UTF-16/,
       ],
-      [{ 'a.txt': '' }, /has 0 tokens, and a sample takes 2/],
+      [{ 'a.txt': '' }, /has 0 tokens, but one sample needs 2/],
       [{ 'a.jsonl': '{"text": "a"}\nb' }, /a\.jsonl: line 2 is not JSON/],
       [{ 'a.jsonl': '[\n1]' }, /a\.jsonl: line 1 is not JSON/],
       [{ 'a.jsonl': '"text"' }, /a\.jsonl: line 1 is not a JSON object/],
@@ -251,7 +251,9 @@ describe('text data sets', () => {
     } as unknown as Recipe;
     await assert.rejects(
       read(path, { recipe: images }),
-      refused(/'gan' reads real, and the text .*a\.txt gives tokens\. Give --recipe gpt/),
+      refused(
+        /'gan' reads real, but the text .*a\.txt has only the field tokens\. Give --recipe gpt/,
+      ),
     );
     await assert.rejects(
       read(path, { recipe: floats }),
@@ -260,13 +262,13 @@ describe('text data sets', () => {
     await assert.rejects(
       read(path, { recipe: recipe(9, 128) }),
       refused(
-        /has room for 128 tokens, and text has 256, its bytes\. Change data\.tokens\.classes in the recipe\./,
+        /has a vocabulary of 128 tokens, but text without a tokenizer has 256, one for each byte value\. Change data\.tokens\.classes in the recipe\./,
       ),
     );
     await writeFile(path, 'short');
     await assert.rejects(
       read(path, { recipe: recipe(65) }),
-      refused(/has 6 tokens, and a sample takes 65\. Give --data more text/),
+      refused(/has 6 tokens, but one sample needs 65\. Give --data more text/),
     );
   });
 
@@ -350,7 +352,7 @@ describe('text data sets', () => {
     const elsewhere = createWriter('/proc/lockstep/tokens/large', 'The tokens of this text', 0);
     assert.throws(() => {
       elsewhere.write(all);
-    }, /too many for memory, and cannot be written to \/proc\/lockstep\/tokens: .*XDG_CACHE_HOME/);
+    }, /do not fit into memory, and cannot be written to \/proc\/lockstep\/tokens: .*XDG_CACHE_HOME/);
   });
 
   test('splits a text at the same places for any read size', async () => {

@@ -82,7 +82,7 @@ async function* textsOfRecords(file: TextFile, field: string): AsyncGenerator<st
     const record = value as TextRecord;
     yield (
       textOfRecord(record, column) ??
-        refuseData(`${location} has no text '${field}'. ${recordAdvice(path, record, field)}`)
+        refuseData(`${location} has no text field '${field}'. ${recordAdvice(path, record, field)}`)
     );
   }
 }

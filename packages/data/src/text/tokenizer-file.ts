@@ -64,7 +64,7 @@ export async function parseTokenizer(text: string, path: string): Promise<Tokeni
         const tokens = encode(part);
         // Contrary to the types, this happens.
         if (tokens.includes(undefined as unknown as number))
-          refuse('it has no token for a word of the text, and none for unknown words');
+          refuse('the tokenizer has no token for a word of the text, and no unknown token');
         return tokens;
       },
       decode(tokens) {

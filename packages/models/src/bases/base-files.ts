@@ -66,7 +66,7 @@ export function checkBaseConfig(nameOrPath: string, { config }: PretrainedBase):
   if (length > maximumConfigBytes)
     invalid(
       nameOrPath,
-      `its config.json has ${length} characters, and recipes are given at most ${maximumConfigBytes}: shorten a copy of it`,
+      `its config.json has ${length} characters, and the limit is ${maximumConfigBytes}: use a copy with a shorter config.json`,
     );
 }
 
@@ -116,7 +116,7 @@ async function entryOf(path: string): Promise<string> {
       if (await exists(join(path, name))) return join(path, name);
   return invalid(
     path,
-    `a base is a safetensors or GGUF file, or a folder with ${weightsFile} or ${indexFile}, as save_pretrained of transformers writes it`,
+    `a base model must be a safetensors or GGUF file, or a folder with ${weightsFile} or ${indexFile}, as save_pretrained of transformers writes it`,
   );
 }
 
@@ -141,7 +141,7 @@ export async function tensorsOfBase(
       checkTensor(stored);
       const other = found.get(stored.name);
       if (other !== undefined)
-        invalid(path, `'${stored.name}' is in ${basename(other.path)} as well`);
+        invalid(path, `the tensor '${stored.name}' is in ${basename(other.path)} as well`);
       found.set(stored.name, stored);
     }
   return [...found.values()];

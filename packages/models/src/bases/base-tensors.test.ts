@@ -71,7 +71,7 @@ describe('base model tensors', () => {
     }
     await assert.rejects(
       readGguf(writeRow(t, 16, 256, Buffer.alloc(66))),
-      /'row' has numbers of the type IQ2_XXS.* Q4_K_M or Q8_0/,
+      /'row' has the dtype IQ2_XXS.* Q4_K_M or Q8_0/,
     );
   });
 

@@ -31,8 +31,12 @@ export async function readBaseWeights(
     return convert?.(published) ?? published;
   } catch (cause) {
     const problem = cause instanceof Error ? cause.message : String(cause);
-    throw new LockstepError('init-invalid', `The base '${name}' cannot be used: ${problem}.`, {
-      cause,
-    });
+    throw new LockstepError(
+      'init-invalid',
+      `The base model '${name}' cannot be used: ${problem}.`,
+      {
+        cause,
+      },
+    );
   }
 }

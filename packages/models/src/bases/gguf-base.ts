@@ -40,7 +40,7 @@ export async function ggufAt(nameOrPath: string): Promise<string | undefined> {
     if (nameOrPath.endsWith('.gguf') && (await exists(nameOrPath)))
       invalid(
         nameOrPath,
-        'it does not begin as a GGUF file does. It may be a web page or a pointer of Git LFS: fetch it again',
+        'it lacks the magic number of a GGUF file. It may be a web page or a Git LFS pointer: fetch it again',
       );
     return undefined;
   }
@@ -88,7 +88,7 @@ export async function openGguf(
       if (stored.shape.join() !== shape.join())
         invalid(
           path,
-          `'${gguf}' has the shape [${stored.shape.join(', ')}], and its settings call for [${shape.join(', ')}]`,
+          `'${gguf}' has the shape [${stored.shape.join(', ')}], but the file's metadata requires [${shape.join(', ')}]`,
         );
       left.delete(gguf);
       return { ...stored, name, pairedHeadSize: rotaryHeads && config.headSize, added: ggufOffset };

@@ -76,7 +76,7 @@ export function configOfGguf({ path, metadata, tensors }: GgufHeader, divisors: 
   const other = [...unread].find((key) => metadata.get(key) !== 0);
   if (other !== undefined) refuse(`it has the setting ${other}, which is not implemented`);
   if (!hasDivisors(config, divisors['rope_freqs.weight'], path))
-    refuse('it scales RoPE otherwise than Llama 3 does');
+    refuse("its RoPE scaling differs from Llama 3's, which is the only one implemented");
   return JSON.parse(JSON.stringify(config)) as Json;
 }
 

@@ -68,7 +68,7 @@ describe('fetching base models', () => {
     useEnvironment(t, { XDG_CACHE_HOME: scratchDirectory(t) });
     await assert.rejects(obtain({}, Buffer.alloc(content.length)), {
       code: 'init-invalid',
-      message: /arrived with another SHA-256/,
+      message: /arrived with a SHA-256 that differs/,
     });
     assert.ok(!existsSync(cachedBaseFile(file)));
   });

@@ -61,7 +61,7 @@ async function fromHub(source: string, file: BaseFile, log: Logger): Promise<str
   try {
     const path = await fetchFile(source, file.name, log);
     if (await holdsBaseFile(path, file, log)) return path;
-    log.warn(`${path} is not the file that the run has.`);
+    log.warn(`${path} differs from the run's file of the base model.`);
   } catch (error) {
     if (!(error instanceof LockstepError)) throw error;
     log.warn(error.message);
@@ -91,14 +91,14 @@ async function receive(file: BaseFile, read: ReadPiece, log: Logger): Promise<st
     if (!(known instanceof LockstepError) || known.code !== 'disk') throw known;
     throw new LockstepError(
       'disk',
-      `${known.message} XDG_CACHE_HOME names another folder for bases.`,
+      `${known.message} XDG_CACHE_HOME names another cache folder for base models.`,
       { cause: error },
     );
   }
   const advice = `If ${file.path} has changed on the coordinator's machine, restore it. Then start this worker again.`;
   throw new LockstepError(
     'init-invalid',
-    `${file.name} of the base arrived with another SHA-256 than the run began with. ${advice}`,
+    `${file.name} of the base model arrived with a SHA-256 that differs from the run's. ${advice}`,
   );
 }
 

@@ -23,7 +23,7 @@ describe('GGUF tokenizer', () => {
     const split = (Regex: string): unknown =>
       nameOf({ type: 'Split', pattern: { Regex } }, { type: 'ByteLevel', use_regex: false });
     assert.deepEqual(Object.values(wordPatterns).map(split), Object.keys(wordPatterns));
-    assert.throws(() => split('\\w+'), /cuts texts by these steps: Split \\w\+, ByteLevel/);
+    assert.throws(() => split('\\w+'), /with these pre-tokenizers: Split \\w\+, ByteLevel/);
     assert.throws(() => nameOf({ type: 'ByteLevel', add_prefix_space: true }), /after a space/);
     assert.throws(
       () => metadataOf({ model: { type: 'WordPiece', vocab: {} } }),

@@ -123,8 +123,7 @@ function byteLevel(
     .flatMap((step) => (step.type === 'NFC' ? [] : [describe(step)]))
     .join(', ');
   const name =
-    preTokenizers.get(described) ??
-    refuse(`a tokenizer that cuts texts by these steps: ${described}`);
+    preTokenizers.get(described) ?? refuse(`a tokenizer with these pre-tokenizers: ${described}`);
   return {
     'tokenizer.ggml.model': 'gpt2',
     'tokenizer.ggml.pre': name,

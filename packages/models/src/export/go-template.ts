@@ -57,7 +57,7 @@ export function goTemplate(
   const plain = probed(false, false);
   if (plain === undefined) {
     log.warn(
-      "The Modelfile has no TEMPLATE, since the model's own writes turns in several ways. For Ollama, add one there.",
+      "The Modelfile has no TEMPLATE, since the model's chat template formats turns in several ways. For Ollama, add a TEMPLATE to the Modelfile.",
     );
     return undefined;
   }

@@ -216,7 +216,7 @@ describe('language model export', () => {
     const unusual = await tiny(t, { rope_scaling: { rope_type: 'yarn', factor: 2, beta_fast: 8 } });
     await assert.rejects(ggufFiles(unusual.model, undefined, plainLogger(assert.fail)), {
       code: 'usage',
-      message: /GGUF for YaRN with another beta_fast/,
+      message: /GGUF for YaRN with a beta_fast other than/,
     });
     const folder = scratchDirectory(t);
     for (const [trained, message] of [

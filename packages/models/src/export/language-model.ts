@@ -162,7 +162,7 @@ export function peftFiles(
   };
   const quantized = quantizedBaseOf({ base });
   const card = quantized && {
-    'README.md': `This LoRA adapter was trained on ${quantized}. On the model in other bits, it computes slightly other numbers.\n`,
+    'README.md': `This LoRA adapter was trained on ${quantized}. On a base model with another quantization, its outputs differ slightly.\n`,
   };
   const texts = { 'adapter_config.json': jsonText(config), ...card, ...tokenizerFiles(tokenizer) };
   const multimodalBase = model.isMultimodal ? config.base_model_name_or_path : undefined;
@@ -284,7 +284,7 @@ async function openBase({ base, adapter: { manifest, weights } }: FineTuned) {
       if (whole.shape.join() !== shape.join())
         invalid(
           whole.path,
-          `'${name}' has the shape [${whole.shape.join(', ')}], not that of config.json`,
+          `'${name}' has the shape [${whole.shape.join(', ')}], which does not match config.json`,
         );
       const [rows, ...rest] = shape as [number, ...number[]];
       const isWhole = !lora || module !== undefined || rest.length === 0;

@@ -77,7 +77,7 @@ const ownSettings: Partial<
   smollm3: (config, refuse) =>
     differsEvery(config, 4, false)
       ? {}
-      : refuse('SmolLM3 with other no_rope_layers than each fourth'),
+      : refuse('SmolLM3 whose no_rope_layers are not every fourth layer'),
   phi3: ({ slidingWindow = 0 }) => ({ 'attention.sliding_window': slidingWindow }),
   ministral3({ queryGrowth, ropeScaling }, refuse) {
     if (queryGrowth !== undefined && ropeScaling?.type !== 'yarn')
@@ -99,12 +99,12 @@ const ownSettings: Partial<
   gemma3_text(config, refuse) {
     const { slidingWindow, ropeTheta, ropeScaling } = config.otherBlocks!.positions;
     if (!differsEvery(config, 6, true))
-      refuse('Gemma 3 with full attention in other layers than each sixth');
+      refuse('Gemma 3 whose full-attention layers are not every sixth layer');
     if (ropeScaling !== undefined) refuse('Gemma 3 with scaled RoPE in its sliding layers');
     // llama.cpp knows the model of 27B by its 62 blocks.
     const queryScalar = config.layers === 62 ? config.hiddenSize / config.heads : config.headSize;
     if (config.queryScalar !== queryScalar)
-      refuse(`Gemma 3 with another query_pre_attn_scalar than ${queryScalar}`);
+      refuse(`Gemma 3 with a query_pre_attn_scalar other than ${queryScalar}`);
     const theta = { float32: ropeTheta! };
     // The last key is Ollama's.
     return {
@@ -137,7 +137,7 @@ function ropeScalingOf(config: LlamaConfig, refuse: Refuse): GgufMetadata {
   };
   if (scaling.type === 'linear') return shared;
   if (scaling.betaFast !== 32 || scaling.betaSlow !== 1)
-    refuse('YaRN with another beta_fast than 32, or beta_slow than 1');
+    refuse('YaRN with a beta_fast other than 32, or a beta_slow other than 1');
   // llama.cpp multiplies the usual factor by this one.
   const unusual = scaling.attentionFactor / yarnAttentionFactor(scaling.factor);
   return {

@@ -80,7 +80,7 @@ describe('Ollama Modelfile', () => {
     );
     const { text, warnings } = written(turns, 'Say """');
     assert.deepEqual(
-      [text.includes('SYSTEM'), /send it with each chat/.test(warnings)],
+      [text.includes('SYSTEM'), /send the system prompt with each chat/.test(warnings)],
       [false, true],
     );
   });

@@ -17,7 +17,7 @@ export function modelfileOf({ ggufName, chat, systemPrompt, stops }: Model, log:
   const isQuotable = systemPrompt !== undefined && !/"""|"$/.test(systemPrompt);
   if (systemPrompt !== undefined && !isQuotable)
     log.warn(
-      'The quotes of the system prompt cannot stand in a Modelfile: send it with each chat.',
+      'The system prompt contains quotes that a Modelfile cannot hold: send the system prompt with each chat.',
     );
   const template = chat === undefined ? '{{ .Prompt }}' : goTemplate(chat, log);
   const lines = [

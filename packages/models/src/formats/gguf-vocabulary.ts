@@ -175,7 +175,7 @@ export function tokenizerOfGguf({ path, metadata }: GgufHeader): {
 function bytePairs(entry: Entry, refuse: (what: string) => never) {
   const name = String(entry('pre') ?? 'default');
   if (!Object.hasOwn(preTokenizers, name))
-    refuse(`a tokenizer that cuts texts into words by '${name}', which is not implemented`);
+    refuse(`a tokenizer with the pre-tokenizer '${name}', which is not implemented`);
   const {
     pre_tokenizer,
     normalizer = null,

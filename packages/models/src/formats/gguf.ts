@@ -54,7 +54,7 @@ export async function readGguf(path: string): Promise<GgufHeader> {
   if (version !== 2 && version !== 3)
     invalid(
       path,
-      `it is GGUF of version ${version}, and little-endian files of version 2 and 3 are read`,
+      `it has GGUF version ${version}, and only little-endian files of version 2 and 3 are supported`,
     );
   const tensorCount = reader.count();
   const entryCount = reader.count();
@@ -77,7 +77,7 @@ export async function readGguf(path: string): Promise<GgufHeader> {
   });
   const alignment = Number(metadata.get('general.alignment') ?? 32);
   if (!Number.isInteger(alignment) || alignment < 1)
-    damaged(`its tensors are aligned to ${alignment} bytes`);
+    damaged(`its tensors have the invalid alignment of ${alignment} bytes`);
   const dataStart = alignment * Math.ceil(reader.position() / alignment);
   const tensors = described.map(({ name, shape, type, offset }): StoredTensor => {
     const dtype = typeNames[type] ?? `number ${type}`;
@@ -86,11 +86,11 @@ export async function readGguf(path: string): Promise<GgufHeader> {
       blockBytes: floatBytes[dtype] ?? refuseType(path, name, dtype),
     };
     if (shape.at(-1)! % blockLength !== 0)
-      damaged(`the rows of '${name}' are no whole blocks of ${dtype}`);
+      damaged(`the rows of '${name}' are not a whole number of ${dtype} blocks`);
     const start = dataStart + offset;
     const bytes = (elementCount(shape) / blockLength) * blockBytes;
     if (start + bytes > size)
-      damaged(`it has ${size} bytes, and '${name}' ends at ${start + bytes}`);
+      damaged(`the file has ${size} bytes, but the tensor '${name}' ends at byte ${start + bytes}`);
     return { name, path, dtype, shape, start, bytes };
   });
   free(head);
@@ -101,7 +101,7 @@ function refuseType(path: string, name: string, dtype: string): never {
   const known = [...Object.keys(floatBytes), ...Object.keys(blockTypes)].join(', ');
   return invalid(
     path,
-    `'${name}' has numbers of the type ${dtype}, and only ${known} are read. Take the model's file in Q4_K_M or Q8_0`,
+    `'${name}' has the dtype ${dtype}, and only ${known} are supported. Use the model's file in Q4_K_M or Q8_0`,
   );
 }
 
@@ -109,19 +109,19 @@ function createReader(head: Buffer, damaged: (what: string) => never) {
   let position = 0;
   /** Moves on by so many bytes, and returns where they begin. */
   const take = (bytes: number): number =>
-    (position += bytes) > head.length ? damaged('its header does not end') : position - bytes;
+    (position += bytes) > head.length ? damaged('its header is incomplete') : position - bytes;
   const uint32 = (): number => head.readUInt32LE(take(4));
   const uint64 = (): number => Number(head.readBigUInt64LE(take(8)));
   /** A number of things that follow, each of at least a byte. */
   const count = (): number => {
     const found = uint64();
-    return found > head.length - position ? damaged('its header does not end') : found;
+    return found > head.length - position ? damaged('its header is incomplete') : found;
   };
   const string = (): string => head.toString('utf8', take(count()), position);
   const list = (): GgufEntry[] => {
     const type = uint32();
     return type === listType
-      ? damaged('it has a list of lists')
+      ? damaged('its metadata has a nested array, which is not supported')
       : Array.from({ length: count() }, () => value(type));
   };
   /** By the numbers of the types of values. */
@@ -142,6 +142,6 @@ function createReader(head: Buffer, damaged: (what: string) => never) {
   ];
   const listType = readers.indexOf(list);
   const value = (type: number): GgufEntry =>
-    readers[type]?.() ?? damaged(`its header has a value of the type ${type}`);
+    readers[type]?.() ?? damaged(`its header has a value of the unknown type ${type}`);
   return { uint32, uint64, count, string, value, position: (): number => position };
 }

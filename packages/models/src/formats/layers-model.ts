@@ -28,9 +28,9 @@ const maximumWeightBytes = 2 ** 32;
 const elementBytes = { float32: 4, int32: 4, bool: 1, uint8: 1, uint16: 2, float16: 2 } as const;
 
 const convert = (format: string): string =>
-  `it is a file of Keras: convert it with 'tensorflowjs_converter --input_format=${format} --output_format=tfjs_layers_model FILE FOLDER', and give the model.json that it writes`;
+  `it is a Keras file: convert it with 'tensorflowjs_converter --input_format=${format} --output_format=tfjs_layers_model FILE FOLDER', and give the model.json that it writes`;
 const savePyTorch =
-  'it is a file of PyTorch: save the model with save_pretrained of transformers, and give the folder that it writes';
+  'it is a PyTorch file: save the model with save_pretrained of transformers, and give the folder that it writes';
 /** Names of model files that other programs write, and how to convert these. */
 const others = [
   [/\.keras$/i, convert('keras_keras')],
@@ -60,13 +60,13 @@ export async function readLayersModel(path: string): Promise<NamedWeight[]> {
     for (const file of paths)
       files.push(await readPlainFile(besides(path, file), maximumWeightBytes));
     const bytes = Buffer.concat(files);
-    const size = `its files (${paths.join(', ')}) have ${bytes.length} bytes, and`;
+    const size = `its files (${paths.join(', ')}) have ${bytes.length} bytes, but`;
     let offset = 0;
     for (const spec of weights) {
       const end =
         offset + elementBytes[spec.quantization?.dtype ?? spec.dtype] * elementCount(spec.shape);
       if (end > bytes.length)
-        invalid(path, `${size} end before weight '${spec.name}' does: save it again`);
+        invalid(path, `${size} weight '${spec.name}' ends beyond them: save the model again`);
       if (spec.group !== 'optimizer')
         found.push({
           name: spec.name,
@@ -75,7 +75,8 @@ export async function readLayersModel(path: string): Promise<NamedWeight[]> {
         });
       offset = end;
     }
-    if (offset !== bytes.length) invalid(path, `${size} its weights ${offset}: save it again`);
+    if (offset !== bytes.length)
+      invalid(path, `${size} its weights take ${offset}: save the model again`);
   }
   return found.some(isNameless) ? inOrder(found, modelTopology) : found;
 }
@@ -98,9 +99,6 @@ function decodeWeight(path: string, spec: Spec, bytes: Uint8Array<ArrayBuffer>):
     tensor.dispose();
     return values;
   } catch (error) {
-    return invalid(
-      path,
-      `TF.js does not decode weight '${spec.name}': ${(error as Error).message}`,
-    );
+    return invalid(path, `TF.js cannot decode weight '${spec.name}': ${(error as Error).message}`);
   }
 }

@@ -90,12 +90,15 @@ export async function findPeftAdapter(nameOrPath: string): Promise<PeftAdapter |
   if (modules.length === 0)
     invalid(
       folder,
-      `it is a LoRA adapter of other layers than ${linearModules.join(', ')}. ${merge}`,
+      `it is a LoRA adapter of layers other than ${linearModules.join(', ')}. ${merge}`,
     );
   const indices = config.trainable_token_indices ?? [];
   const [tokens = [], ...others] = Array.isArray(indices) ? [indices] : Object.values(indices);
   if (others.some((each) => each.join() !== tokens.join()))
-    invalid(folder, `it is a LoRA adapter that trains other tokens in each matrix. ${merge}`);
+    invalid(
+      folder,
+      `it is a LoRA adapter that trains different tokens in each embedding matrix. ${merge}`,
+    );
   return {
     weightsPath,
     tokens,

@@ -26,7 +26,7 @@ export async function readPublishedModel(path: string) {
     ? await readJsonFile(configPath, z.record(z.string(), z.unknown()), 'config.json of a model')
     : {};
   const refuse = (problem: string): never =>
-    invalid(configPath, `it is no config.json of a model: ${problem}`);
+    invalid(configPath, `it is not a model's config.json: ${problem}`);
   const { nameOf, convert, architecture } = publishedFormOf(config).translation(config, refuse);
   const weights: NamedWeight[] = [];
   for (const file of await filesOf(path)) weights.push(...(await readSafetensors(file, nameOf)));

@@ -54,7 +54,7 @@ describe('safetensors reader', () => {
     );
     await assert.rejects(readSafetensors(path, all), {
       code: 'init-invalid',
-      message: /'mask' has numbers of the type BOOL, and weights are read from F32/,
+      message: /'mask' has the dtype BOOL, and only F32/,
     });
   });
 
@@ -99,14 +99,14 @@ describe('invalid safetensors files', () => {
     [
       'a tensor that leaves the file',
       location('other', 8, 16),
-      /has \d+ bytes, and \d+ by its header: it is truncated or damaged/,
+      /has \d+ bytes, but its header says \d+: it is truncated or damaged/,
     ],
     ['a tensor that ends before it begins', location('other', 8, 4), /'other' is at 8 to 4/],
     ['negative offsets', location('one', -4, 8), /its header is damaged: one\.data_offsets\.0/],
     [
       'a type of another size',
       (header: object) => ({ ...header, one: { dtype: 'F16', shape: [2], data_offsets: [0, 8] } }),
-      /'one' has 8 bytes, which are not F16 numbers of the shape \[2\]/,
+      /'one' has 8 bytes, which does not match the dtype F16 and the shape \[2\]/,
     ],
     ['no JSON object', () => [], /its header is damaged: all of it/],
   ] as const)
@@ -133,7 +133,7 @@ describe('invalid safetensors files', () => {
     const path = pathIn(t);
     writeFileSync(path, 'version https://git-lfs.github.com/spec/v1\noid sha256:\n');
     await assert.rejects(readSafetensors(path, all), {
-      message: /it is no file of safetensors, or truncated/,
+      message: /it is truncated, or not a safetensors file/,
     });
     writeFileSync(
       path,
@@ -141,7 +141,7 @@ describe('invalid safetensors files', () => {
     );
     await assert.rejects(readSafetensors(path, all), { message: /its header is not JSON/ });
     await assert.rejects(readSafetensors(join(path, '..'), all), {
-      message: /it is not a plain file/,
+      message: /it is not a regular file/,
     });
     await assert.rejects(readSafetensors(`${path}.none`, all), {
       message: /there is no such file/,
@@ -149,7 +149,7 @@ describe('invalid safetensors files', () => {
     if (process.platform === 'win32') return;
     execFileSync('mkfifo', [`${path}.pipe`]);
     await assert.rejects(readSafetensors(`${path}.pipe`, all), {
-      message: /it is not a plain file/,
+      message: /it is not a regular file/,
     });
   });
 });

@@ -74,14 +74,11 @@ export async function listTensors(path: string): Promise<StoredTensor[]> {
 export function checkTensor({ name, path, dtype, shape, bytes }: StoredTensor): void {
   const bytesEach = numberBytes[dtype];
   if (bytesEach === undefined)
-    invalid(
-      path,
-      `'${name}' has numbers of the type ${dtype}, and weights are read from F32, F16 and BF16`,
-    );
+    invalid(path, `'${name}' has the dtype ${dtype}, and only F32, F16 and BF16 are supported`);
   if (bytes !== bytesEach * elementCount(shape))
     invalid(
       path,
-      `'${name}' has ${bytes} bytes, which are not ${dtype} numbers of the shape [${shape.join(', ')}]`,
+      `'${name}' has ${bytes} bytes, which does not match the dtype ${dtype} and the shape [${shape.join(', ')}]`,
     );
 }
 
@@ -176,13 +173,13 @@ async function readHeader(
   file: FileHandle,
   size: number,
 ): Promise<{ readonly tensors: Header; readonly start: number }> {
-  if (size < lengthBytes) invalid(path, `it has ${size} bytes, too few for a file of safetensors`);
+  if (size < lengthBytes) invalid(path, `it has ${size} bytes, too few for a safetensors file`);
   const length = Number((await readBytes(path, file, 0, lengthBytes)).readBigUInt64LE());
   const start = lengthBytes + length;
   if (length > maximumHeaderBytes || start > size)
     invalid(
       path,
-      `it is no file of safetensors, or truncated: its header would have ${length} bytes, and the file has ${size}`,
+      `it is truncated, or not a safetensors file: its header would have ${length} bytes, and the file has ${size}`,
     );
   const tensors = parseHeader(path, await readBytes(path, file, lengthBytes, length));
   const inOrder = Object.entries(tensors)
@@ -200,7 +197,7 @@ async function readHeader(
   if (start + previousEnd !== size)
     invalid(
       path,
-      `it has ${size} bytes, and ${start + previousEnd} by its header: it is truncated or damaged, so fetch it again`,
+      `it has ${size} bytes, but its header says ${start + previousEnd}: it is truncated or damaged, so fetch it again`,
     );
   return { tensors, start };
 }
@@ -211,7 +208,7 @@ function parseHeader(path: string, bytes: Buffer): Header {
     key === '__metadata__' ? undefined : field,
   );
   if (value === undefined)
-    invalid(path, 'it is no file of safetensors, or damaged: its header is not JSON');
+    invalid(path, 'it is damaged, or not a safetensors file: its header is not JSON');
   const checked = header.safeParse(value);
   return checked.success
     ? checked.data
@@ -225,5 +222,7 @@ async function readBytes(
   length: number,
 ): Promise<Buffer> {
   const bytes = await readAt(file, start, start + length);
-  return bytes.length === length ? bytes : invalid(path, 'it became shorter while it was read');
+  return bytes.length === length
+    ? bytes
+    : invalid(path, 'the file became shorter while it was read');
 }

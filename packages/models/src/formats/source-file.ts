@@ -17,7 +17,8 @@ export function besides(path: string, file: string): string {
 
 export async function readPlainFile(path: string, maximumBytes: number): Promise<Buffer> {
   const size = await sizeOf(path);
-  if (size > maximumBytes) invalid(path, `it has ${size} bytes, more than any such file can have`);
+  if (size > maximumBytes)
+    invalid(path, `it has ${size} bytes, which is over the limit for such a file`);
   return readFile(path).catch((error: Error) => unreadable(path, error));
 }
 
@@ -35,13 +36,13 @@ export async function readJsonFile<T>(
   const checked = schema.safeParse(value);
   return checked.success
     ? checked.data
-    : invalid(path, `it is no ${what}: ${explain(checked.error)}`);
+    : invalid(path, `it is not a valid ${what}: ${explain(checked.error)}`);
 }
 
 /** The size of a file. Refuses anything but a plain file: a pipe could block for ever. */
 export async function sizeOf(path: string): Promise<number> {
   const facts = await stat(path).catch((error: Error) => unreadable(path, error));
-  return facts.isFile() ? facts.size : invalid(path, 'it is not a plain file');
+  return facts.isFile() ? facts.size : invalid(path, 'it is not a regular file');
 }
 
 export function unreadable(path: string, error: NodeJS.ErrnoException): never {

@@ -144,7 +144,7 @@ export function refuseAccess({ source, name, endpoint, token }: Hub): never {
       : `see ${endpoint}/${name} with the account of the token in ${token.origin}, which may have to accept conditions`;
   return cannotFetch(
     source,
-    `${endpoint} has no such model, or shows it only to some. Check the name, ${access}, or give a folder`,
+    `${endpoint} has no such model, or the model is private or gated. Check the name, ${access}, or give a folder`,
   );
 }
 

@@ -104,7 +104,7 @@ async function fill(
   if (!isIntact)
     cannotFetch(
       hub.source,
-      `${name} arrived with another hash than ${hub.origin} gives for it. Try again, or use another mirror`,
+      `${name} does not match the hash that ${hub.origin} lists for it. Try again, or use another mirror`,
     );
   await handle.sync();
 }
@@ -147,7 +147,10 @@ async function* piecesOf(
       const piece = read.value as Uint8Array;
       done += piece.length;
       if (done > (bytes ?? maximumUnknownBytes))
-        cannotFetch(hub.source, `${hub.origin} sends more of ${file} than there can be. Try again`);
+        cannotFetch(
+          hub.source,
+          `${hub.origin} sends more bytes of ${file} than expected. Try again`,
+        );
       yield piece;
     }
   } finally {

@@ -233,7 +233,7 @@ describe('partial Hugging Face downloads', () => {
 
   test('a shard that is missing is found before any is downloaded', async (t) => {
     const { downloads } = await setUp(t, sharded);
-    await refused(/two\.safetensors is missing there/);
+    await refused(/two\.safetensors is missing from the repository/);
     assert.ok(!downloads().includes('GET one.safetensors'));
   });
 
@@ -331,11 +331,11 @@ describe('Hugging Face downloads', () => {
   test('discard a file with a wrong hash', async (t) => {
     const { blob, answer } = await setUp(t);
     answer('GET config.json', (response) => response.end('[]'));
-    await refused(/config\.json \(1 kB\) arrived with another hash/);
+    await refused(/config\.json \(1 kB\) does not match the hash/);
     answer('CDN', (response) => response.end(Buffer.alloc(3000)));
-    await refused(/model\.safetensors \(3 kB\) arrived with another hash/);
+    await refused(/model\.safetensors \(3 kB\) does not match the hash/);
     answer('CDN', (response) => response.end(Buffer.alloc(3001)));
-    await refused(/sends more of model\.safetensors than there can be/);
+    await refused(/sends more bytes of model\.safetensors than expected/);
     assert.ok(!existsSync(blob));
   });
 
@@ -417,7 +417,7 @@ describe('Hugging Face token', () => {
         return true;
       });
     await refusedSafely(
-      /shows it only to some\. Check the name, set HF_TOKEN to a token that may read it, or give a folder\.$/,
+      /the model is private or gated\. Check the name, set HF_TOKEN to a token that may read it, or give a folder\.$/,
     );
     write(hub.environment.HF_HOME, { token: 'hf_secret' });
     process.env['HF_TOKEN'] = 'hf_secret2';
@@ -425,7 +425,7 @@ describe('Hugging Face token', () => {
       /see \S+\/someone\/tiny with the account of the token in HF_TOKEN, which may have to accept conditions/,
     );
     process.env['HF_TOKEN'] = 'hf_secret and more';
-    await refusedSafely(/^HF_TOKEN holds characters that no token has/, 'usage');
+    await refusedSafely(/^HF_TOKEN contains characters that are invalid in a token/, 'usage');
     process.env['HF_TOKEN'] = 'hf_secret';
     // Its description is for everybody, its weights are not.
     answer('HEAD model.safetensors', (response) =>
@@ -479,7 +479,7 @@ describe('Hugging Face error messages', () => {
       /it has neither model\.safetensors nor model\.safetensors\.index\.json\. Save it with save_pretrained/,
     );
     await assert.rejects(fetchModel('hf:someone/other', silentLogger), {
-      message: /has no such model, or shows it only to some/,
+      message: /has no such model, or the model is private or gated/,
     });
   });
 
@@ -532,10 +532,10 @@ describe('Hugging Face error messages', () => {
         message: /write OWNER\/NAME or OWNER\/NAME@REVISION, as in/,
       });
     await assert.rejects(fetchFile(source, '../config.json', silentLogger), {
-      message: /is no file in a model's folder/,
+      message: /is not a file in a model's folder/,
     });
     process.env['HF_ENDPOINT'] = 'localhost';
-    await refused(/^HF_ENDPOINT is 'localhost', which is no address of a mirror/, 'usage');
+    await refused(/^HF_ENDPOINT is 'localhost', which is not the URL of a mirror/, 'usage');
     assert.deepEqual(hub.requests, []);
   });
 });

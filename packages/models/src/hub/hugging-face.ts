@@ -116,7 +116,7 @@ export async function fetchFile(
   { sha256, isCachedOnly }: FileOptions = {},
 ): Promise<string> {
   if (name.split(/[/\\]/).some((part) => part === '' || part === '..'))
-    cannotFetch(source, `'${name}' is no file in a model's folder`);
+    cannotFetch(source, `'${name}' is not a file in a model's folder`);
   const repository = await openRepository(source, name, log, isCachedOnly);
   if (!(await repository.fetch(name, log))) refuseMissing(repository, name);
   const path = join(repository.folder, name);
@@ -140,5 +140,5 @@ export async function fetchTokenizer(source: string, log: Logger): Promise<strin
 }
 
 function refuseMissing(repository: Repository, name: string): never {
-  return repository.refuseMissing([name], `${name} is missing there`);
+  return repository.refuseMissing([name], `${name} is missing from the repository`);
 }

@@ -148,7 +148,7 @@ function goOffline(state: State, error: unknown, folder: string, log: Logger): v
   if (!(error instanceof LockstepError)) throw error;
   state.failure = error;
   log.warn(
-    `Using the cached copy in ${folder}; HF_HUB_OFFLINE=1 does so without asking. ${error.message}`,
+    `Using the cached copy in ${folder}; HF_HUB_OFFLINE=1 skips the request to the hub. ${error.message}`,
   );
 }
 
@@ -214,7 +214,7 @@ function refuseMissing(
   if (settings.isOffline)
     cannotFetch(
       hub.source,
-      `${files[0]} is not in the cache (${settings.cache}), and the hub is not asked. Unset HF_HUB_OFFLINE`,
+      `${files[0]} is not in the cache (${settings.cache}), and downloads are turned off. Unset HF_HUB_OFFLINE`,
     );
   if (files.includes(configFile) && answers.get(configFile)?.commit === undefined)
     refuseAccess(hub);

@@ -23,7 +23,7 @@ export async function readSettings(): Promise<Settings> {
   if (!URL.canParse(endpoint) || !/^https?:$/.test(new URL(endpoint).protocol))
     throw new LockstepError(
       'usage',
-      `HF_ENDPOINT is '${endpoint}', which is no address of a mirror, such as https://huggingface.co.`,
+      `HF_ENDPOINT is '${endpoint}', which is not the URL of a mirror, such as https://huggingface.co.`,
     );
   // huggingface_hub uses ~/.cache on macOS and Windows too.
   const home =
@@ -49,7 +49,7 @@ async function readToken(file: string): Promise<Settings['token']> {
   if (!/^[\x21-\x7e]*$/.test(value))
     throw new LockstepError(
       'usage',
-      `${origin} holds characters that no token has. Copy it anew from https://huggingface.co/settings/tokens.`,
+      `${origin} contains characters that are invalid in a token. Copy the token again from https://huggingface.co/settings/tokens.`,
     );
   return value === '' ? undefined : { value, origin };
 }

@@ -115,7 +115,7 @@ function untilNetwork(
   tokens: Tensor,
   use: (network: Apply, inputs: Tensor[]) => Tensor[],
 ): Tensor[] {
-  const reached = new Error('it calls no network');
+  const reached = new Error('the function calls no network');
   let found: Tensor[] | undefined;
   const stop =
     (network: Apply) =>
@@ -146,7 +146,7 @@ function fromNetwork(
   let calls = 0;
   const standIn = () => (): Tensor | Tensor[] => {
     calls += 1;
-    if (calls > 1) throw new Error('it calls a network more than once');
+    if (calls > 1) throw new Error('the function calls a network more than once');
     return features.length === 1 ? features[0]! : features;
   };
   try {

@@ -90,7 +90,7 @@ function classFor(tf: Tf): LayerClass {
       // The second derivative of softmax is wrong in plain TensorFlow.js, and nothing says so.
       if (!isTapeRepaired && tf.engine().state.gradientDepth > 1)
         throw new Error(
-          `layer '${this.name}' is attention, which cannot be differentiated twice, as a gradient within a loss needs`,
+          `layer '${this.name}' is attention, which cannot be differentiated twice, which a gradient penalty (tf.grad within a loss) needs`,
         );
       return tf.tidy(() =>
         attend(tf, Array.isArray(inputs) ? inputs[0]! : inputs, this.heads, start),

@@ -17,7 +17,7 @@ export function plainBase(tf: Tf, weights: BaseWeights): Base & { dispose(): voi
   );
   const weight = (name: string): Tensor => {
     if (tensors.has(name)) return tensors.get(name)!;
-    throw new Error(`the base has no weight '${name}'`);
+    throw new Error(`the base model has no weight '${name}'`);
   };
   const product = (x: Tensor, name: string, transposes: boolean): Tensor =>
     tf.reshape(tf.matMul(tf.reshape(x, [-1, x.shape.at(-1)!]), weight(name), false, transposes), [

@@ -269,7 +269,7 @@ describe('recipe files', () => {
     );
     assert.match(
       await refused('r', "import './two.mjs';"),
-      /two\.mjs imports itself through other files: bundle what/,
+      /two\.mjs imports itself through other files \(an import cycle\): bundle what/,
     );
     assert.match(
       await refused('s', "import 'nowhere';"),
@@ -347,7 +347,7 @@ describe('recipe files', () => {
     );
     assert.match(
       await refused('h', { 'two.mjs': "import './sizes.json';", 'sizes.json': '{}' }),
-      /imports '\.\/sizes\.json', which is no file of JavaScript/,
+      /imports '\.\/sizes\.json', which is not a JavaScript or TypeScript file/,
     );
   });
 
@@ -373,14 +373,14 @@ describe('recipe files', () => {
       await refusal(
         await write('type.ts', `import { Recipe } from '@lockstep/shared';\n${text()}`),
       ),
-      /imports 'Recipe', which recipes cannot: .*'import type'/,
+      /imports 'Recipe', which is not available to recipes\. .*'import type'/,
     );
   });
 
   test('TypeScript that cannot be erased, or parsed, is refused with its line', async () => {
     assert.match(
       await refusal(await write('enum.ts', `\nenum Kind { A }\n${text()}`)),
-      /has TypeScript that is more than types in line 2: TypeScript enum is not supported\. Write/,
+      /has TypeScript syntax that type stripping cannot remove in line 2: TypeScript enum is not supported\. Write/,
     );
     assert.match(
       await refusal(await write('namespace.ts', `namespace A { export const b = 1; }`)),

@@ -248,7 +248,7 @@ function urlsOf(modules: readonly RecipeModule[]): ReadonlyMap<string | undefine
     for (const specifier of code.specifiers) lengthLeft -= urls.get(imports.get(specifier))!.length;
     if (lengthLeft < 0)
       throw invalidRecipe(
-        `${subject} imports the same files through too many others: put them into fewer files, as a bundler does.`,
+        `${subject} has too many chains of imports to the same files: merge its modules into fewer files, as a bundler does.`,
       );
     // With source maps on, Node would look for the file's map beside the URL, which has no folder.
     const text = linkedText(module, (imported) => urls.get(imported)!).replace(
@@ -282,8 +282,8 @@ function failure(error: unknown, url: string, subject: string): LockstepError {
     return invalidRecipe(`${subject} cannot be parsed: ${message} (${whereHint(subject)}).`, error);
   return invalidRecipe(
     message.includes(authoringUrl)
-      ? `${subject} imports '${missing}', which recipes cannot: defineRecipe is there, and types are taken by 'import type'.`
-      : `${subject} imports '${missing}' from a file that does not export it; types are taken by 'import type'.`,
+      ? `${subject} imports '${missing}', which is not available to recipes. Import defineRecipe, and use 'import type' for types.`
+      : `${subject} imports '${missing}' from a file that does not export it; use 'import type' for types.`,
     error,
   );
 }

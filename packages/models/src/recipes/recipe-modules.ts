@@ -72,7 +72,7 @@ export async function readRecipeModules(path: string): Promise<RecipeModules> {
     const subject = `${isOfPackage ? 'Package file' : 'Recipe'} ${shown}`;
     if (importers.includes(file))
       throw invalidRecipe(
-        `${subject} imports itself through other files: ${isOfPackage ? bundleIt : 'move what they share into another file.'}`,
+        `${subject} imports itself through other files (an import cycle): ${isOfPackage ? bundleIt : 'move what they share into another file.'}`,
       );
     const bytes = await readSource(file, subject);
     bytesLeft -= bytes.length;
@@ -199,7 +199,7 @@ async function findImported(
   for (const candidate of candidates) if (await exists(candidate)) return candidate;
   const isOther = extension === '' && (await exists(file));
   const problem = isOther
-    ? 'which is no file of JavaScript or TypeScript: export what it holds from one'
+    ? 'which is not a JavaScript or TypeScript file: export its contents from such a file'
     : 'but there is no such file';
   throw invalidRecipe(`${subject} imports '${specifier}', ${problem}.`);
 }

@@ -105,7 +105,7 @@ async function withoutTypes(source: string, subject: string): Promise<string> {
     const what = message.split('\n')[0]!.replace(/\.$/, '').slice(0, 256);
     throw code === 'UnsupportedSyntax'
       ? invalidRecipe(
-          `${subject} has TypeScript that is more than types${line}: ${what.replace(/ in strip-only mode/, '')}. Write it in JavaScript with types (enum: an object as const).`,
+          `${subject} has TypeScript syntax that type stripping cannot remove${line}: ${what.replace(/ in strip-only mode/, '')}. Write it in JavaScript with types (enum: an object as const).`,
           error,
         )
       : invalidRecipe(`${subject} cannot be parsed${line}: ${what}.`, error);

@@ -37,7 +37,7 @@ describe('readCondition', () => {
     ])
       assert.throws(
         () => readCondition(learned({}), asked, log),
-        /has learned images without (classes|captions)\. Drop it\.$/,
+        /was trained on images without (classes|captions)\. Drop the flag\.$/,
       );
   });
 

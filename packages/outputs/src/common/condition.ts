@@ -37,7 +37,7 @@ export function readCondition(
   const refuse = (flag: string, what: string, advice: string): never => {
     throw new LockstepError(
       'usage',
-      `${flag}: the recipe '${recipe.name}' has learned ${mediumOf(recipe)?.medium.nouns.sample ?? 'image'}s without ${what}. ${advice}`,
+      `${flag}: the recipe '${recipe.name}' was trained on ${mediumOf(recipe)?.medium.nouns.sample ?? 'image'}s without ${what}. ${advice}`,
     );
   };
   if (className !== undefined) {
@@ -45,13 +45,17 @@ export function readCondition(
       return refuse(
         '--class',
         'classes',
-        captions === undefined ? 'Drop it.' : "Use --prompt 'TEXT'.",
+        captions === undefined ? 'Drop the flag.' : "Use --prompt 'TEXT'.",
       );
     if (prompt === undefined) return readClass(className, conditionClasses(recipe, given), log);
   }
   if (prompt === undefined) return undefined;
   if (captions === undefined)
-    return refuse('--prompt', 'captions', classes === undefined ? 'Drop it.' : 'Use --class NAME.');
+    return refuse(
+      '--prompt',
+      'captions',
+      classes === undefined ? 'Drop the flag.' : 'Use --class NAME.',
+    );
   return encodeCaption(prompt, captions, log);
 }
 
@@ -69,7 +73,7 @@ function encodeCaption(prompt: string, captions: CaptionSpec, log: Logger): read
   const sentence = `--prompt ${JSON.stringify(prompt)}: the model has not learned ${unknown.join(', ')}.${guess}`;
   if (words.length > 0 && unknown.length === words.length)
     throw new LockstepError('usage', sentence);
-  if (unknown.length > 0) log.warn(`${sentence} It uses the other words.`);
+  if (unknown.length > 0) log.warn(`${sentence} Only the other words are used.`);
   return tokensOf(words, captions);
 }
 

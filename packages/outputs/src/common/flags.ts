@@ -109,6 +109,6 @@ export function checkSampleFlags(
   refuseOtherFlags(flags, accepted, (name) =>
     name in typicalUses
       ? `is for ${typicalUses[name]}, and the recipe '${recipe.name}' makes ${noun}`
-      : `is not for the ${noun} that the recipe '${recipe.name}' makes`,
+      : `does not apply to the ${noun} that the recipe '${recipe.name}' makes`,
   );
 }

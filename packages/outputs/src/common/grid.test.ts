@@ -158,7 +158,7 @@ describe('image grid', () => {
   test('rejects images that do not match the options', async () => {
     await assert.rejects(
       encodeGrid(images, { ...options, count: 4 }),
-      /18 values are not 4 images of 2 x 3$/,
+      /18 values do not match 4 images of 2 x 3$/,
     );
     await assert.rejects(encodeGrid(new Float32Array(0), { ...options, count: 0 }), /0 images/);
   });

@@ -72,7 +72,7 @@ export async function encodeGrid(images: Float32Array, options: GridOptions): Pr
   const [height, width, channels = 1] = shape;
   const values = height * width * channels;
   if (images.length !== count * values || count < 1 || columns < 1) {
-    throw new Error(`${images.length} values are not ${count} images of ${shape.join(' x ')}`);
+    throw new Error(`${images.length} values do not match ${count} images of ${shape.join(' x ')}`);
   }
   const rows = Math.ceil(count / columns);
   const colorType = colorTypes[channels];

@@ -36,7 +36,7 @@ export async function evaluateMedia(
 ): Promise<Evaluation> {
   const { model, seed, log } = context;
   // Released versions accept --test for media too. It has no effect.
-  refuseOtherFlags(flags, ['test'], () => `is not for ${media.medium.kind}`);
+  refuseOtherFlags(flags, ['test'], () => `does not apply to ${media.medium.kind}`);
   const scores = await media.output.loadScores();
   const read = (split: 'train' | 'test'): Promise<Samples> =>
     withSplit(model, split, (dataset) => readSpacedSamples(dataset, media, mostReal));

@@ -38,7 +38,8 @@ export async function planMedia(
   const { model, log } = context;
   const { recipe } = model;
   const noun = `${media.medium.nouns.sample}s`;
-  const explain = (): string => `is not for the ${noun} that the recipe '${recipe.name}' makes`;
+  const explain = (): string =>
+    `does not apply to the ${noun} that the recipe '${recipe.name}' makes`;
   refuseOtherFlags(flags, await listAcceptedFlags(recipe, media), explain);
   const start = await readStart(media, flags, log);
   const { request, prompt } =

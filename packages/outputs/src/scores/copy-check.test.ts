@@ -50,7 +50,7 @@ describe('copy check', () => {
         joinRows(levels.map((level) => realRows(imageInput(recipe)!.spec, grey(level)))),
       );
     assert.equal(warnings.length, 1);
-    assert.match(warnings[0]!, /begun to copy: 1 of the 4 images of step 1 /);
+    assert.match(warnings[0]!, /begun to memorize: 1 of the 4 images of step 1 /);
   });
 
   test('does not count noise as a copy of identical training images', async () => {

@@ -54,7 +54,7 @@ export function createCopyCheck(
     if (copies < warnedShare * images) return;
     isDone = true;
     log.warn(
-      `The model has begun to copy: ${copies} of the ${images} images of step ${step} are nearly the same as a training image. For images that are more its own, train on more images, or for fewer --steps.`,
+      `The model has begun to memorize: ${copies} of the ${images} images of step ${step} are nearly the same as a training image. For more original images, train on more images, or for fewer --steps.`,
     );
   };
   const giveUp = (error: Error): void => {

@@ -190,5 +190,5 @@ export function warnOfCopies(
     ({ distance, next }) => next < Infinity && copyRatio * distance < next,
   ).length;
   if (copies === 0 || copies < warnedShare * samples.length) return undefined;
-  return `${copies} of the ${samples.length} sounds ${copies === 1 ? 'is' : 'are'} nearly the same as a training sound. For sounds that are more its own, train the model on more recordings, or for fewer --epochs.`;
+  return `${copies} of the ${samples.length} sounds ${copies === 1 ? 'is' : 'are'} nearly the same as a training sound. For more original sounds, train the model on more recordings, or for fewer --epochs.`;
 }

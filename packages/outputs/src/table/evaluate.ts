@@ -23,7 +23,7 @@ export async function evaluateTable(
 ): Promise<Evaluation> {
   const { recipe, settings, dataset, dataRequest: request } = model;
   if (recipe.columns === undefined) refuseCommand(model, 'numbers');
-  refuseOtherFlags(flags, ['target', ...ignoredFlags], () => 'is not for tables');
+  refuseOtherFlags(flags, ['target', ...ignoredFlags], () => 'does not apply to tables');
   const { count = 10_000 } = flags;
   const generated = recipe.columns;
   const target = findTarget(generated, flags.target);
@@ -74,7 +74,7 @@ function findTarget(columns: readonly GeneratedColumn[], wanted: string | undefi
   if (names.includes(wanted)) return names.indexOf(wanted);
   throw new LockstepError(
     'usage',
-    `--target ${wanted}: the model generates no such column, but ${nameFirst(names, 20)}.`,
+    `--target ${wanted}: the model generates no such column. Its columns are ${nameFirst(names, 20)}.`,
   );
 }
 

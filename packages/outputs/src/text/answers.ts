@@ -130,7 +130,7 @@ export function answerFormat(
   if (isChat && prompt === '')
     throw new LockstepError(
       'usage',
-      "The model answers messages: give one, as in --prompt 'Where is my parcel?'.",
+      "A chat model needs a message: give one, as in --prompt 'Where is my parcel?'.",
     );
   const messages = [
     ...(system ? [{ role: 'system', content: system } as const] : []),
@@ -144,7 +144,7 @@ export function answerFormat(
   if (tokens.length > most)
     throw new LockstepError(
       'usage',
-      `--prompt has ${tokens.length} tokens, and at most ${most} are possible. Shorten it.`,
+      `--prompt has ${tokens.length} tokens, and the limit is ${most}. Shorten the prompt.`,
     );
   const length = Math.min(sampling.length, context - tokens.length);
   const ending = format.tokenizer.decode(tokens.slice(-16));

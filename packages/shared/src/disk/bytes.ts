@@ -17,7 +17,9 @@ export function littleEndianBytes(flat: Float32Array): Uint8Array {
  */
 export function flatFromLittleEndian(bytes: Uint8Array): Float32Array {
   if (bytes.byteLength % 4 !== 0)
-    throw new Error(`${bytes.byteLength} bytes are not float32 numbers`);
+    throw new Error(
+      `a buffer of ${bytes.byteLength} bytes cannot hold float32 values: its length must be a multiple of 4`,
+    );
   const { buffer, byteOffset, byteLength } =
     bytes.byteOffset % 4 === 0 ? bytes : new Uint8Array(bytes);
   return new Float32Array(buffer, byteOffset, byteLength / 4);

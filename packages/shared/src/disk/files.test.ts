@@ -173,7 +173,7 @@ describe('file helpers', () => {
         await assert.rejects(makeDirectory(path), {
           code: 'disk',
           message:
-            'Cannot make /proc/x: nothing can be made in /proc. Choose a directory on a disk.',
+            'Cannot create /proc/x: the file system of /proc does not allow new directories. Choose a directory on a disk.',
         });
     },
   );

@@ -126,7 +126,7 @@ async function makeWithParents(path: string): Promise<string | undefined> {
     if (code === 'ENOENT')
       throw new LockstepError(
         'disk',
-        `Cannot make ${path}: nothing can be made in ${dirname(path)}. Choose a directory on a disk.`,
+        `Cannot create ${path}: the file system of ${dirname(path)} does not allow new directories. Choose a directory on a disk.`,
       );
     // Another process was faster.
     if (code !== 'EEXIST' || !(await stat(path)).isDirectory()) throw error;

@@ -131,7 +131,7 @@ async function lockFile(path: string, note: string): Promise<Attempt> {
     const noteOfHolder = readFileSync(descriptor, 'utf8');
     closeSync(descriptor);
     if (errno === osConstants.errno.EWOULDBLOCK) return { noteOfHolder };
-    throw new Error(`flock of ${path} fails with error ${errno}`);
+    throw new Error(`Cannot lock ${path}: flock failed with errno ${errno}`);
   }
   // The last holder has removed the file since it was opened here: others would lock a new one.
   if (fstatSync(descriptor).ino !== statSync(path, { throwIfNoEntry: false })?.ino) {

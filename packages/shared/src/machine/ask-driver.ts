@@ -55,7 +55,7 @@ const libcuda = 'libcuda.so.1';
 /** WSL 2 and Google's Kubernetes keep nvidia-smi here, often without adding it to the PATH. */
 const driverFolders = ['/usr/lib/wsl/lib', '/usr/local/nvidia/bin'];
 const persistenceAdvice =
-  "Without persistence mode the driver starts anew for each program: 'nvidia-smi -pm 1', as root, turns it on.";
+  "Without persistence mode the driver initializes again for each program: 'nvidia-smi -pm 1', as root, turns it on.";
 
 const cpuAdvice = (): UserMessage =>
   msg`use the CPU: ${option({ backend: 'wasm' })}, and name no GPU.`;

@@ -233,7 +233,7 @@ describe(
 
     it('rejects an ambiguous UUID prefix', async () => {
       const gpus = await visibleGpus(await machine(list));
-      assert.throws(() => chooseGpu(gpus, 'GPU-aa'), unavailable(/beginning of several/));
+      assert.throws(() => chooseGpu(gpus, 'GPU-aa'), unavailable(/prefix of several/));
     });
   },
 );

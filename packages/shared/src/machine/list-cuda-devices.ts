@@ -10,13 +10,16 @@ const capabilityAttributes = [75, 76];
 
 function listCudaDevices(library: string): CudaDevice[] {
   const driver = loadKoffi()?.load(library);
-  if (driver === undefined) throw new Error('the package koffi has no binary for this system');
+  if (driver === undefined)
+    throw new Error(
+      'the package koffi, which calls the CUDA driver, has no binary for this system',
+    );
   const call = (prototype: string, ...args: unknown[]): void => {
     const result = driver.func(`int ${prototype}`)(...args) as number;
     if (result === 0) return;
     const name: (string | null)[] = [null];
     driver.func('int cuGetErrorName(int, _Out_ const char **)')(result, name);
-    throw new Error(`${prototype.split('(')[0]} gives ${name[0] ?? `error ${result}`}`);
+    throw new Error(`${prototype.split('(')[0]} failed with ${name[0] ?? `error ${result}`}`);
   };
   const readNumber = (prototype: string, ...args: number[]): number => {
     const value: (number | bigint)[] = [0];

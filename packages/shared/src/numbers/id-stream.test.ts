@@ -71,8 +71,8 @@ describe('sample ID stream', () => {
       createIdStream(1, size).idsAt(far, 1)[0],
       permutation(1, streams.permutation, epoch, size)[far % size],
     );
-    assert.throws(() => createIdStream(1, 0), /no stream over 0 images/);
-    assert.throws(() => createIdStream(1, 10).idsAt(-1, 1), /no stream position -1/);
-    assert.throws(() => createIdStream(1, 10).idsAt(0.5, 1), /no stream position 0.5/);
+    assert.throws(() => createIdStream(1, 0), /a data set of 0 samples/);
+    assert.throws(() => createIdStream(1, 10).idsAt(-1, 1), /non-negative integer, not -1/);
+    assert.throws(() => createIdStream(1, 10).idsAt(0.5, 1), /non-negative integer, not 0.5/);
   });
 });

@@ -22,7 +22,9 @@ const cachedEpochs = 2;
 
 export function createIdStream(seed: number, size: number): IdStream {
   if (!Number.isSafeInteger(size) || size < 1)
-    throw new Error(`There is no stream over ${size} images`);
+    throw new Error(
+      `Cannot shuffle a data set of ${size} samples: the size must be a positive integer`,
+    );
   const cache = new Map<number, Uint32Array>();
 
   const orderOf = (epoch: number): Uint32Array => {
@@ -37,7 +39,9 @@ export function createIdStream(seed: number, size: number): IdStream {
   return {
     idsAt(position, count) {
       if (!Number.isSafeInteger(position) || position < 0)
-        throw new Error(`There is no stream position ${position}`);
+        throw new Error(
+          `The position in the sample order must be a non-negative integer, not ${position}`,
+        );
       const ids = new Uint32Array(count);
       for (let filled = 0; filled < count;) {
         const start = (position + filled) % size;

@@ -48,7 +48,7 @@ export function averaging(
     restore({ slots, scalars }) {
       const { average: saved, ...others } = slots;
       if (saved === undefined)
-        return refuseState(optimizer.kind, 'it holds no average of the weights');
+        return refuseState(optimizer.kind, 'it has no moving average (EMA) of the weights');
       if (saved.length !== average.length)
         return refuseState(
           optimizer.kind,

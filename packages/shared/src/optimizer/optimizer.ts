@@ -150,7 +150,7 @@ export function optimizerFrom(
 export function refuseState(kind: string, what: string): never {
   throw new LockstepError(
     'resume-invalid',
-    `The checkpoint's optimizer state is not a state of this run's "${kind}": ${what}. Resume with the run's own recipe, or start a new run.`,
+    `The checkpoint's optimizer state does not match this run's optimizer "${kind}": ${what}. Resume with the run's own recipe, or start a new run.`,
   );
 }
 

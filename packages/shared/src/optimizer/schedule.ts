@@ -83,7 +83,9 @@ function progress(
   { steps: end }: { readonly steps?: number | undefined },
 ): number {
   if (end === undefined)
-    throw new Error('a schedule that spans the run was not told how long that is');
+    throw new Error(
+      "the learning rate schedule spans the whole run, but the run's number of steps was not given",
+    );
   // A short run may end before the decay.
   return end <= start ? 1 : Math.min(1, (step - start) / (end - start));
 }

@@ -44,7 +44,7 @@ describe('command line', () => {
       name: 'b',
       number: 1,
     });
-    assert.equal(warnings[0], "--name is given more than once: 'b' counts, and not 'a'.");
+    assert.equal(warnings[0], "--name is given more than once: 'b' is used, and not 'a'.");
   });
 
   test('an invalid number is reported as typed', async () => {
@@ -139,7 +139,7 @@ describe('command line', () => {
     ])
       await assert.rejects(parseCommandLine(argv, { number }, usage), {
         code: 'usage',
-        message: /^'--number' follows a --, after which nothing is read: remove the --\./,
+        message: /^'--number' follows a --, after which arguments are ignored: remove the --\./,
       });
     assert.deepEqual(await parseCommandLine(['--number', '2', '--'], { number }, usage), {
       number: 2,

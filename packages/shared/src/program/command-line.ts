@@ -48,7 +48,7 @@ export async function parseCommandLine<Table extends OptionTable>(
   };
   const unread = argv.includes('--') ? argv.slice(argv.indexOf('--') + 1) : [];
   if (unread.length > 0)
-    refuse(`'${unread[0]}' follows a --, after which nothing is read: remove the --.`);
+    refuse(`'${unread[0]}' follows a --, after which arguments are ignored: remove the --.`);
   const words = argv.map((word) => withPlainSwitch(withoutQuotes(word), table, refuse));
   const { positional } = usage;
   const parser = await createParser(words);

@@ -16,8 +16,8 @@ describe('memory errors', () => {
       assert.match(
         memoryError(new RangeError(message))!.message,
         process.platform === 'win32'
-          ? /does not give the memory/
-          : /does not give the memory .*ulimit -v/,
+          ? /Out of memory: an allocation failed/
+          : /Out of memory: an allocation failed .*ulimit -v/,
       );
     for (const other of [
       new RangeError('Invalid array length'),

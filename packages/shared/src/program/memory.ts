@@ -15,6 +15,6 @@ export function memoryError(error: unknown): LockstepError | undefined {
     'Free memory, make the batch or the networks smaller, or raise the limit on address space (ulimit -v); where that must stay, set NODE_OPTIONS=--disable-wasm-trap-handler.',
     'Free memory, or make the batch or the networks smaller.',
   );
-  const sentence = `This machine does not give the memory that is needed (${reason.replace(/\.$/, '').slice(0, 200)}). ${advice}`;
+  const sentence = `Out of memory: an allocation failed (${reason.replace(/\.$/, '').slice(0, 200)}). ${advice}`;
   return new LockstepError('compute-failed', sentence, { cause: error });
 }

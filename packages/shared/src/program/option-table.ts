@@ -160,14 +160,14 @@ export const choice = <T extends string>(choices: readonly T[]) =>
 
 export const text = (flag: string, value: unknown): string => {
   if (typeof value === 'string' && value.length > 0) return value;
-  throw new LockstepError('usage', `${flag} takes a value.`);
+  throw new LockstepError('usage', `${flag} needs a value.`);
 };
 
 export const listOf = <T>(check: Check<T>) =>
   Object.assign(
     (flag: string, value: unknown): readonly T[] => {
       if (Array.isArray(value) && value.length > 0) return value.map((each) => check(flag, each));
-      throw new LockstepError('usage', `${flag} takes at least one value.`);
+      throw new LockstepError('usage', `${flag} needs at least one value.`);
     },
     { type: 'list' } as const,
   );

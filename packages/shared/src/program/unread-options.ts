@@ -32,7 +32,7 @@ export function overridden(subject: string, values: readonly string[]): string[]
   const lost = [...new Set(values)].filter((value) => value !== last);
   return lost.length === 0
     ? []
-    : [`${subject} is given more than once: '${last}' counts, and not '${lost.join("' or '")}'.`];
+    : [`${subject} is given more than once: '${last}' is used, and not '${lost.join("' or '")}'.`];
 }
 
 export function unreadOptions(

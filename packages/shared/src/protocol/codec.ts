@@ -67,7 +67,7 @@ function bounded(what: string, type: string, value: unknown, maximumBytes: numbe
   const bytes = packr.pack(value);
   if (bytes.length <= maximumBytes) return bytes;
   throw new Error(
-    `The ${what} of ${type} takes ${bytes.length} bytes; at most ${maximumBytes} may be sent.`,
+    `The ${what} of a ${type} message has ${bytes.length} bytes, and the protocol's limit is ${maximumBytes}.`,
   );
 }
 

@@ -93,14 +93,14 @@ export function recipeFor(
   try {
     const recipe = make(watched);
     for (const [name, spec] of Object.entries(recipe.data ?? {}) as [string, unknown][])
-      if (spec === undefined) throw new Error(`its field '${name}' is undefined`);
+      if (spec === undefined) throw new Error(`the data's field '${name}' is undefined`);
     return recipe;
   } catch (error) {
     const message = (error instanceof Error ? error.message : String(error))
       .split('\n')[0]!
       .replace(/\.$/, '');
     const advice =
-      'It reads `base`: name a pretrained model that has a config.json, with --init-from hf:OWNER/NAME or a folder';
+      'The recipe reads `base`: name a pretrained model that has a config.json, with --init-from hf:OWNER/NAME or a folder';
     if (lacksBase && error instanceof TypeError)
       throw invalidRecipe(`${subject} failed${lineOf(error)}: ${message}. ${advice}.`, error);
     const fields = Object.entries(args.data).map(([name, { shape }]) =>

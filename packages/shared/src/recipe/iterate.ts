@@ -43,7 +43,7 @@ export function iterate<State extends LoopState>(
   next: (state: State, step: number) => State,
 ): State {
   if (!Number.isInteger(steps) || steps < 0)
-    throw new Error(`iterate takes a whole number of steps, not ${steps}`);
+    throw new Error(`iterate needs a whole number of steps, not ${steps}`);
   const watcher = watchers.get(tf);
   const byName = (state: LoopState): Readonly<Record<string, Tensor>> =>
     state instanceof tf.Tensor ? { state } : state;

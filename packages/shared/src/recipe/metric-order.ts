@@ -94,7 +94,7 @@ export function orderedMetric(flag: string, value: unknown): string {
   if (order === undefined)
     throw new LockstepError(
       'usage',
-      `${flag} ${metric}: its name does not say whether more or less of it is better. Give ${metric}:min or ${metric}:max.`,
+      `${flag} ${metric}: the metric's name does not say whether higher or lower is better. Give ${metric}:min or ${metric}:max.`,
     );
   return suffix === undefined ? `${metric}:${order}` : metric;
 }

@@ -53,7 +53,7 @@ const schedule = z
       !('steps' in value) || value.steps === undefined || (value.warmupSteps ?? 0) < value.steps,
     {
       path: ['steps'],
-      error: 'must be more than warmupSteps, which are part of them',
+      error: 'must be more than warmupSteps, since the schedule includes the warm-up',
     },
   )
   .refine(
@@ -63,7 +63,8 @@ const schedule = z
       (value.warmupSteps ?? 0) + (value.holdSteps ?? 0) < value.steps,
     {
       path: ['steps'],
-      error: 'must be more than warmupSteps and holdSteps together, which are part of them',
+      error:
+        'must be more than warmupSteps and holdSteps together, since the schedule includes both',
     },
   );
 

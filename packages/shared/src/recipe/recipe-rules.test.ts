@@ -119,11 +119,15 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   [['phases', 0, 'every'], 0, /phases\[0\]\.every cannot be '0'/],
   [['phases', 0, 'from'], 1.5, /phases\[0\]\.from must be a whole number/],
   [['phases', 0, 'sameBatch'], true, /phases\[0\]\.sameBatch needs an earlier phase/],
-  [['phases', 1, 'sameBatch'], true, /phases\[1\]\.sameBatch is for a phase that reads data/],
+  [
+    ['phases', 1, 'sameBatch'],
+    true,
+    /phases\[1\]\.sameBatch applies only to a phase that reads data/,
+  ],
   [
     ['phases'],
     [{ name: 'a', updates: 'd', inputs: ['z'], loss, from: 1 }],
-    /phases must have one that runs in every step/,
+    /phases must include a phase that runs in every step/,
   ],
   [
     ['phases'],
@@ -141,7 +145,7 @@ const cases: readonly [path: (string | number)[], value: unknown, says: RegExp][
   ],
   [['gridRows'], 65, /gridRows cannot be '65'/],
   [['phases', 0, 'loss'], undefined, /phases\[0\]\.loss must be a function/],
-  [['optimizers', 'g'], undefined, /optimizers\.g is missing: every network needs one/],
+  [['optimizers', 'g'], undefined, /optimizers\.g is missing: every network needs an optimizer/],
   [['optimizers', 'h'], { kind: 'sgd', learningRate: 1 }, /optimizers\.h belongs to no network/],
   [['optimizers', 'g', 'kind'], 'lion', /optimizers\.g\.kind cannot be 'lion': .*adam.*sgd/],
   [
@@ -333,7 +337,7 @@ describe('recipe validation', () => {
     checkRecipe({ ...rest, phases, data: label }, 'x');
     assert.match(
       refusal({ ...rest, phases, data: label, generate: loss }),
-      /generate needs real, or a field of data with a range/,
+      /generate needs the shape of a sample: declare real, or a field of data with a range/,
     );
     checkRecipe(
       { ...rest, phases, data: { ...label, image: { shape: [4], range: [0, 1] } }, generate: loss },

@@ -380,7 +380,7 @@ function checkSampling(recipe: Fields, fail: Fail): void {
   )
     fail(
       'generate',
-      'needs real, or a field of data with a range or of float32, which says what samples look like',
+      'needs the shape of a sample: declare real, or a field of data with a range or the dtype float32',
     );
   if (
     describe !== undefined &&
@@ -415,7 +415,7 @@ function checkOptimizers(recipe: Fields, fail: Fail): void {
   const networks = Object.keys(recipe.networks);
   for (const network of networks)
     if (!Object.hasOwn(optimizers, network))
-      fail(`optimizers.${network}`, 'is missing: every network needs one');
+      fail(`optimizers.${network}`, 'is missing: every network needs an optimizer');
   for (const [network, { average }] of Object.entries(optimizers)) {
     if (!networks.includes(network))
       fail(`optimizers.${network}`, `belongs to no network (networks are ${networks.join(', ')})`);
@@ -469,11 +469,18 @@ function checkPhaseSteps(recipe: Recipe, samples: readonly string[], fail: Fail)
     readsData: phase.inputs.some((input) => samples.includes(input)),
   }));
   if (!phases.some(runsInEveryStep))
-    fail('phases', 'must have one that runs in every step: take every and from out of one of them');
+    fail(
+      'phases',
+      "must include a phase that runs in every step: remove 'every' and 'from' from one phase",
+    );
   for (const { index, sameBatch, readsData } of phases) {
     if (sameBatch !== true) continue;
     const field = `phases[${index}].sameBatch`;
-    if (!readsData) fail(field, 'is for a phase that reads data, and its inputs name none');
+    if (!readsData)
+      fail(
+        field,
+        'applies only to a phase that reads data, and this phase has no field of data among its inputs',
+      );
     if (!phases.slice(0, index).some((earlier) => earlier.readsData))
       fail(field, 'needs an earlier phase that reads data: set it on the later of the two phases');
   }
@@ -481,7 +488,7 @@ function checkPhaseSteps(recipe: Recipe, samples: readonly string[], fail: Fail)
     if (findMostFrequent(group) === undefined)
       fail(
         `phases[${group.at(-1)!.index}].sameBatch`,
-        `shares a batch among ${group.map((each) => `'${each.name}'`).join(', ')}, so one of them must run whenever another does: change every or from, or take sameBatch out`,
+        `shares a batch among ${group.map((each) => `'${each.name}'`).join(', ')}, so one of them must run whenever another does: change 'every' or 'from', or remove 'sameBatch'`,
       );
 }
 
@@ -509,7 +516,7 @@ function checkImageFields(recipe: Fields, fail: (field: string, problem: string)
       (typeof recipe.generate !== 'function' ||
         imageInput(recipe as unknown as Recipe) === undefined)
     )
-      fail(field, 'is for recipes that generate images');
+      fail(field, 'applies only to recipes that generate images');
   if (recipe.edit !== undefined && imageInput(recipe as unknown as Recipe)!.spec.shape.length !== 3)
     fail('edit', 'needs images of the shape [height, width, channels]');
   for (const input of recipe.styles?.inputs ?? [])

@@ -84,8 +84,8 @@ export function createRestart(backend: string, isRepeatable: boolean): Restart {
     after(why) {
       if (wanted === loadedArithmetic || why !== reason()) return;
       if (isRepeatable) replaceProcess({ ...environment, [arithmeticVariable]: String(wanted) });
-      const cure = `start it with ${arithmeticVariable}=${wanted} in its environment`;
-      const sentence = `The run has the arithmetic ${wanted}, and this worker cannot start itself again: ${cure}.`;
+      const cure = `start the worker with ${arithmeticVariable}=${wanted} in its environment`;
+      const sentence = `The run uses --arithmetic ${wanted}, which needs a restart of this worker, and the worker cannot restart itself: ${cure}.`;
       throw new LockstepError('backend-unavailable', sentence);
     },
   };

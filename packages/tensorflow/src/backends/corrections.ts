@@ -155,7 +155,7 @@ const correctionsOfWasm = new Map<string, Correction>([
 ]);
 
 const refuseOnWasm = (what: string): never =>
-  refuse(`${what} is wrong in TF.js's wasm backend: use the backend tensorflow`);
+  refuse(`${what} gives wrong results in TF.js's wasm backend: use the backend tensorflow`);
 
 function refuse(problem: string): never {
   throw new Error(problem);
@@ -170,13 +170,13 @@ const needingElements =
 
 function checkElements(name: string, x: Tensor): void {
   if (x.size === 0 && !(name === 'Sum' && x.dtype === 'float32'))
-    refuseOnWasm(`${name} of a tensor without elements, [${x.shape.join(', ')}],`);
+    refuseOnWasm(`${name} of an empty tensor, [${x.shape.join(', ')}],`);
 }
 
 /** The kernel moves float32 alone, so it slices the positions of other elements. */
 function sliceOfPositions({ tf, inputs: { x }, run }: Call<unknown>): Tensor | undefined {
   if (x!.dtype === 'float32') return undefined;
-  if (x!.size > 2 ** 24) refuseOnWasm(`tf.stridedSlice of so many ${x!.dtype}`);
+  if (x!.size > 2 ** 24) refuseOnWasm(`tf.stridedSlice of a large ${x!.dtype} tensor`);
   return tf.gather(
     tf.reshape(x!, [-1]),
     tf.cast(run({ x: tf.reshape(tf.range(0, x!.size), x!.shape) }), 'int32'),
@@ -283,7 +283,7 @@ function refuseSkippingWindows({ inputs: { filter }, attributes }: Call<Pooling>
     )
   )
     refuse(
-      "a convolution or pooling in three dimensions with 'same' is wrong on this backend if a stride is longer than the window: use 'valid'",
+      "a 3D convolution or pooling with the padding 'same' gives wrong results on this backend if a stride is longer than the window: use the padding 'valid'",
     );
 }
 
@@ -316,11 +316,11 @@ function checkWindow(
     (window[0] !== window[1] || along(strides, 0) !== along(strides, 1))
   )
     refuse(
-      `with a number as its padding, ${name} of TF.js takes the height of its window and of its strides for the width too: use tf.pad and 'valid'`,
+      `${name} with numeric padding needs a square window and equal strides, since TF.js uses their height for the width too: use tf.pad and the padding 'valid'`,
     );
   if (typeof pad === 'number' && filter === undefined && pad >= Math.min(...window))
     refuse(
-      `${name} would have windows of padding alone: use a padding below the size of the window`,
+      `${name} would have windows that contain only padding: use a padding smaller than the window`,
     );
   const added = (axis: number): number =>
     Array.isArray(pad)
@@ -334,7 +334,7 @@ function checkWindow(
   )
     return;
   refuse(
-    `${name} has no pixel to compute: its window of ${window.join(' x ')} does not fit into an input of shape [${x!.shape.join(', ')}]. Use larger images, fewer layers that shrink them, or the padding 'same'`,
+    `${name} would have an empty output: its window of ${window.join(' x ')} does not fit into an input of shape [${x!.shape.join(', ')}]. Use larger images, fewer layers that shrink them, or the padding 'same'`,
   );
 }
 
@@ -359,7 +359,9 @@ export function setCorrections(tf: Tf, arithmetic: number): void {
       name.endsWith('MatMul') &&
       [inputs['a'], inputs['b']].some((factor) => factor?.shape.slice(0, -2).includes(0))
     )
-      refuse('TF.js cannot multiply a batch of no matrices');
+      refuse(
+        'tf.matMul cannot multiply an empty batch of matrices: the batch dimension must be at least 1',
+      );
     const { backendName } = engine;
     if (backendName === 'wasm' && needingElements.test(name))
       for (const input of Object.values(inputs)) checkElements(name, input);

@@ -18,7 +18,10 @@ export const nvidiaDriver: Driver = (prototype) =>
 
 function openKoffi(): NonNullable<ReturnType<typeof loadKoffi>> {
   const koffi = loadKoffi();
-  if (koffi === undefined) throw new Error('the package koffi has no binary for this system');
+  if (koffi === undefined)
+    throw new Error(
+      'the package koffi, which calls the CUDA driver, has no binary for this system',
+    );
   return koffi;
 }
 
@@ -43,15 +46,18 @@ export class CudaError extends Error {
 export function driverError(driver: Driver, prototype: string, result: number): Error {
   const name: (string | null)[] = [null];
   driver('cuGetErrorName(int, _Out_ const char **)')(result, name);
-  return new CudaError(`${prototype.split('(')[0]} gives ${name[0] ?? `error ${result}`}`, result);
+  return new CudaError(
+    `${prototype.split('(')[0]} failed with ${name[0] ?? `error ${result}`}`,
+    result,
+  );
 }
 
 const call = (prototype: string, ...given: unknown[]): void =>
   checked(nvidiaDriver, prototype)(...given);
 
 /**
- * Says why NVIDIA's driver cannot be used, such as 'cuInit gives CUDA_ERROR_NO_DEVICE'; undefined
- * if it starts.
+ * Says why NVIDIA's driver cannot be used, such as 'cuInit failed with CUDA_ERROR_NO_DEVICE';
+ * undefined if it starts.
  */
 export function driverFault(): string | undefined {
   try {
@@ -140,7 +146,7 @@ export function pinnedStaging(): Staging {
     try {
       if (length > memory.length) memory = allocate(length);
     } catch (cause) {
-      const sentence = `${Math.ceil(length / 2 ** 18)} MiB of pinned memory, for the GPU's copies, are not to be had: ${(cause as Error).message}.`;
+      const sentence = `Cannot allocate ${Math.ceil(length / 2 ** 18)} MiB of pinned host memory for copies to and from the GPU: ${(cause as Error).message}.`;
       throw new LockstepError('compute-failed', sentence, { cause });
     }
     return memory.subarray(0, length);

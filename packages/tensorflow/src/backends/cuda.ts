@@ -45,7 +45,7 @@ const xlaFlags = [
 ];
 
 const slowAddon = (): string =>
-  `This addon of TensorFlow copies the weights to the GPU for every shard. Run '${nativeCommand('cuda')}' for one that keeps them there.`;
+  `This TensorFlow addon copies the weights to the GPU for every shard. Run '${nativeCommand('cuda')}' to install one that keeps the weights on the GPU.`;
 
 /**
  * Loads TensorFlow for an NVIDIA GPU. Throws `backend-unavailable` without its libraries,

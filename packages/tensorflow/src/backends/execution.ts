@@ -47,6 +47,6 @@ function refuse({ name }: Backend, setting: UserMessage, trait: 'hasBfloat16' | 
   const able = backendsWhere((traits: BackendTraits) => traits[trait]);
   throw new LockstepError(
     'backend-unavailable',
-    msg`The run uses ${setting}, which the backend ${name} does not have: start this worker with the backend ${able}, or the run without ${setting}.`,
+    msg`The run uses ${setting}, which the backend ${name} does not support: start this worker with the backend ${able}, or the run without ${setting}.`,
   );
 }

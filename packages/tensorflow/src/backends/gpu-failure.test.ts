@@ -21,7 +21,7 @@ describe('GPU failure messages', () => {
       assert.equal(error?.code, 'compute-failed');
       assert.match(
         error.message,
-        /^The GPU (has|may have) failed \(.+\)\. Check it with 'nvidia-smi -q'.*$/,
+        /^The GPU (has|may have) failed \(.+\)\. Check the GPU with 'nvidia-smi -q'.*$/,
       );
     });
 

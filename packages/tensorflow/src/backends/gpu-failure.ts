@@ -65,7 +65,7 @@ export function gpuFailure(
         ? ''
         : `: ${memory.freeMebibytes} of its ${memory.totalMebibytes} MiB were free at the start`;
     const engine = noWorkspace.test(message)
-      ? " cuDNN's workspace does not fit, and another of its engines would give other weights."
+      ? " cuDNN's workspace does not fit, and another convolution algorithm would give other weights."
       : '';
     const sentence = msg`The GPU's memory is full${amount}.${engine} ${adviseShards(shards)}, or end other processes on the GPU (nvidia-smi lists them). TensorFlow says: ${quoteError(cause)}.`;
     return new LockstepError('gpu-unavailable', sentence, { cause });
@@ -77,7 +77,7 @@ export function gpuFailure(
     pinsEngine && engineRefuses.test(message)
       ? msg` If it fails again, start a new run with ${option({ arithmetic })}, which tries cuDNN's other engines too. Its weights may then depend on the GPU's free memory.`
       : '';
-  const sentence = msg`${problem} (${quoteError(cause)}). Check it with 'nvidia-smi -q', also for other processes that fill its memory, and start this worker again.${otherEngine}`;
+  const sentence = msg`${problem} (${quoteError(cause)}). Check the GPU with 'nvidia-smi -q', also for other processes that fill its memory, and start this worker again.${otherEngine}`;
   return new LockstepError('compute-failed', sentence, { cause });
 }
 
@@ -89,14 +89,14 @@ function adviseShards(shards: number | 'none' | undefined): UserMessage | string
 }
 
 const anotherGpu =
-  'End them (nvidia-smi lists them), or choose another GPU: --gpus for the coordinator, --gpu for a worker.';
+  'End those processes (nvidia-smi lists them), or choose another GPU: --gpus for the coordinator, --gpu for a worker.';
 const otherVersions =
   "NVIDIA's kernel module and its libraries have different versions, as after an update: restart the machine.";
 
 /** What to do about the errors of cuda.h with which the driver refuses to start, or to give a context. */
 const remedies: Readonly<Record<number, string>> = {
-  2: `Other processes fill its memory. ${anotherGpu}`,
-  46: `It is in exclusive or prohibited compute mode, and other processes may hold it. ${anotherGpu}`,
+  2: `Other processes fill the GPU's memory. ${anotherGpu}`,
+  46: `The GPU is in exclusive or prohibited compute mode, and other processes may hold it. ${anotherGpu}`,
   100: 'The driver shows this process no GPU: check CUDA_VISIBLE_DEVICES, or give the container its GPUs.',
   802: "A machine with NVSwitch needs NVIDIA's Fabric Manager, in the driver's version: install and start the service nvidia-fabricmanager.",
   803: otherVersions,
@@ -121,13 +121,13 @@ async function findRemedy({ uuid }: Gpu, problem: unknown): Promise<string> {
     installed.find((each) => each.uuid === uuid) ?? installed[0] ?? {};
   const needed = driver && newerDriverNeeded(driver, computeCapability);
   if (needed)
-    return `It needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update it.`;
+    return `The GPU needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update the driver.`;
   if (problem instanceof CudaError)
-    return "Check it with 'nvidia-smi -q'. After a suspend or a fault of the GPU, restart the machine.";
+    return "Check the GPU with 'nvidia-smi -q'. After a suspend or a fault of the GPU, restart the machine.";
   const fault = driverFault();
   if (fault !== undefined)
     return `NVIDIA's driver does not start (${fault}): repair it, or give the container its GPUs.`;
   if (!isInStore('cuda'))
     return `This is the TensorFlow of @tensorflow/tfjs-node-gpu's own addon, which needs CUDA 11 and cuDNN 8. Run '${nativeCommand('cuda')}' for a current one, which brings its CUDA.`;
-  return 'With TF_CPP_MIN_LOG_LEVEL=0, TensorFlow logs what it misses.';
+  return 'With TF_CPP_MIN_LOG_LEVEL=0, TensorFlow logs which libraries are missing.';
 }

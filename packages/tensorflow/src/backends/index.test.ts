@@ -146,7 +146,7 @@ describe('loadBackend with --gpu', () => {
   it('rejects --gpu with a CPU backend', async () => {
     await assert.rejects(
       loadBackend('wasm', '0', loaders({}).all),
-      /a GPU was chosen for the CPU backend wasm/,
+      /a GPU was selected, but the backend wasm/,
     );
   });
 });

@@ -77,7 +77,8 @@ async function loadOne(
     return loaders[name](chooseGpu(gpus, gpu ?? String(gpus[0]?.index ?? 0), problem));
   }
   if (runsOn(name, 'any-gpu')) return loaders[name](gpu === undefined ? undefined : Number(gpu));
-  if (gpu !== undefined) throw new Error(`a GPU was chosen for the CPU backend ${name}`);
+  if (gpu !== undefined)
+    throw new Error(`a GPU was selected, but the backend ${name} runs on the CPU`);
   return loaders[name]();
 }
 

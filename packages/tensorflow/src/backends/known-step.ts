@@ -27,7 +27,7 @@ async function checkDenseStep(tf: Tf): Promise<void> {
   const expected = [11.5, 1 - 0.5 * 3, 2 - 0.5 * 4, 0];
   if (values.length !== expected.length || values.some((value, index) => value !== expected[index]))
     throw new Error(
-      `one training step gave ${values.join(', ')} instead of ${expected.join(', ')}`,
+      `the self-test of one training step gave ${values.join(', ')} instead of ${expected.join(', ')}`,
     );
 }
 
@@ -54,6 +54,6 @@ async function checkConvolution(tf: Tf): Promise<void> {
   // An engine that works with a Fourier transform is not exact.
   if (!expected.every((value, index) => Math.abs(values[index]! - value) < 0.05))
     throw new Error(
-      `a convolution and its gradients gave ${values.join(', ')} instead of ${expected.join(', ')}`,
+      `the self-test of a convolution and its gradients gave ${values.join(', ')} instead of ${expected.join(', ')}`,
     );
 }

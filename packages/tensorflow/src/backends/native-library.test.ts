@@ -65,7 +65,7 @@ describe('a second TensorFlow', () => {
       assert.equal(error.code, 'backend-unavailable');
       return (
         error.message ===
-        `Backend tensorflow: this process has loaded the TensorFlow of ${first}, and can hold only one.`
+        `Backend tensorflow: this process has already loaded the TensorFlow of ${first}, and a process can load only one TensorFlow library.`
       );
     });
     assert.equal(existsSync(join(folder, 'loaded')), false);
@@ -89,7 +89,7 @@ describe('whyNotLoaded', () => {
         'p',
         failure('The Node.js native addon module (tfjs_binding.node) can not be found at path: x'),
       ),
-      /has no TensorFlow yet/,
+      /has no TensorFlow library yet/,
     );
     const missingLibrary = failure(
       'libtensorflow.so.2: cannot open shared object file',

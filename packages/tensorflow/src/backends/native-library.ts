@@ -77,7 +77,7 @@ export function requireForScript(): unknown {
 }
 
 function refuseSecond(backend: NativeKind): never {
-  const sentence = `Backend ${backend}: this process has loaded the TensorFlow of ${loadedPackage}, and can hold only one.`;
+  const sentence = `Backend ${backend}: this process has already loaded the TensorFlow of ${loadedPackage}, and a process can load only one TensorFlow library.`;
   throw new LockstepError('backend-unavailable', sentence);
 }
 
@@ -97,7 +97,8 @@ export async function loadNativePackage(
   const tf = require('@tensorflow/tfjs') as Tf;
   try {
     requirePackage(backend, packageName, installation);
-    if (!(await tf.setBackend(backendName))) throw new Error('its backend did not start');
+    if (!(await tf.setBackend(backendName)))
+      throw new Error("TF.js could not initialize the package's backend");
     tuneKernels(tf, tunedFor);
     return tf;
   } catch (error) {
@@ -130,7 +131,7 @@ export function whyNotLoaded(packageName: string, error: unknown): string {
     message.includes(`'${packageName}'`)
   )
     return 'is not installed';
-  if (message.includes('native addon module')) return 'has no TensorFlow yet';
+  if (message.includes('native addon module')) return 'has no TensorFlow library yet';
   if (code === 'ERR_DLOPEN_FAILED') return `has an addon that this machine cannot load (${line})`;
   return `does not load (${line})`;
 }

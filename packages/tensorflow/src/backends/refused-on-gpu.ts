@@ -54,5 +54,5 @@ export const refusals: Readonly<Record<string, string | undefined>> = {
 export function explainRefusal(message: string): UserMessage | undefined {
   const use = Object.entries(refusals).find(([sentence]) => message.includes(sentence))?.[1];
   if (use === undefined) return undefined;
-  return msg`On a GPU, TensorFlow cannot compute ${use} with bits that repeat. Use other operations, or ${option({ backend: 'tensorflow' })}.`;
+  return msg`On a GPU, TensorFlow cannot compute ${use} deterministically. Use other operations, or ${option({ backend: 'tensorflow' })}.`;
 }

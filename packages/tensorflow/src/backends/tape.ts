@@ -38,7 +38,7 @@ export function repairTape(tf: Tf, isOrdered: boolean): void {
     // Its gradient reads what is neither its input nor its result.
     if (isOrdered && gradientDepth > 1 && name === 'softmaxCrossEntropy__op' && given.length > 0)
       throw new Error(
-        'tf.losses.softmaxCrossEntropy cannot be differentiated twice, as a gradient within a loss needs: use tf.logSoftmax',
+        'tf.losses.softmaxCrossEntropy cannot be differentiated twice, which a gradient penalty (tf.grad within a loss) needs: use tf.logSoftmax',
       );
     // Its gradient reads its input without saving it. A copy shares the data, and keeps it alive.
     const isUnsaved = name === 'logSigmoid__op' && '0' in inputs;

@@ -37,6 +37,6 @@ export function allowTf32(isAllowed: boolean): void {
   if (isAllowed) return;
   throw new LockstepError(
     'backend-unavailable',
-    `This TensorFlow does not take orders about TF32: run '${commandFor('lockstep-native')} --cuda' on this machine, which installs one that does.`,
+    `This TensorFlow build cannot switch TF32 on or off: run '${commandFor('lockstep-native')} --cuda' on this machine, to install a build that can.`,
   );
 }

@@ -41,9 +41,9 @@ async function startWasm(): Promise<Tf> {
     // package.
     wasm.setWasmPaths(`${path.dirname(require.resolve(packageName))}${path.sep}`);
     if ((await tf.env().getAsync('WASM_HAS_SIMD_SUPPORT')) !== true)
-      throw new Error('this engine has no WebAssembly SIMD');
+      throw new Error('this JavaScript engine does not support WebAssembly SIMD');
     if (!(await withoutListeners(() => tf.setBackend('wasm'))))
-      throw new Error('its WebAssembly module did not start');
+      throw new Error("the backend's WebAssembly module did not start");
     return tf;
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message.split('\n')[0] : String(cause);

@@ -125,7 +125,7 @@ async function openByName(
   if (adapter === null)
     throw new LockstepError(
       'gpu-unavailable',
-      `Backend webgpu: adapter ${index} (${name}) is gone. Start again.`,
+      `Backend webgpu: adapter ${index} (${name}) is no longer available. Start the worker again.`,
     );
   const { description, isFallbackAdapter } = adapter.info;
   const fullName = [name, description].filter((part) => part !== '').join(', ');

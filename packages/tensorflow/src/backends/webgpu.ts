@@ -81,7 +81,10 @@ export async function loadWebgpu(wanted: number | undefined): Promise<Backend> {
   if (tf.findBackend(tfjsName) !== null) tf.removeBackend(tfjsName);
   tf.registerBackend(tfjsName, () => backend as unknown as ReturnType<Tf['backend']>);
   if (!(await tf.setBackend(tfjsName)))
-    throw new LockstepError('backend-unavailable', `Backend webgpu: ${tfjsPackage} did not start.`);
+    throw new LockstepError(
+      'backend-unavailable',
+      `Backend webgpu: ${tfjsPackage} could not initialize its backend.`,
+    );
   return {
     name: 'webgpu',
     device: name,

@@ -89,7 +89,7 @@ export function readInto(tf: Tf, flat: Float32Array, tensors: readonly Tensor[])
     tensors.reduce((sum, { size }) => sum + size, 0) !== flat.length
   )
     throw new Error(
-      `These tensors do not have the ${flat.length} float32 numbers that they are read as`,
+      `Cannot read the tensors into a buffer of ${flat.length} float32 values: their sizes or types differ from the buffer's`,
     );
   const { c, status, checked, copy } = bindingOf(tf)!.runtime;
   let start = 0;

@@ -170,7 +170,9 @@ function prepareRun(
   const from = portsOf(inputNames);
   const to = portsOf(outputNames);
   if (from.count !== inputs.length)
-    throw new Error(`The graph takes ${from.count} inputs, and is given ${inputs.length}.`);
+    throw new Error(
+      `The TensorFlow graph takes ${from.count} inputs, but was given ${inputs.length}.`,
+    );
   const fed = new BigUint64Array(from.count);
   const results = new BigUint64Array(to.count);
   const feeds = [from.array, fed, from.count];
@@ -346,7 +348,7 @@ function findPorts({ c }: CApi, graph: Pointer, names: string): Ports {
   const fields = list.flatMap((each) => {
     const [name, index = 0] = each.split(':');
     const operation = c.TF_GraphOperationByName(graph, name);
-    if (operation === null) throw new Error(`The graph has no operation '${name}'.`);
+    if (operation === null) throw new Error(`The TensorFlow graph has no operation '${name}'.`);
     return [operation, BigInt(index)];
   });
   return { array: BigUint64Array.from(fields), count: list.length };

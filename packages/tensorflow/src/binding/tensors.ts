@@ -166,7 +166,7 @@ function fromStrings(
   const { c } = runtime;
   if (values.length !== sizeOf(shape))
     throw new Error(
-      `A tensor of shape [${shape.join()}] cannot be made of ${values.length} strings`,
+      `A tensor of shape [${shape.join()}] cannot be created from ${values.length} strings`,
     );
   const tensor = c.TF_AllocateTensor(TF_STRING, shape, shape.length, values.length * stringBytes);
   const strings = stringsOf(runtime, tensor);
@@ -263,6 +263,6 @@ function checkedBytes(shape: readonly number[], type: number, values: ArrayBuffe
   const bytes = sizeOf(shape) * source.elementBytes;
   if (bytes === values.byteLength) return bytes;
   throw new Error(
-    `Shape does not match typed-array: [${shape.join()}] needs ${bytes} bytes, and it has ${values.byteLength}`,
+    `Shape does not match typed-array: [${shape.join()}] needs ${bytes} bytes, but the array has ${values.byteLength}`,
   );
 }

@@ -30,7 +30,7 @@ export async function tryInstallation(
   { compiled, environment }: Needs,
   log: Logger,
 ): Promise<Trial> {
-  log.info('Training one step with it');
+  log.info('Testing this TensorFlow with one training step');
   if (compiled !== undefined)
     log.info(`The driver compiles TensorFlow for ${compiled}, once, which may take half an hour`);
   let passed = 0;
@@ -53,7 +53,7 @@ export async function tryInstallation(
   const onCpu = gpu === undefined || outcome.timedOut ? outcome : await train(noGpuEnvironment);
   if (!onCpu.ok) throw new Failure(sentenceOn(onCpu, minutes));
   const failure = outcome.signal ?? reasonOf(outcome);
-  const problem = `on GPU ${gpu!.index} it ended with ${failure}; nvidia-smi shows whether other processes fill it`;
+  const problem = `on GPU ${gpu!.index} the test step ended with ${failure}; nvidia-smi shows whether other processes fill the GPU`;
   return { ...trialOf(onCpu), problem };
 }
 

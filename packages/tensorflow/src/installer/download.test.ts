@@ -125,7 +125,7 @@ describe('download', () => {
   test('rejects and deletes a mismatching file of any length', async (t) => {
     for (const bytes of [10, content.length, 10 * content.length]) {
       const { download, path } = await setUp(t, (response) => response.end(Buffer.alloc(bytes)));
-      await assert.rejects(download(), /is not the file that was pinned/);
+      await assert.rejects(download(), /does not have the expected SHA-256/);
       assert.equal(existsSync(path), false);
     }
   });
@@ -145,7 +145,7 @@ describe('download', () => {
     const { download, host, requests, lines } = await setUp(t);
     const missing = { PIP_INDEX_URL: `http://ada:s%40cret@${host}/empty` };
     await assert.rejects(download(missing), ({ message }: Error) =>
-      message.startsWith(`${file} is not at http://${host}/empty/some-thing/; `),
+      message.startsWith(`${file} was not found at http://${host}/empty/some-thing/; `),
     );
     await download({ ...missing, PIP_EXTRA_INDEX_URL: `http://${host}/simple/` });
     assert.deepEqual(

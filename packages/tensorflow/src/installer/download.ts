@@ -73,7 +73,7 @@ async function downloadWheel(
         retries = stalls === 0 ? 0 : retries + 1;
         const waitMs = waitsMs[retries];
         if (!(error instanceof PassingFailure) || waitMs === undefined) throw error;
-        log.warn(`Trying again: ${wheel.name} did not arrive`);
+        log.warn(`Trying again: the download of ${wheel.name} failed`);
         return waitMs;
       },
       onProgress,
@@ -85,7 +85,7 @@ async function downloadWheel(
   if (isIntact) return;
   await rm(path);
   throw new Failure(
-    `The downloaded ${wheel.file} is not the file that was pinned (its SHA-256 differs); check the mirror or the proxy.`,
+    `The downloaded ${wheel.file} does not have the expected SHA-256; check the mirror or the proxy.`,
   );
 }
 
@@ -130,6 +130,8 @@ async function* upTo(
     }
   } catch (cause) {
     const problem = `The connection to ${from} ended early (${failureReason(cause as Error)})`;
-    throw new PassingFailure(`${problem}; run it again, and the download will resume.`, { cause });
+    throw new PassingFailure(`${problem}; run the command again, and the download will resume.`, {
+      cause,
+    });
   }
 }

@@ -22,8 +22,9 @@ const denied = (where: string): string =>
   `Permission denied${where}; give this user the right to write there, or set LOCKSTEP_NATIVE_DIR to a folder it owns.`;
 
 const fileSentences: Readonly<Record<string, (where: string) => string>> = {
-  ENOSPC: (where) => `The disk is full${where}; free some space and run it again.`,
-  EDQUOT: (where) => `The disk quota is used up${where}; free some space and run it again.`,
+  ENOSPC: (where) => `The disk is full${where}; free some space and run the command again.`,
+  EDQUOT: (where) =>
+    `The disk quota is used up${where}; free some space and run the command again.`,
   EACCES: denied,
   EPERM: denied,
   EROFS: (where) =>

@@ -51,7 +51,7 @@ export async function chooseWheels(
   for (const { name, driver, computeCapability } of gpus) {
     const needed = driver === undefined ? undefined : newerDriverNeeded(driver, computeCapability);
     if (needed === undefined) continue;
-    const outdated = `${name} needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update it before you train.`;
+    const outdated = `${name} needs NVIDIA's driver ${needed} or newer, and this machine has ${driver}: update the driver before you train.`;
     return { ...chosen, outdated, environment: noGpuEnvironment };
   }
   const compiled = gpus.find(
@@ -75,7 +75,7 @@ async function findGpus(
     // Images are often built on machines without a GPU.
     if (error.fault !== 'missing')
       log.warn(
-        `The GPUs are unknown, so the libraries are not prepared for old or very new ones: install again with --force once the driver answers. ${error.message}`,
+        `The GPUs could not be listed, so the installed libraries may not support old or very new GPUs: install again with --force once the driver answers. ${error.message}`,
       );
     return [];
   }

@@ -75,7 +75,7 @@ export async function install(request: Request, context: Context): Promise<void>
       log.info(
         `No GPU was usable just now (${record.problem}), so the step was trained on the CPU; --backend cuda will need one.`,
       );
-    log.info(`New runs take it by themselves, as --backend ${kind}.`);
+    log.info(`New runs use it automatically, as --backend ${kind}.`);
   });
 }
 

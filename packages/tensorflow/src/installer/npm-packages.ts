@@ -93,7 +93,7 @@ async function unpack(name: keyof typeof npmPins, directory: string): Promise<st
   const hash = createHash('sha512').update(await readFile(file));
   if (hash.digest('base64') !== sha512)
     throw new Failure(
-      `The downloaded ${name} ${version} is not the file that was pinned (its SHA-512 differs); check npm's registry.`,
+      `The downloaded ${name} ${version} does not have the expected SHA-512; check npm's registry.`,
     );
   const cwd = join(directory, 'node_modules', name);
   await mkdir(cwd, { recursive: true });

@@ -12,7 +12,7 @@ describe('pip settings', () => {
   test('defaults to PyPI, and to no index with no-index', () => {
     assert.deepEqual(indexesOf({ PIP_CONFIG_FILE: '/dev/null' }), ['https://pypi.org/simple']);
     assert.deepEqual(indexesOf({ PIP_CONFIG_FILE: '/dev/null', PIP_NO_INDEX: 'yes' }), []);
-    assert.throws(() => indexesOf({ PIP_INDEX_URL: 'https://' }), /index-url is no valid address/);
+    assert.throws(() => indexesOf({ PIP_INDEX_URL: 'https://' }), /index-url is not a valid URL/);
   });
 
   test("prefers the environment, then the named file, then the user's file", (t) => {

@@ -103,6 +103,6 @@ function urlOf(location: string, setting: string): URL {
     return pathToFileURL(location.replace(/^~(?=[/\\])/, homedir()));
   if (URL.canParse(location)) return new URL(location);
   throw new Failure(
-    `pip's setting ${setting} is no valid address; correct it, in pip's files or in the environment.`,
+    `pip's setting ${setting} is not a valid URL; correct it, in pip's files or in the environment.`,
   );
 }

@@ -16,7 +16,7 @@ const visualCppRuntime = [
   'msvcp140.dll',
   'msvcp140_1.dll',
 ];
-const instead = 'use --backend wasm, which needs nothing';
+const instead = 'use --backend wasm, which needs no native library';
 
 export function pinFor(kind: NativeKind): Pin {
   const pin = pins[kind][systemTarget];
@@ -72,7 +72,8 @@ function checkVisualCppRuntime(): void {
     try {
       loadKoffi()!.load(name);
     } catch (cause) {
-      const cure = 'install https://aka.ms/vs/17/release/vc_redist.x64.exe, and run it again';
+      const cure =
+        'install https://aka.ms/vs/17/release/vc_redist.x64.exe, and run the command again';
       throw new Failure(
         `TensorFlow needs Microsoft's Visual C++ runtime, and this system lacks its ${name}; ${cure}.`,
         { cause },

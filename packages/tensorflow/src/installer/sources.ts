@@ -64,7 +64,7 @@ export async function openSources(
       throw (
         failure ??
         new Failure(
-          `${file} is not at ${pages.map(shown).join(' or ') || "any place of pip's settings"}; ${otherwise}.`,
+          `${file} was not found at ${pages.map(shown).join(' or ') || "any place of pip's settings"}; ${otherwise}.`,
         )
       );
     },
@@ -98,7 +98,7 @@ async function trusted(
   if (file === undefined) return undefined;
   const own = await readFile(file, 'utf8').catch((cause: unknown) => {
     throw new Failure(
-      `The certificates ${file} cannot be read; correct pip's setting cert (PIP_CERT).`,
+      `The certificate file ${file} cannot be read; correct pip's setting cert (PIP_CERT).`,
       { cause },
     );
   });

@@ -55,7 +55,9 @@ export async function exclusively<Result>(
     const owner = Number(await readFile(lock, 'utf8').catch(() => ''));
     if (attempt > 3 || (owner > 0 && isAlive(owner))) {
       const problem = `Another process (${owner}) is installing ${join(storeDirectory(), name)}`;
-      throw new Failure(`${problem}; wait for it, or remove ${lock} if that is something else.`);
+      throw new Failure(
+        `${problem}; wait for that process, or remove ${lock} if it is not an installer.`,
+      );
     }
     await rm(lock, { force: true });
   }
@@ -135,7 +137,7 @@ async function swap(next: string, current: string): Promise<void> {
   const wasThere = await succeeds(renamePatiently(current, replaced), 'ENOENT').catch(
     (cause: unknown) => {
       throw new Failure(
-        `${current} cannot be replaced (${systemErrorCode(cause)}); end the programs that use it, and run it again.`,
+        `${current} cannot be replaced (${systemErrorCode(cause)}); end the programs that use it, and run the command again.`,
         {
           cause,
         },
@@ -154,5 +156,5 @@ export async function checkSpace(bytes: number): Promise<void> {
   const { bavail, bsize } = await statfs(storeDirectory());
   if (bavail * bsize >= bytes) return;
   const problem = `${storeDirectory()} has ${sizeText(bavail * bsize)} free and ${sizeText(bytes)} are needed`;
-  throw new Failure(`${problem}; free some, or set LOCKSTEP_NATIVE_DIR to another disk.`);
+  throw new Failure(`${problem}; free some space, or set LOCKSTEP_NATIVE_DIR to another disk.`);
 }

@@ -59,7 +59,7 @@ export function rollLoops({ operations, constants }: Trace): (Operation | Loop)[
 function unlike(difference: string): never {
   refuse(
     `the steps of iterate ${difference}`,
-    'Let them differ only in numbers, write a for loop in its place',
+    'Let the steps differ only in values, replace iterate with a for loop',
   );
 }
 

@@ -105,8 +105,8 @@ export function encodeModel(
   const bytes = graph.initializers.reduce((sum, { data }) => sum + data.length, 0);
   if (bytes > mostBytes)
     refuse(
-      `its weights take ${(bytes / 1e9).toFixed(1)} GB, and an ONNX file ends at 2.1 GB`,
-      'Take a smaller model',
+      `the weights take ${(bytes / 1e9).toFixed(1)} GB, but an ONNX file is limited to 2.1 GB`,
+      'Use a smaller model',
     );
   const protobuf = createRequire(import.meta.url)('protobufjs') as typeof Protobuf;
   const used = new Set(['', ...graph.nodes.map(({ operator }) => domainOf(operator))]);

@@ -35,8 +35,8 @@ abstract class Unknown {
   /** Arithmetic on such a number would silently give NaN. */
   [Symbol.toPrimitive](): never {
     refuse(
-      "an operation has a setting that ONNX needs in advance, and it changes with the batch size or a loop's step",
-      'Keep it fixed',
+      "an operation has an attribute that must be constant in ONNX, but changes with the batch size or a loop's step",
+      'Keep the attribute constant',
     );
   }
 }

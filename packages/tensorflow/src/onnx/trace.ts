@@ -76,11 +76,11 @@ export function trace(
   const merged = <T>(what: string, of: (each: Trace) => T): T =>
     merge(traces.map(of), freeSizeOf, () =>
       refuse(
-        `${what} with the batch size or the length in a way that has no formula`,
-        'Treat all samples alike',
+        `${what} with the batch size or the sequence length in a way that a static graph cannot express`,
+        'Run the same operations for every batch size and length',
       ),
     );
-  merged('its operations change', ({ operations }) => operations.map(({ kernel }) => kernel));
+  merged('the operations change', ({ operations }) => operations.map(({ kernel }) => kernel));
   const operations = traces[0]!.operations.map(({ kernel }, index) =>
     merged(`its ${kernel} changes`, (each) => each.operations[index]!),
   );
@@ -88,10 +88,10 @@ export function trace(
     mergedConstant(traces.map((each) => each.constants.get(id)!)),
   );
   return {
-    inputs: merged('its inputs change', ({ inputs }) => inputs),
+    inputs: merged('the inputs change', ({ inputs }) => inputs),
     constants: new Map(constants.map((constant) => [constant.id, constant])),
     operations,
-    outputs: merged('its outputs change', ({ outputs }) => outputs),
+    outputs: merged('the outputs change', ({ outputs }) => outputs),
   };
 }
 
@@ -194,7 +194,7 @@ function traceOnce(tf: Tf, inputs: Tensors, run: (inputs: Tensors) => Tensors): 
   } catch (error) {
     if (!(error instanceof ReadWhileRecorded)) throw error;
     return refuse(
-      "it reads a tensor's value (dataSync, arraySync), and a graph cannot",
+      "the model reads a tensor's value (dataSync, arraySync), which a graph cannot do",
       'Use tensor operations instead',
     );
   }

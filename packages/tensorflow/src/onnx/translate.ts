@@ -39,10 +39,7 @@ export function translate(
     (kernel) => kernel !== loopMark && !Object.hasOwn(translations, kernel),
   );
   if (unknown.length > 0)
-    refuse(
-      `Lockstep has no translation for ${unknown.join(', ')}`,
-      'Compute it with other operations',
-    );
+    refuse(`Lockstep has no ONNX translation for ${unknown.join(', ')}`, 'Use other operations');
   const scope: Scope = { tf, graph, constants: trace.constants, known: new Map() };
   for (const [name, input] of Object.entries(trace.inputs)) {
     define(scope, input, inputs[name]!);
@@ -89,8 +86,8 @@ function operandOf(scope: Scope, { id, shape }: TracedTensor): Operand {
   const held =
     known.get(id) ??
     refuse(
-      "a tensor of a loop's step is used after that step",
-      'Return it in the state of iterate',
+      'a tensor from one step of iterate is used after that step',
+      'Return the tensor in the state of iterate',
     );
   return isDeepStrictEqual(held.shape, shape) ? held : { ...graph.reshape(held, shape), shape };
 }
@@ -102,10 +99,7 @@ function addOperation(scope: Scope, { kernel, inputs, attributes, results }: Ope
   );
   const all = Object.values(operands);
   const unsupported = (what: string): never =>
-    refuse(
-      `Lockstep has no translation for ${kernel} with ${what}`,
-      'Compute it with other operations',
-    );
+    refuse(`Lockstep has no ONNX translation for ${kernel} with ${what}`, 'Use other operations');
   const call = {
     tf,
     graph,

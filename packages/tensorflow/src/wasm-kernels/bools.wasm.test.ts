@@ -40,7 +40,7 @@ describe('mixed dtypes on wasm', () => {
     setMixedTypeRepairs(tf, true);
     assert.throws(
       () => tf.concat([counts, shares]),
-      /would cut 0\.5 to a whole number: cast the first to float32/,
+      /would truncate 0\.5 to a whole number: cast the first to float32/,
     );
     // Runs that began with other numbers keep them.
     setMixedTypeRepairs(tf, false);

@@ -67,7 +67,7 @@ function hostOf(tf: Tf, backend: BackendWasm): KernelHost {
   const host: KernelHost = {
     run(kernelName, inputs, attributes = {}) {
       const config = findKernel(tf, kernelName, backendName);
-      if (config === undefined) throw new Error(`no ${kernelName} on wasm`);
+      if (config === undefined) throw new Error(`The wasm backend has no kernel ${kernelName}`);
       return [config.kernelFunc({ inputs, backend, attrs: attributes as never })].flat()[0]!;
     },
     allocate: (shape) => backend.makeOutput([...shape], 'float32'),

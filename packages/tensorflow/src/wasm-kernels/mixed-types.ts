@@ -62,7 +62,7 @@ export function repairMixedTypes(tf: Tf): void {
         : [],
     );
     if (cut.length === 0) return undefined;
-    const problem = `gives all tensors the type of the first, ${first.dtype}, and would cut ${cut[0]} to a whole number`;
+    const problem = `casts all tensors to the dtype of the first, ${first.dtype}, and would truncate ${cut[0]} to a whole number`;
     throw new Error(
       `tf.concat ${problem}: cast the first to float32, as in tf.cast(tf.oneHot(label, 10), 'float32')`,
     );

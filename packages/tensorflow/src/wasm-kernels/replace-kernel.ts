@@ -28,7 +28,8 @@ export function replaceKernelOn<Context, In extends object, Attributes extends o
   const config = findKernel(tf, kernelName, backendName);
   const kernelFunc: KernelFunc = (call) => {
     const replaced = (inputs: object, attributes?: object): Result => {
-      if (config === undefined) throw new Error(`TF.js has no ${kernelName} on ${backendName}`);
+      if (config === undefined)
+        throw new Error(`TF.js has no kernel ${kernelName} for the backend ${backendName}`);
       return config.kernelFunc({ ...call, inputs, attrs: attributes } as typeof call);
     };
     const inputs = call.inputs as unknown as In;

@@ -60,7 +60,7 @@ describe('row kernels on wasm', () => {
     assert.deepEqual([...sums.dataSync()], [0, 5]);
     assert.throws(
       () => tf.unsortedSegmentSum(tf.tensor1d([1]), tf.tensor1d([2], 'int32'), 2),
-      /2 is none of 2 segments/,
+      /2 is out of range \[0, 2\)/,
     );
   });
 

@@ -60,7 +60,7 @@ function addSegmentSum(tf: Tf): void {
     'UnsortedSegmentSum',
     (host, { x, segmentIds }: SegmentInputs, { numSegments }: UnsortedSegmentSumAttrs) => {
       if (x.dtype !== 'float32')
-        throw new Error(`UnsortedSegmentSum sums float32 on wasm, not ${x.dtype}`);
+        throw new Error(`UnsortedSegmentSum supports only float32 on wasm, not ${x.dtype}`);
       const rowShape = x.shape.slice(segmentIds.shape.length);
       const result = host.allocate([numSegments, ...rowShape]);
       const sums = host.view(result).fill(0);
@@ -68,7 +68,9 @@ function addSegmentSum(tf: Tf): void {
       const length = elementCount(rowShape);
       host.view(segmentIds).forEach((segment, row) => {
         if (segment >= numSegments)
-          throw new Error(`UnsortedSegmentSum: ${segment} is none of ${numSegments} segments`);
+          throw new Error(
+            `UnsortedSegmentSum: segment id ${segment} is out of range [0, ${numSegments})`,
+          );
         // TensorFlow leaves out rows with a negative segment.
         if (segment < 0) return;
         for (let column = 0; column < length; column += 1)

@@ -197,11 +197,14 @@ describe('worker compute', () => {
     assert.equal(compute.version('generator'), undefined);
     await assert.rejects(
       compute.gradient({ phase: 1, round: 0, shards: [0], samples: new Uint8Array() }),
-      /network 'generator' has no weights yet/,
+      /network 'generator' has not received its weights from the coordinator yet/,
     );
     compute.setWeights('generator', 3, new Float32Array(compute.manifests['generator']!.length));
     assert.equal(compute.version('generator'), 3);
-    assert.throws(() => compute.setWeights('generator', 4, new Float32Array(2)), /does not fit/);
+    assert.throws(
+      () => compute.setWeights('generator', 4, new Float32Array(2)),
+      /has 2 elements, but the network has/,
+    );
     assert.equal(compute.version('generator'), 3, 'a refused flat changes nothing');
     assert.throws(
       () => compute.setWeights('nobody', 0, new Float32Array(2)),

@@ -67,7 +67,7 @@ async function buildCompute(options: ComputeOptions): Promise<LocalCompute> {
   const recipe = withAugmentation(options.recipe);
   const { batchSize, shardCount, arithmetic = 1 } = run;
   if (batchSize < shardCount)
-    throw new Error(`a batch of ${batchSize} cannot be cut into ${shardCount} shards`);
+    throw new Error(`a batch of ${batchSize} samples cannot be split into ${shardCount} shards`);
   Error.stackTraceLimit = Math.max(Error.stackTraceLimit, stackDepth);
   await backend.tf.ready();
   useArithmetic(backend.tf, arithmetic);
@@ -146,10 +146,10 @@ function longestGradient(recipe: Recipe, lengths: readonly number[]): number {
   const longest = Math.max(...lengths);
   if (longest <= maximumWeights) return longest;
   const { name } = recipe.phases[lengths.indexOf(longest)]!;
-  const problem = `updates ${longest} parameters together, and at most ${maximumWeights} are possible`;
+  const problem = `updates ${longest} parameters together, and the limit is ${maximumWeights}`;
   throw new LockstepError(
     'recipe-invalid',
-    `Recipe '${recipe.name}', phase '${name}' ${problem}. Make them smaller, or update fewer networks in one phase.`,
+    `Recipe '${recipe.name}', phase '${name}' ${problem}. Make the networks smaller, or update fewer networks in one phase.`,
   );
 }
 

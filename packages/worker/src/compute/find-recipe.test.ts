@@ -5,6 +5,6 @@ import { findRecipe } from './find-recipe.ts';
 test('a worker that lacks an edited copy of a built-in recipe is pointed to --recipe', async () => {
   await assert.rejects(
     findRecipe({ name: 'gan', hash: '0'.repeat(64) }, undefined),
-    /not the run's 'gan' .* a copy of it with --recipe/,
+    /differs from the run's 'gan' .* a copy of it with --recipe/,
   );
 });

@@ -29,10 +29,10 @@ export async function findRecipe(
   const hint =
     recipeFile === undefined
       ? "if the coordinator has a recipe file, give this worker a copy of it with --recipe; otherwise install the coordinator's version of Lockstep"
-      : `use the coordinator's copy of ${recipeFile}, byte for byte. Line ends count, which a checkout by git may change: copy the file itself, with scp`;
+      : `use the coordinator's copy of ${recipeFile}, byte for byte. Line endings matter, and a git checkout may change them: copy the file itself, with scp`;
   throw new LockstepError(
     'recipe-mismatch',
-    `The recipe '${recipe.name}' on this machine (${hash.slice(0, 12)}) is not the run's '${wanted.name}' (${wanted.hash.slice(0, 12)}): ${hint}.`,
+    `The recipe '${recipe.name}' on this machine (${hash.slice(0, 12)}) differs from the run's '${wanted.name}' (${wanted.hash.slice(0, 12)}): ${hint}.`,
   );
 }
 

@@ -27,7 +27,8 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
   const frozen = new Map<string, Weights>();
   const tensorsOf = (network: string): Weights => {
     const weights = held.get(network);
-    if (weights === undefined) throw new Error(`network '${network}' has no weights yet`);
+    if (weights === undefined)
+      throw new Error(`network '${network}' has not received its weights from the coordinator yet`);
     return [...weights.changing, ...(frozen.get(network) ?? [])];
   };
   /** Replaces a network's frozen weights. `values` must never change. */
@@ -43,7 +44,8 @@ export function createHeldWeights(networks: Networks, errors: ErrorContext) {
       flat: Float32Array,
       state: Float32Array = new Float32Array(0),
     ): void {
-      if (networks[network] === undefined) throw new Error(`there is no network '${network}'`);
+      if (networks[network] === undefined)
+        throw new Error(`the recipe has no network '${network}'`);
       const { split, splitState, manifest } = networks[network];
       const moved = manifest.state === undefined ? 0 : movedLength(manifest.state);
       const changing = [...split(flat), ...splitState(state.subarray(0, moved))];

@@ -73,7 +73,7 @@ export function lose(state: State, nowMs: number): Effect[] {
   const sentence = `Lost the coordinator at ${endpoint}; looking for it again for ${seconds(state)} s.`;
   const effects = seek(state, nowMs, [{ do: 'log', sentence }]);
   if (nowMs - sinceMs < reconnectTimeoutMs) return effects;
-  const reason = `The connection to the coordinator at ${endpoint} broke ${count + 1} times within ${Math.round((nowMs - sinceMs) / 1000)} s, and no answer got through (--reconnect-timeout is ${seconds(state)} s). The network between them is unreliable, or too slow for networks of this size: use a better one.`;
+  const reason = `The connection to the coordinator at ${endpoint} broke ${count + 1} times within ${Math.round((nowMs - sinceMs) / 1000)} s, and no answer got through (--reconnect-timeout is ${seconds(state)} s). The network between them is unreliable, or too slow for a model of this size: use a faster or more reliable link.`;
   return exit(state, reason, 'coordinator-unreachable');
 }
 
@@ -170,7 +170,7 @@ export function withVariant(state: State, id: number | undefined, job: Effect): 
   if (run === undefined)
     return leave(
       state,
-      'The coordinator asked for a model that it has not announced.',
+      'Protocol error: the coordinator asked for a model transfer that it has not announced.',
       'compute-failed',
     );
   state.variantId = id;

@@ -20,7 +20,7 @@ export class MissingSlices extends Error {
   /** The address of the first absent member, if connecting to it failed. */
   readonly unreachableAt: string | undefined;
   constructor(absent: readonly PeerId[], unreachableAt?: string) {
-    super(`No slices from: ${absent.join()}`);
+    super(`No all-reduce slices received from: ${absent.join()}`);
     this.unreachableAt = unreachableAt;
     this.absent = absent;
   }

@@ -124,7 +124,7 @@ async function listenAtFirstFree(
     } catch (error) {
       if (!(error instanceof LockstepError)) throw error;
       if (error.code === 'address-in-use') continue;
-      const problem = msg`This worker may not listen at ${host}:${port}. Give another ${option('meshPort')}.`;
+      const problem = msg`This worker has no permission to listen at ${host}:${port}. Give another ${option('meshPort')}.`;
       throw new LockstepError(error.code, problem, { cause: error });
     }
   }

@@ -32,7 +32,7 @@ export function baseOperations(
     const found = find(name);
     if (found.shape.length === 2) return found;
     throw new Error(
-      `'${name}' has the shape [${found.shape.join(', ')}], and is no matrix: take it with weight('${name}')`,
+      `'${name}' has the shape [${found.shape.join(', ')}], but a matrix is needed: read it with weight('${name}')`,
     );
   };
   /**

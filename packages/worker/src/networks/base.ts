@@ -76,7 +76,7 @@ async function openBase(
   if (tf.getBackend() === 'wasm' && count > maximumOnWasm)
     throw new LockstepError(
       'backend-unavailable',
-      `The base '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. ${remedy}`,
+      `The base model '${name}' has ${count} parameters, and the backend wasm holds at most ${maximumOnWasm}. ${remedy}`,
     );
   const loaded = spec.convert === undefined ? [] : await loadConverted(tf, name, base, spec);
   // One at a time, so that no more than one weight is in memory twice.
@@ -92,7 +92,7 @@ async function openBase(
       return { ...found, parts: found.parts.map((part) => weights[positions.get(part)!]!) };
     const [near = loaded[0]?.name] = closestNames(weight, [...byName.keys()]);
     throw new Error(
-      `the base '${name}' has no weight '${weight}'. It has ${loaded.length} others, such as '${near}'`,
+      `the base model '${name}' has no weight '${weight}'. It has ${loaded.length} others, such as '${near}'`,
     );
   };
   return {

@@ -87,7 +87,7 @@ function checkValues({ name, axis }: BatchNormalization, { shape, rank, size }: 
   if (size > shape[(axis + rank) % rank]!) return;
   throw new LockstepError(
     'recipe-invalid',
-    msg`Layer '${name}' normalizes by the mean and variance of a shard, and gets one value of each feature, so that nothing can be learnt: give shards more samples with a lower ${option('shards')} or a higher ${option('batchSize')}.`,
+    msg`Layer '${name}' is batch normalization, and gets only one value of each feature in a shard, so it cannot learn: give shards more samples with a lower ${option('shards')} or a higher ${option('batchSize')}.`,
   );
 }
 

@@ -44,7 +44,7 @@ export function checkNetwork(
   if (names.length > maximumParameters)
     refuse(
       where,
-      `has ${names.length} parameters (kernels, biases, ...): at most ${maximumParameters} are possible`,
+      `has ${names.length} parameters (kernels, biases, ...): the limit is ${maximumParameters}`,
     );
   if (names.length === 0)
     refuse(
@@ -54,7 +54,7 @@ export function checkNetwork(
   if (model.trainableWeights.length === 0)
     refuse(
       where,
-      'has no weights that are trained: leave trainable: false away, and let no phase update the network, which keeps it as it is',
+      'has no trainable weights: remove trainable: false. To freeze the network, let no phase update it',
     );
 }
 
@@ -71,7 +71,7 @@ function checkLayer(layer: Layer, refuseLayer: Refuse): void {
     ownUntrained(layer) > (isBatchNormalization(layer) ? 2 : 0)
   )
     refuseLayer(
-      'makes weights that are never trained, which Lockstep would not keep: make them trainable, and freeze it by trainable: false',
+      'creates non-trainable weights, which Lockstep would not save: create them as trainable, and freeze the layer with trainable: false',
     );
 }
 

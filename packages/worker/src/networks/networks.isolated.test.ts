@@ -43,11 +43,11 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
   },
   'a network that is all frozen': {
     build: () => tf.sequential({ layers: [dense({ trainable: false })] }),
-    says: /has no weights that are trained: leave trainable: false away, and let no phase update the network/,
+    says: /has no trainable weights: remove trainable: false\. To freeze the network, let no phase update it/,
   },
   'a layer that keeps weights of its own': {
     build: () => stack(new Counting({ name: 'counts' })),
-    says: /layer 'counts' \(Counting\) makes weights that are never trained/,
+    says: /layer 'counts' \(Counting\) creates non-trainable weights/,
   },
   'weights of its own making': {
     build: () => {
@@ -55,7 +55,7 @@ const refused: Record<string, { build: (library: Tf) => unknown; says: RegExp }>
       model.setWeights([tf.ones([3, 2]), tf.ones([2])]);
       return model;
     },
-    says: /sets the weight 'only\/kernel' itself, and weights come from the coordinator: .* --init-from model\.json/,
+    says: /sets the weight 'only\/kernel' itself, but weights come from the coordinator: .* --init-from model\.json/,
   },
   'weights that a layer is given': {
     build: () => tf.sequential({ layers: [dense({ weights: [tf.ones([3, 2]), tf.ones([2])] })] }),
@@ -259,7 +259,7 @@ describe('building networks', () => {
       ],
       [0, 0],
     );
-    assert.throws(() => net!.split(new Float32Array(7)), /7 elements does not fit a manifest of 8/);
+    assert.throws(() => net!.split(new Float32Array(7)), /7 elements, but the network has 8/);
   });
 
   test('supports async builders, also concurrently', async () => {
@@ -357,7 +357,7 @@ describe('building networks', () => {
         tf,
         withNetwork(() => model),
       ),
-      /parameter 'only\/kernel' from elsewhere: .* build a new model/,
+      /parameter 'only\/kernel' that belongs to another model: .* build a new model/,
     );
   });
 

@@ -138,7 +138,7 @@ async function buildNetwork(
   if (kernels.length > 0 && frozen.length > 0)
     refuse(
       where,
-      'has frozen layers, and spectral normalization, which only trains: drop one of them',
+      'has both frozen layers and spectral normalization, which needs trainable kernels: remove one of the two',
     );
   const state = stateOf(moved, kernels, frozen, where);
   const manifest: Manifest = {
@@ -317,7 +317,7 @@ function checkWeights(model: LayersModel, where: string): void {
     if (isSetByRecipe(variable) && !isConstant)
       refuse(
         where,
-        `sets the weight '${variable.originalName}' itself, and weights come from the coordinator: ${loadingAdvice}`,
+        `sets the weight '${variable.originalName}' itself, but weights come from the coordinator: ${loadingAdvice}`,
       );
   }
 }
@@ -363,7 +363,7 @@ function readLayout(variables: readonly LayerVariable[], where: string): Layout 
     if (initializer === undefined)
       refuse(
         where,
-        `has a parameter '${name}' from elsewhere: its function must build a new model each time`,
+        `has a parameter '${name}' that belongs to another model: its function must build a new model each time`,
       );
     if (variable.dtype !== 'float32')
       refuse(where, `has a parameter '${name}' of type ${variable.dtype}: parameters are float32`);
@@ -402,7 +402,7 @@ function partOf(layout: Layout | undefined, start: number, length: number): Layo
 function splitFlat(tf: Tf, manifest: Layout, flat: Float32Array): Tensor[] {
   if (flat.length !== manifest.length)
     throw new Error(
-      `a flat of ${flat.length} elements does not fit a manifest of ${manifest.length}`,
+      `the weight buffer has ${flat.length} elements, but the network has ${manifest.length}`,
     );
   return manifest.parameters.map(({ shape, offset }) =>
     tf.tensor(flat.subarray(offset, offset + elementCount(shape)), shape as number[]),
@@ -412,7 +412,9 @@ function splitFlat(tf: Tf, manifest: Layout, flat: Float32Array): Tensor[] {
 /** Calls `run` while the model's variables hold the given tensors. */
 function withTensors<T>(variables: readonly LayerVariable[], tensors: Weights, run: () => T): T {
   if (tensors.length !== variables.length)
-    throw new Error(`${tensors.length} tensors for ${variables.length} parameters and states`);
+    throw new Error(
+      `got ${tensors.length} tensors for the network's ${variables.length} parameters and buffers`,
+    );
   const own = variables.map((variable) => variable.val);
   variables.forEach((variable, index) => (variable.val = tensors[index]!));
   try {

@@ -30,5 +30,5 @@ export const inferencePass: Pass = { training: false, noise: noNoise, moment: ()
 export const plainPass: Pass = { training: true, noise: noNoise, moment: () => {} };
 
 function noNoise(): never {
-  throw new Error('a layer draws noise in a pass without any');
+  throw new Error('a layer draws random noise in a forward pass that has no source of noise');
 }

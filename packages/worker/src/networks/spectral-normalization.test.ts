@@ -228,7 +228,9 @@ describe('spectral normalization', () => {
       (error) =>
         error instanceof LockstepError &&
         error.code === 'recipe-invalid' &&
-        /network 'critic' has no kernel/.test(error.message),
+        /network 'critic' has spectral normalization, but no layer with a kernel/.test(
+          error.message,
+        ),
     );
   });
 });

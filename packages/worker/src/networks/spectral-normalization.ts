@@ -20,7 +20,8 @@ export function kernelsOf({ parameters }: Layout, where: string): Parameter[] {
   const kernels = parameters.filter(
     ({ name, shape }) => shape.length >= 2 && name.endsWith('kernel'),
   );
-  if (kernels.length === 0) refuse(where, 'has no kernel for spectral normalization to divide');
+  if (kernels.length === 0)
+    refuse(where, 'has spectral normalization, but no layer with a kernel to normalize');
   return kernels;
 }
 

@@ -111,7 +111,7 @@ function patchAddWeight(tf: Tf): void {
     const constrained = constraint ? constraintFor(constraint, shape) : {};
     const problem =
       constrained === undefined
-        ? `has a constraint on '${name}' that Lockstep does not know: use one of nonNeg, unitNorm, maxNorm, minMaxNorm, or clipConstraint from 'lockstep'`
+        ? `has a constraint on '${name}' that Lockstep does not support: use one of nonNeg, unitNorm, maxNorm, minMaxNorm, or clipConstraint from 'lockstep'`
         : known === undefined
           ? `initializes '${name}' [${shape.join(', ')}] with ${initializer.getClassName()}, which Lockstep does not implement: use one of ${knownInitializers}`
           : undefined;

@@ -26,7 +26,7 @@ export const optionTable = {
   },
   key: {
     describe:
-      'Key file, if the coordinator has --keys. Only its owner may be able to read it (-: standard input)',
+      'Key file, if the coordinator has --keys. The file must be readable only by its owner (-: standard input)',
     check: filePath,
   },
   gpu: {
@@ -40,7 +40,7 @@ export const optionTable = {
   processes: {
     default: 1,
     describe:
-      'Use this many processes, one for each GPU if there are any, as one worker (0: one for each GPU). They share what the network carries',
+      'Run this many processes, one for each GPU if there are any, that join as one worker (0: one for each GPU). They add their gradients on this host, so only one gradient crosses the network',
     check: whole(0, 64),
   },
   threads: {
@@ -51,14 +51,14 @@ export const optionTable = {
   },
   backend: {
     default: 'auto',
-    describe: `What to compute with. auto tries ${autoBackends.join(', ')}`,
+    describe: `Compute backend. auto tries ${autoBackends.join(', ')}`,
     check: choice(backendChoices),
   },
   recipe: { describe: 'Recipe file, if the recipe of the run is not built in', check: filePath },
   data: {
     defaultDescription: 'the coordinator sends the samples',
     describe:
-      "Copy of the coordinator's --data, or the same on a shared disk. The worker then reads samples there",
+      "Local copy of the coordinator's --data, or its path on a shared disk. The worker then reads samples itself instead of receiving them",
     check: filePath,
   },
   pictureSize: {
@@ -91,7 +91,7 @@ export const optionTable = {
   },
   name: {
     defaultDescription: 'HOST-PID-DIGITS or HOST-gpuI-DIGITS',
-    describe: 'Unique name in logs and metrics',
+    describe: 'Unique name of this worker in logs and metrics',
     placeholder: 'NAME',
     check: matching(/^[\w.-]{1,64}$/, "up to 64 letters, digits, '.', '_' and '-'"),
   },
@@ -103,11 +103,14 @@ export const optionTable = {
   },
   metricsHost: {
     default: '127.0.0.1',
-    describe: 'Address of the HTTP port',
+    describe: 'Address on which --metrics-port listens',
     placeholder: 'HOST',
     check: text,
   },
-  metricsToken: { describe: 'File with the token that the HTTP port asks for', check: filePath },
+  metricsToken: {
+    describe: 'File with the bearer token that --metrics-port requires',
+    check: filePath,
+  },
   persistent: {
     describe:
       'Stay for the next run at --connect when this one is over, as in a sweep. The worker ends if none begins within --reconnect-timeout',
@@ -130,7 +133,11 @@ export const optionTable = {
       'a name, an IPv4 address or an [IPv6] address, and perhaps :PORT',
     ),
   },
-  logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
+  logLevel: {
+    default: 'info',
+    describe: 'Lowest level of log messages to print',
+    check: choice(logLevels),
+  },
 } as const satisfies OptionTable;
 
 export type Options = ValuesOf<typeof optionTable>;

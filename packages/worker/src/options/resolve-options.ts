@@ -96,7 +96,7 @@ export async function resolveOptions(
   if (/:\d+$/.test(options.meshAddress ?? '') && !/^\d+$/.test(options.meshPort ?? ''))
     throw new LockstepError(
       'usage',
-      `--mesh-address ${options.meshAddress} names a port: give the one port that it leads to as --mesh-port.`,
+      `--mesh-address ${options.meshAddress} names a port: add --mesh-port with the local port that it is forwarded to.`,
     );
   return Object.freeze(options);
 }
@@ -120,7 +120,7 @@ function checkGpu(gpu: string, { backend, processes }: Options): void {
   };
   if (processes !== 1)
     refuse(
-      ` is one GPU, and --processes ${processes} takes one for each. Drop one of them; CUDA_VISIBLE_DEVICES says which GPUs are taken.`,
+      ` selects one GPU, but --processes ${processes} needs one for each process. Drop one of them; CUDA_VISIBLE_DEVICES selects the GPUs for --processes.`,
     );
   if (backend === 'auto') return;
   const { runsOn } = backendTable[backend];

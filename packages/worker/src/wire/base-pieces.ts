@@ -52,7 +52,7 @@ export function createBasePieces(send: (frames: Frames) => void, clock: Clock) {
     reject(
       new LockstepError(
         'init-invalid',
-        `The coordinator cannot send ${file.name} of the base: ${problem}.`,
+        `The coordinator cannot send ${file.name} of the base model: ${problem}.`,
       ),
     );
   };
@@ -61,7 +61,7 @@ export function createBasePieces(send: (frames: Frames) => void, clock: Clock) {
     read: (file: BaseFile, start: number): Promise<Uint8Array> =>
       new Promise((resolve, reject) => {
         const timer = clock.after(timeoutMs, () =>
-          fail(`no piece came within ${timeoutMs / 1000} s. Check the network`),
+          fail(`no data arrived within ${timeoutMs / 1000} s. Check the network`),
         );
         request = { file, start, timer, resolve, reject, damaged: 0 };
         ask();
@@ -85,7 +85,7 @@ export function createBasePieces(send: (frames: Frames) => void, clock: Clock) {
       if (request.damaged <= maximumDamaged) ask();
       else
         fail(
-          `a piece arrived damaged ${request.damaged} times in a row. Check the network, and the memory of both machines`,
+          `a chunk of the file arrived damaged ${request.damaged} times in a row. Check the network, and the memory of both machines`,
         );
     },
     close: (): void => void end(),

@@ -84,7 +84,7 @@ function* readWork(
   return {
     type: 'failed',
     code: 'compute-failed',
-    reason: 'The coordinator sent a WORK whose frames do not fit its header.',
+    reason: 'The coordinator sent a malformed WORK message, whose frames do not match its header.',
   };
 }
 

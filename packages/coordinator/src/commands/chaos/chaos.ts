@@ -28,10 +28,14 @@ import { verify } from './verify.ts';
 const interval = real(0, 24 * 3600);
 const chaosTable = {
   runDir: {
-    describe: 'Directory of a run that trains now on this machine, with --spawn',
+    describe: 'Directory of a run in progress on this machine, with --spawn',
     check: filePath,
   },
-  duration: { default: 60, describe: 'Seconds that faults go on', check: real(1, 7 * 24 * 3600) },
+  duration: {
+    default: 60,
+    describe: 'Seconds for which faults are injected',
+    check: real(1, 7 * 24 * 3600),
+  },
   killEvery: {
     default: 20,
     describe: 'Seconds between kills (kill -9) of a worker, on average (0: none)',
@@ -39,7 +43,8 @@ const chaosTable = {
   },
   stopEvery: {
     default: 20,
-    describe: 'Seconds between stops of a worker, on average (0: none). Each lasts up to 10 s',
+    describe:
+      'Seconds between freezes (SIGSTOP) of a worker, on average (0: none). Each lasts up to 10 s',
     check: interval,
   },
   delayEvery: {
@@ -62,7 +67,7 @@ const usage = {
   synopsis: 'RUN [OPTIONS]',
   positional: 'runDir',
   purpose:
-    'Kills, stops and delays the local workers of a run that trains now, and reports whether it trained on.',
+    'Kills, stops and delays the local workers of a run in progress, and reports whether training continued.',
   examples: [
     [
       'coordinator chaos --run-dir runs/mine --duration 300 --verify',
@@ -116,11 +121,11 @@ async function findRun(runDir: string | undefined): Promise<{ path: string; run:
   await run.refresh();
   if ((await run.coordinator()) === undefined)
     refuse(
-      `No process on this machine trains the run in ${path}: start it first, in another terminal.`,
+      `No process on this machine trains the run in ${path}: start the run first, in another terminal.`,
     );
   if ((await run.workers()).length === 0)
     refuse(
-      `The run in ${path} has no worker that its coordinator would start again: start the run with --spawn.`,
+      `The run in ${path} has no local workers that its coordinator would restart: start the run with --spawn.`,
     );
   return { path, run };
 }

@@ -32,7 +32,7 @@ const usage = {
   synopsis: '[RUN] [OPTIONS]',
   positional: 'runDir',
   purpose:
-    "Has a live run write a checkpoint after its present step, and prints the path. Training goes on. This needs permission to write the run's directory.",
+    "Asks a run in progress to write a checkpoint after its current step, and prints the path. Training goes on. This needs permission to write the run's directory.",
   examples: [['coordinator checkpoint', 'ask the newest run in runs/']],
 } as const;
 
@@ -50,7 +50,7 @@ export async function checkpoint(argv: readonly string[]): Promise<number> {
   const file = join(path, eventsName);
   const events = createTail(file, (await onDisk(file, () => stat(file))).size);
   await requestCheckpoint(path).catch((error: Error) => {
-    const sentence = `A checkpoint can be requested only by who may write to ${path}: ${(error.cause as Error).message}. Ask as the user who runs the coordinator.`;
+    const sentence = `Requesting a checkpoint needs write permission for ${path}: ${(error.cause as Error).message}. Ask as the user who runs the coordinator.`;
     throw new LockstepError('disk', sentence, { cause: error });
   });
   try {

@@ -38,7 +38,7 @@ const planTable = {
   },
   samples: {
     default: defaultShardSamples,
-    describe: 'Samples in that share',
+    describe: 'Samples that one GPU computes in --step-ms',
     check: whole(1, 2 ** 20),
   },
   link: {
@@ -52,11 +52,15 @@ const planTable = {
     describe: 'Updates of networks in a step: two for a plain GAN',
     check: whole(1, 1000),
   },
-  wire: { default: 'float32', describe: "The coordinator's --wire", check: choice(wireFormats) },
+  wire: {
+    default: 'float32',
+    describe: "Format in which tensors are sent, as in the coordinator's --wire",
+    check: choice(wireFormats),
+  },
   threads: {
     defaultDescription:
       'those of a host with four cores for each GPU; with --constants, the most in the file',
-    describe: "The coordinator's --threads",
+    describe: 'Threads of the coordinator, as in its --threads',
     check: whole(1, 1024),
   },
   constants: {

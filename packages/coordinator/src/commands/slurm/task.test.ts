@@ -32,7 +32,7 @@ describe('Slurm task', () => {
     for (const name of Object.keys(variables).filter((each) => each !== 'SLURM_JOB_NODELIST'))
       assert.throws(
         () => taskOf({ ...variables, [name]: undefined }, undefined),
-        isUsage(new RegExp(`no ${name}: start it`)),
+        isUsage(new RegExp(`variable ${name}: start it`)),
       );
   });
 
@@ -106,7 +106,7 @@ describe('arguments of a Slurm worker', () => {
     for (const bind of ['tcp://0.0.0.0:0', 'tcp://0.0.0.0:*', 'ipc:///tmp/x'])
       assert.throws(
         () => workerArguments(task, { ...options, bind }, place),
-        isUsage(/workers learn it from nobody else/),
+        isUsage(/workers take the port from this flag/),
       );
   });
 

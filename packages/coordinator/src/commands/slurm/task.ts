@@ -26,7 +26,7 @@ export function taskOf(environment: NodeJS.ProcessEnv, role: Role | undefined) {
     if (value === undefined)
       throw new LockstepError(
         'usage',
-        `coordinator slurm has no ${name}: start it as a task of Slurm, with srun (docs/guides/clusters.md).`,
+        `coordinator slurm needs the environment variable ${name}: start it as a Slurm task, with srun (docs/guides/clusters.md).`,
       );
     return value;
   };
@@ -64,7 +64,7 @@ export function gpusOf<T>(
   if (visible.length < localTasks)
     throw new LockstepError(
       'gpu-unavailable',
-      `${localTasks} tasks on this node see ${visible.length} GPUs: start one task a node, which uses all of them (--ntasks-per-node=1).`,
+      `${localTasks} tasks on this node see ${visible.length} GPUs: start one task per node, which uses all of the node's GPUs (--ntasks-per-node=1).`,
     );
   const startOf = (index: number): number => Math.floor((index * visible.length) / localTasks);
   return visible.slice(startOf(localIndex), startOf(localIndex + 1));
@@ -104,7 +104,7 @@ export function workerArguments(
   if (!/^tcp:\/\/.*:[1-9]\d*$/.test(bind))
     throw new LockstepError(
       'usage',
-      `--bind ${bind}: with Slurm it must be tcp://HOST:PORT, since workers learn it from nobody else.`,
+      `--bind ${bind}: with Slurm the address must be tcp://HOST:PORT with a fixed port, since workers take the port from this flag.`,
     );
   const address = host.includes(':') ? `[${host}]` : host;
   const isBuiltIn = recipe === undefined || recipeNames.includes(recipe.toLowerCase());

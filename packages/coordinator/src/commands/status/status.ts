@@ -14,7 +14,7 @@ const usage = {
   synopsis: '[RUN] [OPTIONS]',
   positional: 'runDir',
   purpose:
-    'Says where a run stands, live or ended, which checkpoints it has, and how much disk it will need.',
+    'Shows the progress of a run, live or ended, which checkpoints it has, and how much disk it will need.',
   examples: [
     ['coordinator status', 'the newest run in runs/'],
     ['coordinator status runs/mine --json', 'one run, for a script'],

@@ -37,21 +37,25 @@ export const samplingTable = {
   ...trainedRunTable,
   seed: {
     default: 0,
-    describe: "Each seed gives other samples. 0 gives those of the run's grids",
+    describe: "Random seed. 0 gives the samples of the run's previews",
     check: whole(0, 2 ** 32 - 1),
   },
   backend: {
     default: 'auto',
     defaultDescription: 'that of the run',
-    describe: 'What to compute with',
+    describe: 'Compute backend',
     check: choice(backendChoices),
   },
   to: {
     defaultDescription: 'a new one in the run directory',
-    describe: 'Directory for the files',
+    describe: 'Output directory',
     check: filePath,
   },
-  logLevel: { default: 'info', describe: 'Least important lines to log', check: choice(logLevels) },
+  logLevel: {
+    default: 'info',
+    describe: 'Lowest level of log messages to print',
+    check: choice(logLevels),
+  },
 } as const satisfies OptionTable;
 
 interface CommandFlags<Table extends OptionTable> {

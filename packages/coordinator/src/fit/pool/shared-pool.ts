@@ -148,7 +148,7 @@ export class SharedPool {
     const names = Object.keys({ ...this.options, ...other }) as (keyof FitOptions)[];
     const name = names.find((each) => !callOptions.has(each) && this.options[each] !== other[each]);
     warnOnce(
-      `Workers start again and again, since calls differ in lockstep.${name}. Give all calls the same value, and their models share the workers.`,
+      `Workers are restarted repeatedly, since calls differ in lockstep.${name}. Give all calls the same value, and their models share the workers.`,
     );
   }
 }

@@ -122,7 +122,7 @@ export async function inheritOptions(
   let earlier = run.options;
   if (earlier.epsilon !== undefined && options.epsilon === undefined)
     log.warn(
-      `The run ${source.text} was private, and this one is not: nothing protects its data. --epsilon gives it a budget of its own.`,
+      `The run ${source.text} was private, and this one is not: nothing protects its data. Add --epsilon to give this run a privacy budget of its own.`,
     );
   const lacksData = options.data === undefined && earlier.data !== undefined && !isRepeat;
   const obstacle = lacksData ? await whyMnist(options, earlier) : undefined;

@@ -58,7 +58,7 @@ export function inheritData(earlier: RecipeArguments, now: RecipeArguments): Inh
     if (was === undefined || (spec.dtype === 'int32' && spec.shape.length > 0)) continue;
     if (was.dtype !== spec.dtype || was.shape.join() !== spec.shape.join()) {
       warnings.push(
-        `${field} has another type or shape than in the earlier run: what was learned of it does not apply.`,
+        `${field} has another type or shape than in the earlier run: the weights learned for this field do not apply.`,
       );
     } else if (spec.dtype === 'float32') {
       if (was.mean === undefined && spec.mean === undefined) continue;
@@ -163,7 +163,7 @@ function changedColumns(
     ...(added.length > 0 ? [`New columns, which are yet to be learned: ${listed(added)}.`] : []),
     ...(absent.length > 0
       ? [
-          `Columns of the earlier run that are not read now: ${listed(absent)}. What it learned of them is lost.`,
+          `Columns of the earlier run that are not read now: ${listed(absent)}. The weights learned for them are lost.`,
         ]
       : []),
     ...(was !== undefined && is !== undefined && was !== is

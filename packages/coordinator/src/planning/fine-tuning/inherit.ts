@@ -35,7 +35,7 @@ export function inherit(
     ...(Object.keys(settings).length > 0 ? [`--set ${assigned(settings)}`] : []),
     ...taken,
   ];
-  const others = `The weights were trained with other settings than the recipe's, ${assigned(given.settings, [...differing])}. To go on as they were: --set ${assigned(earlier.settings, [...differing])}.`;
+  const others = `The weights were trained with other settings than the recipe's, ${assigned(given.settings, [...differing])}. To keep the earlier settings: --set ${assigned(earlier.settings, [...differing])}.`;
   const changes = [...warnings, ...(differing.length > 0 ? [others] : [])];
   const reordered = Object.keys(classOrder);
   const decisions: Decision[] = [

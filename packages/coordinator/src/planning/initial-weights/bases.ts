@@ -77,7 +77,7 @@ export function baseNamedBy(
   const advice = `say which one it is, as in --init-from ${names[0]}=${nameOrPath}`;
   throw new LockstepError(
     'usage',
-    `The recipe '${sources.recipe.name}' has the bases ${names.join(', ')}: ${advice}.`,
+    `The recipe '${sources.recipe.name}' has the base models ${names.join(', ')}: ${advice}.`,
   );
 }
 
@@ -138,10 +138,10 @@ export async function findBases(
   const count = Object.values(bases).reduce((sum, { files }) => sum + files.length, 0);
   if (count <= maximumBaseFiles) return bases;
   const advice =
-    "Save them in larger ones, with save_pretrained(max_shard_size='5GB') of transformers.";
+    "Save them in fewer, larger files, with save_pretrained(max_shard_size='5GB') of transformers.";
   throw new LockstepError(
     'init-invalid',
-    `The bases have ${count} files, and at most ${maximumBaseFiles} are possible. ${advice}`,
+    `The base models have ${count} files, and the limit is ${maximumBaseFiles}. ${advice}`,
   );
 }
 
@@ -187,7 +187,7 @@ async function findAgain(
     const advice = `Restore it, or tell the run where it is now: ${commandFor('coordinator')} --resume --run-dir RUN --init-from ${name}=PLACE`;
     throw new LockstepError(
       'resume-invalid',
-      `The base '${name}' of the run (SHA-256 ${base.sha256.slice(0, 12)}) ${problem}. ${advice}.`,
+      `The base model '${name}' of the run (SHA-256 ${base.sha256.slice(0, 12)}) ${problem}. ${advice}.`,
     );
   };
   const at = async (where: string): Promise<RunBase> => {

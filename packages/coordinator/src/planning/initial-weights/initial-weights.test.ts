@@ -99,7 +99,7 @@ describe('initial weights from a source', () => {
       {
         code: 'init-invalid',
         message:
-          /^--init-from old: network 'base', weight 'b' has the shape \[2\] there and \[3\] in the recipe\. Give its layer another name/,
+          /^--init-from old: network 'base', weight 'b' has the shape \[2\] in the loaded weights, but \[3\] in the recipe\. Give its layer another name/,
       },
     );
   });

@@ -66,7 +66,7 @@ export function takeWeights(
       const found = matches.get(parameter.name);
       if (found === undefined || fits(found, parameter, axes)) continue;
       refuse(
-        `network '${network}', weight '${parameter.name}' has the shape [${found.shape.join(', ')}] there and [${parameter.shape.join(', ')}] in the recipe. Give its layer another name in the recipe, so that it starts anew, or make the shapes equal.`,
+        `network '${network}', weight '${parameter.name}' has the shape [${found.shape.join(', ')}] in the loaded weights, but [${parameter.shape.join(', ')}] in the recipe. Give its layer another name in the recipe, so that it is newly initialized, or make the shapes equal.`,
       );
     }
   }
@@ -74,7 +74,7 @@ export function takeWeights(
     const there = namesOf([...networks]);
     const here = namesOf(pairs.map(({ network, wanted }) => [network, wanted]));
     refuse(
-      `none of its weights (${there}) has the name of one in the recipe (${here}). Name the networks and layers of the recipe as they are named there.`,
+      `none of its weights (${there}) has the name of one in the recipe (${here}). Name the networks and layers of the recipe as in the loaded weights.`,
     );
   }
   const parts = pairs.map(({ network, ...pair }) => `${network} ${described(pair)}`);
@@ -234,7 +234,7 @@ function differenceOf(
     const there = architecture?.[name as keyof Architecture];
     const here = settingsOf(topology, name).filter((value) => value !== 'linear');
     if (there === undefined || here.length === 0 || here.includes(there)) continue;
-    return `the ${what} is ${there} there and ${here[0]} in network '${network}' of the recipe, so the same weights would compute something else. Give the recipe ${there}.`;
+    return `the ${what} is ${there} in the loaded model, but ${here[0]} in network '${network}' of the recipe, so the same weights would compute something else. Give the recipe ${there}.`;
   }
   return undefined;
 }

@@ -81,7 +81,8 @@ describe('published models as initial weights', () => {
     writeFileSync(join(parts, 'model.safetensors.index.json'), '{}');
     await assert.rejects(readInitFrom(parts, ['net'], silent), {
       code: 'init-invalid',
-      message: /index\.json cannot be used: it is no index of safetensors files: weight_map: /,
+      message:
+        /index\.json cannot be used: it is not a valid index of safetensors files: weight_map: /,
     });
   });
 
@@ -90,7 +91,7 @@ describe('published models as initial weights', () => {
     writeSafetensors(join(folder, 'model.safetensors'), { 'wpe.weight': float32([3, 1], 1, 2, 3) });
     const initial = await readInitFrom(folder, ['net'], silent);
     assert.throws(() => takeWeights(initial, { net: manifestWith(4) }), {
-      message: /has the shape \[3, 1\] there and \[4, 1\] in the recipe/,
+      message: /has the shape \[3, 1\] in the loaded weights, but \[4, 1\] in the recipe/,
     });
     const { sentence, isWhole, fill, release } = takeWeights(initial, { net: manifestWith(2) });
     const weights = new Float32Array(2);
@@ -129,17 +130,17 @@ describe('published models as initial weights', () => {
     const refused: [object, RegExp][] = [
       [
         { n_head: 12 },
-        /number of attention heads is 12 there and 2 in network 'net' of the recipe, .*Give the recipe 12\.$/,
+        /number of attention heads is 12 in the loaded model, but 2 in network 'net' of the recipe, .*Give the recipe 12\.$/,
       ],
-      [{ model_type: 'gpt2' }, /number of attention heads is 12 there/],
+      [{ model_type: 'gpt2' }, /number of attention heads is 12 in the loaded model/],
       [
         { activation_function: 'gelu' },
-        /the activation function is gelu there and gelu_new in .*Give the recipe gelu\.$/,
+        /the activation function is gelu in the loaded model, but gelu_new in .*Give the recipe gelu\.$/,
       ],
       [{ activation_function: 'silu' }, /is swish there/],
       [
         { layer_norm_epsilon: 1e-12 },
-        /the epsilon of layer normalization is 1e-12 there and 0\.00001 in/,
+        /the epsilon of layer normalization is 1e-12 in the loaded model, but 0\.00001 in/,
       ],
     ];
     for (const [config, message] of refused)

@@ -140,17 +140,17 @@ describe('invalid sources of initial weights', () => {
     [
       'numbers of another kind',
       one([{ ...float, dtype: 'complex64' }]),
-      /it is no TF\.js layers model: weightsManifest\.0\.weights\.0\.dtype/,
+      /it is not a valid TF\.js layers model: weightsManifest\.0\.weights\.0\.dtype/,
     ],
     [
       'quantized weights without their scale',
       one([{ ...float, shape: [8], quantization: { dtype: 'uint8' } }]),
-      /TF\.js does not decode weight 'a\/kernel': .*min and scale/,
+      /TF\.js cannot decode weight 'a\/kernel': .*min and scale/,
     ],
     [
       'a file too many',
       one([{ ...float, shape: [1] }]),
-      /have 8 bytes, and its weights 4: save it again/,
+      /have 8 bytes, but its weights take 4: save the model again/,
     ],
     [
       'a file that is missing',
@@ -189,11 +189,11 @@ describe('invalid sources of initial weights', () => {
     rmSync(path);
     await assert.rejects(readWeights(`net=${join(path, '..')}`, ['net']), {
       message:
-        /cannot be used: it is no run directory, and has neither model\.json nor model\.safetensors\./,
+        /cannot be used: it is not a run directory, and has neither model\.json nor model\.safetensors\./,
     });
     writeFileSync(join(path, '../pytorch_model.bin'), '');
     await assert.rejects(readWeights(`net=${join(path, '..')}`, ['net']), {
-      message: /it is a file of PyTorch: save .* save_pretrained/,
+      message: /it is a PyTorch file: save .* save_pretrained/,
     });
   });
 });

@@ -52,12 +52,12 @@ export async function readWeights(
   if (kind === 'run' && name !== undefined)
     invalid(
       path,
-      `it is a run, whose networks have names: drop '${name}=', or name the model.json of a network in its model/ directory`,
+      `it is a run directory, whose networks are matched by name: drop '${name}=', or name the model.json of a network in its model/ directory`,
     );
   if (withOptimizer && kind !== 'run')
     invalid(
       path,
-      '--init-optimizer takes what the optimizers of a run remember, and this is no run directory: drop it, or name one',
+      '--init-optimizer loads the optimizer state of a run, but this is not a run directory: drop the flag, or name a run directory',
     );
   const found =
     kind === 'run'
@@ -98,7 +98,8 @@ async function readRun(
   if (latest === undefined)
     return invalid(
       path,
-      skipped[0]?.replace(/\.$/, '') ?? 'it has no checkpoint yet: let it train until it has one',
+      skipped[0]?.replace(/\.$/, '') ??
+        'the run has no checkpoint yet: wait for its first checkpoint',
     );
   const { networks, cursor } = latest.checkpoint;
   if (chosen === path)
@@ -149,7 +150,7 @@ async function readModel(
   if ((await ggufAt(nameOrPath)) !== undefined)
     invalid(
       nameOrPath,
-      'a GGUF file is a frozen base, and this recipe has none. Give --recipe llama',
+      'a GGUF file can only be a frozen base model, and this recipe has none. Give --recipe llama',
     );
   const named = source.name;
   const adapter = source.kind === 'adapter' ? source.adapter : undefined;
@@ -183,7 +184,10 @@ async function readModel(
 async function modelIn(folder: string): Promise<string> {
   const names = [weightsFile, indexFile, 'model.json', 'pytorch_model.bin'];
   for (const name of names) if (await exists(join(folder, name))) return join(folder, name);
-  return invalid(folder, `it is no run directory, and has neither model.json nor ${weightsFile}`);
+  return invalid(
+    folder,
+    `it is not a run directory, and has neither model.json nor ${weightsFile}`,
+  );
 }
 
 function hashOf({ networks, optimizers = new Map() }: UnhashedWeights): string {

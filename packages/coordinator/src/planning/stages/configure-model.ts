@@ -86,7 +86,7 @@ function checkFlagsApply(
   if (target !== undefined && !needs.target)
     throw new LockstepError(
       'usage',
-      `--target is for recipes that predict a column, and '${recipe.name}' does not. Drop it, or give --recipe ${defaultRecipes.table}.`,
+      `--target applies only to recipes that predict a column, and '${recipe.name}' does not. Drop --target, or give --recipe ${defaultRecipes.table}.`,
     );
 }
 

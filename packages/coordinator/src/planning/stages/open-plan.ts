@@ -76,7 +76,7 @@ function derivePrivacyKey(
   if (stored !== undefined && stored.check !== check)
     throw new LockstepError(
       'resume-invalid',
-      'The privacy secret, or an option in config.json, is not the one that the run began with. Repeating its steps in another way would spend the budget again. Restore both; --privacy-secret FILE says where the secret is.',
+      'The privacy secret, or an option in config.json, is not the one that the run began with. Repeating its steps in another way would spend the privacy budget again. Restore both; --privacy-secret FILE says where the secret is.',
     );
   return {
     facts: { salt, check },

@@ -64,7 +64,7 @@ async function chooseNoise(
   const noiseMultiplier =
     noiseMultiplierFor({ ...budget, batchSize, rounds: privateRounds(phases, totalSteps) }) ??
     refuse(
-      `No noise is enough for --epsilon ${epsilon} in ${totalSteps} steps. Raise --epsilon, or lower --steps or --epochs.`,
+      `No noise multiplier reaches --epsilon ${epsilon} in ${totalSteps} steps. Raise --epsilon, or lower --steps or --epochs.`,
     );
   return { ...budget, maxGradNorm, noiseMultiplier };
 }
@@ -76,14 +76,14 @@ function checkRecipe({ recipe, phases, totalSteps }: PlannedTraining): void {
   const sharing = phases.find(({ sameBatch }) => sameBatch === true);
   if (sharing !== undefined)
     cannot(
-      `the phase '${sharing.name}' reads a batch again, and epsilon holds only if each batch is sampled anew. Take sameBatch out`,
+      `the phase '${sharing.name}' reads a batch again, and epsilon holds only if each batch is sampled anew. Remove sameBatch`,
     );
   const reduced = Object.entries(recipe.optimizers).find(
     ([, { reduceOnPlateau }]) => reduceOnPlateau !== undefined,
   );
   if (reduced !== undefined)
     cannot(
-      `the learning rate of '${reduced[0]}' follows evaluations, which have no noise. Take reduceOnPlateau out`,
+      `the learning rate of '${reduced[0]}' follows evaluations, which have no noise. Remove reduceOnPlateau`,
     );
 }
 
@@ -147,7 +147,7 @@ function readStoredPrivacy(
   if (privacy?.epsilon !== epsilon)
     throw new LockstepError(
       'resume-invalid',
-      "The run's config.json has another epsilon than the run began with. Restore the file.",
+      "The run's config.json has an epsilon that differs from the one that the run began with. Restore the file.",
     );
   if (privacy === undefined) return undefined;
   const spent = createAccountant({

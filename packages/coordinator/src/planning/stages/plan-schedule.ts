@@ -181,7 +181,7 @@ function countQualityImages(flags: Flags, recipe: Recipe, samples: number, suits
   if (!isAsked) return 0;
   throw new LockstepError(
     'usage',
-    `The scores fid and coverage need ${fewestQualityImages} images, and ${count === samples ? 'the data has' : '--quality-images is'} ${count}. Give more, or leave out the flags for evaluations.`,
+    `The scores fid and coverage need ${fewestQualityImages} images, and ${count === samples ? 'the data has' : '--quality-images is'} ${count}. Use more images, or leave out the flags for evaluations.`,
   );
 }
 

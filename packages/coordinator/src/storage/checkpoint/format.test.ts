@@ -161,7 +161,7 @@ describe('checkpoint format', () => {
     }
     assert.throws(
       () => filesOf(withOptimizer({ slots: { m: new Float32Array(3) } })),
-      /generator's adam-m has 3 elements, its manifest 257/,
+      /generator's adam-m has 3 elements, expected 257/,
     );
     assert.throws(
       () => filesOf({ ...example, roundsIntoStep: 1 }),

@@ -39,7 +39,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): EncodedCheckpoint {
   // A step begins with a later phase if the first ones do not run in it.
   if (roundsIntoStep === 0 ? repetition > 0 : phase === 0 && repetition === 0)
     throw new Error(
-      `a checkpoint cannot be written: ${roundsIntoStep} rounds into the step, but phase ${phase}, repetition ${repetition}`,
+      `a checkpoint cannot be written: its position is inconsistent, with ${roundsIntoStep} rounds into the step, but phase ${phase}, repetition ${repetition}`,
     );
   const flats = new Map<string, Uint8Array>();
   const header: Omit<Header, 'files'> = {
@@ -88,7 +88,7 @@ export function decodeCheckpoint(
     if (bytes?.byteLength !== length * 4)
       throw invalid(
         join(directory, headerFileName),
-        `lists ${name} with another length than its network's`,
+        `lists ${name} with a length that differs from its network's`,
       );
     return flatFromLittleEndian(bytes);
   };
@@ -132,7 +132,7 @@ function describeNetwork(
   ): string => {
     if (flat.length !== length)
       throw new Error(
-        `a checkpoint cannot be written: ${name}'s ${label} has ${flat.length} elements, its manifest ${length}`,
+        `a checkpoint cannot be written: ${name}'s ${label} has ${flat.length} elements, expected ${length}`,
       );
     const file = fileNameFor(
       [`${name}.${label}`, `network-${index}.${label}`, `flat-${flats.size}`],

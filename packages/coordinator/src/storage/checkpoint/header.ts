@@ -158,7 +158,7 @@ function versionSentence(raw: Readonly<Record<string, unknown>>): string {
     typeof lockstepVersion === 'string'
       ? `, written by Lockstep ${lockstepVersion.slice(0, 40)}`
       : '';
-  return `has format version ${found}${writer}; this Lockstep reads versions 1 and ${formatVersion}: resume with the one that wrote it`;
+  return `has format version ${found}${writer}; this Lockstep reads versions 1 and ${formatVersion}: resume with the version of Lockstep that wrote it`;
 }
 
 export interface CheckpointNetwork extends SavedNetwork {

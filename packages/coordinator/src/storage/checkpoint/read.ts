@@ -118,7 +118,7 @@ export async function readHeader(path: string): Promise<Header> {
   const file = join(path, headerFileName);
   const size = await sizeOf(file);
   if (size > maximumHeaderBytes)
-    throw invalid(file, `has ${size} bytes, more than any ${headerFileName} can have`);
+    throw invalid(file, `has ${size} bytes, which is over the limit for a ${headerFileName}`);
   return decodeHeader(await readWhole(file, size), file);
 }
 
@@ -131,7 +131,8 @@ function checkName(
   { cursor, roundsIntoStep }: Pick<Checkpoint, 'cursor' | 'roundsIntoStep'>,
 ): void {
   const name = checkpointName({ step: cursor.step, roundsIntoStep });
-  if (basename(path) !== name) throw invalid(path, `holds ${name}: rename it to that`);
+  if (basename(path) !== name)
+    throw invalid(path, `holds the checkpoint ${name}: rename the directory to ${name}`);
 }
 
 async function readWhole(path: string, size: number): Promise<Uint8Array> {
@@ -144,7 +145,7 @@ async function readWhole(path: string, size: number): Promise<Uint8Array> {
  */
 async function sizeOf(path: string): Promise<number> {
   const found = await reading(path, () => stat(path));
-  if (!found.isFile()) throw invalid(path, 'is not a plain file');
+  if (!found.isFile()) throw invalid(path, 'is not a regular file');
   return found.size;
 }
 

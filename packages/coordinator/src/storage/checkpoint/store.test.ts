@@ -302,7 +302,7 @@ describe('a damaged checkpoint', () => {
           await unlink(join(path, 'generator.weights.bin'));
           execFileSync('mkfifo', [join(path, 'generator.weights.bin')]);
         },
-        /generator\.weights\.bin is not a plain file/,
+        /generator\.weights\.bin is not a regular file/,
       ),
   );
   test('is skipped if it has another format version', (t) =>
@@ -324,7 +324,7 @@ describe('a damaged checkpoint', () => {
         await rm(path, { recursive: true });
         await cp(join(path, '..', 'step-000001'), path, { recursive: true });
       },
-      /holds step-000001/,
+      /holds the checkpoint step-000001/,
     ));
 });
 

@@ -76,7 +76,9 @@ export async function openCheckpointStore(
   freeBytes: (path: string) => Promise<number> = freeBytesAt,
 ): Promise<CheckpointStore> {
   if (!Number.isInteger(keep) || keep < 1)
-    throw new Error(`keep is ${keep}; it must be an integer of at least 1`);
+    throw new Error(
+      `The number of checkpoints to keep is ${keep}; it must be an integer of at least 1`,
+    );
   await makeDirectory(directory);
   await sweepTemporaries(directory);
   const pruner = createPruner(directory, { keep, olderBytes, freeBytes });

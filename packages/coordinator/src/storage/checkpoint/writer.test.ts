@@ -78,7 +78,7 @@ describe('checkpoint writer', () => {
     assert.ok(
       reason instanceof LockstepError &&
         reason.code === 'disk' &&
-        /did not take the checkpoint in time/.test(reason.message),
+        /Writing the checkpoint timed out/.test(reason.message),
     );
   });
 });

@@ -84,7 +84,7 @@ export function createCheckpointWriter({
     /** Discards the checkpoint that is being written: training is about to change the model. */
     giveUp(): void {
       const sentence =
-        'The disk did not take the checkpoint in time, and training went on. Check the disk, or choose another --run-dir.';
+        'Writing the checkpoint timed out, and training went on. Check the disk, or choose another --run-dir.';
       reading.abort(new LockstepError('disk', sentence));
     },
     /**

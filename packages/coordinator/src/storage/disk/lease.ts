@@ -148,7 +148,7 @@ function renewRegularly(
     } catch (error) {
       if (!isFailing)
         warn(
-          `${path} cannot be renewed (${(error as Error).message}): it is tried again, and training continues.`,
+          `The lock file ${path} cannot be renewed (${(error as Error).message}): the renewal is tried again, and training continues.`,
         );
       isFailing = true;
     }
@@ -258,7 +258,7 @@ function inUse(path: string, holder: LeaseFile | undefined): LockstepError {
 }
 
 function takenOver(path: string, holder: LeaseFile): LockstepError {
-  const cause = `was not renewed for ${expiresAfterMs / 1000} s (this process, or its disk, stood still)`;
+  const cause = `was not renewed for ${expiresAfterMs / 1000} s (this process, or its disk, was stalled)`;
   const result = `now belongs to ${nameOf(holder)}: this coordinator ends, and the run goes on there`;
   return new LockstepError(
     'address-in-use',

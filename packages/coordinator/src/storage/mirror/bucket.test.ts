@@ -141,7 +141,7 @@ describe('object store client', () => {
     t.after(run.kill);
     await assert.rejects(run.mirror.finish(true), {
       code: 'disk',
-      message: /sent nothing .* The run is whole in /,
+      message: /sent nothing .* The run is complete in /,
     });
   });
 

@@ -18,7 +18,7 @@ export function trackContents(bucket: Bucket, listed: readonly StoredObject[]) {
   );
   let isClosed = false;
   const checkOpen = (): void => {
-    if (isClosed) throw new LockstepError('disk', `The upload to ${bucket.url} was given up.`);
+    if (isClosed) throw new LockstepError('disk', `The upload to ${bucket.url} was cancelled.`);
   };
   return {
     /** The names of all objects that the bucket may have. */

@@ -124,7 +124,7 @@ describe('mirror', () => {
     bucket.network = () => Promise.reject(new Error('No.'));
     await run.train(10).then(run.mirror.settled);
     assert.deepEqual(run.warnings, [
-      'The copy of this run is not up to date: No. Training goes on; the next checkpoint tries again.',
+      'The --mirror-to copy of this run is not up to date: No. Training goes on; the next checkpoint tries again.',
     ]);
     bucket.network = network;
     await run.train(10).then(run.mirror.finishAfterFailure).then(run.kill);

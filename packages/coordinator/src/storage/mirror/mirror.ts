@@ -91,7 +91,7 @@ export function createMirror(
     if (isFinishing || warnedOf === uploads.newest()) return;
     warnedOf = uploads.newest();
     log.warn(
-      `The copy of this run is not up to date: ${error.message} Training goes on; the next checkpoint tries again.`,
+      `The --mirror-to copy of this run is not up to date: ${error.message} Training goes on; the next checkpoint tries again.`,
     );
   };
   const [lines, rest] = [createLane(uploads.copyLines, warn), createLane(uploads.copyRest, warn)];
@@ -118,7 +118,7 @@ export function createMirror(
       contents.close,
     );
     if (failure === undefined) return log.info(`The run is in ${bucket.url} as well.`);
-    const advice = `The run is whole in ${path}; --resume with this --run-dir completes its copy.`;
+    const advice = `The run is complete in ${path}; --resume with this --run-dir completes its copy.`;
     throw new LockstepError('disk', `${failure.message} ${advice}`, { cause: failure });
   }
   const write: CheckpointStore['write'] = async (next, taking) => {
@@ -175,7 +175,9 @@ async function tryWithin(
     timer = clock.after(limitMs, () => {
       isOverdue = true;
       resolve(
-        new Error(`${bucket.url} did not take the run within ${Math.round(limitMs / 1000)} s.`),
+        new Error(
+          `The upload of the run to ${bucket.url} did not finish within ${Math.round(limitMs / 1000)} s.`,
+        ),
       );
     });
   });

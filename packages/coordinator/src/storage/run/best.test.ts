@@ -82,7 +82,7 @@ describe('best model tracking', () => {
     const { refusal } = best.take(line(2, { loss: 1 }, 'train'));
     assert.match(
       refusal!.reason,
-      /--keep-best accuracy:max: no evaluation has it\. There are test\/accuracy, train\/accuracy, train\/loss\./,
+      /--keep-best accuracy:max: no evaluation reports this metric\. The metrics are test\/accuracy, train\/accuracy, train\/loss\./,
     );
     // It is only warned of in a run that has gone on without, and at the end.
     const others = [
@@ -91,7 +91,7 @@ describe('best model tracking', () => {
     ];
     for (const other of others) {
       assert.deepEqual(other.take(line(2, { loss: 1 }, 'train')), {});
-      assert.match(logged.pop()!, /no evaluation has it/);
+      assert.match(logged.pop()!, /no evaluation reports this metric/);
     }
   });
 

@@ -76,7 +76,7 @@ export function createBest(
       // Step 0 has no evaluation but `quality`.
       const isLastOfStep = line.evaluation === lastEvaluation && line.step > 0;
       if (isLastOfStep && line.step !== lastStep) {
-        const sentence = `--keep-best ${metric}: no evaluation has it. There are ${[...metrics].join(', ')}.`;
+        const sentence = `--keep-best ${metric}: no evaluation reports this metric. The metrics are ${[...metrics].join(', ')}.`;
         // Only a run that was never evaluated before is refused: others went on without the metric.
         if (history.every(({ step }) => step === 0) && line.step < totalSteps)
           return {

@@ -58,7 +58,8 @@ export async function readHistory(
   const name = names.find((each) => parseCheckpointName(each)!.step === steps);
   if (name !== undefined)
     await writeFileAtomically(join(checkpoints, name, historyFileName), history.encode()).catch(
-      (error: Error) => options.info?.(`The next command reads it again: ${error.message}`),
+      (error: Error) =>
+        options.info?.(`The next command reads the run's history again: ${error.message}`),
     );
   return history;
 }

@@ -139,7 +139,7 @@ describe('an exported network', () => {
     );
     await assert.rejects(
       exportNetwork(directory, manifest, trained.weights),
-      /the manifest 6, the weights 0/,
+      /its manifest 6, and its weights 0/,
     );
   });
 
@@ -171,7 +171,7 @@ describe('an exported network', () => {
     const directory = join(scratchDirectory(t), 'generator');
     await assert.rejects(
       exportNetwork(directory, manifest, weights.subarray(1)),
-      /the manifest 136, the weights 135/,
+      /its manifest 136, and its weights 135/,
     );
     const [first, ...others] = manifest.parameters;
     await assert.rejects(

@@ -127,12 +127,12 @@ function checkLayout(manifest: Layout, weights: Float32Array): void {
   let offset = 0;
   for (const { name, shape, offset: found } of manifest.parameters) {
     if (found !== offset)
-      throw new Error(`${name} is at offset ${found} of its flat, expected ${offset}`);
+      throw new Error(`${name} is at offset ${found} of the weight buffer, expected ${offset}`);
     offset += elementCount(shape);
   }
   if (offset !== manifest.length || offset !== weights.length) {
     throw new Error(
-      `parameters have ${offset} elements, the manifest ${manifest.length}, the weights ${weights.length}`,
+      `the sizes of the exported network disagree: its parameters have ${offset} elements, its manifest ${manifest.length}, and its weights ${weights.length}`,
     );
   }
 }

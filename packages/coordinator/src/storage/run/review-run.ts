@@ -35,7 +35,7 @@ export async function nameBestCheckpoint(
     `Step ${other.step} is ${describeChoice(other)}: ${flagsFor(other.step, join(checkpoints, stepName(other.step)))} takes that one.`;
   if (collapse !== undefined)
     log.warn(
-      `${taking} It has collapsed: ${collapse.facts}. ${best?.isSound ? offer(best) : 'No checkpoint is from before.'}`,
+      `${taking} The model has collapsed: ${collapse.facts}. ${best?.isSound ? offer(best) : 'No checkpoint is from before the collapse.'}`,
     );
   // In a healthy run, an earlier fid is often a little lower by chance.
   else if (best?.evaluation !== undefined && best.step !== newestStep)

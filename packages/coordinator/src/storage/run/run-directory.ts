@@ -216,7 +216,7 @@ export async function readRunConfig(path: string): Promise<unknown> {
   if (size > maximumConfigBytes)
     throw new LockstepError(
       'config-invalid',
-      `${file} has ${size} bytes: it is no config of a run.`,
+      `${file} has ${size} bytes: too large for the config of a run.`,
     );
   const value = valueIn(decodeText(await onDisk(file, () => readFile(file))));
   if (value === undefined)
@@ -295,7 +295,9 @@ async function openRunDirectory(
     rewind: async () => rewind?.(),
     appendLoss(line) {
       if (line.step !== lastStep + 1)
-        throw new Error(`losses of step ${line.step} after those of step ${lastStep}`);
+        throw new Error(
+          `losses of step ${line.step} cannot be written after those of step ${lastStep}: steps must be in order`,
+        );
       losses.append(JSON.stringify(line));
       lastStep = line.step;
     },

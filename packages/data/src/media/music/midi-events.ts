@@ -27,8 +27,8 @@ const mostTracks = 1024;
  */
 export function midiEvents(file: Buffer, remark: Remark): TimedEvent[] {
   const at = file.subarray(0, longestWrapper).indexOf('MThd');
-  if (at < 0) throw new UnusableSource(file.length === 0 ? 'it is empty' : 'it is no MIDI file');
-  if (file.length < at + headerBytes) throw new UnusableSource('it ends within its header');
+  if (at < 0) throw new UnusableSource(file.length === 0 ? 'it is empty' : 'it is not a MIDI file');
+  if (file.length < at + headerBytes) throw new UnusableSource('its header is truncated');
   const [layout, announced, division] = [8, 10, 12].map((offset) =>
     file.readUInt16BE(at + offset),
   ) as [number, number, number];
@@ -37,7 +37,7 @@ export function midiEvents(file: Buffer, remark: Remark): TimedEvent[] {
   const ticksPerBeat = isInFrames
     ? ((frames === 29 ? 30_000 / 1001 : frames) * (division & 0xff) * 60) / defaultBpm
     : division;
-  if (ticksPerBeat === 0) throw new UnusableSource('its header gives no unit of time');
+  if (ticksPerBeat === 0) throw new UnusableSource('its header has no valid time division');
   const { tracks, isWhole } = tracksOf(file.subarray(at));
   if (!isWhole || tracks.length < announced) remark('are cut off, and are read as far as they go');
   const all: TimedEvent[] = [];

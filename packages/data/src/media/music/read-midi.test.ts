@@ -157,9 +157,9 @@ describe('MIDI reader', () => {
   test('says why a file is unusable', () => {
     const cases: [Buffer, RegExp][] = [
       [Buffer.alloc(0), /is empty/],
-      [Buffer.from('<html>Not found</html>'), /no MIDI file/],
+      [Buffer.from('<html>Not found</html>'), /not a MIDI file/],
       [fileOf(['00ff5103 0f4240']), /no notes/],
-      [fileOf(['00903c50'], { division: '0000' }), /no unit of time/],
+      [fileOf(['00903c50'], { division: '0000' }), /no valid time division/],
       [
         Buffer.concat([band, ...Array<Buffer>(2000).fill(chunk('MTrk', hex('00ff2f00')))]),
         /more than 1024 tracks/,

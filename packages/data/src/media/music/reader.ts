@@ -15,7 +15,9 @@ export const mostFileMegabytes = 4;
 
 export function pieceAt(path: string, remark: Remark): Piece {
   if (readingFrom(path, () => statSync(path)).size > mostFileMegabytes * 1e6)
-    throw new UnusableSource(`it is larger than ${mostFileMegabytes} MB, the most for a MIDI file`);
+    throw new UnusableSource(
+      `it is larger than ${mostFileMegabytes} MB, the limit for a MIDI file`,
+    );
   return readMidi(readWhole(path), remark);
 }
 
@@ -37,7 +39,7 @@ export const musicReader: MediumReader<MusicFormat> = {
     if (mask !== undefined)
       throw new LockstepError(
         'usage',
-        'A piece of music is continued at its end: give --from without --mask.',
+        'Music can only be continued at its end, and not filled in: give --from without --mask.',
       );
     return { sample: tokensAt(from, format, remark).slice(0, -1) };
   },

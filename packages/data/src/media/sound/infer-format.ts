@@ -67,7 +67,7 @@ function settingOf(settings: Settings, name: keyof typeof limits): number | unde
   if (typeof value === 'number' && value >= least && value <= most) return value;
   throw new LockstepError(
     'usage',
-    `--set ${name}=${value}: this setting is from ${least} to ${most}, or 0 to choose it from the data.`,
+    `--set ${name}=${value}: this setting must be from ${least} to ${most}, or 0 to choose it from the data.`,
   );
 }
 

@@ -116,7 +116,7 @@ describe('spectrograms', () => {
     assert.deepEqual(await chosen([short], { rate: 44_100, seconds: 3 }), [44_100, 3.1]);
     await assert.rejects(chosen([short], { rate: 44 }), {
       code: 'usage',
-      message: /rate=44: this setting is from 8000 to 48000/,
+      message: /rate=44: this setting must be from 8000 to 48000/,
     });
     await assert.rejects(chosen([short], { seconds: -1 }), { code: 'usage' });
   });

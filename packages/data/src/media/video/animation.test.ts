@@ -79,7 +79,10 @@ describe('animations', () => {
   test('a small file that claims huge frames is refused before they are decoded', async () => {
     const bytes = Buffer.from(gifOf(times(100), 100));
     for (const at of [6, 8]) bytes.writeUInt16LE(8000, at);
-    await assert.rejects(read(saved(bytes)), /100 frames of 8000 x 8000 pixels, which is too much/);
+    await assert.rejects(
+      read(saved(bytes)),
+      /100 frames of 8000 x 8000 pixels, which is over the limit/,
+    );
   });
 
   test('long animations are cut, fast ones thinned out, and short ones repeated', async () => {

@@ -39,10 +39,10 @@ export function animationOf(header: FileHeader, patches: readonly Patch[]): Foot
   if (
     patches.some((patch) => patch.left + patch.width > width || patch.top + patch.height > height)
   )
-    throw new UnusableSource('a frame is larger than its header says');
+    throw new UnusableSource("a frame is larger than the size in the file's header");
   if (patches.length * width * height > mostPixels)
     throw new UnusableSource(
-      `it has ${patches.length} frames of ${width} x ${height} pixels, which is too much: convert it to MP4`,
+      `it has ${patches.length} frames of ${width} x ${height} pixels, which is over the limit: convert it to MP4`,
     );
   // Browsers show frames without a delay for 100 ms, and files rely on that.
   const delays = patches.map(({ delayMs }) => (delayMs <= 10 ? 100 : delayMs));

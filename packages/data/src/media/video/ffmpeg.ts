@@ -53,11 +53,11 @@ export async function* outputOf(
     const result = await ended;
     if (result instanceof Error) throw missing(program, result);
     if (isLate)
-      throw new InterruptedSource(`${program} gave nothing of it for ${timeoutMs / 1000} s`);
+      throw new InterruptedSource(`${program} produced no output for ${timeoutMs / 1000} s`);
     if (result === null) throw new InterruptedSource(`${program} was ended by ${child.signalCode}`);
     if (result !== 0)
       throw new UnusableSource(
-        `it is damaged, or no film (${program}: ${firstOf(complaints) || 'no message'})`,
+        `it is damaged, or not a video (${program}: ${firstOf(complaints) || 'no message'})`,
       );
     if (complaints !== '') remark('have damaged parts, according to ffmpeg');
   } finally {
@@ -77,7 +77,7 @@ function missing(program: string, cause: Error): LockstepError {
       : `cannot be started (${cause.message})`;
   return new LockstepError(
     'data-invalid',
-    `Films are read by ffmpeg, and its program ${program} ${problem}. Install it (apt install ffmpeg, brew install ffmpeg, winget install ffmpeg), or give --data animated GIF, WebP or PNG files, which need none.`,
+    `Video files are read by ffmpeg, and its program ${program} ${problem}. Install it (apt install ffmpeg, brew install ffmpeg, winget install ffmpeg), or give --data animated GIF, WebP or PNG files, which need no ffmpeg.`,
     { cause },
   );
 }

@@ -47,7 +47,7 @@ export async function openFilm(path: string, remark: Remark): Promise<Footage> {
   const stream = streams[0];
   const rate = stream && (fraction(stream.avg_frame_rate) ?? fraction(stream.r_frame_rate));
   if (stream === undefined || rate === undefined || stream.width * stream.height === 0)
-    throw new EmptySource('it has no video');
+    throw new EmptySource('it has no video stream');
   if (stream.width * stream.height > mostPixels)
     throw new UnusableSource(`its ${stream.width} x ${stream.height} pixels are more than 8K`);
   if (!plainPixels.includes(stream.pix_fmt))

@@ -105,7 +105,7 @@ async function lookAt(
 
 function checked(settings: Settings) {
   const refuse = (name: string, wanted: string): never => {
-    throw new LockstepError('usage', `--set ${name}=${settings[name]}: ${name} is ${wanted}.`);
+    throw new LockstepError('usage', `--set ${name}=${settings[name]}: ${name} must be ${wanted}.`);
   };
   const whole = (name: string, least: number, most: number): number => {
     const value = Number(settings[name]);

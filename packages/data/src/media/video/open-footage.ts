@@ -106,7 +106,7 @@ async function framesIn(paths: readonly string[]): Promise<Footage> {
         const frame = await read(paths[index]!);
         if (frame.width !== width || frame.height !== height)
           throw new UnusableSource(
-            `its images are no frames of one video, since ${basename(paths[index]!)} has another size than the first`,
+            `its images cannot be the frames of one video, since ${basename(paths[index]!)} differs in size from the first`,
           );
         yield frame;
       }

@@ -95,7 +95,7 @@ describe('video reader', () => {
     assert.deepEqual(namesOf(sources), ['cats/take2', 'dogs/run_7.png', 'dogs/walk_7.png']);
     for (const source of sources) assert.deepEqual((await read(source)).clips, [scene(times(8))]);
     const [photos] = await sourcesIn({ '1.png': frame(0), '2.png': still }, true);
-    await assert.rejects(read(photos!), /no frames of one video, since 2\.png has another size/);
+    await assert.rejects(read(photos!), /the frames of one video, since 2\.png differs in size/);
   });
 
   test('splits a sprite sheet at its gaps, one animation per row', async () => {
@@ -131,7 +131,7 @@ describe('video reader', () => {
     await assert.rejects(chooseFormat(sources, video.settings), /--set cell=64x64/);
     await assert.rejects(
       chooseFormat(sources, { ...video.settings, cell: '25x16' }),
-      /no whole number of cells of 25 x 16/,
+      /do not divide into cells of 25 x 16/,
     );
     const chosen = await chooseFormat(sources, { ...video.settings, cell: '24x16' });
     assert.deepEqual((await read(sources[0]!, chosen.format)).clips, [scene(times(8))]);

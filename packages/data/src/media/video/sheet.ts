@@ -75,7 +75,7 @@ export function animationsIn(sheet: RasterImage, cell: Extent): Footage[] {
   const { width, height } = cell;
   if (sheet.width % width !== 0 || sheet.height % height !== 0)
     throw new UnusableSource(
-      `its ${sheet.width} x ${sheet.height} pixels are no whole number of cells of ${width} x ${height} (--set cell)`,
+      `its ${sheet.width} x ${sheet.height} pixels do not divide into cells of ${width} x ${height} (--set cell)`,
     );
   const frameAt = ([left, top]: readonly [number, number]): RasterImage => {
     const rgba = new Uint8Array(4 * width * height);

@@ -38,7 +38,7 @@ export const diffusion = defineRecipe(({ real, samples }) => {
   const [height, width] = shape;
   if (height % 4 > 0 || width % 4 > 0)
     throw new Error(
-      `sides of ${height} and ${width} pixels are not multiples of 4: give --picture-size`,
+      `the image sides of ${height} and ${width} pixels are not multiples of 4: give --picture-size`,
     );
   // Of pixels from 0 to 1: for MNIST, or roughly for photos.
   const [mean, deviation] = shape.join() === '28,28,1' ? [0.1307, 0.3081] : [0.5, 0.25];

@@ -46,7 +46,7 @@ export const flow = defineRecipe(({ real: { shape }, samples }) => {
   const columns = across / blockSize;
   if (rows % 1 > 0 || columns % 1 > 0)
     throw new Error(
-      `sides of ${height} and ${across} pixels are not multiples of 4: give --picture-size`,
+      `the image sides of ${height} and ${across} pixels are not multiples of 4: give --picture-size`,
     );
   const grid: Grid = [rows, columns, blockSize * blockSize * depth];
   // At least as many steps as on the 60,000 images of MNIST.

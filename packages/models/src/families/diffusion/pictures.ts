@@ -95,7 +95,7 @@ function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>
   // Stored runs may lack these two settings.
   const { temperature = 1, gate = false } = settings as Partial<typeof defaults>;
   if (!(temperature > 0 && temperature <= 1))
-    throw new Error(`temperature is above 0 and at most 1, not ${temperature}`);
+    throw new Error(`temperature must be above 0 and at most 1, not ${temperature}`);
   const sampling = { ...settings, temperature };
   const predictor = (tf: Tf, { change }: { readonly change: Apply }): Predict =>
     predictWith(tf, change, gate);

@@ -33,7 +33,7 @@ export function dcgan(width: number): RecipeFunction {
     const shape = real.shape as Shape;
     if (shape[0] % 4 > 0 || shape[1] % 4 > 0)
       throw new Error(
-        `sides of ${shape[0]} and ${shape[1]} pixels are not multiples of 4: give --picture-size`,
+        `the image sides of ${shape[0]} and ${shape[1]} pixels are not multiples of 4: give --picture-size`,
       );
     return defineRecipe({
       name: 'dcgan',

@@ -40,7 +40,7 @@ export const published: PublishedForm = {
   translation(json, refuse) {
     for (const [name, defaultValue] of Object.entries(defaults))
       if (json[name] !== undefined && typeof json[name] !== typeof defaultValue)
-        refuse(`${name}: it must be a ${typeof defaultValue}`);
+        refuse(`${name} must be a ${typeof defaultValue}`);
     const config: Config = { ...(json['model_type'] === 'gpt2' ? defaults : {}), ...json };
     const {
       n_head: heads,
@@ -49,7 +49,7 @@ export const published: PublishedForm = {
       tie_word_embeddings: isTied = true,
     } = config;
     if (heads !== undefined && !(Number.isInteger(heads) && heads > 0))
-      refuse('n_head: it must be a whole number above 0');
+      refuse('n_head must be a whole number above 0');
     return {
       nameOf: (tensor) => (isTied && tensor === 'lm_head.weight' ? undefined : nameHere(tensor)),
       convert: (weight) => scaleQueries(weight, config),

@@ -104,7 +104,9 @@ export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLl
         throw new Error("adaptLlama needs a base called 'base', and a network called 'adapter'");
       const held = Object.entries(layer === adapterLayer ? network.weights : network.frozenWeights);
       if (held.length === 0)
-        throw new Error('adaptLlama keeps a reference only with the option hasReference');
+        throw new Error(
+          'adaptLlama needs the option hasReference to compute with the reference model',
+        );
       const weights = held.map(([name, tensor]) => [name.slice(layer.length + 1), tensor] as const);
       return createDecoder(
         tf,
@@ -144,10 +146,10 @@ export function adaptLlama(json: unknown, options: LlamaOptions = {}): AdaptedLl
  */
 export function bitsFor({ bits = 16, lora = true }: LlamaOptions): 4 | 8 | undefined {
   if (bits === 16) return undefined;
-  if (bits !== 4 && bits !== 8) throw new Error(`bits is 16, 8 or 4, not ${bits}`);
+  if (bits !== 4 && bits !== 8) throw new Error(`bits must be 16, 8 or 4, not ${bits}`);
   if (!lora)
     throw new Error(
-      `bits=${bits} is for a frozen base, and lora=false trains all of it. Leave out one of them`,
+      `bits=${bits} quantizes a frozen base model, but lora=false trains all weights. Leave out one of them`,
     );
   return bits;
 }
@@ -158,18 +160,18 @@ export function adapterFor(options: LlamaOptions, model: Traits = llamaTraits): 
   const linearModules = modulesOf(model);
   if (!lora) return { lora };
   if (!Number.isInteger(rank) || rank < 1 || rank > 1024)
-    throw new Error(`rank is a whole number from 1 to 1024, not ${rank}`);
-  if (!(alpha > 0)) throw new Error(`alpha is a number above 0, not ${alpha}`);
+    throw new Error(`rank must be a whole number from 1 to 1024, not ${rank}`);
+  if (!(alpha > 0)) throw new Error(`alpha must be a number above 0, not ${alpha}`);
   const named = ['all', 'all-linear'].includes(modules)
     ? linearModules
     : modules.split(',').map((name) => name.trim());
   const unknown = named.find((name) => !linearModules.includes(name as LinearModule));
   if (unknown !== undefined)
     throw new Error(
-      `modules names '${unknown}', and is 'all' or a list of ${linearModules.join(',')}`,
+      `modules names '${unknown}', but must be 'all' or a list of ${linearModules.join(',')}`,
     );
   if (!/^(auto|none|\d+(,\d+)*)$/.test(tokens))
-    throw new Error(`tokens is auto, none or ids of tokens such as 1,2, not '${tokens}'`);
+    throw new Error(`tokens must be auto, none or token ids such as 1,2, not '${tokens}'`);
   const ids = [...new Set(tokens.match(/\d+/g)?.map(Number))];
   return {
     lora,

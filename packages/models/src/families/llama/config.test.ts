@@ -151,13 +151,13 @@ describe('Llama config', () => {
     [{ model_type: 'phi3', resid_pdrop: 0.1 }, /resid_pdrop 0.1/],
     [
       { model_type: 'phi3', rope_scaling: { type: 'su', short_factor: [1] } },
-      /short_factor is no list of 4 numbers/,
+      /short_factor is not a list of 4 numbers/,
     ],
     [{ quantization_config: { bits: 4 } }, /quantized/],
     [{ architectures: ['LlamaForSequenceClassification'] }, /LlamaForSequenceClassification/],
     [{ hidden_size: undefined }, /has no hidden_size/],
     [{ num_hidden_layers: '2' }, /num_hidden_layers "2"/],
-    [{ num_key_value_heads: 3 }, /no multiple/],
+    [{ num_key_value_heads: 3 }, /not a multiple/],
   ] as const)
     test(`rejects ${JSON.stringify(changes)}, naming the setting`, () =>
       assert.throws(() => parse(changes), { code: 'init-invalid', message }));

@@ -98,7 +98,7 @@ export function parseLlamaConfig(json: unknown, where: string): LlamaConfig {
       `${where} cannot be fine-tuned: its config.json ${problem}.`,
     );
   };
-  if (!isObject(json)) return refuse('is not an object of settings');
+  if (!isObject(json)) return refuse('is not a JSON object');
   const languageConfig = languageConfigOf(json);
   const architecture =
     architectureOf(languageConfig) ??
@@ -122,9 +122,9 @@ export function parseLlamaConfig(json: unknown, where: string): LlamaConfig {
   const headSize = whole('head_dim', Math.floor(hiddenSize / heads));
   if (heads % keyValueHeads !== 0)
     refuse(
-      `has ${heads} attention heads, which is no multiple of its ${keyValueHeads} num_key_value_heads`,
+      `has ${heads} attention heads, which is not a multiple of its ${keyValueHeads} num_key_value_heads`,
     );
-  if (headSize % 2 !== 0) refuse(`has heads of the odd size ${headSize}, and RoPE rotates pairs`);
+  if (headSize % 2 !== 0) refuse(`has the odd head size ${headSize}, but RoPE needs an even one`);
   return {
     modelType: languageConfig['model_type'] as ModelType,
     isMultimodal: isMultimodal(json),
@@ -159,7 +159,7 @@ function refuseOtherModels(json: Json, refuse: Refuse): void {
   const ending = isMultimodal(json) ? 'ForConditionalGeneration' : 'ForCausalLM';
   if (typeof name === 'string' && !name.endsWith(ending))
     refuse(
-      `has the architecture ${name}, which does not predict tokens. Give --init-from a model whose name ends in ${ending} there`,
+      `has the architecture ${name}, which does not predict tokens. Give --init-from a model whose architecture ends in ${ending}`,
     );
 }
 
@@ -218,7 +218,7 @@ function positionsOf(
     (!reads.includes('partial_rotary_factor') || share > 1 || rotarySize % 2 !== 0)
   )
     refuse(
-      `has partial_rotary_factor ${share}, which is not implemented for it. Give --init-from another model`,
+      `has partial_rotary_factor ${share}, which is not implemented for this model_type. Give --init-from another model`,
     );
   const ropeScaling = ropeScalingOf(rope, { maxPositions, rotarySize }, refuse);
   const grows = reads.includes('llama_4_scaling_beta') && Boolean(rope['llama_4_scaling_beta']);

@@ -52,7 +52,8 @@ function preferences(
 export const dpo = defineRecipe(
   (args) => {
     const { base, settings } = args;
-    if (!(settings.beta > 0)) throw new Error(`beta is a number above 0, not ${settings.beta}`);
+    if (!(settings.beta > 0))
+      throw new Error(`beta must be a number above 0, not ${settings.beta}`);
     const model = adaptLlama(base?.config ?? noModel, {
       ...settings,
       hasReference: true,

@@ -113,7 +113,7 @@ function checkSettings(settings: Settings, config: LlamaConfig): void {
     !(Number.isInteger(context) && context >= 8 && context <= config.maxPositions)
   )
     throw new Error(
-      `context is a number of tokens from 8 to the model's ${config.maxPositions}, not ${context}`,
+      `context must be a number of tokens from 8 to the model's ${config.maxPositions}, not ${context}`,
     );
   bitsFor(settings);
   const adapter = adapterFor(settings, config);
@@ -122,15 +122,15 @@ function checkSettings(settings: Settings, config: LlamaConfig): void {
     : undefined;
   if (unknown !== undefined)
     throw new Error(
-      `tokens names ${unknown}, and the model has the tokens 0 to ${config.vocabSize - 1}`,
+      `tokens names ${unknown}, but the model has only the tokens 0 to ${config.vocabSize - 1}`,
     );
   const trained = trainedParameters(config, adapter);
   const [setting, advice] =
     lora === false
-      ? ['lora=false', 'Leave it out, and LoRA is trained']
-      : [`rank=${rank}`, 'Lower it'];
+      ? ['lora=false', 'Leave this setting out, to train LoRA']
+      : [`rank=${rank}`, 'Lower this setting'];
   if (trained > maximumWeights)
     throw new Error(
-      `${setting} would train ${trained} parameters, and at most ${maximumWeights} are possible. ${advice}`,
+      `${setting} would train ${trained} parameters, and the limit is ${maximumWeights}. ${advice}`,
     );
 }

@@ -110,7 +110,7 @@ function longRopeOf(
     )
       return list;
     return refuse(
-      `scales RoPE by LongRoPE, and its ${name} is no list of ${rotarySize / 2} numbers above 0`,
+      `scales RoPE by LongRoPE, and its ${name} is not a list of ${rotarySize / 2} numbers above 0`,
     );
   };
   const { positive } = readerOf(rope, refuse);

@@ -21,7 +21,7 @@ export function readerOf(
       return refuse(
         value === undefined
           ? `has no ${name}`
-          : `has ${name} ${JSON.stringify(value)}, which is no ${kind} above 0`,
+          : `has ${name} ${JSON.stringify(value)}, which is not a ${kind} above 0`,
       );
     };
   return {

@@ -49,7 +49,7 @@ export const music = defineRecipe<typeof defaults>(
     const format = field.medium as NoteTokens;
     const { context } = format;
     if (!Number.isInteger(settings.width / 32))
-      throw new Error(`its width must be a multiple of 32, not ${settings.width}`);
+      throw new Error(`width must be a multiple of 32, not ${settings.width}`);
     const sizes = { ...settings, heads: settings.width / 32, vocabulary: field.classes! };
     const epochsFor = (tokens: number): number =>
       Math.min(mostEpochs, Math.ceil(tokens / context / samples));

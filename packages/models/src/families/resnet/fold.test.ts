@@ -11,7 +11,7 @@ describe('ResNet batch norm folding', () => {
     assert.deepEqual(foldResNet(plain)['conv1.kernel']!.shape, [7, 7, 3, 8]);
     assert.throws(
       () => foldResNet({}),
-      /it has no weight 'conv1.weight', so it is no plain ResNet/,
+      /it has no weight 'conv1.weight', so it is not a plain ResNet/,
     );
     assert.throws(() => foldResNet(groupNorm), /it has no weight 'bn1.running_var'/);
     assert.throws(

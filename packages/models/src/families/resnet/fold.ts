@@ -49,6 +49,6 @@ export function foldResNet(published: BaseWeights): BaseWeights {
 
 function refuseResNet(problem: string): never {
   throw new Error(
-    `${problem}, so it is no plain ResNet with the names of timm or torchvision, ${supportedResNets}`,
+    `${problem}, so it is not a plain ResNet with the names of timm or torchvision, ${supportedResNets}`,
   );
 }

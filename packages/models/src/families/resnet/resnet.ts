@@ -52,9 +52,9 @@ export function resnetFeatures(
   const { stages = 4, range = [0, 1] } = options;
   const has = (layer: string): boolean => `${layer}.kernel` in resnet.shapes;
   if (!has('conv1'))
-    throw new Error('resnetFeatures needs a base that the recipe names with resnetBase()');
+    throw new Error('resnetFeatures needs a base model that the recipe declares with resnetBase()');
   if (![1, 2, 3, 4].includes(stages))
-    throw new Error(`a ResNet has the stages 1 to 4, not ${stages}`);
+    throw new Error(`the option stages of resnetFeatures must be 1 to 4, not ${stages}`);
   if (images.rank !== 4 || ![1, 3].includes(images.shape[3]!))
     throw new Error(
       `a ResNet takes images [n, height, width, 1 or 3], not [${images.shape.join(', ')}]`,

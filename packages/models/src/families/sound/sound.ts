@@ -147,11 +147,11 @@ export const sound = defineRecipe<typeof defaults>(
 
 function checkSettings({ width, temperature, samplingSteps }: typeof defaults): void {
   if (!(Number.isInteger(width) && width >= 4))
-    throw new Error(`width is a whole number from 4 on, not ${width}`);
+    throw new Error(`width must be a whole number of at least 4, not ${width}`);
   if (!(temperature > 0 && temperature <= 1))
-    throw new Error(`temperature is above 0 and at most 1, not ${temperature}`);
+    throw new Error(`temperature must be above 0 and at most 1, not ${temperature}`);
   if (!(Number.isInteger(samplingSteps) && samplingSteps > 0))
-    throw new Error(`samplingSteps is a whole number from 1 on, not ${samplingSteps}`);
+    throw new Error(`samplingSteps must be a whole number of at least 1, not ${samplingSteps}`);
 }
 
 /** Converts labels to one-hot vectors, as `tf.oneHot` does, but also for a single class. */

@@ -82,7 +82,7 @@ function recipeFor({ data, samples, settings }: RecipeArguments<typeof defaults>
   const { shape } = data.image;
   const { classes } = data.label;
   if (Math.max(shape[0]!, shape[1]!) > 256)
-    throw new Error('it generates images of up to 256 x 256: give --picture-size 256');
+    throw new Error('stylegan generates images of up to 256 x 256: give --picture-size 256');
   if (!(settings.width >= 1 && settings.warmStart >= 0 && settings.adversarial >= 0))
     throw new Error('width must be at least 1, and warmStart and adversarial at least 0');
   const map = ({ tf, networks, z, label }: GenerateContext<Networks, 'z' | 'label'>): Tensor =>

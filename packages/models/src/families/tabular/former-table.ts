@@ -150,7 +150,7 @@ function cellsOf(
   mostBins: number,
 ): Pick<Column, 'cells' | 'bins'> {
   if (!Number.isInteger(mostBins) || mostBins < 1)
-    throw new Error(`bins is a whole number above 0, not ${mostBins}`);
+    throw new Error(`bins must be a whole number above 0, not ${mostBins}`);
   const { low = 0, high = classes, areWhole = true, hasZeros = false } = numbers ?? {};
   const width =
     numbers === undefined

@@ -277,7 +277,7 @@ function targetAmong(columns: readonly Column[], wanted: string): Column {
   if (found !== undefined) return found;
   throw new Error(
     wanted === ''
-      ? 'there is no column of single numbers or words to predict'
+      ? 'there is no column of numbers or categories to predict'
       : `there is no column '${wanted}' to predict`,
   );
 }

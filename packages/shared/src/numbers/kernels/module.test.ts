@@ -106,7 +106,7 @@ describe('wasm kernel memory', () => {
         () => createKernels(101 * 65_536, 'A test'),
         fails(
           'compute-failed',
-          /^A test takes 0\.0 GiB, which this machine does not have \(.+\)\. Free/,
+          /^A test takes 0\.0 GiB, which this machine cannot allocate \(.+\)\. Free/,
         ),
       );
     } finally {

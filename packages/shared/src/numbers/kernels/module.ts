@@ -48,7 +48,7 @@ export function createKernels(byteLength: number, content: string) {
     if (!(cause instanceof RangeError)) throw cause;
     const advice =
       'Free memory, raise the limit on address space (ulimit -v), or make the network smaller.';
-    const sentence = `${content} takes ${gibibytes}, which this machine does not have (${cause.message}). ${advice}`;
+    const sentence = `${content} takes ${gibibytes}, which this machine cannot allocate (${cause.message}). ${advice}`;
     throw new LockstepError('compute-failed', sentence, { cause });
   }
 }

@@ -192,7 +192,7 @@ describe('weight initializers', () => {
       parameters: [whole.parameters[0]!, { ...whole.parameters[1]!, offset: 5 }],
     };
     assert.throws(() => initialFlat({ ...whole, length: 7 }, 1, 1), /fill 6 of 7/);
-    assert.throws(() => initialFlat({ ...whole, length: 5 }, 1, 1), /does not follow/);
-    assert.throws(() => initialFlat({ ...gap, length: 7 }, 1, 1), /does not follow/);
+    assert.throws(() => initialFlat({ ...whole, length: 5 }, 1, 1), /does not start where/);
+    assert.throws(() => initialFlat({ ...gap, length: 7 }, 1, 1), /does not start where/);
   });
 });

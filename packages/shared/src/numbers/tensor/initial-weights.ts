@@ -37,7 +37,9 @@ export function* initialFlatInParts(
   for (const [index, parameter] of manifest.parameters.entries()) {
     const end = parameter.offset + elementCount(parameter.shape);
     if (parameter.offset !== offset || end > flat.length)
-      throw new Error(`initialFlat: ${parameter.name} does not follow its predecessor`);
+      throw new Error(
+        `initialFlat: ${parameter.name} does not start where the previous parameter ends`,
+      );
     yield* fill(flat.subarray(offset, end), parameter, sequence(seed, stream, index, 0));
     offset = end;
   }

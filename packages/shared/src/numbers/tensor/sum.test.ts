@@ -61,10 +61,7 @@ describe('elementwise sum', () => {
     sumInto(target, [target, source]);
     assert.deepEqual([...target], [11, 22, 33, 44, 55]);
     assert.deepEqual([...source], [10, 20, 30, 40, 50]);
-    assert.throws(
-      () => sumInto(target, [target, new Float32Array(4)]),
-      /4 elements cannot be added to 5/,
-    );
-    assert.throws(() => sumInto(target, [source, target]), /would change/);
+    assert.throws(() => sumInto(target, [target, new Float32Array(4)]), /4 elements to one of 5/);
+    assert.throws(() => sumInto(target, [source, target]), /may be only the first/);
   });
 });

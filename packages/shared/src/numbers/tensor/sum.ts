@@ -39,9 +39,11 @@ export function* sumInParts(
 ): Chunked<void> {
   const wrong = sources.find((source) => source.length !== target.length);
   if (wrong !== undefined)
-    throw new Error(`sumInto: ${wrong.length} elements cannot be added to ${target.length}`);
+    throw new Error(
+      `sumInto: cannot add an array of ${wrong.length} elements to one of ${target.length}`,
+    );
   if (sources.indexOf(target, 1) !== -1)
-    throw new Error('sumInto: the target would change while it is added');
+    throw new Error('sumInto: the target array may be only the first of the arrays that are added');
   const work = (start: number, end: number): void => sumPart(target, sources, rounded, start, end);
   yield* threads.share(target.length, work, { do: 'sum', flats: [target, ...sources], rounded });
 }

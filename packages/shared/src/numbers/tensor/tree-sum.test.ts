@@ -164,18 +164,18 @@ describe('tree sum', () => {
     const add = (level: number, index: number): void =>
       atOnce(sum.add({ level, index }, new Float32Array(1)));
     add(1, 0);
-    assert.throws(() => add(1, 0), /shard 0 is in the sum already/);
-    assert.throws(() => add(0, 1), /shard 1 is in the sum already/);
-    assert.throws(() => add(2, 0), /shard 0 is in the sum already/);
-    assert.throws(() => add(3, 0), /shard 0 is in the sum already/);
+    assert.throws(() => add(1, 0), /shard 0 has been added already/);
+    assert.throws(() => add(0, 1), /shard 1 has been added already/);
+    assert.throws(() => add(2, 0), /shard 0 has been added already/);
+    assert.throws(() => add(3, 0), /shard 0 has been added already/);
     assert.throws(() => add(0, 5), /no node 0\/5/);
     assert.throws(() => add(4, 0), /no node 4\/0/);
     assert.equal(sum.total(), undefined);
     add(2, 1);
-    assert.throws(() => add(0, 4), /shard 4 is in the sum already/);
+    assert.throws(() => add(0, 4), /shard 4 has been added already/);
     add(1, 1);
     assert.ok(sum.total() !== undefined);
-    assert.throws(() => add(1, 1), /shard 2 is in the sum already/);
+    assert.throws(() => add(1, 1), /shard 2 has been added already/);
   });
 
   test('rejects arrays of different lengths', () => {
@@ -183,7 +183,7 @@ describe('tree sum', () => {
     atOnce(sum.add({ level: 0, index: 0 }, new Float32Array(2)));
     assert.throws(
       () => atOnce(sum.add({ level: 0, index: 1 }, new Float32Array(3))),
-      /3 elements cannot be added to 2/,
+      /3 elements to one of 2/,
     );
   });
 

@@ -40,10 +40,14 @@ export function createTreeSum(
 
   const claim = (node: TreeNode): void => {
     if (!isNode(node, shardCount))
-      throw new Error(`There is no node ${nodeKey(node)} in a tree of ${shardCount} shards`);
+      throw new Error(
+        `There is no node ${nodeKey(node)} in the summation tree of ${shardCount} shards`,
+      );
     for (const shard of shardsUnder(node, shardCount)) {
       if (covered[shard] === 1)
-        throw new Error(`Node ${nodeKey(node)}: shard ${shard} is in the sum already`);
+        throw new Error(
+          `Node ${nodeKey(node)} of the summation tree: the gradient of shard ${shard} has been added already`,
+        );
     }
     for (const shard of shardsUnder(node, shardCount)) covered[shard] = 1;
   };

@@ -94,7 +94,7 @@ describe('HTTP proxies', () => {
       assert.throws(() => openNetwork(new URL('https://hub.example'), { HTTPS_PROXY: value }), {
         code: 'usage',
         message:
-          /^HTTPS_PROXY is no address of a proxy that can be used, such as http:\/\/proxy\.example\.org:3128\. Correct it/,
+          /^HTTPS_PROXY is not a valid proxy URL, such as http:\/\/proxy\.example\.org:3128\. Correct or unset/,
       });
   });
 });

@@ -66,8 +66,8 @@ function proxyOf(environment: Environment, name: string): string | undefined {
   const address = value.includes('://') ? value.replace(/^socks5h:/, 'socks5:') : `http://${value}`;
   if (URL.canParse(address) && /^(https?|socks5?):$/.test(new URL(address).protocol))
     return address;
-  const problem = `${name.toUpperCase()} is no address of a proxy that can be used, such as http://proxy.example.org:3128`;
-  throw new LockstepError('usage', `${problem}. Correct it, or leave it out.`);
+  const problem = `${name.toUpperCase()} is not a valid proxy URL, such as http://proxy.example.org:3128`;
+  throw new LockstepError('usage', `${problem}. Correct or unset the variable.`);
 }
 
 /**

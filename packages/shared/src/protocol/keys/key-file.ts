@@ -56,7 +56,7 @@ export async function readToken(path: string): Promise<string> {
   const [token = '', ...more] = linesOf(await readKeyFile(path, 'secret'));
   if (tokenPattern.test(token) && more.length === 0) return token;
   throw invalid(
-    `${path} is no token: one line of 16 to 256 letters, digits, '-', '.', '_' or '~', as coordinator keys makes it.`,
+    `${path} is not a token file: expected one line of 16 to 256 letters, digits, '-', '.', '_' or '~', as coordinator keys makes it.`,
   );
 }
 
@@ -75,7 +75,7 @@ export async function readAuthorizedWorkers(path: string): Promise<ReadonlyMap<s
 }
 
 const copyAdvice =
-  "Copy a worker key from the coordinator's folder of keys (--keys): others do not open the run.";
+  "Copy a worker key from the coordinator's folder of keys (--keys): the coordinator accepts no other key.";
 
 /**
  * Reads a file of keys. A secret may be readable by its owner alone; a list may be writable by its
@@ -90,7 +90,7 @@ async function readKeyFile(
   try {
     file = await open(path, 'r');
     const stats = await file.stat();
-    if (!stats.isFile() || stats.size > maximumBytes) throw invalid(`${path} is no file of keys.`);
+    if (!stats.isFile() || stats.size > maximumBytes) throw invalid(`${path} is not a key file.`);
     const fault = process.getuid === undefined ? undefined : faultOf(stats, kind, process.getuid());
     if (fault !== undefined) throw invalid(`${path} ${fault}.`);
     return decodeText(await file.readFile());
@@ -119,7 +119,7 @@ export function faultOf(
   const found = `mode ${(mode & 0o777).toString(8).padStart(4, '0')}`;
   return kind === 'list'
     ? `can be changed by others (${found}), who could add keys of their own: chmod go-w it`
-    : `can be read by others (${found}), and so is no secret: chmod 600 it, or make new keys if they may have read it`;
+    : `can be read by others (${found}), and so is not secret: chmod 600 it, or make new keys if they may have read it`;
 }
 
 function linesOf(text: string): string[] {
@@ -133,14 +133,14 @@ function linesOf(text: string): string[] {
 function keysIn(text: string, path: string): (word: string) => string {
   const pairs = linesOf(text).map((line) => line.split(/\s+/));
   if (pairs.some((pair) => pair.length !== 2))
-    throw invalid(`${path} is no key that coordinator keys made.`);
+    throw invalid(`${path} is not a key file from 'coordinator keys'.`);
   const keys = new Map(pairs as [string, string][]);
   return (word) => {
     const key = keys.get(word);
     if (key !== undefined && keyPattern.test(key)) return key;
     const what = path === standardInput ? 'The key on the standard input' : path;
     throw invalid(
-      `${what} has no valid line '${word} KEY'. Give a file that coordinator keys made, whole.`,
+      `${what} has no valid line '${word} KEY'. Give a complete key file from 'coordinator keys'.`,
     );
   };
 }
@@ -151,7 +151,10 @@ async function readAll(stream: NodeJS.ReadableStream): Promise<string> {
   for await (const chunk of stream) {
     chunks.push(Buffer.from(chunk));
     length += chunk.length;
-    if (length > maximumBytes) throw invalid('What is on the standard input is no key.');
+    if (length > maximumBytes)
+      throw invalid(
+        "Standard input does not contain a key. Pipe in a key file from 'coordinator keys'.",
+      );
   }
   return decodeText(Buffer.concat(chunks));
 }

@@ -53,6 +53,6 @@ describe('client routes', () => {
 
   test('refuses to send an invalid client name', () => {
     for (const name of ['', 'a'.repeat(65), 'a\0', 'ä'])
-      assert.throws(() => nameFrame(name, 1), /not a name/);
+      assert.throws(() => nameFrame(name, 1), /must have 1 to 64 printable/);
   });
 });

@@ -21,7 +21,7 @@ const maximumNameBytes = 80;
 export function nameFrame(peer: PeerId, connection: number): Uint8Array {
   const text = `${peer} ${connection}`;
   if (!nameRule.test(text))
-    throw new Error(`'${peer}' is not a name of 1 to 64 printable characters`);
+    throw new Error(`The peer name '${peer}' must have 1 to 64 printable characters`);
   return Buffer.from(text, 'latin1');
 }
 

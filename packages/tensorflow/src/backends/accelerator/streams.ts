@@ -171,7 +171,7 @@ function createPins(driver: Driver, warn: (sentence: string) => void) {
     if (result === 0 || hasWarned) return;
     hasWarned = true;
     warn(
-      `The GPU cannot copy to and from shared memory by itself (${driverError(driver, 'cuMemHostRegister', result).message}): rounds are slower.`,
+      `The GPU cannot copy to and from shared memory directly (${driverError(driver, 'cuMemHostRegister', result).message}), so training steps are slower.`,
     );
   }
 

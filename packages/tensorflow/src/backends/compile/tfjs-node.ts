@@ -105,7 +105,7 @@ export function nodeBackendOf(tf: Tf): NodeBackend {
   const missing = members.find((member) => typeof backend[member] !== 'function');
   if (missing !== undefined || typeof backend.binding?.runSavedModel !== 'function') {
     throw new Error(
-      `only tfjs-node's backend compiles phases, and '${tf.getBackend()}' has no ${missing ?? 'binding.runSavedModel'}`,
+      `Compiling a phase needs the backend of tfjs-node, but the backend '${tf.getBackend()}' has no ${missing ?? 'binding.runSavedModel'}`,
     );
   }
   return backend as NodeBackend;

@@ -97,7 +97,9 @@ function toAttributes(addon: Addon, attributes: readonly OpAttribute[]): Attribu
   const valueOf = ({ name, type, value }: OpAttribute): AttributeValue => {
     const member = members.get(type);
     if (member === undefined)
-      throw new Error(`attribute '${name}' has the type ${type}, which the addon does not know`);
+      throw new Error(
+        `the op attribute '${name}' has the type ${type}, which the TensorFlow binding does not support`,
+      );
     // A shape is itself an array; the addon has no lists of shapes.
     if (member === 'shape') return { shape: shapeOf(value as number[]) };
     const convert = (each: unknown): unknown =>

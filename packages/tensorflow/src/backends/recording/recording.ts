@@ -152,7 +152,7 @@ export function requireEqual<Call>(first: Recording<Call>, second: Recording<Cal
   if (isDeepStrictEqual(first.steps, second.steps)) return;
   throw new RecordingsDiffer(
     'numerics-mismatch',
-    'A loss uses a number that changes from call to call without being an input: it draws random numbers itself (tf.random*, Math.random) or keeps state. A recipe declares randomness in its inputs.',
+    "A loss uses a number that changes from call to call without being an input: the loss draws random numbers itself (tf.random*, Math.random) or keeps state. Declare random numbers in the recipe's inputs.",
   );
 }
 

@@ -66,7 +66,7 @@ async function train(backend: Backend): Promise<Finding> {
     return {
       reason:
         known?.message ??
-        `Backend ${name} loads, but does not compute as it should: ${(error as Error).message}.`,
+        `Backend ${name} loads, but fails its self-test: ${(error as Error).message}.`,
     };
   }
 }

@@ -70,6 +70,6 @@ export function checkedSums(
   if (wrong < 0) return found;
   throw new LockstepError(
     'numerics-mismatch',
-    msg`This GPU adds gradients otherwise than the coordinator (${found[wrong]!} instead of ${left[wrong]!}). Start the run with ${option({ arithmetic: lastArithmeticWithout('sumsShardsOnGpu') })}, in which the host adds them, and please report it.`,
+    msg`This GPU's sum of gradients differs from the coordinator's (${found[wrong]!} instead of ${left[wrong]!}). Start the run with ${option({ arithmetic: lastArithmeticWithout('sumsShardsOnGpu') })}, in which the CPU adds the gradients, and please report this as a bug.`,
   );
 }

@@ -41,9 +41,9 @@ export async function describeNetworks(
 function checkSize(manifests: Manifests, recipe: string): void {
   const bytes = manifestsBytes(manifests);
   if (bytes <= maximumManifestsBytes) return;
-  const sizes = `${Math.ceil(bytes / 2 ** 20)} MiB, and at most ${maximumManifestsBytes / 2 ** 20} are possible`;
+  const sizes = `${Math.ceil(bytes / 2 ** 20)} MiB, and the limit is ${maximumManifestsBytes / 2 ** 20} MiB`;
   throw new LockstepError(
     'recipe-invalid',
-    `The layers of recipe '${recipe}' take ${sizes} to describe. Use fewer layers.`,
+    `The serialized topology of recipe '${recipe}' is too large: it takes ${sizes}. Use fewer layers.`,
   );
 }

@@ -85,7 +85,7 @@ export async function computeFingerprint(
   } catch (error) {
     if (!isMemoryFull(error)) throw error;
     context.warn?.(
-      "A shard does not fit into the GPU's memory. Trying smaller ones, to say which do.",
+      "A shard does not fit into the GPU's memory. Trying smaller shards, to find a size that fits.",
     );
     const shards = await findFittingShards(run, (shardCount) =>
       hashWithAnySamples({ ...context, run: { ...run, shardCount } }),
@@ -267,17 +267,17 @@ function comparedRows(shardSize: number): number {
 }
 
 function dependenceOf({ name }: Recipe, functions: readonly string[]): string {
-  const what = `Recipe '${name}', ${functions.join(', ')}: what it gives for a batch is not the mean of what it gives for the shards of the batch, so results depend on --shards.`;
-  const shapes = 'takes [n] from [n, 1], which gives [n, n] (squeeze one of them)';
+  const what = `Recipe '${name}', ${functions.join(', ')}: the result for a batch is not the mean of the results for its shards (micro-batches), so results depend on --shards.`;
+  const shapes = 'broadcasts [n] against [n, 1], which gives [n, n] (squeeze one of them)';
   const others =
     "divides by the number of samples that count (return that number as 'weight'), or compares samples with one another (use --shards 1)";
-  return `${what} Perhaps it ${shapes}, takes the root of a mean (return the mean), ${others}: docs/reference/recipes.md.`;
+  return `${what} Perhaps the function ${shapes}, takes the root of a mean (return the mean), ${others}: docs/reference/recipes.md.`;
 }
 
 function mixingOf({ name }: Recipe, what: string): string {
   const causes =
     "compares samples with one another, takes the root of a mean, or divides by the samples that count without returning 'weight'";
-  return `Recipe '${name}', ${what} cannot be trained with --epsilon: its loss is not the mean of the losses of single samples. Perhaps it ${causes}: docs/guides/privacy.md.`;
+  return `Recipe '${name}', ${what} cannot be trained with --epsilon: its loss is not the mean of the losses of single samples. Perhaps the loss ${causes}: docs/guides/privacy.md.`;
 }
 
 async function twice(
@@ -386,7 +386,7 @@ async function digestOfLogits(context: ComputeContext, weights: WeightsByNetwork
   if (short.some((_, index) => whole[index] !== other[index]))
     throw new LockstepError(
       'recipe-invalid',
-      `Recipe '${recipe.name}', generate: logits of a token depend on the tokens after it. Hide those from it, in the loss too.`,
+      `Recipe '${recipe.name}', generate: logits of a token depend on the tokens after it. Apply a causal mask, in the loss too.`,
     );
   return digest([
     ['short', short],

@@ -58,7 +58,7 @@ describe('data inputs of a phase', () => {
     assert.deepEqual(dataOf(none!, [0], new Uint8Array(0))(0), {});
     assert.throws(
       () => dataOf(all!, [0], new Uint8Array(5)),
-      /5 bytes of samples for shards 0, which take 48/,
+      /5 bytes of samples for shards 0, expected 48/,
     );
   });
 });

@@ -101,7 +101,7 @@ function readSpec(json: string): PlanRequest['stored'] {
   } catch (cause) {
     throw new LockstepError(
       'version-mismatch',
-      "The run reads its data in a way that this version does not know. Install the coordinator's version on the worker's machine, or leave --data out.",
+      "The run reads its data with settings that this version of Lockstep does not support. Install the coordinator's version on the worker's machine, or leave --data out.",
       { cause },
     );
   }

@@ -188,7 +188,7 @@ export function cutSamples(
   const blocks = sampleBlocks(inputs, rows);
   if (sampleBytes(blocks) !== samples.length)
     throw new Error(
-      `${samples.length} bytes of samples for shards ${shards.join(', ')}, which take ${sampleBytes(blocks)}`,
+      `received ${samples.length} bytes of samples for shards ${shards.join(', ')}, expected ${sampleBytes(blocks)}`,
     );
   return (shard) =>
     blocks.map(({ input, start }) => {

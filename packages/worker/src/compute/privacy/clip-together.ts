@@ -124,7 +124,7 @@ function backpropagate(
       return void aliases.set(output.id, parameter);
     const rule = isPlain ? ruleFor(tf, call, slot, count) : undefined;
     if (rule === undefined)
-      return void (obstacle ??= `'${parameters[parameter]!.name}' is used by ${call.name} in a way that has no fast norms`);
+      return void (obstacle ??= `'${parameters[parameter]!.name}' is used by ${call.name} in a way that has no fast formula for per-sample gradient norms`);
     const other = Object.entries(call.inputs).find(([name]) => name !== slot)![1];
     uses.push({ parameter, rule, other: tf.keep(other.clone()), output });
   };

@@ -298,7 +298,7 @@ function refuseState(model: Model, phase: Phase, { weights, inputs }: PhaseInput
   );
   if (normalized !== undefined)
     refuse(
-      `'${normalized}' has spectral normalization, whose state travels without noise. Take it out`,
+      `'${normalized}' has spectral normalization, whose state is updated without noise. Remove the spectral normalization`,
     );
   if (Object.values(networks).every(({ state }) => state.length === 0)) return;
   const moment: Pass['moment'] = (key) => {
@@ -306,7 +306,7 @@ function refuseState(model: Model, phase: Phase, { weights, inputs }: PhaseInput
       const { name, normalizes } = manifest.state?.parameters[state.indexOf(key)] ?? {};
       if (name !== undefined && normalizes === undefined)
         refuse(
-          `the layer '${name.replace(/\/[^/]*$/, '')}' of '${network}' is batch normalization, which mixes samples. Take tf.layers.layerNormalization instead`,
+          `the layer '${name.replace(/\/[^/]*$/, '')}' of '${network}' is batch normalization, which mixes samples. Use tf.layers.layerNormalization instead`,
         );
     }
   };

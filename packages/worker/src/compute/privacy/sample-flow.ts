@@ -96,7 +96,7 @@ export function followSamples(
       if (isRead) return 'it reads the values of a tensor';
       if (typeof flow === 'object') return `its ${flow.mixedBy} may combine samples`;
       return flow === 'shared' || tensor.size % count !== 0
-        ? 'it computes with weights apart from the samples'
+        ? 'it computes with weights independently of the samples'
         : undefined;
     },
   };

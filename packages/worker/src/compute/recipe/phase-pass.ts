@@ -52,10 +52,12 @@ export function findNoise(
     const perPosition = elementCount(shape) / count;
     if (shape[0]! % count !== 0)
       refuse(
-        `a layer draws noise of shape [${shape.join(', ')}] for ${count} samples, which does not divide among them: call the network with whole batches, and give the layer no noiseShape that shares noise between samples`,
+        `a layer draws noise of shape [${shape.join(', ')}] for ${count} samples, which cannot be split by sample: call the network with whole batches, and give the layer no noiseShape that shares noise between samples`,
       );
     if (found.length === maximumDraws)
-      refuse(`its layers draw noise more than ${maximumDraws} times`);
+      refuse(
+        `the layers draw random noise (as dropout does) more than ${maximumDraws} times in one call, which is the limit`,
+      );
     found.push({ spec: { shape: [perPosition], distribution }, shape });
     return tf.mul(tf.ones([...shape]), 0.5);
   };
@@ -84,7 +86,7 @@ export function createPhasePass(tf: Tf, inputs: Readonly<Record<string, Tensor>>
       if (found === undefined)
         throw new LockstepError(
           'recipe-invalid',
-          `its layers draw noise ${draws} times in one call and more often in another`,
+          `the layers draw random noise ${draws} times in one call and more often in another: apply the same layers in every call`,
         );
       draws += 1;
       return found;

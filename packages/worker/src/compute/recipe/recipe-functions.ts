@@ -64,7 +64,7 @@ function callWith<Result>(
   networks: Record<string, Apply>,
   inputs: Readonly<Record<string, Tensor>>,
   call: (context: never) => Result,
-  remedy = 'add it to its inputs',
+  remedy = "add it to the function's inputs",
 ): Result {
   const context = { tf, networks, ...inputs };
   const absent = new Set<string>();
@@ -83,7 +83,7 @@ function callWith<Result>(
     return watch === undefined ? run() : watch.call(what, inputs, run);
   } catch (error) {
     if (absent.size > 0 && error instanceof Error && !(error instanceof LockstepError))
-      error.message = `${error.message.replace(/\.$/, '')}. It reads '${[...absent].join("', '")}', which it is not given: ${remedy}`;
+      error.message = `${error.message.replace(/\.$/, '')}. The function reads '${[...absent].join("', '")}', which it is not given: ${remedy}`;
     throw error;
   }
 }
@@ -154,7 +154,7 @@ function isScalar(tf: Tf, value: unknown): boolean {
 function checkStats(tf: Tf, metrics: object, weight: unknown, fail: Fail): void {
   const entries: [string, unknown][] = Object.entries(metrics);
   if (entries.length > maximumMetrics)
-    fail(`it returns ${entries.length} metrics; at most ${maximumMetrics} are kept`);
+    fail(`the function returns ${entries.length} metrics, and the limit is ${maximumMetrics}`);
   for (const [name, metric] of entries) {
     if (!metricName.test(name))
       fail(
@@ -164,7 +164,7 @@ function checkStats(tf: Tf, metrics: object, weight: unknown, fail: Fail): void 
       fail(`metric '${name}' must be a float32 scalar, such as tf.mean(...)`);
   }
   if (weight !== undefined && !isScalar(tf, weight))
-    fail('its weight must be a float32 scalar, such as tf.sum(mask)');
+    fail("the 'weight' that it returns must be a float32 scalar, such as tf.sum(mask)");
 }
 
 export function runGenerate(
@@ -183,7 +183,7 @@ export function runGenerate(
     source === undefined
       ? pictureGenerator(recipe)!
       : (context: never) => recipe.edit!(context, source),
-    'it gets the noise, and the field that conditionedOn names',
+    'it gets only the noise, and the field that conditionedOn names',
   );
   const wanted = [count, ...sampleInput(recipe)!.spec.shape];
   const fits =

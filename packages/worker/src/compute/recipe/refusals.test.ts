@@ -36,7 +36,7 @@ const losses: Record<string, { loss: (context: Context) => unknown; says: RegExp
   },
   'an input that its phase does not list': {
     loss: ({ tf: library, real }) => ({ loss: library.mean(real!) }),
-    says: /generator' failed: .*null'\. It reads 'real', which it is not given: add it to its inputs$/,
+    says: /generator' failed: .*null'\. The function reads 'real', which it is not given: add it to the function's inputs$/,
   },
   'a wrong shape': {
     loss: ({ networks, z }) => ({ loss: networks['discriminator']!(z).mean() }),

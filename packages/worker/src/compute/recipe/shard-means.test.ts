@@ -193,7 +193,7 @@ describe('check that losses are batch means', () => {
       optimizers: { net: { kind: 'sgd', learningRate: 1 } },
     });
     const [warning] = await warningsOf(recipe);
-    assert.match(warning ?? '', /takes \[n\] from \[n, 1\]/);
+    assert.match(warning ?? '', /broadcasts \[n\] against \[n, 1\]/);
   });
 
   test('accepts means, also with batch normalization or a weight', async () => {

@@ -34,19 +34,21 @@ export function gpuReplicas(
     isNormInBlocks: true,
     async checkReplica(warn) {
       const fault = (what: string) => ({
-        replicaFault: `${what}. The host updates the weights instead, to the same bits; please report it.`,
+        replicaFault: `${what}. The CPU updates the weights instead, with identical results; please report this as a bug.`,
       });
       try {
         const opened = openGpu(warn);
         const disagreement = findDisagreement(opened);
         if (disagreement !== undefined)
-          return fault(`Its GPU does not compute as the coordinator does: ${disagreement}`);
+          return fault(
+            `The results of this worker's GPU differ from the coordinator's: ${disagreement}`,
+          );
         gpu = opened;
         device.memory.use(gpu);
         return { hasDeviceReplica: true };
       } catch (error) {
         return fault(
-          `Its GPU does not run Lockstep's kernels (${(error as Error).message.slice(0, 200)})`,
+          `This worker's GPU cannot run Lockstep's kernels (${(error as Error).message.slice(0, 200)})`,
         );
       }
     },
@@ -56,7 +58,7 @@ export function gpuReplicas(
         const known = error instanceof LockstepError ? error : gpuFailure(error, backend);
         if (known?.code !== 'gpu-unavailable') return false;
         warn(
-          "The GPU's memory does not hold the optimizer beside the model, so the host updates the weights, which is slower.",
+          "The optimizer's state does not fit into the GPU's memory beside the model, so the CPU updates the weights, which is slower.",
         );
         return (isFull = true);
       };

@@ -22,7 +22,9 @@ export function createJobReader(
   const read: ReadJob = (job, weights) => {
     const { phase, round, poisson } = job;
     if ((poisson !== undefined) !== (clipping?.covers(phase) === true))
-      throw new Error(`the batch of round ${round} is not as private as the run`);
+      throw new Error(
+        `the batch of round ${round} does not match the run's setting for differential privacy`,
+      );
     const batchSize = poisson?.samples ?? job.batchSize ?? run.batchSize;
     const isRegular = poisson === undefined && batchSize === run.batchSize;
     const sizes = shardSizes(batchSize, shardCount);

@@ -58,7 +58,7 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
     // This shard cannot serve as a reference, so try again with the next.
     if (reference === undefined) return;
     let stages: Stages | undefined;
-    let reason = 'that would change last bits; please report it';
+    let reason = 'that would change the last bits of the results; please report this as a bug';
     try {
       stages = shard.compile(options);
       if (hasEqualBits(tf, stages, probe, reference))
@@ -76,7 +76,7 @@ export function createStageCache({ backend, recipe, warn }: ComputeContext) {
     stages?.close();
     refused[phase]!.add(options.cut);
     warn?.(
-      `Phase '${recipe.phases[phase]!.name}' cannot be computed ${purposes[options.cut]} (${reason}). It is computed whole instead, which is slower and gives the same weights.`,
+      `Phase '${recipe.phases[phase]!.name}' cannot be computed ${purposes[options.cut]} (${reason}). The phase is computed in one piece instead, which is slower and gives the same weights.`,
     );
   }
 

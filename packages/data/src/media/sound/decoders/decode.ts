@@ -76,7 +76,7 @@ function decodeFile(file: OpenFile, remark: Remark): ReturnType<Decoder> {
   if (decode !== undefined)
     return decode(decode === decodeWav ? file : withoutLastTags(file), start, remark);
   if (head.startsWith('version https://git-lfs'))
-    throw new UnusableSource("it is a pointer of Git LFS; 'git lfs pull' gets the file");
+    throw new UnusableSource("it is a Git LFS pointer; 'git lfs pull' gets the file");
   throw new UnusableSource(`it is not WAV, FLAC, MP3, Ogg Vorbis or Opus; ${convertAdvice}`);
 }
 
