@@ -79,7 +79,7 @@ describe('stored reference hashes', { concurrency: false }, () => {
     assert.deepEqual(Object.keys(recipes), Object.keys(reference.runs)));
 
   for (const [name, recipe] of Object.entries(recipes)) {
-    test(`${name} on this Node (${process.version})`, async (t) => {
+    test(`${name} on this Node (${process.version}) gives its stored hashes`, async (t) => {
       assert.deepEqual(await figuresOf(t, process.execPath, recipe), reference.runs[name]);
     });
   }
@@ -89,7 +89,7 @@ describe('stored reference hashes', { concurrency: false }, () => {
     const node = join(root, `test/nodes/node_modules/node-${release}/bin/node`);
     const isSkipped = !existsSync(node) && process.env['LOCKSTEP_REQUIRE_NODES'] !== '1';
     test(
-      `gan on Node ${release}`,
+      `gan on Node ${release} gives its stored hashes`,
       { skip: isSkipped && `no Node ${release}: run npm run setup:nodes (Linux on x64)` },
       async (t) => {
         assert.match(

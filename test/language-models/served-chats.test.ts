@@ -178,7 +178,7 @@ describe('served chat models', () => {
       const ollama = await serveOllama(t);
       const offered = [toolOf('tide', 'port', 'Tides.')];
       for (const name of ['qwen3', 'smollm2', 'llama3', 'deepseek-r1', 'gemma3'] as const)
-        await t.test(`with the chat template of ${name}`, async (each) => {
+        await t.test(`the served model follows the chat template of ${name}`, async (each) => {
           const thinks = name === 'qwen3' || name === 'deepseek-r1';
           const chats = [
             { messages: [user('Tide?'), tide], tools: offered },

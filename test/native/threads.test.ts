@@ -130,7 +130,7 @@ describe('TensorFlow threads', () => {
       });
   });
 
-  test('other in-place operations give the same bits without buffer reuse', async (t) => {
+  test('in-place operations besides AddN give the same bits without buffer reuse', async (t) => {
     if (!requireBuild(t)) return;
     const backend = await loadTensorflow();
     const { tf } = backend;

@@ -116,7 +116,7 @@ test(
     ]),
 );
 
-test('LoRA on the GPU', { skip: withoutCuda }, async (t) => {
+test('LoRA fine-tuning stays on the GPU', { skip: withoutCuda }, async (t) => {
   const [line = '', inHalf = ''] = await countCalls(t, ['llama', 'llama:graph:half']);
 
   await t.test(

@@ -73,7 +73,7 @@ describe('shard assignment', () => {
     );
   });
 
-  test('splits a power-of-two shard count into the fewest subtrees', () => {
+  test('minimizes partial sums when the shard count is a power of two', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 8 }),

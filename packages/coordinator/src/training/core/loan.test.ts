@@ -173,7 +173,7 @@ describe('training on replicas (a loan)', () => {
     assert.equal(only(emit(state, { type: 'checkpoint-taken' }), 'take-back').length, 1);
   });
 
-  test('returns the model after a minute or for a join, and sends it only to the newcomer', () => {
+  test('syncs the model back every minute, and when a new worker needs it', () => {
     const state = lent(['a']);
     train(state, 6, 60_000);
     assert.deepEqual(lentTo(giveBack(state, 'a')), ['a']);

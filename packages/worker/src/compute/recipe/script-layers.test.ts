@@ -142,7 +142,7 @@ describe('layers of a fit script', () => {
       assert.equal(whole.tensorCount(), tensors);
     });
 
-  test('an embedding on a float32 field can be fingerprinted', async () => {
+  test('an embedding on a float32 field passes the startup fingerprint check', async () => {
     const compute = await computeOf((tf) => [
       tf.layers.embedding({ name: 'words', inputDim: 2, outputDim: 2 }),
       tf.layers.flatten(),
